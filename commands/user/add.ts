@@ -16,6 +16,7 @@ export default class UserAdd extends ClientCommand<typeof UserAdd> {
   static override examples = [
     '<%= config.bin %> user add admin --rights read,write,admin',
     "<%= config.bin %> user add shop --rights read,write --keys 'shop:*' --new-password-file shop.txt",
+    '<%= config.bin %> user add app --rights +@all,-@dangerous',
   ];
   static override args = userArgs;
   static override flags = { ...grantFlags, ...newPasswordFlag };

@@ -8,6 +8,7 @@ export default class UserUpdate extends ClientCommand<typeof UserUpdate> {
     "Each flag replaces the current setting; --keys and --read-keys together form one setting. Pass '' for no patterns. The change also applies to open connections.";
   static override examples = [
     '<%= config.bin %> user update shop --rights read',
+    '<%= config.bin %> user update shop --rights read,write,-del',
     '<%= config.bin %> user update shop --disable',
   ];
   static override args = userArgs;

@@ -8,8 +8,8 @@ export const MISSING: readonly { commands: readonly string[]; reason: string }[]
     reason: 'Function libraries are not implemented. Use SCRIPT LOAD, which is durable in rkv.',
   },
   {
-    commands: ['acl|load', 'acl|log'],
-    reason: 'Users are stored in the cluster, and failed logins go to the node log.',
+    commands: ['acl|load'],
+    reason: 'Users are stored in the cluster, not in a file.',
   },
   {
     commands: ['swapdb'],

@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
-import { type Grants, RIGHTS, type User } from '../common/users.js';
+import type { Grants, User } from '../common/users.js';
 import { parsePassword, readPasswordFile } from '../config/password-file.js';
 import { canPrompt, prompt } from './prompt.js';
 import type { TableRenderer } from './table.js';
@@ -18,14 +18,15 @@ const patterns = (description: string) =>
   });
 
 export const grantFlags = {
-  rights: Flags.option({
-    description: 'Comma-separated rights',
-    options: RIGHTS,
+  rights: Flags.string({
+    description:
+      'Comma-separated presets (read, write, admin) and Redis ACL rules (+get, -@dangerous), in order',
+    helpValue: '<rights>',
     multiple: true,
     multipleNonGreedy: true,
     delimiter: ',',
-  })(),
-  keys: patterns('Keys to which the read and write rights apply'),
+  }),
+  keys: patterns('Keys that may be read and written'),
   'read-keys': patterns('Further keys that may only be read'),
   channels: patterns('Pub/sub channels'),
 };
@@ -45,7 +46,7 @@ export function grantsFromFlags(
   const union = (...lists: (string[] | undefined)[]) =>
     [...new Set(lists.flatMap((list) => list ?? []))].filter((pattern) => pattern !== '');
   return {
-    ...(rights && { rights: RIGHTS.filter((right) => rights.includes(right)) }),
+    ...(rights && { rights: rights.filter((right) => right !== '') }),
     ...((keys ?? readOnly) && { readKeys: union(keys, readOnly), writeKeys: union(keys) }),
     ...(channels && { channels: union(channels) }),
   };
@@ -68,8 +69,8 @@ export const usersTable = (table: TableRenderer, users: readonly User[]): string
       name,
       `${enabled ? 'enabled' : 'disabled'}${noPassword ? ', no password' : ''}`,
       rights.join(',') || null,
-      (rights.includes('read') && readKeys.join(' ')) || null,
-      (rights.includes('write') && writeKeys.join(' ')) || null,
+      readKeys.join(' ') || null,
+      writeKeys.join(' ') || null,
       channels.join(' ') || null,
     ]),
   );

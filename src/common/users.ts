@@ -1,9 +1,13 @@
 /** Users and their permissions, as stored by the metadata group and shown to administrators. */
 
-export const RIGHTS = ['read', 'write', 'admin'] as const;
+/** Names for common sets of command rules. Together they allow every command. */
+export const PRESETS: readonly string[] = ['read', 'write', 'admin'];
 
-/** `read` and `write` apply to keys and channels. `admin` manages the cluster and its users. */
-export type Right = (typeof RIGHTS)[number];
+/**
+ * A preset (`read`, `write` or `admin`), a Redis command rule in lowercase (`+get`, `-@dangerous`,
+ * `+config|get`) or a Redis selector (`(~cache:* +del)`).
+ */
+export type Right = string;
 
 /** The user that `adminPasswordFile` creates. */
 export const ADMIN_USER = 'admin';
@@ -14,18 +18,22 @@ export const MAX_PASSWORD_BYTES = 1024;
 
 /** What a user may do. Patterns are Redis globs over UTF-8 bytes, and apply to every database. */
 export interface Grants {
+  /**
+   * The commands that the user may run, in any API. Rules apply in order, on top of the presets and
+   * the connection commands. Start with `-@all` to allow only what follows.
+   */
   readonly rights: readonly Right[];
-  /** The keys to which the `read` right applies. */
+  /** The keys that commands may read. Ignored with the preset `write` but not `read`. */
   readonly readKeys: readonly string[];
-  /** The keys to which the `write` right applies. */
+  /** The keys that commands may change. */
   readonly writeKeys: readonly string[];
-  /** Pub/sub channels. Subscribing also needs `read`, and publishing `write`. */
+  /** Pub/sub channels. */
   readonly channels: readonly string[];
 }
 
 export const NO_GRANTS: Grants = { rights: [], readKeys: [], writeKeys: [], channels: [] };
 export const ALL_GRANTS: Grants = {
-  rights: RIGHTS,
+  rights: PRESETS,
   readKeys: ['*'],
   writeKeys: ['*'],
   channels: ['*'],

@@ -1,11 +1,14 @@
 /** The administration and topology operations that a node provides to its API servers. */
+
 import type { BackupService } from '../cluster/backup/backup-service.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
 import type { LongCommandService } from '../cluster/long/long-command-service.js';
+import { CLUSTER_ADMIN } from '../common/acl-rules.js';
 import type { BalanceAction, BalanceStatus } from '../common/balance.js';
 import type { ClusterStatus, ShardStatus, Topology } from '../common/status.js';
-import { SCAN_ALL } from '../kv/access/access.js';
+import { run, SCAN_ALL } from '../kv/access/access.js';
+import { REDIS } from '../kv/access/categories.js';
 import type { Caller } from './auth/caller.js';
 
 export type JobsAdmin = Pick<JobService, keyof JobService>;
@@ -38,10 +41,10 @@ const withoutHotKeys = ({ hottest: _hottest, ...shard }: ShardStatus): ShardStat
 
 /** Removes key names from a status, unless the caller may read every key. */
 export const visibleStatus = (caller: Caller, status: ClusterStatus): ClusterStatus =>
-  caller.check([SCAN_ALL]) === null
+  caller.check([run(REDIS.scan), SCAN_ALL]) === null
     ? status
     : { ...status, shards: status.shards.map(withoutHotKeys) };
 
 /** The user whose long commands the caller may see and kill. Null for an admin, who may see all. */
 export const commandOwner = (caller: Caller): string | null =>
-  caller.check([{ kind: 'admin', action: 'long commands' }]) === null ? null : caller.user;
+  caller.check([run(CLUSTER_ADMIN)]) === null ? null : caller.user;

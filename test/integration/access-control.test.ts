@@ -22,6 +22,7 @@ const APP: Grants = {
   channels: [],
 };
 const DENIED = { code: 'NOT_ALLOWED' };
+const DENIED_IN_SCRIPT = expect.stringContaining('ERR ACL failure in script');
 const sandbox = useSandbox('all');
 const opened: { close(): unknown }[] = [];
 let cluster: LocalCluster;
@@ -148,16 +149,40 @@ it('restricts scripts whichever node runs them', async () => {
     const client = await redis('app', node);
     const sha = String(await client.call('SCRIPT', 'LOAD', script));
     const calls = ['secret', 'app:s1', 'secret'].map((key) => ['EVALSHA', sha, '0', key]);
-    const expected = [expect.stringMatching(/^-NOPERM/), 'v', expect.stringMatching(/^-NOPERM/)];
+    const expected = [DENIED_IN_SCRIPT, 'v', DENIED_IN_SCRIPT];
     expect(await client.pipeline(calls)).toEqual(expected);
     expect((await client.pipeline([['MULTI'], ...calls, ['EXEC']])).at(-1)).toEqual(expected);
     expect(
       await client.call('EVAL_RO', "return redis.call('get', KEYS[1])", '1', 'secret'),
-    ).toMatch(/^-NOPERM/);
+    ).toEqual(DENIED_IN_SCRIPT);
   }
   expect(await app.execute(command('eval', script, 0, 'secret'))).toMatchObject({
-    text: expect.stringMatching(/^NOPERM/),
+    text: DENIED_IN_SCRIPT,
   });
+});
+
+it('applies command rules in every API', async () => {
+  const added = await rkv('user add ruled --rights +@all,-@dangerous,-del --new-password-file -');
+  expect(JSON.parse(added.stdout).user.rights).toEqual(['+@all', '-@dangerous', '-del']);
+  const client = track(await connect(login('ruled', 1)));
+  await client.set('ruled', 'v');
+  await expect(client.delete('ruled')).rejects.toMatchObject(DENIED);
+  await expect(client.transaction(async (txn) => txn.delete('ruled'))).rejects.toMatchObject(DENIED);
+  await expect(client.admin.users.list()).rejects.toMatchObject(DENIED);
+  expect((await http('ruled', 'DELETE', '/v1/kv/ruled')).status).toBe(403);
+  expect((await http('ruled', 'POST', '/v1/nodes/1/drain')).status).toBe(403);
+  // The loop moves the script to a worker thread, and its keys span the shards.
+  const script = `for i = 1, 8 do redis.call('set', 'ruled' .. i, 'v') end
+    for i = 1, tonumber(ARGV[1]) do end return redis.call('del', 'ruled')`;
+  for (const node of [0, 1, 2])
+    for (const rounds of ['0', '20000000'])
+      expect(await (await redis('ruled', node)).call('EVAL', script, '0', rounds)).toEqual(DENIED_IN_SCRIPT);
+  expect((await http('ruled', 'GET', '/v1/kv/ruled')).status).toBe(200);
+  await admin.admin.users.update('ruled', { rights: ['+@all', '-get'] });
+  await waitFor('the change', async () => (await http('ruled', 'GET', '/v1/kv/ruled')).status === 403);
+  for (const path of ['/v1/kv', '/v1/watch?key=ruled'])
+    expect((await http('ruled', 'GET', path)).status).toBe(403);
+  await admin.admin.users.remove('ruled');
 });
 
 it("does not replay the replies of another user's session", async () => {

@@ -2,7 +2,9 @@
  * Runs generated command sequences against rkv and a real Redis, in RESP2 and RESP3, and compares
  * the replies byte for byte, apart from the documented differences.
  */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { checkCommandRule } from '../../src/server/resp/commands/table.js';
+import { ACL_SCRIPT, comparableAclReply } from '../server/resp/differential/acl.js';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { MISSING } from '../../scripts/redis/missing.js';
 import { fetchCommandInfo } from '../server/resp/differential/command-info.js';
 import { mismatch } from '../server/resp/differential/compare.js';
@@ -195,6 +197,39 @@ describe.skipIf(!REDIS_SERVER)(
           !missing.has(container(name)),
       );
       expect(unknown).toEqual([]);
+    });
+
+    it('puts every command and subcommand in the same ACL categories', async () => {
+      const sides = [await RawClient.connect(singleNode.redis), await RawClient.connect(redis.port)];
+      const lists = (...tokens: string[]) =>
+        Promise.all(sides.map(async (side) => parseTree(await side.call(tokens)).items.map(({ text }) => text)));
+      const [ourNames = [], theirNames = []] = await lists('command', 'list');
+      const shared = ourNames.filter((name) => theirNames.includes(name));
+      expect(shared.length).toBeGreaterThan(300);
+      const [categories = [], theirCategories] = await lists('acl', 'cat');
+      expect(categories).toEqual(theirCategories);
+      for (const category of categories) {
+        const [ours, theirs] = (await lists('acl', 'cat', category)).map((names) =>
+          shared.filter((name) => names.includes(name)),
+        );
+        expect.soft(ours, category).toEqual(theirs);
+      }
+      expect(theirNames.filter((name) => checkCommandRule(`-${name}`) !== null)).toEqual([]);
+      for (const side of sides) side.close();
+    });
+
+    it.each([2, 3] as const)('applies ACL rules in the same way in RESP%i', async (protocol) => {
+      const theirs = await RedisServer.start([]);
+      onTestFinished(() => theirs.stop());
+      const ports = [(await startSingleNode(sandbox)).redis, theirs.port];
+      const connect = () => Promise.all(ports.map((port) => RawClient.connect(port, protocol)));
+      const [admins, users] = [await connect(), await connect()];
+      onTestFinished(() => [...admins, ...users].forEach((client) => void client.close()));
+      for (const [isAdmin, tokens] of ACL_SCRIPT) {
+        const replies = await Promise.all((isAdmin ? admins : users).map((client) => client.call(tokens)));
+        const [ours, expected] = replies.map(comparableAclReply);
+        expect.soft(ours, tokens.join(' ')).toBe(expected);
+      }
     });
 
     it('reports the same arity, flags, keys and categories', async () => {

@@ -1,4 +1,5 @@
 /** The metadata command that changes users. */
+import { isAdministrator } from '../../common/acl-rules.js';
 import type { UserRecord } from '../../common/users.js';
 import {
   type ClusterMetadata,
@@ -20,8 +21,8 @@ export interface UserUpdate {
 /** Every metadata change rewrites the users too. This fits about 2,000 typical ones. */
 const MAX_TABLE_BYTES = 512 * 1024;
 
-const canAdminister = ({ enabled, rights, noPassword, passwordHashes }: UserRecord): boolean =>
-  enabled && rights.includes('admin') && (noPassword || passwordHashes.length > 0);
+const canAdminister = (user: UserRecord): boolean =>
+  user.enabled && (user.noPassword || user.passwordHashes.length > 0) && isAdministrator(user);
 
 /** Rejects with `CONDITION_FALSE` if the users have changed since `ifVersion`. */
 export function updateUsers(metadata: ClusterMetadata, update: UserUpdate): MetaResult {

@@ -1,8 +1,15 @@
 /** The things that a request can need permission for. */
+import type { AclCommand } from '../../common/acl-rules.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { prefixEnd } from '../../common/key-range.js';
 
 export type Access =
+  /** Runs all of these commands, on the keys and channels that follow up to the next `run`. */
+  | {
+      readonly kind: 'run';
+      readonly commands: readonly AclCommand[];
+      readonly firstArg?: Uint8Array | undefined;
+    }
   | {
       readonly kind: 'read' | 'write' | 'publish' | 'subscribe' | 'subscribe-pattern';
       /** A key, a channel or a channel pattern. */
@@ -10,9 +17,11 @@ export type Access =
     }
   /** Reads any key with `from <= key < to`. A null `to` is unbounded. */
   | { readonly kind: 'scan'; readonly from: Uint8Array; readonly to: Uint8Array | null }
-  | { readonly kind: 'write-all' | 'script' | 'log-entry' | 'idempotency-key' }
-  /** `unknown` stands for a request whose keys cannot be determined, and needs every permission. */
-  | { readonly kind: 'admin' | 'unknown'; readonly action: string };
+  | { readonly kind: 'write-all' }
+  /** `unknown` stands for a request whose keys cannot be determined, and needs access to all. */
+  | { readonly kind: 'unknown'; readonly action: string };
+
+export const run = (...commands: AclCommand[]): Access => ({ kind: 'run', commands });
 
 export const scanPrefix = (prefix: Uint8Array): Access => ({
   kind: 'scan',

@@ -1,8 +1,10 @@
 /** Derives the permissions that a data command needs from its spec and arguments. */
+import { type AclCommand, CLUSTER_ADMIN } from '../../common/acl-rules.js';
 import { optionToken } from '../commands/args.js';
 import { type Args, type CommandSpec, type KeyFlag, keyIndexes } from '../commands/spec.js';
 import { CommandError } from '../txn/errors.js';
 import type { Access } from './access.js';
+import { REDIS, toAclCommand } from './categories.js';
 
 const VALUE_OPTIONS = /^(GET|IFD?EQ|IFD?NE|INCR)$/;
 
@@ -53,8 +55,8 @@ function* keyAccesses(
   }
 }
 
-/** The arity must have been checked. A command that declares nothing needs every permission. */
-export function commandAccesses(spec: CommandSpec, args: Args): Iterable<Access> {
+/** A command that declares nothing, or has invalid arguments, needs access to all keys. */
+function dataAccesses(spec: CommandSpec, args: Args): Iterable<Access> {
   try {
     const accesses = spec.accesses?.(args) ?? declaredAccesses(spec, args);
     if (accesses !== null) return accesses;
@@ -62,4 +64,44 @@ export function commandAccesses(spec: CommandSpec, args: Args): Iterable<Access>
     if (!(error instanceof CommandError)) throw error;
   }
   return [{ kind: 'unknown', action: spec.name }];
+}
+
+/**
+ * Rules cannot name rkv's own commands. Each is checked as the Redis commands with the same effect,
+ * so that it is no way around a denial. Those that are not listed here are for administrators.
+ */
+const EQUIVALENTS: ReadonlyMap<string, readonly AclCommand[]> = new Map(
+  Object.entries({
+    'rkv.get': [REDIS.get],
+    'rkv.mget': [REDIS.mget],
+    'rkv.set': [REDIS.set],
+    'rkv.del': [REDIS.del],
+    'rkv.scan': [REDIS.scan],
+    'rkv.walk': [REDIS.scan],
+    'rkv.revision': [REDIS.exists],
+    'rkv.xsetpending': [REDIS.xclaim],
+    'rkv.txn': [REDIS.multi, REDIS.exec],
+    'rkv.txn_ro': [REDIS.multi, REDIS.exec],
+  }),
+);
+
+const commandsByName = new Map(EQUIVALENTS);
+
+function aclCommands(spec: CommandSpec, args: Args): readonly AclCommand[] {
+  const { name } = spec;
+  if (name === 'rkv.del' && usesValue(args.slice(1))) return [REDIS.del, REDIS.get];
+  let commands = commandsByName.get(name);
+  if (commands === undefined) {
+    commands = [spec.group === 'rkv' ? CLUSTER_ADMIN : toAclCommand(name, spec)];
+    // Rules written for Redis 7.2 cannot know that these exist.
+    if (name === 'delex' || name === 'delifeq') commands = [...commands, REDIS.del];
+    commandsByName.set(name, commands);
+  }
+  return commands;
+}
+
+/** The arity must have been checked. */
+export function* commandAccesses(spec: CommandSpec, args: Args): Iterable<Access> {
+  yield { kind: 'run', commands: aclCommands(spec, args), firstArg: args[0] };
+  yield* dataAccesses(spec, args);
 }

@@ -1,21 +1,28 @@
 /** Decides whether a user's grants cover an access. Every API and Lua share this check. */
 
+import {
+  type AclCommand,
+  allowsCommand,
+  CLUSTER_ADMIN,
+  toSelectors,
+} from '../../common/acl-rules.js';
 import { partitionPoint } from '../../common/binary-search.js';
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { literalPrefix, newStepBudget, reusableGlob, type StepBudget } from '../../common/glob.js';
 import { prefixEnd } from '../../common/key-range.js';
-import type { Grants, Right } from '../../common/users.js';
+import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
+import type { Grants } from '../../common/users.js';
 import type { Access } from './access.js';
 
 const SHOWN_NAME_BYTES = 128;
 /** Literal or escaped characters, followed by one star. */
 const PREFIX_PATTERN = /^(?:[^*?[\\]|\\.)*\*$/s;
 
-const quote = (name: Uint8Array): string =>
-  `'${asBuffer(name)
+const printable = (name: Uint8Array): string =>
+  asBuffer(name)
     .toString('latin1', 0, SHOWN_NAME_BYTES)
-    .replace(/[^ -~]/g, '?')}'`;
+    .replace(/[^ -~]/g, '?');
 
 class PatternSet {
   readonly matchesAll: boolean;
@@ -65,92 +72,139 @@ class PatternSet {
   }
 }
 
+/** A user's own permissions, or one of its selectors. */
+class Selector {
+  readonly isUnrestricted: boolean;
+  readonly #rules: readonly string[];
+  readonly #read: PatternSet;
+  readonly #write: PatternSet;
+  readonly #channels: PatternSet;
+  /** Whether each command is allowed with any first argument. */
+  readonly #verdicts = new Map<string, boolean>();
+
+  constructor({ rights, readKeys, writeKeys, channels }: Grants) {
+    this.#rules = rights;
+    this.#read = new PatternSet(readKeys);
+    this.#write = new PatternSet(writeKeys);
+    this.#channels = new PatternSet(channels);
+    this.isUnrestricted =
+      rights.every((rule) => rule.startsWith('+')) &&
+      [this.#read, this.#write, this.#channels].every((set) => set.matchesAll);
+  }
+
+  mayRun(command: AclCommand, firstArg: Uint8Array | undefined): boolean {
+    let verdict = this.#verdicts.get(command.name);
+    if (verdict === undefined) {
+      verdict = allowsCommand(this.#rules, command);
+      this.#verdicts.set(command.name, verdict);
+    }
+    if (verdict || firstArg === undefined || firstArg.length > SHOWN_NAME_BYTES) return verdict;
+    return allowsCommand(this.#rules, command, asBuffer(firstArg).toString().toLowerCase());
+  }
+
+  allows(access: Access, budget: StepBudget): boolean {
+    switch (access.kind) {
+      case 'run':
+        return access.commands.every((command) => this.mayRun(command, access.firstArg));
+      case 'read':
+        return this.#read.matches(access.name, budget);
+      case 'write':
+        return this.#write.matches(access.name, budget);
+      case 'publish':
+      case 'subscribe':
+        return this.#channels.matches(access.name, budget);
+      case 'scan':
+        return this.#read.coversRange(access.from, access.to);
+      case 'subscribe-pattern':
+        return this.#channels.coversPattern(access.name);
+      case 'write-all':
+        return this.#write.matchesAll;
+      case 'unknown':
+        return this.#read.matchesAll && this.#write.matchesAll;
+    }
+  }
+}
+
+/** Why an access is not allowed. `reason` and `object` are as in ACL LOG. */
+export interface Denial {
+  readonly reason: 'command' | 'key' | 'channel';
+  /** The start of the command, key or channel name. */
+  readonly object: string;
+  /** Follows "no permission to". */
+  readonly action: string;
+}
+
+/** Redis's text for a denial. Only ACL DRYRUN is verbose, and names the key or channel. */
+export function denialText(user: string, { reason, object }: Denial, isVerbose = false): string {
+  if (reason === 'command') return `User ${user} has no permissions to run the '${object}' command`;
+  return isVerbose
+    ? `User ${user} has no permissions to access the '${object}' ${reason}`
+    : `No permissions to access a ${reason}`;
+}
+
 export class Permissions {
   /** Whether every access is allowed, so that callers can skip the check. */
   readonly isUnrestricted: boolean;
   /** The form that travels with a script to the node that runs it. */
   readonly encoded: Buffer;
-  readonly #rights: readonly Right[];
-  readonly #patterns: Record<'read' | 'write' | 'subscribe' | 'publish', PatternSet>;
+  readonly #selectors: readonly Selector[];
 
-  constructor({ rights, readKeys, writeKeys, channels }: Grants) {
-    const granted = (right: Right, patterns: readonly string[]) =>
-      new PatternSet(rights.includes(right) ? patterns : []);
-    this.#rights = rights;
-    this.#patterns = {
-      read: granted('read', readKeys),
-      write: granted('write', writeKeys),
-      subscribe: granted('read', channels),
-      publish: granted('write', channels),
-    };
-    this.isUnrestricted =
-      rights.includes('admin') && Object.values(this.#patterns).every((set) => set.matchesAll);
+  constructor(grants: Grants) {
+    const { rights, readKeys, writeKeys, channels } = grants;
+    this.#selectors = toSelectors(grants).map((selector) => new Selector(selector));
+    this.isUnrestricted = this.#selectors.some(({ isUnrestricted }) => isUnrestricted);
     this.encoded = Buffer.from(JSON.stringify({ rights, readKeys, writeKeys, channels }));
   }
 
-  /**
-   * Describes the first access that is not allowed, to follow "no permission to".
-   *
-   * @returns Null if all are allowed.
-   */
-  findDenied(accesses: readonly Access[], budget = newStepBudget()): string | null {
-    try {
-      const denied = accesses.find((access) => !this.#allows(access, budget));
-      return denied === undefined ? null : describe(denied);
-    } catch (error) {
-      if (error instanceof RkvError)
-        return 'use keys that take this long to match against its patterns';
-      throw error;
-    }
+  /** Returns the first denial, or null if all accesses are allowed. */
+  findDenied(accesses: Iterable<Access>, budget = newStepBudget()): Denial | null {
+    return runToEnd(this.findDeniedInSteps(accesses, budget));
   }
 
-  #allows(access: Access, budget: StepBudget): boolean {
-    const patterns = this.#patterns;
-    switch (access.kind) {
-      case 'scan':
-        return patterns.read.coversRange(access.from, access.to);
+  *findDeniedInSteps(accesses: Iterable<Access>, budget = newStepBudget()): Steps<Denial | null> {
+    // The selectors that allow the current command and its accesses so far.
+    let candidates = this.#selectors;
+    let count = 0;
+    for (const access of accesses) {
+      if (access.kind === 'run') candidates = this.#selectors;
+      try {
+        candidates = candidates.filter((selector) => selector.allows(access, budget));
+      } catch (error) {
+        if (!(error instanceof RkvError)) throw error;
+        const action = 'use keys that take this long to match against its patterns';
+        return { ...this.#describe(access), action };
+      }
+      if (candidates.length === 0) return this.#describe(access);
+      if (++count % ITEMS_PER_STEP === 0) yield;
+    }
+    return null;
+  }
+
+  #describe(access: Access): Denial {
+    const { kind } = access;
+    const object = 'name' in access ? printable(access.name) : '*';
+    const denial = (reason: Denial['reason'], action: string) => ({ reason, object, action });
+    switch (kind) {
+      case 'run': {
+        const root = this.#selectors[0] as Selector;
+        const { name } = access.commands.find((each) => !root.mayRun(each, access.firstArg))!;
+        const hint = name === CLUSTER_ADMIN.name ? ', which needs the admin right' : '';
+        return { reason: 'command', object: name, action: `run the '${name}' command${hint}` };
+      }
+      case 'read':
+      case 'write':
+        return denial('key', `${kind} the key '${object}'`);
+      case 'publish':
+      case 'subscribe':
+        return denial('channel', `${kind} to the channel '${object}'`);
       case 'subscribe-pattern':
-        return patterns.subscribe.coversPattern(access.name);
+        return denial('channel', `subscribe to every channel that matches '${object}'`);
+      case 'scan':
+        return denial('key', 'read every key in this range (use a prefix that the user may read)');
       case 'write-all':
-        return patterns.write.matchesAll;
-      case 'script':
-      case 'log-entry':
-        return this.#rights.length > 0;
-      case 'idempotency-key':
-        return this.#rights.includes('write');
-      case 'admin':
-        return this.#rights.includes('admin');
+        return denial('key', 'write every key');
       case 'unknown':
-        return this.isUnrestricted;
-      default:
-        return patterns[access.kind].matches(access.name, budget);
+        return denial('key', `run ${access.action} with these arguments (check its syntax)`);
     }
-  }
-}
-
-function describe(access: Access): string {
-  switch (access.kind) {
-    case 'read':
-    case 'write':
-      return `${access.kind} the key ${quote(access.name)}`;
-    case 'publish':
-    case 'subscribe':
-      return `${access.kind} to the channel ${quote(access.name)}`;
-    case 'subscribe-pattern':
-      return `subscribe to every channel that matches ${quote(access.name)}`;
-    case 'scan':
-      return 'read every key in this range (use a prefix that the user may read)';
-    case 'write-all':
-      return 'write every key';
-    case 'script':
-      return 'use scripts';
-    case 'log-entry':
-      return 'run transactions or write commands';
-    case 'idempotency-key':
-      return 'use an idempotency key, which needs the write right';
-    case 'admin':
-      return `run ${access.action}, which needs the admin right`;
-    case 'unknown':
-      return `run ${access.action} with these arguments (check its syntax)`;
   }
 }

@@ -110,7 +110,7 @@ function blockingSpecFields(
   access: 'write' | 'write-denyoom',
   speed: 'fast' | 'slow',
 ) {
-  const { group, flags, acl } = flagsAndAcl(
+  const { group, flags } = flagsAndAcl(
     name.startsWith('bz') ? 'sorted-set' : 'list',
     access,
     speed,
@@ -122,7 +122,6 @@ function blockingSpecFields(
     name,
     group,
     flags: blockingFlags,
-    acl: [...acl, '@blocking'],
     complexity: 'O(log N) per key and element',
   };
 }

@@ -13,7 +13,8 @@ import {
 import { parseInteger } from '../../common/decimal.js';
 import { MAX_TXN_ITEMS } from '../../common/limits.js';
 import { isErrorReply, type Reply } from '../../common/reply.js';
-import type { Access } from '../access/access.js';
+import { type Access, run } from '../access/access.js';
+import { REDIS } from '../access/categories.js';
 import { BYTES_PER_STEP } from '../txn/budget.js';
 import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
@@ -107,11 +108,15 @@ function parseOperation(keyword: string, args: Args): Step<Reply> {
 function itemAccesses(keyword: string, args: Args): Access[] {
   const name = arg(args, 0);
   if (keyword === 'COUNT')
-    return [{ kind: 'scan', from: name, to: arg(args, 1).length === 0 ? null : arg(args, 1) }];
+    return [
+      run(REDIS.scan),
+      { kind: 'scan', from: name, to: arg(args, 1).length === 0 ? null : arg(args, 1) },
+    ];
   const read: Access = { kind: 'read', name };
   const write: Access = { kind: 'write', name };
-  if (keyword === 'INCREMENT') return [write, read];
-  return keyword === 'PUT' || keyword === 'DELETE' ? [write] : [read];
+  if (keyword === 'INCREMENT') return [run(REDIS.incrby), write, read];
+  if (keyword === 'PUT') return [run(REDIS.set), write];
+  return keyword === 'DELETE' ? [run(REDIS.del), write] : [run(REDIS.get), read];
 }
 
 function parseProgram(
@@ -158,7 +163,6 @@ const txnCommand = (name: string, isReadOnly: boolean, summary: string): Command
     flags: isReadOnly ? ['RO', 'ACCESS'] : ['RW', 'ACCESS', 'UPDATE'],
   },
   hasUndeclaredKeys: true,
-  acl: ['@transaction', isReadOnly ? '@read' : '@write', '@slow'],
   group: 'rkv',
   since: '1.0.0',
   complexity: 'O(N) with N comparisons, operations and counted keys',
@@ -184,7 +188,10 @@ const txnCommand = (name: string, isReadOnly: boolean, summary: string): Command
   handler(txn, args): ConditionalTxnReply {
     const { compare, success, failure } = parseProgram(args, isReadOnly);
     const succeeded = compare.every((holds) => holds(txn));
-    return [Number(succeeded), mapToReplies(txn, succeeded ? success : failure, (run) => run(txn))];
+    return [
+      Number(succeeded),
+      mapToReplies(txn, succeeded ? success : failure, (step) => step(txn)),
+    ];
   },
 });
 

@@ -94,7 +94,6 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
     arity: -4,
     ...flagsAndAcl('generic', 'write-denyoom', 'slow'),
     keys: OVERWRITE,
-    acl: ['@keyspace', '@write', '@slow', '@dangerous'],
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Creates a key from a DUMP payload of rkv, Redis 6.2 to 8.8, or Valkey.',

@@ -193,7 +193,6 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
     arity: -3,
     group: 'server',
     flags: ['readonly'],
-    acl: ['@read', '@slow'],
     keys: SUBCOMMAND_KEY,
     since: '4.0.0',
     complexity: 'O(1)',

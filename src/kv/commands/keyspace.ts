@@ -2,6 +2,7 @@
  * Keyspace-wide commands. On its own, such a command follows a plan: the shards run it without a `Txn`,
  * and their replies are merged. In MULTI or a script, its handler runs instead and locks a key range.
  */
+
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
 import { literalPrefix } from '../../common/glob.js';
@@ -22,7 +23,8 @@ import {
   type ShardScanItem,
 } from '../../common/reply.js';
 import { BUCKETS, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
-import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
+import { type Access, run, SCAN_ALL, scanPrefix } from '../access/access.js';
+import { REDIS } from '../access/categories.js';
 import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Txn, TYPE_NAMES } from '../txn/txn.js';
@@ -252,14 +254,13 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
   name,
   arity: -1,
   flags: ['write'],
-  acl: ['@keyspace', '@write', '@slow', '@dangerous'],
   group: 'server',
   since: '1.0.0',
   complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
   summary,
   differs:
     'Atomic per shard, not across shards. In MULTI or a script it is atomic, and deletes key by key.',
-  accesses: () => [{ kind: 'admin', action: name }, { kind: 'write-all' }],
+  accesses: () => [{ kind: 'write-all' }],
   plan(args) {
     checkFlushMode(args);
     return { kind: 'all-shards', isScan: false, merge: () => OK };
@@ -276,7 +277,6 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
 
 const SLOW_READ = {
   flags: ['readonly'],
-  acl: ['@keyspace', '@read', '@slow'],
   since: '1.0.0',
 } as const;
 
@@ -287,7 +287,6 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     name: 'dbsize',
     arity: 1,
     flags: ['readonly', 'fast'],
-    acl: ['@keyspace', '@read', '@fast'],
     group: 'server',
     since: '1.0.0',
     complexity: 'O(1)',
@@ -334,7 +333,6 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     ...SLOW_READ,
     name: 'keys',
     arity: 2,
-    acl: [...SLOW_READ.acl, '@dangerous'],
     group: 'generic',
     complexity: 'O(N) with N keys',
     summary: 'Lists the keys that match a pattern.',
@@ -353,8 +351,9 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     summary: 'Returns a cursor and a page of the keys in a range, in byte order.',
     usage: 'from to [REVERSE] [LIMIT count] [KEYSONLY | COUNTONLY] [PREFIX prefix] [CURSOR key]',
     accesses(args) {
-      const { prefix, from, to } = parseScan(args);
-      return [{ kind: 'scan', ...keyRange(prefix, from, to) }];
+      const { prefix, from, to, output } = parseScan(args);
+      const range: Access = { kind: 'scan', ...keyRange(prefix, from, to) };
+      return output === 'ITEMS' ? [run(REDIS.scan, REDIS.get), range] : [range];
     },
     plan: planScan,
   },

@@ -26,7 +26,6 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
   name,
   arity: 3,
   flags: ['pubsub', 'loading', 'stale', 'fast'],
-  acl: ['@pubsub', '@fast'],
   group: 'pubsub',
   since,
   complexity: 'O(N) with N nodes, subscribers and patterns',

@@ -14,7 +14,6 @@ export const PURGE_COMMAND: CommandSpec = {
   arity: 2,
   flags: ['write'],
   keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
-  acl: ['@keyspace', '@write', '@slow'],
   group: 'rkv',
   since: '1.0.0',
   complexity: 'O(N) with N expired elements, at most 256',

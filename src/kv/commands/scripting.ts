@@ -24,8 +24,7 @@ const NO_SCRIPT = new CommandError('NOSCRIPT No matching script. Please use EVAL
 const SCRIPTING = {
   group: 'scripting',
   since: '2.6.0',
-  acl: ['@slow', '@scripting'],
-  accesses: (): Access[] => [{ kind: 'script' }],
+  accesses: (): Access[] => [],
 } as const;
 /** The user on whose behalf a script is compiled, run or stored. */
 interface ScriptUser {
@@ -182,7 +181,6 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     summary: 'Removes all cached scripts.',
     usage: '[ASYNC | SYNC]',
     differs: 'Other nodes may accept EVALSHA for about another second.',
-    accesses: () => [{ kind: 'admin', action: 'script|flush' }],
     handler: flushScripts,
   },
   {
@@ -203,7 +201,6 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
   {
     ...SCRIPTING,
     name: FETCH_SCRIPTS,
-    accesses: () => [{ kind: 'admin', action: FETCH_SCRIPTS }],
     arity: -2,
     flags: ['readonly', 'noscript'],
     group: 'rkv',

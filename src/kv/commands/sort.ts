@@ -170,7 +170,7 @@ function sortAccesses(args: Args): Access[] {
 }
 
 const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC|DESC] [ALPHA]';
-const CATEGORIES = ['@set', '@sortedset', '@list', '@slow', '@dangerous'];
+
 const COMMON = {
   arity: -2,
   accesses: sortAccesses,
@@ -187,7 +187,6 @@ export const SORT_COMMANDS: readonly CommandSpec[] = [
     flags: ['write', 'denyoom', 'movablekeys'],
     keys: { ...READ, otherKeyFlags: OVERWRITE.flags },
     movableKeys: sortKeys,
-    acl: ['@write', ...CATEGORIES],
     since: '1.0.0',
     summary: 'Returns or stores the elements of a list, set or sorted set in order.',
     usage: `${USAGE} [STORE destination]`,
@@ -199,7 +198,6 @@ export const SORT_COMMANDS: readonly CommandSpec[] = [
     ...COMMON,
     flags: ['readonly', 'movablekeys'],
     keys: READ,
-    acl: ['@read', ...CATEGORIES],
     since: '7.0.0',
     summary: 'SORT without STORE, served as a read.',
     usage: USAGE,

@@ -90,8 +90,7 @@ export interface BaseSpec {
   readonly keyFlags?: (args: Args) => readonly KeyFlag[];
   /** Returns the indexes of the arguments to redact in MONITOR and SLOWLOG. */
   readonly secrets?: (args: Args) => readonly number[];
-  /** ACL categories, including the `@`. */
-  readonly acl: readonly string[];
+  /** Together with `flags`, determines the ACL categories. See `toAclCommand`. */
   readonly group: CommandGroup;
   /** The Redis version that added the command. */
   readonly since: string;
@@ -133,7 +132,7 @@ export interface CommandSpec extends BaseSpec {
   readonly hasUndeclaredKeys?: true;
   /** Limits its own work, and is exempt from the budget. */
   readonly isBounded?: true;
-  /** The permissions needed, if they do not follow from `keys`. May throw `CommandError`. */
+  /** The keys and channels needed, if they do not follow from `keys`. May throw `CommandError`. */
   readonly accesses?: (args: Args) => readonly Access[];
 }
 
@@ -176,14 +175,8 @@ export function fixedKeyIndexes(spec: BaseSpec, args: Args, offset: number): rea
   return indexes;
 }
 
-const ACL_CATEGORIES: Partial<Record<CommandGroup, string>> = {
-  generic: 'keyspace',
-  rkv: 'string',
-  'sorted-set': 'sortedset',
-};
-
 /**
- * Derives the flags and ACL categories of a typical command.
+ * Returns the group and flags of a typical command, from which its ACL categories follow.
  *
  * @param access - `write-denyoom` is a write that can add data, and is rejected on a full disk.
  * @param speed - The ACL category, `@fast` or `@slow`. `fast` also sets the flag of that name.
@@ -192,12 +185,9 @@ export function flagsAndAcl(
   group: CommandGroup,
   access: 'read' | 'write' | 'write-denyoom',
   speed: 'fast' | 'slow',
-): Pick<BaseSpec, 'group' | 'flags' | 'acl'> {
+): Pick<BaseSpec, 'group' | 'flags'> {
   const flags: CommandFlag[] = [access === 'read' ? 'readonly' : 'write'];
   if (access === 'write-denyoom') flags.push('denyoom');
   if (speed === 'fast') flags.push('fast');
-  const acl = [access === 'read' ? '@read' : '@write', `@${ACL_CATEGORIES[group] ?? group}`];
-  // Redis lists @keyspace first.
-  if (group === 'generic') acl.reverse();
-  return { group, flags, acl: [...acl, `@${speed}`] };
+  return { group, flags };
 }

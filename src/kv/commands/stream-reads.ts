@@ -232,7 +232,6 @@ export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
     flags: ['readonly', 'blocking', 'movablekeys'],
     keys: MOVABLE_KEYS,
     movableKeys: (args) => streamKeyIndexes('xread', args),
-    acl: [...SLOW_STREAM_READ.acl, '@blocking'],
     complexity: 'O(log N + M) with M entries returned',
     summary: 'Returns the entries after the given IDs from one or more streams.',
     usage: '[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]',
@@ -245,7 +244,6 @@ export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
     flags: ['write', 'blocking', 'movablekeys'],
     keys: MOVABLE_KEYS,
     movableKeys: (args) => streamKeyIndexes('xreadgroup', args),
-    acl: [...SLOW_STREAM_WRITE.acl, '@blocking'],
     complexity: 'O(log N + M) with M entries returned',
     summary: 'Delivers new or pending entries to a consumer of a group.',
     usage:

@@ -5,9 +5,11 @@ import { newStepBudget } from '../../common/glob.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
 import { errorReply, OK, type Reply } from '../../common/reply.js';
+import { DEFAULT_USER } from '../../common/users.js';
 import type { Access } from '../access/access.js';
+import { REDIS } from '../access/categories.js';
 import { commandAccesses } from '../access/command-accesses.js';
-import type { Permissions } from '../access/permissions.js';
+import { type Denial, denialText, type Permissions } from '../access/permissions.js';
 import { arg, optionToken } from '../commands/args.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
 import { NOT_AN_INTEGER } from '../txn/errors.js';
@@ -29,8 +31,12 @@ const SERVER_COMMANDS =
 const UNWIND_STEPS = 20_000;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
-const noPermission = (denied: string): Reply =>
-  errorReply('NOT_ALLOWED', `NOPERM the script's user has no permission to ${denied}`);
+
+/** For a command that `#callLocal` runs. */
+const localAccesses = (tokens: Args): Access[] =>
+  [REDIS.ping, REDIS.echo, REDIS.select, REDIS.time]
+    .filter(({ name }) => name === lowercase(tokens[0]))
+    .map((command) => ({ kind: 'run', commands: [command], firstArg: tokens[1] }));
 
 export class Invocation {
   protocol: Protocol = 2;
@@ -89,7 +95,8 @@ export class Invocation {
     if (this.#permissions === null) return true;
     const spec = this.#resolve(tokens);
     const name = lowercase(tokens[0]);
-    if (spec === undefined) return !SERVER_COMMANDS.test(name);
+    if (spec === undefined)
+      return !SERVER_COMMANDS.test(name) && this.#findDenied(() => localAccesses(tokens)) === null;
     const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
     return fitsArity(spec, args) && this.#findDenied(() => commandAccesses(spec, args)) === null;
   }
@@ -99,14 +106,19 @@ export class Invocation {
     if (this.abandonedBy !== null) return ABANDONED;
     if (this.mode === 'none') return NOT_ALLOWED;
     const spec = this.#resolve(tokens);
-    if (spec === undefined) return this.#callLocal(lowercase(tokens[0]), tokens.slice(1));
+    if (spec === undefined) {
+      const denial = this.#permissions?.findDenied(localAccesses(tokens));
+      return denial
+        ? this.#noPermission(denial)
+        : this.#callLocal(lowercase(tokens[0]), tokens.slice(1));
+    }
     const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
     if (!fitsArity(spec, args)) return WRONG_ARITY;
     if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.mode === 'read' && isWrite(spec)) return READ_ONLY;
     try {
       const denied = this.#findDenied(() => commandAccesses(spec, args));
-      if (denied !== null) return noPermission(denied);
+      if (denied !== null) return this.#noPermission(denied);
       return this.#txn.call({ name: spec.name, database: this.#database, args });
     } catch (thrown) {
       this.abandonedBy = thrown;
@@ -114,11 +126,16 @@ export class Invocation {
     }
   }
 
-  #findDenied(accesses: () => Iterable<Access>): string | null {
+  #noPermission(denial: Denial): Reply {
+    const text = denialText(this.#txn.scriptIdentity?.user || DEFAULT_USER, denial);
+    return errorReply('NOT_ALLOWED', `ERR ACL failure in script: ${text}`);
+  }
+
+  #findDenied(accesses: () => Iterable<Access>): Denial | null {
     if (this.#permissions === null) return null;
     const budget = newStepBudget();
     const available = budget.remaining;
-    const denied = this.#permissions.findDenied([...accesses()], budget);
+    const denied = this.#permissions.findDenied(accesses(), budget);
     this.charge(available - budget.remaining);
     return denied;
   }

@@ -4,6 +4,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
+import { type CommandRuleCheck, isAdministrator } from '../../common/acl-rules.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
@@ -36,6 +37,7 @@ interface AccessControlDeps {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly store: UserStore;
+  readonly checkCommandRule: CommandRuleCheck;
   /** Whether the cluster has or will have users, even if the local metadata shows none yet. */
   readonly expectsUsers: boolean;
 }
@@ -89,6 +91,7 @@ export class AccessControl {
     if (!deps.expectsUsers) this.#records.set(DEFAULT_USER, IMPLICIT_USER);
     this.users = new UserService({
       hasher: this.#hasher,
+      checkCommandRule: deps.checkCommandRule,
       read: (timeoutMs) => this.#refresh(timeoutMs),
       update: deps.store.update,
       audit: (fields) => deps.logger.info({ audit: true, ...fields }, 'changed users'),
@@ -227,8 +230,7 @@ export class AccessControl {
     if (!record?.enabled || !(record.noPassword || record.passwordHashes.includes(login.hash)))
       return null;
     // Administrators must be able to inspect a cluster that has lost its quorum.
-    if (!this.#isConfirmed && (record.noPassword || !record.rights.includes('admin')))
-      return NOT_LOADED;
+    if (!this.#isConfirmed && (record.noPassword || !isAdministrator(record))) return NOT_LOADED;
     const callers = this.#callers.get(login.user) ?? new Map<string, Caller>();
     let caller = callers.get(login.hash);
     if (caller === undefined) {

@@ -2,12 +2,12 @@
 
 import type { Routed } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
-import { newStepBudget, type StepBudget } from '../../common/glob.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import { DEFAULT_USER, type Grants } from '../../common/users.js';
-import { type Access, scanPrefix } from '../../kv/access/access.js';
+import { type Access, run, scanPrefix } from '../../kv/access/access.js';
+import { REDIS } from '../../kv/access/categories.js';
 import { commandAccesses } from '../../kv/access/command-accesses.js';
-import { Permissions } from '../../kv/access/permissions.js';
+import { type Denial, Permissions } from '../../kv/access/permissions.js';
 import {
   type BatchMember,
   batchRequest,
@@ -18,17 +18,33 @@ import {
 } from '../../kv/request.js';
 
 const CHANGED = new RkvError('NOT_READY', "the user's permissions have changed; retry the request");
-const LOG_ENTRY: readonly Access[] = [{ kind: 'log-entry' }];
+
+/** A `NOT_ALLOWED` error with the details that Redis's replies and ACL LOG need. */
+export interface PermissionError extends RkvError {
+  readonly user: string;
+  readonly denial: Denial;
+}
+
+export const isPermissionError = (error: RkvError): error is PermissionError => 'denial' in error;
 
 function* requestAccesses(request: Request): Iterable<Access> {
-  if (request.kind === 'once') {
-    yield* requestAccesses(request.command);
-    yield { kind: 'idempotency-key' };
-  } else if (request.kind !== 'command') {
-    if (request.kind === 'batch')
-      for (const { key } of request.watched) yield { kind: 'read', name: key };
+  if (request.kind === 'command') yield* commandAccesses(request.spec, request.args);
+  else if (request.kind === 'once') {
+    let isWrite = false;
+    for (const access of requestAccesses(request.command)) {
+      isWrite ||= access.kind === 'write';
+      yield access;
+    }
+    // The reply is stored, which a read-only user must not be able to cause.
+    if (!isWrite) yield run(REDIS.set);
+  } else {
+    if (request.kind === 'batch') {
+      yield run(REDIS.multi, REDIS.exec);
+      for (const { key } of request.watched)
+        yield* [run(REDIS.watch), { kind: 'read', name: key } as const];
+    }
     for (const member of request.members) yield* requestAccesses(member);
-  } else yield* commandAccesses(request.spec, request.args);
+  }
 }
 
 /** Clients cannot forge the result, because their idempotency keys contain no NUL. */
@@ -80,12 +96,15 @@ export class Caller {
   }
 
   /** Returns `UNAUTHENTICATED`, `NOT_ALLOWED` or `NOT_READY`, or null if all accesses are allowed. */
-  check(accesses: readonly Access[], budget?: StepBudget): RkvError | null {
-    if (this.#rejection !== null) return this.#rejection;
-    const denied = this.#permissions.findDenied(accesses, budget);
-    return denied === null
-      ? null
-      : new RkvError('NOT_ALLOWED', `user '${this.user}' has no permission to ${denied}`);
+  check(accesses: readonly Access[]): RkvError | null {
+    return this.#rejection ?? this.#toError(this.#permissions.findDenied(accesses));
+  }
+
+  #toError(denial: Denial | null): PermissionError | null {
+    if (denial === null) return null;
+    const { user } = this;
+    const message = `user '${user}' has no permission to ${denial.action}`;
+    return Object.assign(new RkvError('NOT_ALLOWED', message), { user, denial });
   }
 
   /** Like `check`, for a validated request. Route the request through `scope` afterwards. */
@@ -99,30 +118,20 @@ export class Caller {
     const isLarge = request.argumentCount > ITEMS_PER_STEP;
     const verdict = isLarge ? this.#verdicts.get(request) : undefined;
     if (verdict !== undefined) return verdict;
-    const budget = newStepBudget();
-    let denial: RkvError | null = null;
-    let batch: Access[] = [];
-    for (const access of requestAccesses(request)) {
-      if (batch.length === ITEMS_PER_STEP) {
-        denial = this.check(batch, budget);
-        if (denial !== null) break;
-        batch = [];
-        yield;
-      }
-      batch.push(access);
-    }
-    // A write reaches a shard's log even if it touches no key, as an empty EXEC does.
-    if (batch.length === 0 && request.isWrite) return this.check(LOG_ENTRY);
-    denial ??= this.check(batch, budget);
+    const denial = this.#toError(
+      yield* this.#permissions.findDeniedInSteps(requestAccesses(request)),
+    );
     if (isLarge) this.#verdicts.set(request, denial);
     return this.#rejection ?? denial;
   }
 
-  /** Throws the error of `check`. */
+  /** Throws the error of `check`, unless the user may GET the key, or SCAN and GET the prefix. */
   requireRead(target: { readonly key: Uint8Array } | { readonly prefix: Uint8Array }): void {
-    const error = this.check([
-      'key' in target ? { kind: 'read', name: target.key } : scanPrefix(target.prefix),
-    ]);
+    const error = this.check(
+      'key' in target
+        ? [run(REDIS.get), { kind: 'read', name: target.key }]
+        : [run(REDIS.scan, REDIS.get), scanPrefix(target.prefix)],
+    );
     if (error !== null) throw error;
   }
 

@@ -1,5 +1,5 @@
 /** Password hashing with scrypt (RFC 7914). */
-import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { RkvError } from '../../common/errors.js';
 import { MAX_PASSWORD_BYTES } from '../../common/users.js';
 import { FairQueue } from '../fair-queue.js';
@@ -7,6 +7,8 @@ import { FairQueue } from '../fair-queue.js';
 /** 32 MiB and roughly 100 ms per hash. The prefix records this, so that it can be raised. */
 const COST = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
 const PREFIX = 'scrypt:15:8:1:';
+/** Marks a hash of the password's SHA-256 digest, which is all that the rule `#digest` supplies. */
+const OF_DIGEST = ':sha256';
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 const MAX_QUEUED = 64;
@@ -14,13 +16,19 @@ const MAX_QUEUED = 64;
 const ADMINISTRATORS = '';
 
 const format = (salt: Buffer, key: Buffer): string =>
-  PREFIX + Buffer.concat([salt, key]).toString('base64url');
+  PREFIX + Buffer.concat([salt, key]).toString('base64url') + OF_DIGEST;
+
+/** A password, or only its SHA-256 digest. */
+export type Secret = Uint8Array | { readonly digest: Uint8Array };
+
+const digestOf = (secret: Secret): Uint8Array =>
+  'digest' in secret ? secret.digest : createHash('sha256').update(secret).digest();
 
 /** Checked in place of a missing user's hash, so that the timing does not reveal who exists. */
 export const DUMMY_HASH = format(Buffer.alloc(SALT_BYTES), Buffer.alloc(KEY_BYTES));
 
 export const isPasswordHash = (text: string): boolean =>
-  text.startsWith(PREFIX) && /^[\w-]{64}$/.test(text.slice(PREFIX.length));
+  text.startsWith(PREFIX) && /^[\w-]{64}(:sha256)?$/.test(text.slice(PREFIX.length));
 
 export const tooManyLogins = (): RkvError =>
   new RkvError('OVERLOADED', 'too many logins are in progress; retry later');
@@ -30,22 +38,24 @@ export class PasswordHasher {
   readonly #queue = new FairQueue(1, MAX_QUEUED);
 
   /** @throws {RkvError} `USAGE` for an empty or very long password, or `OVERLOADED`. */
-  async hash(password: Uint8Array): Promise<string> {
-    if (password.length === 0 || password.length > MAX_PASSWORD_BYTES)
+  async hash(password: Secret): Promise<string> {
+    if ('length' in password && (password.length === 0 || password.length > MAX_PASSWORD_BYTES))
       throw new RkvError('USAGE', `a password must have 1 to ${MAX_PASSWORD_BYTES} bytes`);
     const salt = randomBytes(SALT_BYTES);
-    return format(salt, await this.#derive(password, salt, ADMINISTRATORS));
+    return format(salt, await this.#derive(digestOf(password), salt, ADMINISTRATORS));
   }
 
   /** Returns the hash that the password matches, or null. Rejects with `OVERLOADED`. */
   async findMatch(
-    password: Uint8Array,
+    password: Secret,
     hashes: readonly string[],
     host = ADMINISTRATORS,
   ): Promise<string | null> {
     for (const hash of hashes) {
-      const stored = Buffer.from(hash.slice(PREFIX.length), 'base64url');
-      const key = await this.#derive(password, stored.subarray(0, SALT_BYTES), host);
+      const input = hash.endsWith(OF_DIGEST) ? digestOf(password) : password;
+      if ('digest' in input) continue;
+      const stored = Buffer.from(hash.slice(PREFIX.length).replace(OF_DIGEST, ''), 'base64url');
+      const key = await this.#derive(input, stored.subarray(0, SALT_BYTES), host);
       if (timingSafeEqual(key, stored.subarray(SALT_BYTES))) return hash;
     }
     return null;

@@ -1,6 +1,8 @@
 /** The access level of each HTTP route and RPC. Access is denied by default. */
 
+import { adminCommand, CLUSTER_ADMIN } from '../../common/acl-rules.js';
 import type { RkvError } from '../../common/errors.js';
+import { run } from '../../kv/access/access.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
 import { commandsOf, type Request } from '../../kv/request.js';
 import type { Caller } from './caller.js';
@@ -105,7 +107,7 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
   ...rules('admin', 'DELETE /v1/', ['nodes/:id', 'nodes/:id/drain']),
 ]);
 
-/** The data commands that need the admin right, and so appear in the audit log. */
+/** The data commands that appear in the audit log, like those in the category `@admin`. */
 export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   'flushdb',
   'flushall',
@@ -120,8 +122,23 @@ export function adminCommandsIn(request: Request): ReadonlySet<string> {
   return names;
 }
 
-export const checkRule = (
+/** The admin RPCs that also need the Redis command with the same effect. */
+const EQUIVALENTS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    'acl|setuser': ['AddUser', 'UpdateUser', 'ImportUsers', 'StartRestore', 'FinishRestore'],
+    'acl|deluser': ['RemoveUser'],
+    'acl|list': ['ListUsers', 'ExportUsers', 'OpenBackup'],
+    'config|get': ['Options'],
+  }).flatMap(([command, names]) => names.map((name) => [`/rkv.v1.Admin/${name}`, command])),
+);
+
+/** @param action - The path of an RPC, or the method and URL of an HTTP request. */
+export function checkRule(
   caller: Caller,
   rule: Exclude<Rule, 'public'>,
   action: string,
-): RkvError | null => caller.check(rule === 'admin' ? [{ kind: 'admin', action }] : []);
+): RkvError | null {
+  if (rule === 'user') return caller.check([]);
+  const name = EQUIVALENTS.get(action);
+  return caller.check([run(CLUSTER_ADMIN, ...(name === undefined ? [] : [adminCommand(name)]))]);
+}

@@ -1,15 +1,18 @@
 /** Validates and commits changes to users. */
+
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { MetaReply, UserTable } from '../../cluster/metadata/cluster-metadata.js';
 import type { UserUpdate } from '../../cluster/metadata/users.js';
+import { type CommandRuleCheck, parseSelector } from '../../common/acl-rules.js';
 import { RkvError } from '../../common/errors.js';
 import {
   ADMIN_USER,
   ALL_GRANTS,
   DEFAULT_USER,
+  type Grants,
   NO_GRANTS,
-  RIGHTS,
+  PRESETS,
   type User,
   type UserChange,
   type UserRecord,
@@ -25,13 +28,17 @@ export interface UserStore {
 
 interface UserServiceDeps extends UserStore {
   readonly hasher: PasswordHasher;
+  readonly checkCommandRule: CommandRuleCheck;
   readonly audit: (fields: Readonly<Record<string, unknown>>) => void;
 }
+
+export type EditTools = Pick<UserServiceDeps, 'hasher' | 'checkCommandRule'>;
 
 type Edit = Partial<Pick<UserUpdate, 'put' | 'remove'>>;
 
 const TIMEOUT_MS = 4000;
 const MAX_ATTEMPTS = 32;
+const MAX_RIGHTS = 1024;
 const MAX_PATTERNS = 64;
 const MAX_PATTERN_BYTES = 256;
 /** A wrong password is checked against each of them. */
@@ -42,6 +49,7 @@ export const blankUser = (name: string): UserRecord => ({
   enabled: false,
   noPassword: false,
   ...NO_GRANTS,
+  rights: ['-@all'],
   passwordHashes: [],
 });
 
@@ -70,8 +78,27 @@ const isList = (list: unknown, maxLength: number, isValid: (item: string) => boo
 const isPattern = (text: string): boolean =>
   /^[^\s\p{Cc}\p{Cs}\uFFFD]+$/u.test(text) && Buffer.byteLength(text) <= MAX_PATTERN_BYTES;
 
+function validatePatterns({ readKeys, writeKeys, channels }: Grants): void {
+  ensure(
+    [readKeys, writeKeys, channels].every((list) => isList(list, MAX_PATTERNS, isPattern)),
+    `a user may have ${MAX_PATTERNS} patterns of each kind, each 1 to ${MAX_PATTERN_BYTES} bytes of UTF-8 without spaces or control characters`,
+  );
+}
+
+function validateRight(right: string, check: CommandRuleCheck): void {
+  let problem: string | null =
+    `expected ${PRESETS.join(', ')}, or a lowercase rule such as +get or -@dangerous`;
+  if (PRESETS.includes(right)) return;
+  if (right.startsWith('(')) {
+    const selector = parseSelector(right, check);
+    problem = typeof selector === 'string' ? selector : null;
+    if (typeof selector !== 'string') validatePatterns(selector);
+  } else if (/^[+-]/.test(right) && right === right.toLowerCase()) problem = check(right);
+  ensure(problem === null, `invalid right '${right.slice(0, 128)}': ${problem}`);
+}
+
 /** Checks the types too, because a malformed record would be replicated to every node. */
-function validateUser(user: UserRecord): void {
+function validateUser(user: UserRecord, check: CommandRuleCheck): void {
   const {
     name,
     enabled,
@@ -93,13 +120,11 @@ function validateUser(user: UserRecord): void {
     'enabled and noPassword must be booleans',
   );
   ensure(
-    isList(rights, RIGHTS.length, (right) => RIGHTS.some((known) => known === right)),
-    `rights must be a list of ${RIGHTS.join(', ')}`,
+    isList(rights, MAX_RIGHTS, Boolean),
+    `rights must be a list of at most ${MAX_RIGHTS} rules`,
   );
-  ensure(
-    [readKeys, writeKeys, channels].every((list) => isList(list, MAX_PATTERNS, isPattern)),
-    `a user may have ${MAX_PATTERNS} patterns of each kind, each 1 to ${MAX_PATTERN_BYTES} bytes of UTF-8 without spaces or control characters`,
-  );
+  for (const right of rights) validateRight(right, check);
+  validatePatterns(user);
   ensure(
     isList(passwordHashes, MAX_PASSWORDS, isPasswordHash),
     `a user may have at most ${MAX_PASSWORDS} passwords, hashed with scrypt`,
@@ -125,11 +150,11 @@ export class UserService {
   async edit(
     actor: string,
     name: string,
-    edit: (user: UserRecord, hasher: PasswordHasher) => Promise<UserRecord>,
+    edit: (user: UserRecord, tools: EditTools) => Promise<UserRecord>,
   ): Promise<void> {
     await this.#commit(actor, async (users) => {
       const current = users.size === 0 && name === DEFAULT_USER ? IMPLICIT_USER : users.get(name);
-      return { put: [await edit(current ?? blankUser(name), this.#deps.hasher)] };
+      return { put: [await edit(current ?? blankUser(name), this.#deps)] };
     });
   }
 
@@ -139,7 +164,10 @@ export class UserService {
     const { put } = await this.#commit(actor, async (users) => {
       const existing = users.get(name);
       const passwordHashes = existing?.passwordHashes ?? [];
-      const user = await this.#apply({ ...blankUser(name), enabled: true, passwordHashes }, change);
+      const user = await this.#apply(
+        { ...blankUser(name), ...NO_GRANTS, enabled: true, passwordHashes },
+        change,
+      );
       if (existing === undefined || isDeepStrictEqual(existing, user)) return { put: [user] };
       throw new RkvError('CONFLICT', `user '${name}' already exists`, {
         hint: `rkv user update ${name}`,
@@ -204,7 +232,7 @@ export class UserService {
         new Map(records.map((user) => [user.name, user])),
       );
       if (put.length + remove.length === 0) return { put, remove };
-      put.forEach(validateUser);
+      for (const user of put) validateUser(user, this.#deps.checkCommandRule);
       const entry = { user: actor, put: put.map(withoutSecrets), remove };
       const reply = await update(
         { requestId: randomUUID(), ifVersion: version, put, remove },

@@ -8,6 +8,7 @@ import { RkvError } from '../../common/errors.js';
 import type { Options } from '../../config/options.js';
 import { readPasswordFile } from '../../config/password-file.js';
 import { AccessControl } from '../auth/access-control.js';
+import { checkCommandRule } from '../resp/commands/table.js';
 import type { NodeContext } from './context.js';
 import { toNodeError } from './errors.js';
 
@@ -36,6 +37,7 @@ export function startAccessControl(
     clock,
     logger,
     expectsUsers,
+    checkCommandRule,
     store: {
       async read(timeoutMs) {
         const { users = NO_USERS } = await readLatestMetadata(cluster, timeoutMs);

@@ -1,27 +1,16 @@
 /** Maps Redis commands and connection state to the accesses that a caller must be allowed. */
 
+import type { AclCommand } from '../../common/acl-rules.js';
 import { RkvError } from '../../common/errors.js';
 import { bulk } from '../../common/reply.js';
-import { type Access, SCAN_ALL, scanPrefix } from '../../kv/access/access.js';
+import { type Access, run, SCAN_ALL, scanPrefix } from '../../kv/access/access.js';
+import { REDIS } from '../../kv/access/categories.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { NotReplayableError, Request } from '../../kv/request.js';
-import type { Caller } from '../auth/caller.js';
+import { type Caller, isPermissionError } from '../auth/caller.js';
 import { ADMIN_COMMANDS } from '../auth/rules.js';
 import type { Client } from './client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
-
-/** Local commands that reveal no keys and affect no other client. */
-const FOR_ANY_USER: ReadonlySet<string> = new Set(
-  Object.entries({
-    '': 'ping echo select info time wait waitaof command readonly readwrite asking multi exec discard unwatch unsubscribe punsubscribe sunsubscribe',
-    'acl|': 'whoami cat genpass',
-    'client|':
-      'id info setname getname setinfo reply no-evict no-touch tracking trackinginfo getredir caching',
-    'cluster|': 'slots shards nodes info myid myshardid links keyslot',
-    'command|': 'count info docs list getkeys getkeysandflags',
-    'pubsub|': 'numpat',
-  }).flatMap(([container, names]) => names.split(' ').map((name) => container + name)),
-);
 
 type Accesses = (args: Args) => readonly Access[];
 
@@ -32,6 +21,7 @@ const each =
 const listChannels: Accesses = ([name = bulk('*')]) => [{ kind: 'subscribe-pattern', name }];
 const allKeys: Accesses = () => [SCAN_ALL];
 
+/** The keys and channels that local commands reveal. */
 const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
   Object.entries({
     watch: each('read'),
@@ -44,17 +34,8 @@ const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
     'pubsub|shardnumsub': each('subscribe'),
     'pubsub|channels': listChannels,
     'pubsub|shardchannels': listChannels,
-    'script|kill': (): Access[] => [{ kind: 'script' }],
   }),
 );
-
-/** A local command needs the admin right unless this file says otherwise. */
-export function needsAdmin({ spec, fullName }: RegisteredCommand): boolean {
-  if (spec.kind === 'data') return ADMIN_COMMANDS.has(fullName);
-  if (spec.kind === 'local' && spec.dataSpec !== undefined) return false;
-  const isListed = FOR_ANY_USER.has(fullName) || LOCAL_ACCESSES.has(fullName);
-  return !isListed && spec.name !== 'help' && !spec.flags.includes('no_auth');
-}
 
 /**
  * Returns null if the client may run the command.
@@ -71,37 +52,49 @@ export function authorize(
   if (caller.isUnrestricted || spec.flags.includes('no_auth')) return null;
   if (!caller.isAuthenticated) return caller.check([]);
   if (request !== null) return request instanceof RkvError ? request : caller.checkRequest(request);
-  if (needsAdmin(entry)) return caller.check([{ kind: 'admin', action: fullName }]);
   const accesses =
     (spec.kind === 'local' && spec.dataSpec?.accesses) || LOCAL_ACCESSES.get(fullName);
-  return caller.check(accesses?.(args) ?? []);
+  return caller.check([
+    { kind: 'run', commands: [entry.acl], firstArg: args[0] },
+    ...(accesses?.(args) ?? []),
+  ]);
 }
 
-/** Logs a command's use of the admin right, if any. */
+/** Adds a denial to ACL LOG, and an administrative command to the audit log. */
 export function audit(
-  { auth }: RespContext,
-  { caller, address }: Client,
+  { auth, aclLog }: RespContext,
+  client: Client,
   entry: RegisteredCommand,
   request: Request | RkvError | null,
   denial: RkvError | null,
 ): void {
+  const { caller, address } = client;
+  if (denial !== null && isPermissionError(denial)) aclLog.add(client, denial.user, denial.denial);
   if (request !== null && !(request instanceof RkvError)) {
     auth.auditRequest(caller, address, request, denial);
     return;
   }
   const { command: wrapped = '' } = (request ?? {}) as Partial<NotReplayableError>;
   if (ADMIN_COMMANDS.has(wrapped)) auth.audit(caller, address, wrapped, denial);
-  else if (needsAdmin(entry)) auth.audit(caller, address, entry.fullName, denial);
+  else if (ADMIN_COMMANDS.has(entry.fullName) || entry.acl.categories.includes('admin'))
+    auth.audit(caller, address, entry.fullName, denial);
 }
+
+const listening = (
+  command: AclCommand,
+  kind: 'subscribe' | 'subscribe-pattern',
+  names: Iterable<string>,
+): Access[] => [...names].flatMap((name) => [run(command), { kind, name: bulk(name) }]);
 
 /** Whether the client may still receive what it has subscribed to or is monitoring. */
 export function mayKeepListening({ caller, isMonitor, subscriber, tracker }: Client): boolean {
   const { channel = [], shard = [], pattern = [] } = subscriber?.names ?? {};
   const accesses = [
-    ...each('subscribe')([...channel, ...shard].map(bulk)),
-    ...each('subscribe-pattern')([...pattern].map(bulk)),
     ...Array.from(tracker?.prefixes ?? [], (prefix) => scanPrefix(bulk(prefix))),
+    ...listening(REDIS.subscribe, 'subscribe', channel),
+    ...listening(REDIS.ssubscribe, 'subscribe', shard),
+    ...listening(REDIS.psubscribe, 'subscribe-pattern', pattern),
   ];
-  if (isMonitor) accesses.push({ kind: 'admin', action: 'monitor' });
+  if (isMonitor) accesses.push(run(REDIS.monitor));
   return accesses.length === 0 || caller.check(accesses) === null;
 }

@@ -3,7 +3,10 @@
  * LOADING, so those prefixes are used only if the command was definitely not applied. A write with
  * an unknown outcome has its own prefix, which no client retries.
  */
+
 import type { ErrorCode, RkvError } from '../../common/errors.js';
+import { denialText } from '../../kv/access/permissions.js';
+import { isPermissionError } from '../auth/caller.js';
 
 export const UNKNOWN_OUTCOME = 'UNKNOWNOUTCOME';
 
@@ -24,6 +27,7 @@ const PREFIX: Partial<Record<ErrorCode, string>> = {
 /** Formats an error reply, without the leading `-`. */
 export function errorText(error: RkvError): string {
   if (error.code === 'UNAUTHENTICATED') return 'NOAUTH Authentication required.';
+  if (isPermissionError(error)) return `NOPERM ${denialText(error.user, error.denial)}`;
   const prefix = PREFIX[error.code] ?? 'ERR';
   const shard = error.details.shard === undefined ? '' : ` (shard ${error.details.shard})`;
   switch (error.kind) {

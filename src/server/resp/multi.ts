@@ -27,15 +27,16 @@ const KEYSPACE_WIDE_ERROR =
 const QUEUED_OVERHEAD_BYTES = 128;
 
 const EXEC_ARITY_ERROR = wrongArityText('exec');
+const EXEC_DENIED = /^NOPERM .* 'exec' command$/;
 
 /**
  * Aborts any open transaction after an invalid command, or discards it after an invalid EXEC.
  * Returns the error to send.
  */
 export function flagTransactionError(client: Client, errorMessage: string): string {
-  if (errorMessage === EXEC_ARITY_ERROR) {
+  if (errorMessage === EXEC_ARITY_ERROR || EXEC_DENIED.test(errorMessage)) {
     client.endTransaction();
-    return `EXECABORT Transaction discarded because of: ${errorMessage.slice('ERR '.length)}`;
+    return `EXECABORT Transaction discarded because of: ${errorMessage.replace(/^ERR /, '')}`;
   }
   if (client.transaction !== null) client.transaction.aborted = true;
   return errorMessage;

@@ -7,11 +7,13 @@
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { RoutedResponse, Router } from '../../cluster/router/types.js';
+import type { AclCommand } from '../../common/acl-rules.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import type { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { Command } from '../../common/request.js';
 import type { Semaphore } from '../../common/semaphore.js';
+import { toAclCommand } from '../../kv/access/categories.js';
 import {
   type Args,
   type BaseSpec,
@@ -22,6 +24,7 @@ import type { Request } from '../../kv/request.js';
 import type { AccessControl } from '../auth/access-control.js';
 import type { ClientPool } from '../client-pool.js';
 import type { RequestScheduler } from '../scheduler.js';
+import type { AclLog } from './acl-log.js';
 import type { Client, Clients, IdleSweeper } from './client.js';
 import { NameTable } from './codec/name-table.js';
 import type { CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
@@ -47,6 +50,7 @@ export interface RegisteredCommand {
   readonly spec: RespSpec;
   /** For example, `get` or `client|kill`. */
   readonly fullName: string;
+  readonly acl: AclCommand;
   /** Number of tokens before the arguments: 2 for a subcommand. */
   readonly nameTokens: 1 | 2;
   /** Whether the command has the `write` flag. */
@@ -82,6 +86,7 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
   return {
     spec,
     fullName,
+    acl: toAclCommand(fullName, spec),
     nameTokens,
     writes: spec.flags.includes('write'),
     isKeyspaceWide:
@@ -174,6 +179,7 @@ export interface RespContext {
   readonly tracking: Tracking;
   readonly settings: Settings;
   readonly slowlog: Slowlog;
+  readonly aclLog: AclLog;
   readonly pause: ClientPause;
   readonly scheduler: RequestScheduler;
   readonly inputQuota: InputQuota;

@@ -17,7 +17,9 @@ import { ApiMetrics } from '../../common/metrics.js';
 import { Semaphore } from '../../common/semaphore.js';
 import { TLS_HANDSHAKE_RECORD } from '../../common/tls.js';
 import { ClientPool } from '../client-pool.js';
+import { AclLog } from './acl-log.js';
 import { type Client, Clients, IdleSweeper, MAX_CLIENTS_ERROR, type Mode } from './client.js';
+import { formatClientLine } from './commands/client-list.js';
 import { RESP_SPECS } from './commands/table.js';
 import { Connection } from './connection.js';
 import { InputQuota } from './input-quota.js';
@@ -170,6 +172,7 @@ export function createContext(options: RespServerOptions): RespContext {
     tracking,
     settings,
     slowlog: new Slowlog(clock, settings, metrics),
+    aclLog: new AclLog(clock, settings, formatClientLine),
     pause,
     scheduler: options.scheduler,
     inputQuota: new InputQuota(atIterationEnd),

@@ -20,6 +20,7 @@ interface Setting {
 export const SLOWLOG_THRESHOLD = 'slowlog-log-slower-than';
 export const SLOWLOG_LENGTH = 'slowlog-max-len';
 export const LATENCY_THRESHOLD = 'latency-monitor-threshold';
+export const ACL_LOG_LENGTH = 'acllog-max-len';
 export const IDLE_TIMEOUT = 'timeout';
 export const TRACKING_MAX_KEYS = 'tracking-table-max-keys';
 
@@ -137,6 +138,8 @@ export class Settings {
       [SLOWLOG_THRESHOLD, number(10_000, -1)],
       [SLOWLOG_LENGTH, number(128, 0)],
       [LATENCY_THRESHOLD, number(0, 0)],
+      [ACL_LOG_LENGTH, number(128, 0)],
+      ['acl-pubsub-default', constant('resetchannels')],
       ...encodingThresholds(),
     ]);
   }

@@ -69,7 +69,7 @@ it("compiles a loaded script in its user's interpreter", () => {
 });
 
 it.each([
-  ['eval', READER, /^-NOPERM/],
+  ['eval', READER, /^-ERR ACL failure/],
   ['eval_ro', ALL_GRANTS, /not allowed from read-only scripts/],
 ])('checks the calls of an altered script: %s', (name, grants, error) => {
   const args = ["return redis.call('strlen', 'k')", '0'];

@@ -145,7 +145,7 @@ it.each([
   const scriptIdentity = { user: 'app', permissions: encoded };
   const request = { ...commandRequest(command('eval', script, 0)), scriptIdentity };
   expect(plain(filled(['app:1', 'other']).execute(request))).toEqual(
-    isAllowed ? [1, expect.any(Array)] : [null, expect.stringMatching(/^-NOPERM/)],
+    isAllowed ? [1, expect.any(Array)] : [null, expect.stringMatching(/^-ERR ACL failure/)],
   );
 });
 

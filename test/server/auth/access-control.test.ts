@@ -161,11 +161,16 @@ describe('changes', () => {
     ).rejects.toMatchObject(conflict);
     const { users } = (await withUsers()).auth;
     await expect(users.remove('x', ['admin', 'app'])).rejects.toMatchObject(conflict);
+    for (const rule of ['-@dangerous', '-acl|setuser'])
+      await expect(users.update('x', 'admin', { rights: ['+@all', rule] })).rejects.toMatchObject(conflict);
     await expect(users.update('x', 'admin', { enabled: false })).rejects.toMatchObject(conflict);
   });
 
   it.each([
     { rights: ['root'] },
+    { rights: ['-flushal'] },
+    { rights: ['-DEL'] },
+    { rights: ['(+get on)'] },
     { readKeys: '*' },
     { keys: ['*'] },
     { channels: ['a b'] },

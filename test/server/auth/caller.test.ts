@@ -1,3 +1,4 @@
+import { checkRule } from '../../../src/server/auth/rules.js';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
@@ -8,7 +9,7 @@ import type { MonoMs } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { ClusterStatus } from '../../../src/common/status.js';
-import { ALL_GRANTS, type Grants } from '../../../src/common/users.js';
+import { ALL_GRANTS, type Grants, NO_GRANTS } from '../../../src/common/users.js';
 import { isWrite } from '../../../src/kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
 import { toRequest } from '../../../src/kv/request.js';
@@ -117,7 +118,7 @@ describe('commands', () => {
     for (const line of ['rkv.exec 0', 'rkv.exec 0 0 get 1 k'])
       expect(reader.checkRequest(parse(line))).toBeNull();
     for (const line of ['rkv.once id get k', 'rkv.exec 0 0 rkv.once 3 id get k'])
-      expect(reader.checkRequest(parse(line))?.message).toMatch(/needs the write right/);
+      expect(reader.checkRequest(parse(line))?.message).toMatch(/run the 'set' command/);
   });
 
   it('can determine the accesses of every command', () => {
@@ -166,6 +167,73 @@ describe('commands', () => {
   });
 });
 
+const withRules = (rules: string) =>
+  new Caller('app', { ...ALL_GRANTS, rights: rules.split(/ (?![^(]*\))/) });
+
+describe('command rules', () => {
+  it.each([
+    ['-del', 'delex k'],
+    ['-del', 'delifeq k v'],
+    ['-@keyspace', 'delex k'],
+    ['-del', 'rkv.del k'],
+    ['-del', 'rkv.txn GET k ELSE DELETE k'],
+    ['-del', 'rkv.once id del k'],
+    ['-del', 'rkv.exec 0 0 rkv.del 1 k'],
+    ['-set', 'rkv.set k v'],
+    ['-set', 'rkv.txn PUT k v 0'],
+    ['-incrby', 'rkv.txn INCREMENT k 1'],
+    ['-get', 'rkv.get k'],
+    ['-get', 'rkv.del k IFEQ guess'],
+    ['-get', 'rkv.txn_ro VALUE k = guess'],
+    ['-get', 'rkv.scan a b'],
+    ['-mget', 'rkv.mget k'],
+    ['-scan', 'rkv.scan a b KEYSONLY'],
+    ['-scan', 'rkv.txn_ro COUNT a b = 0'],
+    ['-@transaction', 'rkv.txn_ro GET k'],
+    ['-multi', 'rkv.exec 0'],
+    ['-watch', 'rkv.exec 1 0 k 1'],
+    ['-@dangerous', 'rkv.purge k'],
+  ])('%s denies %s', (rule, line) => {
+    expect(withRules('+@all -@geo').checkRequest(parse(line))).toBeNull();
+    expect(withRules(`+@all ${rule}`).checkRequest(parse(line))?.code).toBe('NOT_ALLOWED');
+  });
+
+  it('lets -@write deny every write of a key', () => {
+    const caller = withRules('+@all -@write -@admin');
+    const allowed = COMMAND_TABLE.filter((spec) => isWrite(spec) && spec.group !== 'scripting')
+      .flatMap(({ name }) =>
+        [0, 1, 2, 3, 4, 5, 6, 7].map((count) => command(name, ...Array(count).fill('1'))),
+      )
+      .filter((each) => isAllowed(caller, each));
+    // With these arguments, the two transactions write nothing. The table above covers them.
+    expect(new Set(allowed.map(({ name }) => name))).toEqual(new Set(['rkv.txn', 'rkv.exec']));
+  });
+
+  it('needs one selector to allow a command and all of its keys', () => {
+    const caller = new Caller('app', { ...NO_GRANTS, rights: ['(~a +mget)', '(~b +mget +del)'] });
+    const lines = ['mget a', 'mget b', 'del b', 'mget a b', 'del a', 'get a'];
+    expect(lines.filter((line) => caller.checkRequest(parse(line)) === null)).toEqual(lines.slice(0, 3));
+  });
+
+  it.each([
+    ['+@all -@dangerous', 'DrainNode', false],
+    ['+@all -@dangerous +config|get +acl', 'AddUser', false],
+    ['+@all -acl', 'AddUser', false],
+    ['+@all -acl', 'DrainNode', true],
+    ['-@all +rkv.admin', 'DrainNode', true],
+    ['-@all +rkv.admin', 'ExportUsers', false],
+    ['admin', 'AddUser', true],
+  ])('%s allows the RPC %s: %s', (rules, name, isExpected) => {
+    const denial = checkRule(withRules(rules), 'admin', `/rkv.v1.Admin/${name}`);
+    expect(denial === null).toBe(isExpected);
+  });
+
+  it('lets a write-only user read no value', () => {
+    for (const line of ['getdel k', 'set k v GET', 'incr k'])
+      expect(withRules('write').checkRequest(parse(line))?.code).toBe('NOT_ALLOWED');
+  });
+});
+
 describe('scope', () => {
   const keyspace = new MemoryKeyspace();
   const router = new ScriptCache(
@@ -190,7 +258,7 @@ describe('scope', () => {
     "'keys','r*'",
     "'scan',0",
   ])('denies redis.call(%s)', (args) => {
-    expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(/^-NOPERM/);
+    expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(/^-ERR ACL failure in script/);
     expect(run(app, 'eval', `return redis.acl_check_cmd(${args})`, '0')).toBeNull();
   });
 

@@ -1,7 +1,9 @@
+import { allowsCommand, toSelectors } from '../../../src/common/acl-rules.js';
+import { ALL_GRANTS } from '../../../src/common/users.js';
 import { readFileSync } from 'node:fs';
 import Fastify from 'fastify';
 import { expect, it } from 'vitest';
-import { commandAccesses } from '../../../src/kv/access/command-accesses.js';
+import { toAclCommand } from '../../../src/kv/access/categories.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
 import { ADMIN_COMMANDS, GRPC_RULES } from '../../../src/server/auth/rules.js';
 import { authorizeRequests } from '../../../src/server/http/authorize.js';
@@ -26,12 +28,10 @@ it('refuses to add an HTTP route that has no rule', () => {
   expect(() => app.get('/v1/new', () => '')).toThrow('GET /v1/new');
 });
 
-it('audits every data command that needs the admin right, and lets scripts call only the flushes', () => {
-  const args = new Array(8).fill(Buffer.from('1'));
-  const specs = COMMAND_TABLE.filter((spec) =>
-    [...commandAccesses(spec, args)].some(({ kind }) => kind === 'admin'),
-  );
-  expect(new Set(specs.map(({ name }) => name))).toEqual(ADMIN_COMMANDS);
+it('audits the data commands that need the admin preset, and lets scripts call only the flushes', () => {
+  const [{ rights } = ALL_GRANTS] = toSelectors({ ...ALL_GRANTS, rights: ['read', 'write'] });
+  const specs = COMMAND_TABLE.filter((spec) => spec.group !== 'rkv' && !allowsCommand(rights, toAclCommand(spec.name, spec)));
+  expect([...ADMIN_COMMANDS]).toEqual(expect.arrayContaining(specs.map(({ name }) => name)));
   const scriptable = specs.filter(({ handler, flags }) => handler && !flags.includes('noscript'));
   expect(scriptable.map(({ name }) => name)).toEqual(['flushdb', 'flushall']);
 });

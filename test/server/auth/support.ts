@@ -3,6 +3,7 @@ import { type UserUpdate, updateUsers } from '../../../src/cluster/metadata/user
 import { type Clock, systemClock } from '../../../src/common/clock.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { AccessControl } from '../../../src/server/auth/access-control.js';
+import { checkCommandRule } from '../../../src/server/resp/commands/table.js';
 
 /** A metadata group without Raft. */
 export class MemoryUserStore {
@@ -34,6 +35,7 @@ export function memoryAccessControl({
     clock,
     store,
     expectsUsers,
+    checkCommandRule,
     logger: { info: write, warn: write },
   });
   return { auth, store, log };

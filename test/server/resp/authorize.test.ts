@@ -1,7 +1,8 @@
+import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
-import { needsAdmin } from '../../../src/server/resp/authorize.js';
+import { REDIS } from '../../../src/kv/access/categories.js';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
 import { CommandRegistry } from '../../../src/server/resp/registry.js';
 import { startRespServer } from '../../../src/server/resp/server.js';
@@ -39,7 +40,7 @@ beforeEach(async () => {
     clock,
   });
   admin = await open('admin');
-  await run(admin, 'ACL SETUSER app on nopass ~app:* %R~shared:* &news.* +@all -@admin');
+  await run(admin, 'ACL SETUSER app on nopass ~app:* %R~shared:* &news.* +@all -@admin -script|flush');
   app = await open('app');
 });
 
@@ -116,10 +117,9 @@ describe('before login', () => {
 });
 
 describe('permissions', () => {
-  it('needs the admin right for all that Redis marks as administrative', () => {
-    expect(
-      ENTRIES.filter((entry) => entry.spec.acl.includes('@admin') && !needsAdmin(entry)),
-    ).toEqual([]);
+  it('checks its own calls with the categories of their Redis equivalents', () => {
+    for (const command of Object.values(REDIS))
+      expect(ENTRIES.find(({ fullName }) => fullName === command.name)?.acl).toEqual(command);
   });
 
   it.each([
@@ -180,10 +180,10 @@ describe('permissions', () => {
   it.each(['SCRIPT FLUSH', 'CONFIG RESETSTAT'])(
     'logs a queued %s as denied if the right is gone by EXEC',
     async (line) => {
-      await run(admin, 'ACL SETUSER app +@admin');
+      await run(admin, 'ACL SETUSER app +@admin +script');
       node.log.length = 0;
       await app.pipeline([['MULTI'], line.split(' ')]);
-      await run(admin, 'ACL SETUSER app -@admin');
+      await run(admin, 'ACL SETUSER app -@admin -script');
       await run(app, 'EXEC');
       expect(node.log.filter((entry) => 'client' in entry)).toMatchObject([
         { action: 'acl|setuser' },
@@ -257,15 +257,13 @@ describe('revocation', () => {
 });
 
 describe('ACL', () => {
-  const APP = 'user app on nopass ~app:* %R~shared:* &news.* -@all +@read +@write';
+  const APP = 'user app on nopass sanitize-payload ~app:* %R~shared:* resetchannels &news.* +@all -@admin -script|flush';
 
   it.each([
-    '-get',
-    '+get',
-    '-@dangerous',
-    '+@string',
-    '-@scripting',
-    '(~x)',
+    '-flushal',
+    '-rkv.get',
+    '+@strings',
+    '(~x on)',
     '#abc',
     '%X~a',
     'nonsense',
@@ -286,7 +284,7 @@ describe('ACL', () => {
     ]);
     await run(admin, 'ACL SETUSER default <secret1');
     await first.whenClosed();
-    await run(admin, 'ACL SETUSER default reset on >secret2');
+    await run(admin, 'ACL SETUSER default reset on >secret2 +acl|whoami');
     expect(await run(second, 'AUTH secret1')).toMatch(/^-WRONGPASS/);
     expect(await run(second, 'ACL WHOAMI')).toBe('default');
     await run(admin, 'ACL DRYRUN app AUTH secret3');
@@ -301,14 +299,37 @@ describe('ACL', () => {
     expect(shown).not.toMatch(/secret|scrypt/);
   });
 
+  it('accepts the SHA-256 digest of a password in place of the password', async () => {
+    const digest = (password: string) => createHash('sha256').update(password).digest('hex');
+    await run(admin, `ACL SETUSER app #${digest('one')} >two !${digest('two')}`);
+    expect(await run(await open(), 'AUTH app one')).toBe('+OK');
+    expect(await node.auth.users.records()).toMatchObject([{}, { passwordHashes: [expect.not.stringContaining(digest('one'))] }]);
+  });
+
+  it('lists presets as the rules that they stand for', async () => {
+    await node.auth.users.update('test', 'app', { rights: ['read', 'write', '-del'] });
+    const rules = (await run(admin, 'ACL LIST')) as string[];
+    await run(admin, rules[1]!.replace('user app', 'ACL SETUSER copy'));
+    expect(await run(admin, 'ACL GETUSER copy')).toEqual(await run(admin, 'ACL GETUSER app'));
+    const replies = await app.pipeline([['SET', 'app:1', 'v'], ['DEL', 'app:1'], ['CLIENT', 'LIST']]);
+    expect(replies).toEqual(['+OK', NOPERM, NOPERM]);
+  });
+
+  it('logs failed logins without unknown names, and counts denials in INFO', async () => {
+    await run(app, 'FLUSHALL');
+    await run(app, 'AUTH s3cret x');
+    expect(await run(admin, 'ACL LOG 1')).toEqual([expect.arrayContaining(['auth', '(redacted)'])]);
+    expect(await run(admin, 'INFO stats')).toMatch(/denied_auth:1.*denied_cmd:0.*denied_key:1/s);
+  });
+
   it('describes users and categories', async () => {
     expect(await run(admin, 'ACL USERS')).toEqual(['admin', 'app']);
     expect(await run(admin, 'ACL GETUSER app')).toContain('~app:* %R~shared:*');
     expect(await run(admin, 'ACL DRYRUN app GET shared:1')).toBe('+OK');
-    expect(await run(admin, 'ACL DRYRUN app DEL shared:1')).toContain("write the key 'shared:1'");
+    expect(await run(admin, 'ACL DRYRUN app DEL shared:1')).toContain("access the 'shared:1' key");
     expect(await run(app, 'ACL HELP')).toContain('+WHOAMI');
     expect(await run(admin, 'ACL SAVE')).toBe('+OK');
-    expect(await run(app, 'ACL CAT admin')).toContain('flushall');
+    expect(await run(app, 'ACL CAT dangerous')).toContain('flushall');
     expect(await run(app, 'ACL GENPASS 20')).toMatch(/^[\da-f]{5}$/);
   });
 });

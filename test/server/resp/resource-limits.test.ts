@@ -79,10 +79,10 @@ describe('a request with many arguments', () => {
     const gets = (names: string[]) => names.flatMap((key) => ['0', 'get', '1', key]);
     const some = keys(5000);
     expect(await app.callWithArgs(['EXISTS', ...LARGE])).toBe(0);
-    expect(await app.callWithArgs(['EXISTS', ...LARGE, 'secret'])).toMatch(/^-NOPERM.*'secret'/);
+    expect(await app.callWithArgs(['EXISTS', ...LARGE, 'secret'])).toMatch(/^-NOPERM.* a key/);
     const exec = ['RKV.EXEC', '0', ...gets(some)];
     expect(await app.callWithArgs(exec)).toHaveLength(some.length);
-    expect(await app.callWithArgs([...exec, ...gets(['secret'])])).toMatch(/^-NOPERM.*'secret'/);
+    expect(await app.callWithArgs([...exec, ...gets(['secret'])])).toMatch(/^-NOPERM.* a key/);
     expect(await app.callWithArgs([...exec, '0', 'get', '9'])).toMatch(/^-ERR syntax/);
   });
 

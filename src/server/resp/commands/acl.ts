@@ -1,139 +1,144 @@
 /** The ACL subcommands. */
 
 import { randomBytes } from 'node:crypto';
+import {
+  applyRule,
+  CATEGORIES,
+  describeSelector,
+  formatSelector,
+  toSelectors,
+  withItem,
+} from '../../../common/acl-rules.js';
 import { asBuffer, toByteKey } from '../../../common/bytes.js';
 import { OK, type Reply } from '../../../common/reply.js';
-import { RIGHTS, type User, type UserRecord } from '../../../common/users.js';
+import { requestBytes } from '../../../common/request.js';
+import type { User, UserRecord } from '../../../common/users.js';
+import { denialText } from '../../../kv/access/permissions.js';
 import { arg, integerArg, optionToken } from '../../../kv/commands/args.js';
-import { allowsArgc } from '../../../kv/commands/spec.js';
+import { type Args, allowsArgc } from '../../../kv/commands/spec.js';
 import { CommandError, wrongArity } from '../../../kv/txn/errors.js';
-import { Caller } from '../../auth/caller.js';
-import type { PasswordHasher } from '../../auth/passwords.js';
-import { blankUser, IMPLICIT_USER } from '../../auth/user-service.js';
+import { Caller, isPermissionError } from '../../auth/caller.js';
+import type { PasswordHasher, Secret } from '../../auth/passwords.js';
+import { blankUser, type EditTools, IMPLICIT_USER } from '../../auth/user-service.js';
 import { parseRequest } from '../../validator.js';
-import { authorize, needsAdmin } from '../authorize.js';
+import { authorize } from '../authorize.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { writeReply } from '../results.js';
-import { ADMIN_ACL, container, localSpecBuilder } from './spec-builders.js';
+import { container, localSpecBuilder } from './spec-builders.js';
 
 const KEYWORDS: ReadonlyMap<string, Partial<UserRecord>> = new Map(
   Object.entries({
+    '': {},
     on: { enabled: true },
     off: { enabled: false },
     nopass: { noPassword: true, passwordHashes: [] },
     resetpass: { noPassword: false, passwordHashes: [] },
-    allkeys: { readKeys: ['*'], writeKeys: ['*'] },
-    resetkeys: { readKeys: [], writeKeys: [] },
-    allchannels: { channels: ['*'] },
-    resetchannels: { channels: [] },
-    allcommands: { rights: RIGHTS },
-    '+@all': { rights: RIGHTS },
-    nocommands: { rights: [] },
-    '-@all': { rights: [] },
-    // These need no grant of their own in rkv. Their negations cannot be honored.
-    '+@connection': {},
-    '+@transaction': {},
-    '+@scripting': {},
-    '+@pubsub': {},
+    // RESTORE always validates its payload.
     'sanitize-payload': {},
-    clearselectors: {},
+    'skip-sanitize-payload': {},
   }),
 );
-
-const COMMAND_RULES = 'rkv supports only the categories @read, @write, @admin and @all';
-const HASH_RULES = 'rkv stores scrypt hashes; use >password or <password';
-/** By the first character of the rule. */
-const UNSUPPORTED: Readonly<Record<string, string>> = {
-  '+': COMMAND_RULES,
-  '-': COMMAND_RULES,
-  '#': HASH_RULES,
-  '!': HASH_RULES,
-  '(': 'rkv does not support selectors',
-};
 
 const ruleError = (rule: string, reason: string): CommandError =>
   new CommandError(`ERR Error in ACL SETUSER modifier '${rule.slice(0, 128)}': ${reason}`);
 
-const withItem = (list: readonly string[], item: string): string[] => [...new Set([...list, item])];
+/** Parses `>password`, `<password`, `#digest` or `!digest`. */
+function parseSecret(bytes: Buffer): Secret {
+  const rule = bytes.toString();
+  if (/^[<>]/.test(rule)) return bytes.subarray(1);
+  if (/^.[\da-f]{64}$/.test(rule)) return { digest: Buffer.from(rule.slice(1), 'hex') };
+  throw ruleError(
+    rule,
+    'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
+  );
+}
 
 async function passwordRule(
   { passwordHashes }: UserRecord,
   initial: UserRecord,
-  isAdded: boolean,
-  password: Uint8Array,
+  rule: Buffer,
   hasher: PasswordHasher,
 ): Promise<Partial<UserRecord>> {
+  const secret = parseSecret(rule);
   // Reusing the hash from before a `reset` keeps the clients with this password logged in.
   const known = new Set([...passwordHashes, ...initial.passwordHashes]);
-  const match = await hasher.findMatch(password, [...known]);
-  if (isAdded) {
-    const hash = match ?? (await hasher.hash(password));
+  const match = await hasher.findMatch(secret, [...known]);
+  if (/^[>#]/.test(rule.toString())) {
+    const hash = match ?? (await hasher.hash(secret));
     return { noPassword: false, passwordHashes: withItem(passwordHashes, hash) };
   }
-  if (match === null)
-    throw ruleError('<...', 'The password you are trying to remove from the user does not exist');
+  if (match === null || !passwordHashes.includes(match))
+    throw ruleError(
+      rule.toString(),
+      'The password you are trying to remove from the user does not exist',
+    );
   return { passwordHashes: passwordHashes.filter((hash) => hash !== match) };
 }
 
-function permissionRule(user: UserRecord, rule: string): Partial<UserRecord> {
-  const keyword = rule.toLowerCase();
-  const fields = keyword === 'reset' ? blankUser(user.name) : KEYWORDS.get(keyword);
-  if (fields !== undefined) return fields;
-  if (rule.startsWith('&')) return { channels: withItem(user.channels, rule.slice(1)) };
-  const [, sign, category] = /^([+-])@(read|write|admin)$/.exec(keyword) ?? [];
-  if (category !== undefined)
-    return {
-      rights: RIGHTS.filter((right) =>
-        right === category ? sign === '+' : user.rights.includes(right),
-      ),
-    };
-  const [, access = 'rw', pattern] = /^(?:%([rw]{1,2}))?~(.*)$/is.exec(rule) ?? [];
-  if (pattern === undefined) throw ruleError(rule, UNSUPPORTED[rule.charAt(0)] ?? 'Syntax error');
-  return {
-    readKeys: /r/i.test(access) ? withItem(user.readKeys, pattern) : user.readKeys,
-    writeKeys: /w/i.test(access) ? withItem(user.writeKeys, pattern) : user.writeKeys,
-  };
+/** Joins the arguments from a `(` to the next `)`, since a selector need not be quoted. */
+function joinSelectors(args: Args): Buffer[] {
+  const rules: Buffer[] = [];
+  let open = '';
+  for (const bytes of args.map(asBuffer)) {
+    if (open === '' && bytes.toString('latin1', 0, 1) !== '(') rules.push(bytes);
+    else open += open === '' ? bytes : ` ${bytes}`;
+    if (!open.endsWith(')')) continue;
+    rules.push(Buffer.from(open));
+    open = '';
+  }
+  if (open === '') return rules;
+  throw new CommandError(
+    `ERR Unmatched parenthesis in acl selector starting at '${open.split(' ')[0]}'.`,
+  );
 }
 
-/** @throws {CommandError} For a rule that is malformed or that rkv cannot enforce. */
+/** @throws {CommandError} For a malformed rule. */
 async function applyRules(
   initial: UserRecord,
-  rules: readonly Uint8Array[],
-  hasher: PasswordHasher,
+  rules: readonly Buffer[],
+  { hasher, checkCommandRule }: EditTools,
 ): Promise<UserRecord> {
   const user = { ...initial };
   for (const bytes of rules) {
-    const rule = asBuffer(bytes).toString();
-    const fields = /^[<>]/.test(rule)
-      ? await passwordRule(user, initial, rule.startsWith('>'), bytes.subarray(1), hasher)
-      : permissionRule(user, rule);
+    const rule = bytes.toString();
+    const keyword = rule.toLowerCase();
+    const fields = /^[<>#!]/.test(rule)
+      ? await passwordRule(user, initial, bytes, hasher)
+      : keyword === 'reset'
+        ? blankUser(user.name)
+        : (KEYWORDS.get(keyword) ?? applyRule(user, rule, checkCommandRule));
+    if (typeof fields === 'string') throw ruleError(rule, fields);
     Object.assign(user, fields);
   }
   return user;
 }
 
-/** Returns the rules that recreate a user, except for its passwords. */
-function toRules({ enabled, noPassword, rights, readKeys, writeKeys, channels }: User) {
-  return {
-    flags: [enabled ? 'on' : 'off', ...(noPassword ? ['nopass'] : [])],
-    keys: [
-      ...readKeys.map((pattern) => `${writeKeys.includes(pattern) ? '' : '%R'}~${pattern}`),
-      ...writeKeys
-        .filter((pattern) => !readKeys.includes(pattern))
-        .map((pattern) => `%W~${pattern}`),
-    ],
-    channels: channels.map((pattern) => `&${pattern}`),
-    commands: RIGHTS.every((right) => rights.includes(right))
-      ? ['+@all']
-      : ['-@all', ...rights.map((right) => `+@${right}`)],
-  };
-}
+const flagsOf = ({ enabled, noPassword }: User): string[] => [
+  enabled ? 'on' : 'off',
+  ...(noPassword ? ['nopass'] : []),
+  'sanitize-payload',
+];
 
-const MAX_RULES = 256;
+/** Enough to name every command. */
+const MAX_RULES = 1024;
+const MAX_RULE_BYTES = 64 * 1024;
 const MAX_GENPASS_BITS = 4096;
-const NO_HASHES = 'Password hashes are not shown.';
+const NO_HASHES = 'Password hashes are salted, and are not shown.';
 
 const text = (value: string): Buffer => Buffer.from(value);
+
+const mapReply = (fields: Readonly<Record<string, Reply>>): Reply => ({
+  kind: 'map',
+  items: Object.entries(fields).flatMap(([name, value]) => [
+    text(name),
+    typeof value === 'string' ? text(value) : value,
+  ]),
+});
+
+const wrongArguments = (name: string): CommandError =>
+  new CommandError(
+    `ERR unknown subcommand or wrong number of arguments for '${name}'. Try ACL HELP.`,
+  );
 
 const replyWith = (run: (call: LocalCall) => Reply | Promise<Reply>) => async (call: LocalCall) =>
   writeReply(await run(call), call.out);
@@ -147,11 +152,16 @@ const namedUser = async (call: LocalCall): Promise<User | undefined> =>
   (await allUsers(call)).find(({ name }) => name === toByteKey(arg(call.args, 0)));
 
 async function setUser({ args, client, context }: LocalCall): Promise<Reply> {
-  const rules = args.slice(1);
-  if (rules.length > MAX_RULES)
-    throw new CommandError(`ERR ACL SETUSER takes at most ${MAX_RULES} rules`);
-  await context.auth.users.edit(client.caller.user, toByteKey(arg(args, 0)), (user, hasher) =>
-    applyRules(user, rules, hasher),
+  const name = toByteKey(arg(args, 0));
+  if (/[\s\0]/.test(name))
+    throw new CommandError("ERR Usernames can't contain spaces or null characters");
+  if (args.length > MAX_RULES || requestBytes({ args }) > MAX_RULE_BYTES)
+    throw new CommandError(
+      `ERR ACL SETUSER takes at most ${MAX_RULES} rules and ${MAX_RULE_BYTES} bytes`,
+    );
+  const rules = joinSelectors(args.slice(1));
+  await context.auth.users.edit(client.caller.user, name, (user, tools) =>
+    applyRules(user, rules, tools),
   );
   return OK;
 }
@@ -159,25 +169,44 @@ async function setUser({ args, client, context }: LocalCall): Promise<Reply> {
 async function getUser(call: LocalCall): Promise<Reply> {
   const user = await namedUser(call);
   if (user === undefined) return null;
-  const { flags, commands, keys, channels } = toRules(user);
-  const fields: Record<string, Reply> = {
-    flags: { kind: 'set', items: flags.map(text) },
+  const [root, ...selectors] = toSelectors(user).map(describeSelector);
+  return mapReply({
+    flags: { kind: 'set', items: flagsOf(user).map(text) },
     passwords: [],
-    commands: text(commands.join(' ')),
-    keys: text(keys.join(' ')),
-    channels: text(channels.join(' ')),
-    selectors: [],
-  };
-  return {
-    kind: 'map',
-    items: Object.entries(fields).flatMap(([name, value]) => [text(name), value]),
-  };
+    ...root,
+    selectors: selectors.map(mapReply),
+  });
 }
 
 const listUsers = async (call: LocalCall): Promise<Reply> =>
-  (await allUsers(call)).map((user) =>
-    text(['user', user.name, ...Object.values(toRules(user)).flat()].join(' ')),
+  (await allUsers(call)).map((user) => {
+    const [root, ...selectors] = toSelectors(user).map(formatSelector);
+    const rules = [...flagsOf(user), root, ...selectors.map((selector) => `(${selector})`)];
+    return text(`user ${user.name} ${rules.join(' ')}`);
+  });
+
+function log({ args, context: { aclLog, clock } }: LocalCall): Reply {
+  if (args.length > 1) throw wrongArguments('log');
+  if (optionToken(args[0]) === 'RESET') {
+    aclLog.entries.length = 0;
+    return OK;
+  }
+  const count = args.length === 0 ? 10 : Math.max(0, integerArg(args, 0));
+  return aclLog.entries.slice(0, count).map((entry) =>
+    mapReply({
+      count: entry.count,
+      reason: entry.reason,
+      context: entry.context,
+      object: entry.object,
+      username: entry.user,
+      'age-seconds': { kind: 'double', value: (Math.floor(clock.wall()) - entry.updatedAt) / 1000 },
+      'client-info': entry.clientInfo,
+      'entry-id': entry.id,
+      'timestamp-created': entry.createdAt,
+      'timestamp-last-updated': entry.updatedAt,
+    }),
   );
+}
 
 async function dryRun(call: LocalCall): Promise<Reply> {
   const { args, context } = call;
@@ -192,19 +221,21 @@ async function dryRun(call: LocalCall): Promise<Reply> {
   const command = { name: found.fullName, database: 0, args: rest };
   const request = found.spec.kind === 'data' ? parseRequest(command) : null;
   const denial = authorize(new Caller(user.name, user), found, rest, request);
-  return denial === null ? OK : text(denial.message);
+  if (denial === null) return OK;
+  return text(
+    isPermissionError(denial) ? denialText(user.name, denial.denial, true) : denial.message,
+  );
 }
 
 function categories({ args, context }: LocalCall): Reply {
-  if (args.length === 0) return RIGHTS.map(text);
+  if (args.length === 0) return CATEGORIES.map(text);
+  if (args.length > 1) throw wrongArguments('cat');
   const category = optionToken(args[0]).toLowerCase();
-  if (!RIGHTS.some((right) => right === category))
-    throw new CommandError(`ERR Unknown category '${category}'`);
+  if (!CATEGORIES.includes(category))
+    throw new CommandError(`ERR Unknown category '${toByteKey(arg(args, 0).subarray(0, 128))}'`);
   return context.registry.entries
-    .flatMap((entry) => (entry.subcommands === null ? [entry] : entry.subentries))
-    .filter((entry) =>
-      needsAdmin(entry) ? category === 'admin' : entry.spec.acl.includes(`@${category}`),
-    )
+    .flatMap((entry) => [entry, ...entry.subentries])
+    .filter(({ acl, spec }) => spec.group !== 'rkv' && acl.categories.includes(category))
     .map(({ fullName }) => text(fullName));
 }
 
@@ -226,13 +257,11 @@ const COMMON = { group: 'server', isBarrier: true } as const;
 const forAnyUser = localSpecBuilder({
   ...COMMON,
   flags: FLAGS,
-  acl: ['@slow'],
   complexity: 'O(1)',
 });
 const forAdmin = localSpecBuilder({
   ...COMMON,
   flags: ['admin', ...FLAGS],
-  acl: ADMIN_ACL,
   complexity: 'O(N) with N users',
 });
 const since = '6.0.0';
@@ -251,7 +280,7 @@ export const ACL_SPECS: readonly RespSpec[] = [
         since,
         summary: 'Creates or changes a user.',
         differs:
-          'Durable and cluster-wide. The first user must be an administrator, and ends anonymous access. Rules for single commands, most categories, selectors and hashes are rejected.',
+          'Durable and cluster-wide. The first user must be an administrator, and ends anonymous access.',
         secrets: (args) => args.map((_, i) => i).slice(1),
         handle: replyWith(setUser),
       }),
@@ -301,11 +330,20 @@ export const ACL_SPECS: readonly RespSpec[] = [
         handle: replyWith(dryRun),
       }),
       forAdmin({
+        name: 'log',
+        usage: '[<count> | RESET]',
+        arity: -2,
+        since,
+        summary: 'Lists or clears the recent denials and failed logins.',
+        differs:
+          "Covers this node's Redis connections, without the calls of scripts. Unknown user names are redacted.",
+        handle: replyWith(log),
+      }),
+      forAdmin({
         name: 'save',
         arity: 2,
         since,
-        summary: 'Has no effect: users are always durable.',
-        differs: 'Has no effect.',
+        summary: 'Returns OK, since every change to a user is already durable.',
         handle: ({ out }) => out.ok(),
       }),
       forAnyUser({
@@ -321,7 +359,6 @@ export const ACL_SPECS: readonly RespSpec[] = [
         arity: -2,
         since,
         summary: 'Lists the categories, or the commands in one.',
-        differs: 'The categories are read, write and admin.',
         handle: replyWith(categories),
       }),
       forAnyUser({

@@ -163,7 +163,7 @@ function clientFlags(client: Client): string {
 }
 
 /** Formats one line of CLIENT LIST. `now` is in monotonic milliseconds. */
-function formatClientLine(client: Client, now: number): string {
+export function formatClientLine(client: Client, now: number): string {
   const seconds = (ms: number): number => Math.max(0, Math.floor((now - ms) / 1000));
   const { transaction, watched, control, subscriber } = client;
   const fields: readonly (readonly [string, string | number])[] = [

@@ -114,13 +114,11 @@ function pause({ args, context, out }: LocalCall): void {
 const sub = localSpecBuilder({
   group: 'connection',
   flags: FLAGS,
-  acl: ['@slow', '@connection'],
   complexity: 'O(1)',
 });
 
-const ADMIN: Pick<LocalSpec, 'flags' | 'acl' | 'complexity'> = {
+const ADMIN: Pick<LocalSpec, 'flags' | 'complexity'> = {
   flags: ['admin', ...FLAGS],
-  acl: ['@admin', '@slow', '@dangerous', '@connection'],
   complexity: 'O(N) with N connections',
 };
 const NODE_LOCAL_NOTE = "Applies to this node's connections only.";
@@ -131,7 +129,6 @@ const CLIENT: ContainerSpec = {
   arity: -2,
   flags: [],
   group: 'connection',
-  acl: ['@slow'],
   since: '2.4.0',
   complexity: 'Depends on the subcommand',
   summary: 'A container for client connection commands.',
@@ -206,6 +203,7 @@ const CLIENT: ContainerSpec = {
     }),
     sub({
       name: 'no-evict',
+      flags: ADMIN.flags,
       usage: '(ON|OFF)',
       arity: 3,
       since: '7.0.0',
@@ -260,6 +258,7 @@ const CLIENT: ContainerSpec = {
     }),
     sub({
       name: 'unblock',
+      flags: ADMIN.flags,
       usage: '<id> [TIMEOUT|ERROR]',
       arity: -3,
       since: '5.0.0',
@@ -294,5 +293,5 @@ const CLIENT: ContainerSpec = {
 };
 
 export const CLIENT_SPECS: readonly ContainerSpec[] = [
-  withHelp(CLIENT, '5.0.0', ['@slow', '@connection']),
+  withHelp(CLIENT, '5.0.0'),
 ];

@@ -72,7 +72,6 @@ async function getKeysInSlot(call: LocalCall): Promise<void> {
   }
 }
 
-const ACL = ['@slow'];
 /** rkv has no cluster bus, but the CLUSTER NODES format requires its port. */
 const BUS_PORT_OFFSET = 10_000;
 
@@ -237,7 +236,6 @@ const myId = ({ context, out }: LocalCall): void =>
 const sub = localSpecBuilder({
   group: 'cluster',
   flags: ['loading', 'stale'],
-  acl: ACL,
   complexity: 'O(N) with N nodes',
 });
 
@@ -245,7 +243,6 @@ const BY_ID = {
   usage: '<node-id>',
   arity: 3,
   flags: ['admin', 'stale'],
-  acl: ['@admin', '@slow', '@dangerous'],
 } as const;
 
 const NODE_SUBCOMMANDS: readonly LocalSpecInit[] = [
@@ -300,7 +297,6 @@ const unsupported = ([name, since, alternative]: readonly [string, string, strin
     arity: -2,
     since,
     flags: ['admin', 'stale'],
-    acl: ['@admin', '@slow', '@dangerous'],
     complexity: 'O(1)',
     summary: `Not supported; use ${alternative}.`,
     differs: `rkv manages its own cluster; use ${alternative}.`,
@@ -324,7 +320,6 @@ function connectionFlagSpec(
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     group: 'cluster',
-    acl: ['@fast', '@connection'],
     since,
     complexity: 'O(1)',
     summary,
@@ -343,7 +338,6 @@ const CLUSTER: ContainerSpec = {
   arity: -2,
   flags: [],
   group: 'cluster',
-  acl: ACL,
   since: '3.0.0',
   complexity: 'Depends on the subcommand',
   summary: 'A container for cluster commands.',

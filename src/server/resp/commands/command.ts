@@ -70,7 +70,7 @@ const TIPS = new Map(
 
 const commandTips = (fullName: string): readonly string[] => TIPS.get(fullName) ?? [];
 
-const LOCAL = { kind: 'local', group: 'server', acl: ['@slow', '@connection'] } as const;
+const LOCAL = { kind: 'local', group: 'server' } as const;
 const FLAGS = ['loading', 'stale'] as const;
 const NAMES_LIMIT = `At most ${MAX_NAMES} names.`;
 const PER_NAME = 'O(N) with N names';
@@ -139,8 +139,8 @@ function writeInfo(entry: RegisteredCommand, out: ReplyOut): void {
   out.integer(keys.first);
   out.integer(keys.last);
   out.integer(keys.step);
-  out.set(spec.acl.length);
-  for (const category of spec.acl) out.simple(category);
+  out.set(entry.acl.categories.length);
+  for (const category of entry.acl.categories) out.simple(`@${category}`);
   const tips = commandTips(entry.fullName);
   out.set(tips.length);
   for (const tip of tips) out.text(tip);
@@ -241,8 +241,8 @@ function parseFilter(
 ): ((entry: RegisteredCommand) => boolean) | null {
   switch (kind) {
     case 'ACLCAT': {
-      const category = `@${toByteKey(value).toLowerCase()}`;
-      return ({ spec }) => spec.acl.includes(category);
+      const category = toByteKey(value).toLowerCase();
+      return ({ acl }) => acl.categories.includes(category);
     }
     case 'PATTERN': {
       const matches = glob(value, true);
@@ -266,7 +266,7 @@ function list({ args, context, out }: LocalCall): void {
     return;
   }
   const found = context.registry.entries
-    .flatMap((entry) => (args.length === 0 ? [entry] : [entry, ...entry.subentries]))
+    .flatMap((entry) => [entry, ...entry.subentries])
     .filter(filter);
   out.array(found.length);
   for (const entry of found) out.text(entry.fullName);
@@ -344,7 +344,6 @@ const COMMAND: ContainerSpec = {
   arity: -1,
   flags: FLAGS,
   group: 'server',
-  acl: LOCAL.acl,
   since: '2.8.13',
   complexity: 'O(N) with N commands',
   summary: 'Describes all commands.',

@@ -12,7 +12,6 @@ import type { LocalCall, LocalSpec } from '../registry.js';
 import { REDIS_VERSION } from '../types.js';
 
 const LOCAL = { kind: 'local', group: 'connection', complexity: 'O(1)' } as const;
-const ACL = ['@fast', '@connection'];
 const NO_AUTH_FLAGS = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'] as const;
 
 const NO_PASSWORD =
@@ -52,8 +51,13 @@ function ping({ args, client, out }: LocalCall): void {
 async function logIn({ client, context }: LocalCall, credentials: Credentials): Promise<void> {
   const caller = context.auth.renew(await context.auth.login(credentials, client.address));
   const error = caller.check([]);
-  if (error !== null)
-    throw error.code === 'UNAUTHENTICATED' ? new CommandError(WRONG_PASSWORD, error.code) : error;
+  if (error?.code === 'UNAUTHENTICATED') {
+    // An unknown name is not shown, because it may be a password typed into the wrong field.
+    const user = context.auth.hasUser(credentials.user) ? credentials.user : '(redacted)';
+    context.aclLog.add(client, user, { reason: 'auth', object: 'AUTH' });
+    throw new CommandError(WRONG_PASSWORD, error.code);
+  }
+  if (error !== null) throw error;
   if (!client.control.slot.setUser(caller.user)) {
     context.clients.rejected++;
     throw new CommandError(MAX_CLIENTS_ERROR, 'OVERLOADED');
@@ -163,7 +167,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'ping',
     arity: -1,
     flags: ['fast'],
-    acl: ACL,
     since: '1.0.0',
     summary: 'Returns PONG or the given message.',
     handle: ping,
@@ -173,7 +176,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'echo',
     arity: 2,
     flags: ['loading', 'stale', 'fast'],
-    acl: ACL,
     since: '1.0.0',
     summary: 'Returns the string it is given.',
     handle: ({ args, out }) => out.bulk(args[0] as Uint8Array),
@@ -183,7 +185,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'quit',
     arity: -1,
     flags: NO_AUTH_FLAGS,
-    acl: ACL,
     since: '1.0.0',
     summary: 'Closes the connection after sending pending replies.',
     isBarrier: true,
@@ -197,7 +198,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'auth',
     arity: -2,
     flags: NO_AUTH_FLAGS,
-    acl: ACL,
     since: '1.0.0',
     summary: 'Logs in as a user.',
     differs: 'The connection closes when the password is removed or the user is disabled.',
@@ -210,7 +210,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'hello',
     arity: -1,
     flags: NO_AUTH_FLAGS,
-    acl: ACL,
     since: '6.0.0',
     summary: 'Performs the handshake and selects RESP2 or RESP3.',
     differs: LABEL_LIMIT,
@@ -224,7 +223,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'select',
     arity: 2,
     flags: ['loading', 'stale', 'fast'],
-    acl: ACL,
     since: '1.0.0',
     summary: 'Selects a database from 0 to 15.',
     handle: select,
@@ -234,7 +232,6 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     name: 'reset',
     arity: 1,
     flags: NO_AUTH_FLAGS,
-    acl: ACL,
     since: '6.2.0',
     summary: 'Resets the connection to its initial state.',
     isBarrier: true,

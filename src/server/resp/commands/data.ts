@@ -14,23 +14,19 @@ export const dataSubcommands = (container: string): DataSpec[] =>
     name: spec.name.slice(container.length + 1),
   }));
 
-function containerSpec(name: string, { group, since, acl }: DataSpec): ContainerSpec {
-  const helpAcl = acl.filter(
-    (category) => !['@read', '@write', '@fast', '@slow'].includes(category),
-  );
+function containerSpec(name: string, { group, since }: DataSpec): ContainerSpec {
   const container: ContainerSpec = {
     kind: 'container',
     name,
     arity: -2,
     flags: [],
-    acl: ['@slow'],
     group,
     since,
     complexity: 'Depends on the subcommand',
     summary: `A container for the ${name.toUpperCase()} subcommands.`,
     subcommands: [...dataSubcommands(name), ...(name === 'script' ? [SCRIPT_KILL] : [])],
   };
-  return withHelp(container, since, [...helpAcl, '@slow']);
+  return withHelp(container, since);
 }
 
 /** Appends the table's commands, except where a local command has the same name. */

@@ -99,7 +99,6 @@ export const DEBUG_SPECS: readonly LocalSpec[] = [
     arity: -2,
     flags: ['admin', 'noscript', 'loading', 'stale'],
     group: 'server',
-    acl: ['@admin', '@slow', '@dangerous'],
     since: '1.0.0',
     complexity: 'Depends on the subcommand',
     summary: 'Testing commands. Requires --enable-debug-command.',

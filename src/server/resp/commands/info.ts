@@ -8,7 +8,6 @@ import type { ContainerSpec, LocalCall, RespSpec } from '../registry.js';
 import { MAX_NAMES, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
 import { localSpecBuilder, withHelp } from './spec-builders.js';
 
-const ACL = ['@admin', '@slow', '@dangerous'];
 /**
  * Replication tools set both. rkv has no `masterauth` setting, but its value must still be
  * redacted.
@@ -69,7 +68,6 @@ function resetStat({ context, out }: LocalCall): void {
 const sub = localSpecBuilder({
   group: 'server',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  acl: ACL,
   complexity: 'O(1)',
   differs: NODE_LOCAL_NOTE,
 });
@@ -80,7 +78,6 @@ const CONFIG: ContainerSpec = {
   arity: -2,
   flags: [],
   group: 'server',
-  acl: ['@slow'],
   since: '2.0.0',
   complexity: 'Depends on the subcommand',
   summary: 'A container for configuration commands.',
@@ -135,7 +132,6 @@ export const INFO_SPECS: readonly RespSpec[] = [
     arity: -1,
     flags: ['loading', 'stale'],
     group: 'server',
-    acl: ['@slow', '@dangerous'],
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns information and statistics about this node.',

@@ -2,7 +2,7 @@
 
 import type { ContainerSpec, LocalCall } from '../registry.js';
 import { dataSubcommands } from './data.js';
-import { admin, container } from './spec-builders.js';
+import { container, localSpecBuilder, NODE_LOCAL_NOTE } from './spec-builders.js';
 
 function memoryStats({ context, out }: LocalCall): void {
   const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage();
@@ -28,6 +28,13 @@ function memoryStats({ context, out }: LocalCall): void {
   }
 }
 
+const sub = localSpecBuilder({
+  group: 'server',
+  flags: [],
+  complexity: 'O(N) with N connections',
+  differs: NODE_LOCAL_NOTE,
+});
+
 export const MEMORY_SPECS: readonly ContainerSpec[] = [
   container({
     name: 'memory',
@@ -35,7 +42,7 @@ export const MEMORY_SPECS: readonly ContainerSpec[] = [
     helpSince: '4.0.0',
     summary: 'A container for memory diagnostics commands.',
     subcommands: [
-      admin({
+      sub({
         name: 'doctor',
         arity: 2,
         since: '4.0.0',
@@ -46,7 +53,7 @@ export const MEMORY_SPECS: readonly ContainerSpec[] = [
           out.verbatim('txt', Buffer.from(text));
         },
       }),
-      admin({
+      sub({
         name: 'stats',
         arity: 2,
         since: '4.0.0',

@@ -72,7 +72,6 @@ function subscriptionSpecs(kind: SubscriptionKind, since: string, subject: strin
   const spec = localSpecBuilder({
     group: 'pubsub',
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
-    acl: ['@pubsub', '@slow'],
     complexity: 'O(1) per subscription',
     isBarrier: true,
     ...(kind === 'shard' ? { keys: { first: 1, last: -1, step: 1, flags: ['NOT_KEY'] } } : {}),
@@ -141,7 +140,6 @@ async function listCounts(call: LocalCall, kind: SubscriptionKind): Promise<void
 const subcommand = localSpecBuilder({
   group: 'pubsub',
   flags: ['pubsub', 'loading', 'stale'],
-  acl: ['@pubsub', '@slow'],
   complexity: 'O(N) with N channels or patterns',
 });
 
@@ -151,7 +149,6 @@ const PUBSUB: ContainerSpec = {
   arity: -2,
   flags: [],
   group: 'pubsub',
-  acl: ['@slow'],
   since: '2.8.0',
   complexity: 'Depends on the subcommand',
   summary: 'A container for commands that inspect subscriptions.',

@@ -19,7 +19,6 @@ export const SCRIPT_KILL: LocalSpec = {
   arity: 2,
   flags: ['noscript', 'allow_busy'],
   group: 'scripting',
-  acl: ['@slow', '@scripting'],
   since: '2.6.0',
   complexity: 'O(N) with N nodes',
   summary: 'Stops long-running scripts.',

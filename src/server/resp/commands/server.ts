@@ -2,7 +2,7 @@
 import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { NOT_AN_INTEGER } from './parse.js';
-import { ADMIN_ACL, NODE_LOCAL_NOTE } from './spec-builders.js';
+import { NODE_LOCAL_NOTE } from './spec-builders.js';
 
 /** Reports cluster time rather than this node's wall clock. */
 function time({ context, out }: LocalCall): void {
@@ -102,7 +102,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     group: 'server',
-    acl: ['@fast'],
     since: '2.6.0',
     complexity: 'O(1)',
     summary: 'Returns the time of the cluster.',
@@ -114,7 +113,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     arity: 1,
     flags: ['loading', 'stale', 'fast'],
     group: 'server',
-    acl: ['@admin', '@fast', '@dangerous'],
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns the current time, since acknowledged writes are already durable.',
@@ -127,7 +125,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     arity: 1,
     flags: ['noscript', 'loading', 'stale', 'fast'],
     group: 'server',
-    acl: ['@admin', '@fast', '@dangerous'],
     since: '2.8.12',
     complexity: 'O(1)',
     summary: 'Returns the role of this node: always master, it serves every key.',
@@ -138,9 +135,8 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     kind: 'local',
     name: 'wait',
     arity: 3,
-    flags: ['blocking'],
+    flags: [],
     group: 'generic',
-    acl: ['@slow', '@blocking', '@connection'],
     since: '3.0.0',
     complexity: 'O(1)',
     summary: "Returns the number of replicas that have this connection's writes.",
@@ -152,9 +148,8 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     kind: 'local',
     name: 'waitaof',
     arity: 4,
-    flags: ['blocking'],
+    flags: [],
     group: 'generic',
-    acl: ['@slow', '@blocking', '@connection'],
     since: '7.2.0',
     complexity: 'O(1)',
     summary: "Returns the number of nodes that have fsynced this connection's writes.",
@@ -168,7 +163,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     arity: 1,
     flags: ['admin', 'noscript', 'loading', 'stale'],
     group: 'server',
-    acl: ADMIN_ACL,
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Shows every command of this node’s Redis clients.',

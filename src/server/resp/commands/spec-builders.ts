@@ -6,7 +6,7 @@ import type { ReplyOut } from './spec.js';
 export type LocalSpecInit = Pick<LocalSpec, 'name' | 'arity' | 'since' | 'summary' | 'handle'> &
   Partial<LocalSpec>;
 
-type Defaults = Pick<LocalSpec, 'group' | 'flags' | 'acl' | 'complexity'> & Partial<LocalSpec>;
+type Defaults = Pick<LocalSpec, 'group' | 'flags' | 'complexity'> & Partial<LocalSpec>;
 
 /** Builds subcommand specs from shared defaults. */
 export const localSpecBuilder =
@@ -45,11 +45,7 @@ export function writeHelp(
  *
  * @param since - The Redis version that added this HELP subcommand.
  */
-export function withHelp(
-  container: ContainerSpec,
-  since: string,
-  acl: readonly string[] = container.acl,
-): ContainerSpec {
+export function withHelp(container: ContainerSpec, since: string): ContainerSpec {
   const { name, group, subcommands } = container;
   const help: LocalSpec = {
     ...HELP,
@@ -57,7 +53,6 @@ export function withHelp(
     arity: 2,
     flags: ['loading', 'stale'],
     group,
-    acl,
     since,
     complexity: 'O(1)',
     handle: ({ out }) => writeHelp(name, subcommands, out),
@@ -65,14 +60,12 @@ export function withHelp(
   return { ...container, subcommands: [...subcommands, help] };
 }
 
-export const ADMIN_ACL = ['@admin', '@slow', '@dangerous'];
 export const NODE_LOCAL_NOTE = 'Applies to this node only.';
 
-/** Spec builders shared by SLOWLOG, LATENCY and MEMORY. */
+/** Builds the administrative subcommands of SLOWLOG, LATENCY and MODULE. */
 export const admin = localSpecBuilder({
   group: 'server',
   flags: ['admin', 'loading', 'stale'],
-  acl: ADMIN_ACL,
   complexity: 'O(N) with N entries',
   differs: NODE_LOCAL_NOTE,
 });
@@ -93,7 +86,6 @@ export const container = ({ helpSince, ...spec }: Container): ContainerSpec =>
       arity: -2,
       flags: [],
       group: 'server',
-      acl: ['@slow'],
       complexity: 'Depends on the subcommand',
       ...spec,
     },

@@ -1,5 +1,6 @@
 /** The specs of all implemented RESP commands. */
 
+import { CATEGORIES, CLUSTER_ADMIN } from '../../../common/acl-rules.js';
 import type { RespSpec } from '../registry.js';
 import { ACL_SPECS } from './acl.js';
 import { CLIENT_SPECS } from './client.js';
@@ -31,3 +32,31 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...KEYSPACE_SPECS,
   ...PUBSUB_SPECS,
 ]);
+
+/** Rules written for Redis often name commands that rkv lacks, such as `-shutdown`. */
+const REDIS_ONLY = `acl|load bgrewriteaof bgsave failover latency|graph lolwut memory|malloc-stats
+  memory|purge migrate module|load module|loadex module|unload pfdebug pfselftest psync replconf
+  replicaof restore-asking save shutdown slaveof swapdb sync`.split(/\s+/);
+
+const SUBCOMMANDS = RESP_SPECS.flatMap((spec) =>
+  spec.kind === 'container' ? spec.subcommands.map(({ name }) => `${spec.name}|${name}`) : [],
+);
+const CONTAINERS = new Set(SUBCOMMANDS.map((name) => name.split('|')[0]));
+const RULE_TARGETS = new Set([
+  ...['all', ...CATEGORIES].map((category) => `@${category}`),
+  ...RESP_SPECS.filter(({ group }) => group !== 'rkv').map(({ name }) => name),
+  ...SUBCOMMANDS,
+  ...REDIS_ONLY,
+  CLUSTER_ADMIN.name,
+]);
+
+/** See `CommandRuleCheck`. A misspelled denial must fail, since it would deny nothing. */
+export function checkCommandRule(rule: string): string | null {
+  if (RULE_TARGETS.has(rule.slice(1))) return null;
+  const unknown = 'Unknown command or category name in ACL';
+  const [, name = '', firstArg = ''] = /^\+([^@].*)\|(.*)$/s.exec(rule) ?? [];
+  if (!RULE_TARGETS.has(name)) return unknown;
+  if (name.includes('|')) return 'Allowing first-arg of a subcommand is not supported';
+  if (!/^\S+$/.test(firstArg)) return 'Syntax error';
+  return CONTAINERS.has(name) ? unknown : null;
+}

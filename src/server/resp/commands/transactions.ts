@@ -29,7 +29,6 @@ import { isLargeResult, reportHandlerError, writeResult, writeResultInSteps } fr
 
 const LOCAL = { kind: 'local', group: 'transactions' } as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
-const ACL = ['@fast', '@transaction'];
 
 /** Approximate memory per watched key, excluding the key itself. */
 const WATCH_OVERHEAD_BYTES = 128;
@@ -136,7 +135,7 @@ async function executeAtomically(
     await context.scheduler.runSteps(client.caller.checkRequestInSteps(batch));
   // The user may have lost a permission since the commands were queued.
   const denial = client.caller.checkRequest(batch);
-  context.auth.auditRequest(client.caller, client.address, batch, denial);
+  audit(context, client, context.registry.getRunnable('exec'), batch, denial);
   if (denial !== null) return errorText(denial);
   const result = await route(batch);
   if (result instanceof RkvError) return errorText(result);
@@ -219,7 +218,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     name: 'multi',
     arity: 1,
     flags: FLAGS,
-    acl: ACL,
     since: '1.2.0',
     complexity: 'O(1)',
     summary: 'Starts a transaction.',
@@ -230,7 +228,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     name: 'exec',
     arity: 1,
     flags: ['noscript', 'loading', 'stale', 'skip_slowlog'],
-    acl: ['@slow', '@transaction'],
     since: '1.2.0',
     complexity: 'Depends on the commands in the transaction',
     summary: 'Runs all queued commands atomically, unless a watched key has changed.',
@@ -243,7 +240,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     name: 'discard',
     arity: 1,
     flags: FLAGS,
-    acl: ACL,
     since: '2.0.0',
     complexity: 'O(N) with N queued commands',
     summary: 'Discards the transaction and unwatches all keys.',
@@ -255,7 +251,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     arity: -2,
     flags: FLAGS,
     keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
-    acl: ACL,
     since: '2.2.0',
     complexity: 'O(N) with N keys',
     summary: 'Aborts the next EXEC if any of the keys changes.',
@@ -271,7 +266,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     name: 'unwatch',
     arity: 1,
     flags: FLAGS,
-    acl: ACL,
     since: '2.2.0',
     complexity: 'O(1)',
     summary: 'Unwatches all keys.',

@@ -46,7 +46,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/integration/scripting.test.ts', ['script|help', 'xgroup|help', 'xinfo|help']),
   ...testedIn(
     'test/server/resp/authorize.test.ts',
-    'setuser deluser getuser list users dryrun save whoami cat genpass help'
+    'setuser deluser getuser list users dryrun log save whoami cat genpass help'
       .split(' ')
       .map((name) => `acl|${name}`),
   ),
