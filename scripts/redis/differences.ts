@@ -72,7 +72,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: [
       ...['client|help', 'cluster|help', 'command|help', 'config|help', 'latency|help'],
-      ...['memory|help', 'object|help', 'slowlog|help'],
+      ...['memory|help', 'module|help', 'object|help', 'slowlog|help'],
       ...['pubsub|help', 'script|help', 'xgroup|help', 'xinfo|help'],
     ],
     description: 'Lists the subcommands that rkv supports, with different wording.',
@@ -90,12 +90,12 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['config|get'],
-    description: 'Names are lowercase and their order differs. `appendonly` is always `yes`.',
+    description: 'Has fewer settings, in another order. `appendonly` is always `yes`.',
     covers: ({ ours, theirs }) => normalizeConfig(ours) === normalizeConfig(theirs),
   },
   {
     commands: ['info'],
-    description: 'Has the same sections except Latencystats, with different fields and values.',
+    description: 'Has the same sections, without the fields that describe the internals of Redis.',
     covers: ({ ours, theirs }) => ours[0] === theirs[0] && headings(ours) === headings(theirs),
   },
   {
@@ -253,12 +253,12 @@ function sameClient(ours: ClientFields, theirs: ClientFields) {
 function normalizeConfig(reply: string) {
   const texts = [...reply.matchAll(/\$(\d+)\r\n([\s\S]*?)\r\n/g)].map(([, , text = '']) => text);
   const pairs = texts.flatMap((name, i) =>
-    i % 2 === 0 && !/^appendonly$/i.test(name) ? [`${name.toLowerCase()}=${texts[i + 1]}`] : [],
+    i % 2 === 0 && !/^appendonly$/i.test(name) ? [`${name}=${texts[i + 1]}`] : [],
   );
   return `${reply[0]}${pairs.sort()}`;
 }
 
-const headings = (reply: string) => String(reply.match(/^# (?!Latencystats).*$/gm));
+const headings = (reply: string) => String(reply.match(/^# .*$/gm));
 
 /** Converts a TIME reply to fractional seconds. */
 function parseTime(reply: string) {

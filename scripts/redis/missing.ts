@@ -16,11 +16,14 @@ export const MISSING: readonly { commands: readonly string[]; reason: string }[]
     reason: 'Each stored key includes its database, so a swap would rewrite all of them.',
   },
   {
-    commands: ['latency|graph', 'latency|histogram'],
+    commands: ['latency|graph'],
     reason: 'Use the dashboard, or the histograms at `/metrics`.',
   },
   {
-    commands: ['memory|malloc-stats', 'memory|purge', 'module', 'pfdebug', 'pfselftest', 'lolwut'],
+    commands: [
+      ...['memory|malloc-stats', 'memory|purge', 'module|load', 'module|loadex', 'module|unload'],
+      ...['pfdebug', 'pfselftest', 'lolwut'],
+    ],
     reason: "Specific to Redis's implementation.",
   },
   {

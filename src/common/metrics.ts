@@ -75,6 +75,8 @@ export class NodeMetrics {
   readonly api = { resp: new ApiMetrics(), grpc: new ApiMetrics(), http: new ApiMetrics() };
   readonly transactions = new CommitMetrics();
   readonly watch = new WatchMetrics();
+  /** Keys that the local replicas have removed or replaced after they expired. */
+  readonly expiry = { keys: 0 };
   readonly walSync = new LatencyHistogram();
 
   requestTotals(): RequestTotals {

@@ -33,14 +33,16 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
   return requests;
 }
 
+/** Returns how many expired keys were removed or replaced. */
 export function applyBatches(
   state: ShardState,
   sessions: Sessions,
   locks: LockTable,
   watches: WatchHistory,
   batches: readonly WriteBatch[],
-): void {
+): number {
   let { revision } = state.descriptor;
+  let expiredKeys = 0;
   for (const batch of batches) {
     const { requestId, writes, clears, step } = batch;
     if (writes.length + clears.length > 0)
@@ -55,7 +57,8 @@ export function applyBatches(
       const tree = trees[i] ?? null;
       const value = tree?.value ?? newValue(state, write);
       watches.recordWrite(batch, write, tree ? watchedString(state, watches, write, tree) : value);
-      applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision);
+      if (applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision))
+        expiredKeys++;
     }
     if (step !== undefined) for (const change of step.changes) locks.apply(change, state);
     for (const clear of clears) {
@@ -67,6 +70,7 @@ export function applyBatches(
   }
   sessions.enforceLimits();
   state.update({ revision });
+  return expiredKeys;
 }
 
 const treeSource = (state: ShardState): TreeSource => ({
@@ -103,6 +107,7 @@ function newValue(state: ShardState, write: KeyWrite): Uint8Array {
     : applyPatches(must(state.readValue(write), 'the string to patch').value, patches);
 }
 
+/** Returns whether the stored key had expired. */
 function applyWrite(
   state: ShardState,
   write: KeyWrite,
@@ -110,11 +115,11 @@ function applyWrite(
   treeResult: TreeResult | null,
   shardRevision: Revision,
   revision: Revision,
-): void {
+): boolean {
   const { type, expiresAt, treeMoved } = write;
   if (type === NONE) {
     state.deleteKey(write, write.expiredRevision ?? shardRevision, treeMoved);
-    return;
+    return write.expiredRevision !== undefined;
   }
   const old = state.meta(write);
   const isNew = !old || hasExpired(state, old);
@@ -122,4 +127,5 @@ function applyWrite(
   const created = isNew ? revision : old.created;
   const tree = treeResult?.stats ?? null;
   state.putKey(write, { type, flags: 0, revision, created, expiresAt, value, tree }, treeMoved);
+  return isNew && Boolean(old);
 }

@@ -40,6 +40,8 @@ export interface StateMachineOptions {
   readonly meta?: MetadataApplier;
   readonly scan?: ScanLimits;
   readonly history?: HistoryLimits;
+  /** Counts the expired keys that are removed or replaced. */
+  readonly expiry?: { keys: number };
   /** Overrides the limits in tests. Must be identical on every replica. */
   readonly sessions?: SessionLimits;
   /** Looks up another local shard's state machine when committing a merge. */
@@ -141,10 +143,13 @@ export class ShardStateMachine implements StateMachine {
   #applyPayload(entry: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
     if (payload === null) return { payload };
     switch (payload.kind) {
-      case 'writes':
+      case 'writes': {
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
-        applyBatches(this.state, this.sessions, this.locks, this.watches, payload.batches);
+        const { state, sessions, locks, watches } = this;
+        const expiredKeys = applyBatches(state, sessions, locks, watches, payload.batches);
+        if (this.#options.expiry !== undefined) this.#options.expiry.keys += expiredKeys;
         return { payload };
+      }
       case 'split':
         return { payload, ...this.#split(payload.request) };
       case 'mergeStep': {

@@ -167,7 +167,9 @@ it('applies command rules in every API', async () => {
   const client = track(await connect(login('ruled', 1)));
   await client.set('ruled', 'v');
   await expect(client.delete('ruled')).rejects.toMatchObject(DENIED);
-  await expect(client.transaction(async (txn) => txn.delete('ruled'))).rejects.toMatchObject(DENIED);
+  await expect(client.transaction(async (txn) => txn.delete('ruled'))).rejects.toMatchObject(
+    DENIED,
+  );
   await expect(client.admin.users.list()).rejects.toMatchObject(DENIED);
   expect((await http('ruled', 'DELETE', '/v1/kv/ruled')).status).toBe(403);
   expect((await http('ruled', 'POST', '/v1/nodes/1/drain')).status).toBe(403);
@@ -176,10 +178,15 @@ it('applies command rules in every API', async () => {
     for i = 1, tonumber(ARGV[1]) do end return redis.call('del', 'ruled')`;
   for (const node of [0, 1, 2])
     for (const rounds of ['0', '20000000'])
-      expect(await (await redis('ruled', node)).call('EVAL', script, '0', rounds)).toEqual(DENIED_IN_SCRIPT);
+      expect(await (await redis('ruled', node)).call('EVAL', script, '0', rounds)).toEqual(
+        DENIED_IN_SCRIPT,
+      );
   expect((await http('ruled', 'GET', '/v1/kv/ruled')).status).toBe(200);
   await admin.admin.users.update('ruled', { rights: ['+@all', '-get'] });
-  await waitFor('the change', async () => (await http('ruled', 'GET', '/v1/kv/ruled')).status === 403);
+  await waitFor(
+    'the change',
+    async () => (await http('ruled', 'GET', '/v1/kv/ruled')).status === 403,
+  );
   for (const path of ['/v1/kv', '/v1/watch?key=ruled'])
     expect((await http('ruled', 'GET', path)).status).toBe(403);
   await admin.admin.users.remove('ruled');

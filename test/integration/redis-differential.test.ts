@@ -2,10 +2,11 @@
  * Runs generated command sequences against rkv and a real Redis, in RESP2 and RESP3, and compares
  * the replies byte for byte, apart from the documented differences.
  */
-import { checkCommandRule } from '../../src/server/resp/commands/table.js';
-import { ACL_SCRIPT, comparableAclReply } from '../server/resp/differential/acl.js';
+
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { MISSING } from '../../scripts/redis/missing.js';
+import { checkCommandRule } from '../../src/server/resp/commands/table.js';
+import { ACL_SCRIPT, comparableAclReply } from '../server/resp/differential/acl.js';
 import { fetchCommandInfo } from '../server/resp/differential/command-info.js';
 import { mismatch } from '../server/resp/differential/compare.js';
 import {
@@ -99,6 +100,8 @@ describe.skipIf(!REDIS_SERVER)(
       ];
       const both = async (args: Tokens): Promise<string[]> =>
         Promise.all(clients.map((client) => client.call(args)));
+      await both(['flushall']);
+      await both(['config', 'resetstat']);
       const soon = `${Date.now() + 60}`;
       const ways: readonly Tokens[] = [
         ['set', 'e:1', 'v', 'PX', '40'],
@@ -121,6 +124,9 @@ describe.skipIf(!REDIS_SERVER)(
           expect(mismatch({ name, tokens, protocol: 2, ours, theirs, tookMs: 0 })).toBeNull();
         }
       }
+      // A key that is stored with a time in the past may not count, as e:3 can be on a slow machine.
+      for (const info of await both(['info', 'stats']))
+        expect(info).toMatch(/\nexpired_keys:[56]\r/);
       for (const client of clients) client.close();
     });
 
@@ -200,9 +206,16 @@ describe.skipIf(!REDIS_SERVER)(
     });
 
     it('puts every command and subcommand in the same ACL categories', async () => {
-      const sides = [await RawClient.connect(singleNode.redis), await RawClient.connect(redis.port)];
+      const sides = [
+        await RawClient.connect(singleNode.redis),
+        await RawClient.connect(redis.port),
+      ];
       const lists = (...tokens: string[]) =>
-        Promise.all(sides.map(async (side) => parseTree(await side.call(tokens)).items.map(({ text }) => text)));
+        Promise.all(
+          sides.map(async (side) =>
+            parseTree(await side.call(tokens)).items.map(({ text }) => text),
+          ),
+        );
       const [ourNames = [], theirNames = []] = await lists('command', 'list');
       const shared = ourNames.filter((name) => theirNames.includes(name));
       expect(shared.length).toBeGreaterThan(300);
@@ -226,7 +239,9 @@ describe.skipIf(!REDIS_SERVER)(
       const [admins, users] = [await connect(), await connect()];
       onTestFinished(() => [...admins, ...users].forEach((client) => void client.close()));
       for (const [isAdmin, tokens] of ACL_SCRIPT) {
-        const replies = await Promise.all((isAdmin ? admins : users).map((client) => client.call(tokens)));
+        const replies = await Promise.all(
+          (isAdmin ? admins : users).map((client) => client.call(tokens)),
+        );
         const [ours, expected] = replies.map(comparableAclReply);
         expect.soft(ours, tokens.join(' ')).toBe(expected);
       }

@@ -109,7 +109,8 @@ export const decodeMetaReply = (encoded: Uint8Array): MetaReply =>
 export async function openStateMachine(
   group: GroupId,
   meta: MetadataState,
-  options: Required<Pick<StateMachineOptions, 'state' | 'mergeSource' | 'history'>>,
+  options: Required<Pick<StateMachineOptions, 'state' | 'mergeSource' | 'history'>> &
+    Pick<StateMachineOptions, 'expiry'>,
 ): Promise<StateMachine> {
   if (group !== META_GROUP) return createStateMachine(options);
   await meta.restore(options.state);

@@ -80,7 +80,7 @@ export async function startApiServers(
     blocking,
     pubsub,
     keyChanges: services.keyChanges,
-    node: createNodeView(cluster, services),
+    node: createNodeView(cluster, services, metrics.expiry),
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: respLimits(options),
@@ -154,6 +154,7 @@ function respLimits(options: Options): Partial<RespLimits> {
 function createNodeView(
   { node, clusterId, options, clock, raftStore, meta, peers }: ClusterContext,
   { admin, routing, keyspaceEvents, link, local }: Services,
+  expiry: { readonly keys: number },
 ): RespNodeView {
   return {
     nodeId: node,
@@ -199,6 +200,7 @@ function createNodeView(
           ),
           members: replica.descriptor.members.length,
         })),
+      expiredKeys: expiry.keys,
       forwarded: peers.forwardedCommands,
       wal:
         options.engine === 'memory'

@@ -328,7 +328,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
 }
 
 function createRaftStore(
-  { self, dataDir, nodeOptions, clock, logger, failure, environment }: NodeContext,
+  { self, dataDir, nodeOptions, clock, logger, failure, environment, metrics }: NodeContext,
   { storage, meta, diskSpace }: LocalState,
   transport: Transport,
   peers: PeerClient,
@@ -353,7 +353,12 @@ function createRaftStore(
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.stateMachine ?? undefined;
       const history = nodeOptions.options;
-      const machine = await openStateMachine(group, meta, { state, mergeSource, history });
+      const machine = await openStateMachine(group, meta, {
+        state,
+        mergeSource,
+        history,
+        expiry: metrics.expiry,
+      });
       return observer?.machine(group, machine) ?? machine;
     },
     wrapChildStateMachine: (group, machine) => observer?.machine(group, machine) ?? machine,

@@ -26,7 +26,8 @@ const GROUPING_MS = 60_000;
 export class AclLog {
   /** Newest first. */
   readonly entries: AclLogEntry[] = [];
-  readonly counts = { auth: 0, command: 0, key: 0, channel: 0 };
+  /** By reason, since CONFIG RESETSTAT. */
+  readonly counts = new Map<Refusal['reason'], number>();
   readonly #clock: Clock;
   readonly #settings: Settings;
   readonly #describe: (client: Client, now: number) => string;
@@ -54,7 +55,7 @@ export class AclLog {
           now - old.updatedAt <= GROUPING_MS,
       );
     const [old] = index < 0 ? [] : entries.splice(index, 1);
-    this.counts[reason]++;
+    this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1);
     entries.unshift({
       id: old?.id ?? this.#nextId++,
       reason,

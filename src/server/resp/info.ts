@@ -1,7 +1,7 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import { totalmem } from 'node:os';
 import type { Client } from './client.js';
-import type { RespContext } from './registry.js';
+import type { RegisteredCommand, RespContext } from './registry.js';
 import type { LocalStats } from './types.js';
 import { REDIS_VERSION } from './types.js';
 
@@ -15,8 +15,6 @@ export interface InfoRequest {
 
 type Section = (request: InfoRequest) => Fields;
 
-const MIB = 1024 * 1024;
-
 /** Derives a 40-digit hexadecimal Redis node ID from the cluster ID and the node ID. */
 export function redisNodeId(clusterId: string, nodeId: number): string {
   const hex = clusterId.replace(/[^0-9a-f]/gi, '').toLowerCase();
@@ -24,8 +22,13 @@ export function redisNodeId(clusterId: string, nodeId: number): string {
 }
 
 function formatBytes(bytes: number): string {
-  return bytes < MIB ? `${(bytes / 1024).toFixed(2)}K` : `${(bytes / MIB).toFixed(2)}M`;
+  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
+  return power < 1 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${' KMGT'[power]}`;
 }
+
+/** The memory held by the unread requests and unsent replies of all clients, in bytes. */
+export const clientBytes = ({ clients }: RespContext): number =>
+  clients.all().reduce((sum, { control }) => sum + control.unreadBytes + control.unsentBytes, 0);
 
 function server({ context, client }: InfoRequest): Fields {
   const { node, clock, startedAt } = context;
@@ -67,48 +70,63 @@ function clients({ context }: InfoRequest): Fields {
     ],
     ['blocked_clients', all.filter(({ waiter }) => waiter?.isBlocked).length],
     ['tracking_clients', context.tracking.trackers.size],
+    [
+      'pubsub_clients',
+      all.filter(({ subscriber }) =>
+        Object.values(subscriber?.names ?? {}).some(({ size }) => size > 0),
+      ).length,
+    ],
     ['watching_clients', all.filter((client) => client.watched !== null).length],
   ];
 }
 
-function memory({ context: { stats }, localStats }: InfoRequest): Fields {
-  const { rss, heapUsed, external } = process.memoryUsage();
-  const used = heapUsed + external;
-  stats.peakMemoryBytes = Math.max(stats.peakMemoryBytes, used);
+function memory({ context, localStats }: InfoRequest): Fields {
+  const { used, peak, rss } = context.stats.memory();
   const dataset = localStats.shards.reduce((sum, shard) => sum + shard.bytes, 0);
   return [
     ['used_memory', used],
     ['used_memory_human', formatBytes(used)],
     ['used_memory_rss', rss],
     ['used_memory_rss_human', formatBytes(rss)],
-    ['used_memory_peak', stats.peakMemoryBytes],
-    ['used_memory_peak_human', formatBytes(stats.peakMemoryBytes)],
+    ['used_memory_peak', peak],
+    ['used_memory_peak_human', formatBytes(peak)],
+    ['used_memory_peak_perc', `${((100 * used) / peak).toFixed(2)}%`],
     ['used_memory_dataset', dataset],
     ['total_system_memory', totalmem()],
+    ['total_system_memory_human', formatBytes(totalmem())],
     ['maxmemory', 0],
     ['maxmemory_human', '0B'],
     ['maxmemory_policy', 'noeviction'],
     ['mem_fragmentation_ratio', (rss / used).toFixed(2)],
+    ['mem_fragmentation_bytes', rss - used],
+    ['mem_clients_normal', clientBytes(context)],
     ['mem_allocator', 'v8'],
   ];
 }
 
-/** The WAL is reported as the append-only file. */
-const persistence = ({ localStats: { wal } }: InfoRequest): Fields => [
+/** The WAL is reported as the append-only file. Every acknowledged write is already saved. */
+const persistence = ({ context, localStats: { wal } }: InfoRequest): Fields => [
   ['loading', 0],
   ['async_loading', 0],
   ['rdb_changes_since_last_save', 0],
   ['rdb_bgsave_in_progress', 0],
+  ['rdb_last_save_time', Math.floor(context.node.now() / 1000)],
+  ['rdb_last_bgsave_time_sec', -1],
+  ['rdb_current_bgsave_time_sec', -1],
   ['rdb_last_bgsave_status', 'ok'],
   ['aof_enabled', wal === null ? 0 : 1],
   ['aof_current_size', wal?.bytes ?? 0],
   ['aof_rewrite_in_progress', 0],
+  ['aof_rewrite_scheduled', 0],
+  ['aof_last_rewrite_time_sec', -1],
+  ['aof_current_rewrite_time_sec', -1],
   ['aof_last_bgrewrite_status', 'ok'],
   ['aof_last_write_status', wal?.writable === false ? 'err' : 'ok'],
 ];
 
 function stats({ context, localStats }: InfoRequest): Fields {
   const { clients: all, stats: counters, clock } = context;
+  const denials = context.aclLog.counts;
   const rates = counters.rates(clock.monotonic());
   return [
     ['total_connections_received', all.accepted],
@@ -120,6 +138,10 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['instantaneous_output_kbps', (rates.outputBytes / 1024).toFixed(2)],
     ['rejected_connections', all.rejected],
     ['client_output_buffer_limit_disconnections', counters.outputLimitDisconnects],
+    ['sync_full', 0],
+    ['sync_partial_ok', 0],
+    ['sync_partial_err', 0],
+    ['expired_keys', localStats.expiredKeys - counters.expiredKeysAtReset],
     ['evicted_keys', 0],
     ['keyspace_hits', counters.keyspaceHits],
     ['keyspace_misses', counters.keyspaceMisses],
@@ -131,6 +153,12 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['pubsub_channels', context.pubsub.subscriptions.byName('channel').size],
     ['pubsub_patterns', context.pubsub.subscriptions.byName('pattern').size],
     ['pubsubshard_channels', context.pubsub.subscriptions.byName('shard').size],
+    ['latest_fork_usec', 0],
+    ['total_forks', 0],
+    ['acl_access_denied_auth', denials.get('auth') ?? 0],
+    ['acl_access_denied_cmd', denials.get('command') ?? 0],
+    ['acl_access_denied_key', denials.get('key') ?? 0],
+    ['acl_access_denied_channel', denials.get('channel') ?? 0],
     ['rkv_forwarded_requests', localStats.forwarded],
   ];
 }
@@ -143,6 +171,7 @@ function replication({ context, localStats }: InfoRequest): Fields {
     ['master_failover_state', 'no-failover'],
     ['master_replid', redisNodeId(context.node.clusterId, 0)],
     ['master_repl_offset', applied],
+    ['repl_backlog_active', 0],
     ['rkv_shards_led', localStats.shards.filter((shard) => shard.isLeader).length],
     ['rkv_replicas', localStats.shards.length],
   ];
@@ -153,6 +182,8 @@ function cpu(): Fields {
   return [
     ['used_cpu_sys', (system / 1e6).toFixed(6)],
     ['used_cpu_user', (user / 1e6).toFixed(6)],
+    ['used_cpu_sys_children', '0.000000'],
+    ['used_cpu_user_children', '0.000000'],
   ];
 }
 
@@ -171,6 +202,26 @@ function commandstats({ context }: InfoRequest): Fields {
     }
   }
   return fields;
+}
+
+const latencystats = ({ context }: InfoRequest): Fields =>
+  timedCommands(context).map(({ fullName, stats: { histogram } }) => [
+    `latency_percentiles_usec_${fullName}`,
+    [50, 99, 99.9].map((p) => `p${p}=${percentile(histogram, p).toFixed(3)}`).join(),
+  ]);
+
+/** The commands and subcommands that have a duration in their histogram. */
+export const timedCommands = ({ registry }: RespContext): RegisteredCommand[] =>
+  registry.entries
+    .flatMap((entry) => [entry.bare ?? entry, ...entry.subentries])
+    .filter(({ stats }) => stats.histogram.some(Boolean));
+
+/** Interpolates within a bucket of `CommandStats.histogram`. */
+function percentile(histogram: Float64Array, percent: number): number {
+  let rank = (histogram.reduce((sum, count) => sum + count) * percent) / 100;
+  let i = 0;
+  while (rank > (histogram[i] as number)) rank -= histogram[i++] as number;
+  return 2 ** (i - 1) * (1 + rank / (histogram[i] as number));
 }
 
 const errorstats = ({ context }: InfoRequest): Fields =>
@@ -213,6 +264,7 @@ const SECTIONS: readonly SectionSpec[] = [
   { title: 'Modules', fields: () => [] },
   { title: 'Commandstats', fields: commandstats, extra: true },
   { title: 'Errorstats', fields: errorstats },
+  { title: 'Latencystats', fields: latencystats, extra: true },
   { title: 'Cluster', fields: cluster },
   { title: 'Keyspace', fields: keyspace },
 ];

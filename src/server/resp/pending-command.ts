@@ -4,6 +4,7 @@ import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
 import type { QueuedCommand } from './client.js';
+import { newCommandStats } from './commands/spec.js';
 import type { RegisteredCommand } from './registry.js';
 import type { TrackedCommand } from './tracker.js';
 
@@ -31,7 +32,7 @@ const PLACEHOLDER_ENTRY: RegisteredCommand = {
   subcommands: null,
   subentries: [],
   bare: null,
-  stats: { calls: 0, microseconds: 0, rejected: 0, failed: 0 },
+  stats: newCommandStats(),
 };
 
 export class PendingCommand {

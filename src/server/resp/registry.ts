@@ -27,7 +27,12 @@ import type { RequestScheduler } from '../scheduler.js';
 import type { AclLog } from './acl-log.js';
 import type { Client, Clients, IdleSweeper } from './client.js';
 import { NameTable } from './codec/name-table.js';
-import type { CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
+import {
+  type CommandStats,
+  type DataSpec,
+  newCommandStats,
+  type ReplyOut,
+} from './commands/spec.js';
 import type { InputQuota } from './input-quota.js';
 import type { ClientPause } from './pause.js';
 import type { Settings } from './settings.js';
@@ -100,7 +105,7 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
       : null,
     subentries,
     bare: bare === null ? null : register(bare, null),
-    stats: { calls: 0, microseconds: 0, rejected: 0, failed: 0 },
+    stats: newCommandStats(),
   };
 }
 
@@ -130,8 +135,8 @@ export class CommandRegistry {
   /** CONFIG RESETSTAT. */
   resetStats(): void {
     for (const entry of this.entries) {
-      for (const { stats } of [entry, ...entry.subentries]) {
-        Object.assign(stats, { calls: 0, microseconds: 0, rejected: 0, failed: 0 });
+      for (const { stats } of [entry.bare ?? entry, ...entry.subentries]) {
+        Object.assign(stats, newCommandStats());
       }
     }
   }

@@ -26,16 +26,14 @@ export const TRACKING_MAX_KEYS = 'tracking-table-max-keys';
 
 const immutable = (value: string | number): Setting => ({ value: String(value) });
 
-/** A setting that accepts only its current value. `redisValues` lists what Redis would accept. */
-const constant = (value: string, redisValues: readonly string[] = []): Setting => ({
+const NO_EVICTION =
+  'rkv never discards acknowledged data, so it has no eviction. Give keys a TTL instead; --memory sizes its caches';
+
+/** A setting that accepts only its current value. */
+const constant = (value: string): Setting => ({
   value,
-  validate(input) {
-    const normalized = input.toLowerCase();
-    if (normalized === value) return { value };
-    return redisValues.length === 0 || redisValues.includes(normalized)
-      ? { error: `rkv supports only '${value}'` }
-      : { error: `argument(s) must be one of the following: ${redisValues.join(', ')}` };
-  },
+  validate: (input) =>
+    input.toLowerCase() === value ? { value } : { error: `rkv supports only '${value}'` },
 });
 
 /** rkv has no memory limit, so only 0 is accepted. */
@@ -45,7 +43,7 @@ const noMemoryLimit: Setting = {
     /^\d+(b|[kmg]b?)?$/i.test(input)
       ? Number.parseInt(input, 10) === 0
         ? { value: '0' }
-        : { error: "rkv supports only '0'" }
+        : { error: NO_EVICTION }
       : { error: 'argument must be a memory value' },
 };
 
@@ -53,6 +51,16 @@ const POLICIES = [
   ...['volatile-lru', 'volatile-lfu', 'volatile-random', 'volatile-ttl'],
   ...['allkeys-lru', 'allkeys-lfu', 'allkeys-random', 'noeviction'],
 ];
+
+const noEviction: Setting = {
+  value: 'noeviction',
+  validate(input) {
+    const value = input.toLowerCase();
+    if (!POLICIES.includes(value))
+      return { error: `argument(s) must be one of the following: ${POLICIES.join(', ')}` };
+    return value === 'noeviction' ? { value } : { error: NO_EVICTION };
+  },
+};
 
 const number = (value: number, min: number): Setting => ({
   value: String(value),
@@ -121,7 +129,7 @@ export class Settings {
   constructor(limits: RespLimits, keyspaceEvents: KeyspaceEventSetting) {
     this.#settings = new Map<string, Setting>([
       ['maxmemory', noMemoryLimit],
-      ['maxmemory-policy', constant('noeviction', POLICIES)],
+      ['maxmemory-policy', noEviction],
       ['appendonly', constant('yes')],
       ['appendfsync', constant('always')],
       ['save', constant('')],

@@ -86,6 +86,7 @@ export class Slowlog {
     if (client.mode === 'cluster') this.#metrics.followingRequests++;
     entry.stats.calls++;
     entry.stats.microseconds += microseconds;
+    entry.stats.histogram[32 - Math.clz32(microseconds)]!++;
     if (microseconds >= this.#minMicroseconds) this.#onSlow(client, entry, args, microseconds);
     return now;
   }

@@ -18,8 +18,10 @@ export class RespStats {
   errorReplies = 0;
   unexpectedErrorReplies = 0;
   outputLimitDisconnects = 0;
-  /** The highest `used_memory` that INFO has reported. */
-  peakMemoryBytes = 0;
+  /** The node's count of expired keys at the last reset. */
+  expiredKeysAtReset = 0;
+  /** The highest memory use that `memory` has seen. */
+  #peakMemoryBytes = 0;
   readonly #metrics: ApiMetrics;
   #sampledAt: number;
   #sampled = NO_TRAFFIC;
@@ -45,6 +47,14 @@ export class RespStats {
     return this.#rates;
   }
 
+  /** The memory use of the process, in bytes. */
+  memory(): { used: number; peak: number; rss: number } {
+    const { rss, heapUsed, external } = process.memoryUsage();
+    const used = heapUsed + external;
+    this.#peakMemoryBytes = Math.max(this.#peakMemoryBytes, used);
+    return { used, peak: this.#peakMemoryBytes, rss };
+  }
+
   /** Counts the hits and misses in a reply to GET or MGET. */
   onLookup(reply: Reply): void {
     if (isArrayReply(reply)) for (const item of reply) this.onLookup(item);
@@ -68,7 +78,10 @@ export class RespStats {
   }
 
   /** CONFIG RESETSTAT. Prometheus metrics are not affected. */
-  reset(now: number): void {
+  reset(now: number, expiredKeys: number): void {
+    this.expiredKeysAtReset = expiredKeys;
+    this.unexpectedErrorReplies = 0;
+    this.outputLimitDisconnects = 0;
     this.commands = 0;
     this.inputBytes = 0;
     this.outputBytes = 0;

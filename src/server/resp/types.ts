@@ -133,6 +133,8 @@ export interface LocalStats {
     readonly applied: number;
     readonly members: number;
   }[];
+  /** Expired keys that the local replicas have removed since the node started. */
+  readonly expiredKeys: number;
   /** Number of requests forwarded to other nodes. */
   readonly forwarded: number;
   /** Null for the memory engine. */

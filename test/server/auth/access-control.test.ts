@@ -162,7 +162,9 @@ describe('changes', () => {
     const { users } = (await withUsers()).auth;
     await expect(users.remove('x', ['admin', 'app'])).rejects.toMatchObject(conflict);
     for (const rule of ['-@dangerous', '-acl|setuser'])
-      await expect(users.update('x', 'admin', { rights: ['+@all', rule] })).rejects.toMatchObject(conflict);
+      await expect(users.update('x', 'admin', { rights: ['+@all', rule] })).rejects.toMatchObject(
+        conflict,
+      );
     await expect(users.update('x', 'admin', { enabled: false })).rejects.toMatchObject(conflict);
   });
 

@@ -1,4 +1,3 @@
-import { checkRule } from '../../../src/server/auth/rules.js';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
@@ -15,6 +14,7 @@ import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
 import { toRequest } from '../../../src/kv/request.js';
 import { visibleStatus } from '../../../src/server/admin.js';
 import { Caller } from '../../../src/server/auth/caller.js';
+import { checkRule } from '../../../src/server/auth/rules.js';
 import { parseRequest } from '../../../src/server/validator.js';
 import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 
@@ -212,7 +212,9 @@ describe('command rules', () => {
   it('needs one selector to allow a command and all of its keys', () => {
     const caller = new Caller('app', { ...NO_GRANTS, rights: ['(~a +mget)', '(~b +mget +del)'] });
     const lines = ['mget a', 'mget b', 'del b', 'mget a b', 'del a', 'get a'];
-    expect(lines.filter((line) => caller.checkRequest(parse(line)) === null)).toEqual(lines.slice(0, 3));
+    expect(lines.filter((line) => caller.checkRequest(parse(line)) === null)).toEqual(
+      lines.slice(0, 3),
+    );
   });
 
   it.each([
@@ -258,7 +260,9 @@ describe('scope', () => {
     "'keys','r*'",
     "'scan',0",
   ])('denies redis.call(%s)', (args) => {
-    expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(/^-ERR ACL failure in script/);
+    expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(
+      /^-ERR ACL failure in script/,
+    );
     expect(run(app, 'eval', `return redis.acl_check_cmd(${args})`, '0')).toBeNull();
   });
 

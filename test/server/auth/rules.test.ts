@@ -1,8 +1,8 @@
-import { allowsCommand, toSelectors } from '../../../src/common/acl-rules.js';
-import { ALL_GRANTS } from '../../../src/common/users.js';
 import { readFileSync } from 'node:fs';
 import Fastify from 'fastify';
 import { expect, it } from 'vitest';
+import { allowsCommand, toSelectors } from '../../../src/common/acl-rules.js';
+import { ALL_GRANTS } from '../../../src/common/users.js';
 import { toAclCommand } from '../../../src/kv/access/categories.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
 import { ADMIN_COMMANDS, GRPC_RULES } from '../../../src/server/auth/rules.js';
@@ -30,7 +30,9 @@ it('refuses to add an HTTP route that has no rule', () => {
 
 it('audits the data commands that need the admin preset, and lets scripts call only the flushes', () => {
   const [{ rights } = ALL_GRANTS] = toSelectors({ ...ALL_GRANTS, rights: ['read', 'write'] });
-  const specs = COMMAND_TABLE.filter((spec) => spec.group !== 'rkv' && !allowsCommand(rights, toAclCommand(spec.name, spec)));
+  const specs = COMMAND_TABLE.filter(
+    (spec) => spec.group !== 'rkv' && !allowsCommand(rights, toAclCommand(spec.name, spec)),
+  );
   expect([...ADMIN_COMMANDS]).toEqual(expect.arrayContaining(specs.map(({ name }) => name)));
   const scriptable = specs.filter(({ handler, flags }) => handler && !flags.includes('noscript'));
   expect(scriptable.map(({ name }) => name)).toEqual(['flushdb', 'flushall']);

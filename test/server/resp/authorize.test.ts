@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/common/users.js';
-import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { REDIS } from '../../../src/kv/access/categories.js';
+import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
 import { CommandRegistry } from '../../../src/server/resp/registry.js';
 import { startRespServer } from '../../../src/server/resp/server.js';
@@ -40,7 +40,10 @@ beforeEach(async () => {
     clock,
   });
   admin = await open('admin');
-  await run(admin, 'ACL SETUSER app on nopass ~app:* %R~shared:* &news.* +@all -@admin -script|flush');
+  await run(
+    admin,
+    'ACL SETUSER app on nopass ~app:* %R~shared:* &news.* +@all -@admin -script|flush',
+  );
   app = await open('app');
 });
 
@@ -257,22 +260,18 @@ describe('revocation', () => {
 });
 
 describe('ACL', () => {
-  const APP = 'user app on nopass sanitize-payload ~app:* %R~shared:* resetchannels &news.* +@all -@admin -script|flush';
+  const APP =
+    'user app on nopass sanitize-payload ~app:* %R~shared:* resetchannels &news.* +@all -@admin -script|flush';
 
-  it.each([
-    '-flushal',
-    '-rkv.get',
-    '+@strings',
-    '(~x on)',
-    '#abc',
-    '%X~a',
-    'nonsense',
-  ])('rejects the rule %s and changes nothing', async (rule) => {
-    expect(await run(admin, `ACL SETUSER app allkeys ${rule}`)).toMatch(
-      /^-ERR Error in ACL SETUSER/,
-    );
-    expect(await run(admin, 'ACL LIST')).toContain(APP);
-  });
+  it.each(['-flushal', '-rkv.get', '+@strings', '(~x on)', '#abc', '%X~a', 'nonsense'])(
+    'rejects the rule %s and changes nothing',
+    async (rule) => {
+      expect(await run(admin, `ACL SETUSER app allkeys ${rule}`)).toMatch(
+        /^-ERR Error in ACL SETUSER/,
+      );
+      expect(await run(admin, 'ACL LIST')).toContain(APP);
+    },
+  );
 
   it('rotates passwords without showing them', async () => {
     await run(admin, 'CONFIG SET slowlog-log-slower-than 0');
@@ -303,7 +302,10 @@ describe('ACL', () => {
     const digest = (password: string) => createHash('sha256').update(password).digest('hex');
     await run(admin, `ACL SETUSER app #${digest('one')} >two !${digest('two')}`);
     expect(await run(await open(), 'AUTH app one')).toBe('+OK');
-    expect(await node.auth.users.records()).toMatchObject([{}, { passwordHashes: [expect.not.stringContaining(digest('one'))] }]);
+    expect(await node.auth.users.records()).toMatchObject([
+      {},
+      { passwordHashes: [expect.not.stringContaining(digest('one'))] },
+    ]);
   });
 
   it('lists presets as the rules that they stand for', async () => {
@@ -311,7 +313,11 @@ describe('ACL', () => {
     const rules = (await run(admin, 'ACL LIST')) as string[];
     await run(admin, rules[1]!.replace('user app', 'ACL SETUSER copy'));
     expect(await run(admin, 'ACL GETUSER copy')).toEqual(await run(admin, 'ACL GETUSER app'));
-    const replies = await app.pipeline([['SET', 'app:1', 'v'], ['DEL', 'app:1'], ['CLIENT', 'LIST']]);
+    const replies = await app.pipeline([
+      ['SET', 'app:1', 'v'],
+      ['DEL', 'app:1'],
+      ['CLIENT', 'LIST'],
+    ]);
     expect(replies).toEqual(['+OK', NOPERM, NOPERM]);
   });
 

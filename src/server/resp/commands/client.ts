@@ -292,6 +292,4 @@ const CLIENT: ContainerSpec = {
   ],
 };
 
-export const CLIENT_SPECS: readonly ContainerSpec[] = [
-  withHelp(CLIENT, '5.0.0'),
-];
+export const CLIENT_SPECS: readonly ContainerSpec[] = [withHelp(CLIENT, '5.0.0')];

@@ -53,13 +53,6 @@ interface Subcommand extends HelpEntry {
   readonly run: (call: LocalCall) => void | Promise<void>;
 }
 
-const noop = (name: string, usage?: string): Subcommand => ({
-  name,
-  ...(usage === undefined ? {} : { usage }),
-  summary: 'Accepted, without effect.',
-  run: ({ out }) => out.ok(),
-});
-
 const SUBCOMMANDS: readonly Subcommand[] = [
   { name: 'sleep', usage: '<seconds>', summary: 'Blocks this connection.', run: sleep },
   { name: 'object', usage: '<key>', summary: 'Describes a value.', run: object },
@@ -69,11 +62,6 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'Matches a pattern against a long string.',
     run: stringMatch,
   },
-  noop('set-active-expire', '(0|1)'),
-  noop('reload'),
-  noop('jmap'),
-  noop('change-repl-id'),
-  noop('quicklist-packed-threshold', '<bytes>'),
 ];
 
 function debug(call: LocalCall): void | Promise<void> {
@@ -103,8 +91,7 @@ export const DEBUG_SPECS: readonly LocalSpec[] = [
     complexity: 'Depends on the subcommand',
     summary: 'Testing commands. Requires --enable-debug-command.',
     differs:
-      'SLEEP blocks this connection, not the node. SET-ACTIVE-EXPIRE, ' +
-      'RELOAD, JMAP, CHANGE-REPL-ID and QUICKLIST-PACKED-THRESHOLD are accepted without effect.',
+      'Has only SLEEP, OBJECT and STRINGMATCH-LEN. SLEEP blocks this connection, not the node.',
     isBarrier: true,
     handle: debug,
   },

@@ -35,7 +35,9 @@ function configGet({ args, context, out }: LocalCall): void {
   const found = context.settings.find((name) => patterns.some((matches) => matches(name)));
   out.map(found.length);
   for (const [name, value] of found) {
-    out.text(name);
+    // Clients look a setting up under the spelling that they asked for.
+    const asked = toByteKey(args[patterns.findIndex((matches) => matches(name))] as Uint8Array);
+    out.text(asked.toLowerCase() === name ? asked : name);
     out.text(value);
   }
 }
@@ -60,7 +62,10 @@ async function configSet({ args, context, out }: LocalCall): Promise<void> {
 }
 
 function resetStat({ context, out }: LocalCall): void {
-  context.stats.reset(context.clock.monotonic());
+  context.stats.reset(context.clock.monotonic(), context.node.localStats().expiredKeys);
+  context.aclLog.counts.clear();
+  context.clients.accepted = 0;
+  context.clients.rejected = 0;
   context.registry.resetStats();
   out.ok();
 }

@@ -1,30 +1,36 @@
 /** The MEMORY subcommands: stored size per key and process memory use. */
 
+import { clientBytes } from '../info.js';
 import type { ContainerSpec, LocalCall } from '../registry.js';
 import { dataSubcommands } from './data.js';
 import { container, localSpecBuilder, NODE_LOCAL_NOTE } from './spec-builders.js';
 
 function memoryStats({ context, out }: LocalCall): void {
-  const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage();
+  const { used, peak, rss } = context.stats.memory();
   const { shards } = context.node.localStats();
   const keys = shards.reduce((sum, shard) => sum + shard.keys.reduce((a, b) => a + b, 0), 0);
-  const fields: readonly (readonly [string, number])[] = [
-    ['total.allocated', heapUsed + external],
-    ['rss', rss],
-    ['array.buffers', arrayBuffers],
-    ['keys.count', keys],
-    ['dataset.bytes', shards.reduce((sum, shard) => sum + shard.bytes, 0)],
-    [
-      'clients.normal',
-      context.clients
-        .all()
-        .reduce((sum, { control }) => sum + control.unreadBytes + control.unsentBytes, 0),
-    ],
-  ];
-  out.map(fields.length);
-  for (const [name, value] of fields) {
+  const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0);
+  const integers = Object.entries({
+    'peak.allocated': peak,
+    'total.allocated': used,
+    'clients.normal': clientBytes(context),
+    'keys.count': keys,
+    'keys.bytes-per-key': Math.floor(bytes / Math.max(1, keys)),
+    'dataset.bytes': bytes,
+    'fragmentation.bytes': rss - used,
+  });
+  const doubles = Object.entries({
+    'peak.percentage': (100 * used) / peak,
+    fragmentation: rss / used,
+  });
+  out.map(integers.length + doubles.length);
+  for (const [name, value] of integers) {
     out.text(name);
     out.integer(value);
+  }
+  for (const [name, value] of doubles) {
+    out.text(name);
+    out.double(value);
   }
 }
 

@@ -1,8 +1,8 @@
-/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, and the snapshot commands that rkv rejects. */
+/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, MODULE, and the snapshot commands that rkv rejects. */
 import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { NOT_AN_INTEGER } from './parse.js';
-import { NODE_LOCAL_NOTE } from './spec-builders.js';
+import { container, NODE_LOCAL_NOTE } from './spec-builders.js';
 
 /** Reports cluster time rather than this node's wall clock. */
 function time({ context, out }: LocalCall): void {
@@ -96,6 +96,25 @@ export const SERVER_SPECS: readonly RespSpec[] = [
   snapshotCommand('bgrewriteaof', 1, '1.0.0'),
   snapshotCommand('sync', 1, '1.0.0', 'no_multi'),
   snapshotCommand('psync', -3, '2.8.0', 'no_multi'),
+  container({
+    name: 'module',
+    since: '4.0.0',
+    helpSince: '5.0.0',
+    summary: 'A container for module commands.',
+    subcommands: [
+      {
+        kind: 'local',
+        name: 'list',
+        arity: 2,
+        flags: ['admin', 'noscript'],
+        group: 'server',
+        since: '4.0.0',
+        complexity: 'O(1)',
+        summary: 'Returns an empty list, since rkv has no modules.',
+        handle: ({ out }) => out.array(0),
+      },
+    ],
+  }),
   {
     kind: 'local',
     name: 'time',

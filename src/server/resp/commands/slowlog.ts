@@ -1,5 +1,7 @@
 /** The SLOWLOG and LATENCY subcommands. */
+import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
+import { timedCommands } from '../info.js';
 import type { ContainerSpec, LocalCall } from '../registry.js';
 import { COMMAND_EVENT } from '../slowlog.js';
 import { admin, container, NODE_LOCAL_NOTE } from './spec-builders.js';
@@ -45,6 +47,33 @@ function latencyHistory({ args, context, out }: LocalCall): void {
     out.integer(timestamp);
     out.integer(Math.round(ms));
   }
+}
+
+function latencyHistogram({ args, context, out }: LocalCall): void {
+  const names = new Set(args.map((name) => toByteKey(name).toLowerCase()));
+  const found = timedCommands(context).filter(
+    ({ fullName }) => names.size === 0 || names.has(fullName) || names.has(fullName.split('|')[0]!),
+  );
+  out.map(found.length);
+  for (const { fullName, stats } of found) {
+    let calls = 0;
+    const buckets = [...stats.histogram].flatMap((count, i) => {
+      calls += count;
+      return count === 0 ? [] : [2 ** i, calls];
+    });
+    out.text(fullName);
+    out.map(2);
+    out.text('calls');
+    out.integer(calls);
+    out.text('histogram_usec');
+    out.map(buckets.length / 2);
+    for (const number of buckets) out.integer(number);
+  }
+}
+
+function latencyReset({ args, context, out }: LocalCall): void {
+  const isNamed = args.length === 0 || args.some((event) => toByteKey(event) === COMMAND_EVENT);
+  out.integer(isNamed ? context.slowlog.resetLatency() : 0);
 }
 
 export const SLOW_SPECS: readonly ContainerSpec[] = [
@@ -113,7 +142,15 @@ export const SLOW_SPECS: readonly ContainerSpec[] = [
         arity: -2,
         since: '2.8.13',
         summary: 'Clears the latency samples.',
-        handle: ({ context, out }) => out.integer(context.slowlog.resetLatency()),
+        handle: latencyReset,
+      }),
+      admin({
+        name: 'histogram',
+        usage: '[<command> ...]',
+        arity: -2,
+        since: '7.0.0',
+        summary: 'Returns the cumulative distribution of the durations of commands.',
+        handle: latencyHistogram,
       }),
       admin({
         name: 'doctor',

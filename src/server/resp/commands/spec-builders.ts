@@ -62,7 +62,7 @@ export function withHelp(container: ContainerSpec, since: string): ContainerSpec
 
 export const NODE_LOCAL_NOTE = 'Applies to this node only.';
 
-/** Builds the administrative subcommands of SLOWLOG, LATENCY and MODULE. */
+/** Builds the administrative subcommands of SLOWLOG and LATENCY. */
 export const admin = localSpecBuilder({
   group: 'server',
   flags: ['admin', 'loading', 'stale'],

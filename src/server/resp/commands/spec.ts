@@ -32,4 +32,14 @@ export interface CommandStats {
   microseconds: number;
   rejected: number;
   failed: number;
+  /** Item `i` counts the calls that took less than 2^i microseconds, and at least half of that. */
+  readonly histogram: Float64Array;
 }
+
+export const newCommandStats = (): CommandStats => ({
+  calls: 0,
+  microseconds: 0,
+  rejected: 0,
+  failed: 0,
+  histogram: new Float64Array(33),
+});

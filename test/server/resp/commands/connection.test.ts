@@ -201,6 +201,7 @@ describe('the server', () => {
       'loading:0',
       'role:master',
       'maxmemory_policy:noeviction',
+      'expired_keys:4',
       'cluster_enabled:0',
       'redis_mode:standalone',
       'db0:keys=3,expires=1,avg_ttl=0',
@@ -229,7 +230,8 @@ describe('the server', () => {
         ['CONFIG', 'GET', 'notify-keyspace-events'],
         ['notify-keyspace-events', 'AKE'],
       ],
-      [['CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru'], /^-ERR CONFIG SET failed/],
+      [['CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru'], /never discards acknowledged data/],
+      [['CONFIG', 'SET', 'maxmemory', '1gb'], /never discards acknowledged data/],
       [['CONFIG', 'SET', 'nosuch', '1'], /^-ERR Unknown option or number of arguments/],
       [['CONFIG', 'SET', 'databases', '17'], /can't set immutable config$/],
       [['CONFIG', 'RESETSTAT'], '+OK'],
@@ -288,6 +290,25 @@ describe('the server', () => {
     expect(shown + slow).not.toContain('secret');
   });
 
+  it('reports the distribution of durations until CONFIG RESETSTAT', async () => {
+    const { client } = await open(true);
+    await client.pipeline([
+      ['DEBUG', 'SLEEP', '0.01'],
+      ['DEBUG', 'SLEEP', '0.01'],
+    ]);
+    const [name, fields] = (await client.call('LATENCY', 'HISTOGRAM', 'DEBUG')) as [
+      string,
+      unknown[],
+    ];
+    const buckets = fields[3] as number[];
+    expect([name, fields[1], buckets.at(-1)]).toEqual(['debug', 2, 2]);
+    expect(buckets[0]).toBeGreaterThanOrEqual(8192);
+    expect(await client.call('INFO', 'latencystats')).toMatch(/usec_debug:p50=\d{4,}\.\d{3},p99=/);
+    await client.call('CONFIG', 'RESETSTAT');
+    expect(await client.call('LATENCY', 'HISTOGRAM', 'debug')).toEqual([]);
+    expect(await client.call('INFO', 'stats')).toContain('expired_keys:0');
+  });
+
   it('SLOWLOG and LATENCY report slow commands', async () => {
     const { client } = await open();
     await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '2');
@@ -311,6 +332,7 @@ describe('the server', () => {
     expect(await client.call('DEBUG', 'SLEEP', '0')).toMatch(/^-ERR DEBUG command not allowed/);
     const { client: tester } = await open(true);
     expect(await tester.call('DEBUG', 'SLEEP', '0.01')).toBe('+OK');
+    expect(await tester.call('DEBUG', 'RELOAD')).toMatch(/^-ERR unknown subcommand/);
     expect(await tester.call('DEBUG', 'OBJECT', 'a')).toBe('-ERR no such key');
     await tester.call('SET', 'a', 'value');
     expect(await tester.call('DEBUG', 'OBJECT', 'a')).toMatch(

@@ -148,6 +148,7 @@ function fakeNode(nodeId: number): RespNodeView {
       shards: [
         { id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7, members: 3 },
       ],
+      expiredKeys: 4,
       forwarded: 5,
     }),
     now: () => Date.now(),
