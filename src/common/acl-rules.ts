@@ -51,7 +51,7 @@ function presetRules(rights: readonly string[]): string[] {
   const [read, write, admin] = PRESETS.map((preset) => rights.includes(preset));
   if (read && write && admin) return ['+@all'];
   return [
-    '-@all +@connection +cluster -@admin +info +time +acl|whoami +acl|cat +acl|genpass',
+    '-@all +@connection +cluster -@admin +info +role +time +acl|whoami +acl|cat +acl|genpass',
     (read || write || admin) && '+@transaction +@scripting',
     read ? '+@read +@pubsub' : '-cluster|countkeysinslot -cluster|getkeysinslot',
     write ? '+@write +publish +spublish' : '-@write -publish -spublish',
@@ -133,7 +133,7 @@ export function toSelectors({ rights, readKeys, writeKeys, channels }: Grants): 
   // Otherwise GETDEL or SET ... GET would reveal values to a write-only user.
   const isWriteOnly = rights.includes('write') && !rights.includes('read');
   const root = {
-    rights: rules.reduce(withCommandRule, []),
+    rights: rules.slice(rules.findLastIndex((rule) => rule.slice(1) === '@all')),
     readKeys: isWriteOnly ? [] : readKeys,
     writeKeys,
     channels,
@@ -150,7 +150,7 @@ export const isAdministrator = (grants: Grants): boolean =>
 
 /** The fields of ACL GETUSER for a result of `toSelectors`. */
 export const describeSelector = ({ rights, readKeys, writeKeys, channels }: Grants) => ({
-  commands: rights.join(' '),
+  commands: rights.reduce(withCommandRule, []).join(' '),
   keys: [...new Set([...readKeys, ...writeKeys])]
     .map((key) => `${writeKeys.includes(key) ? (readKeys.includes(key) ? '' : '%W') : '%R'}~${key}`)
     .join(' '),

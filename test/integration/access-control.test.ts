@@ -166,8 +166,8 @@ it('applies command rules in every API', async () => {
   expect(JSON.parse(added.stdout).user.rights).toEqual(['+@all', '-@dangerous', '-del']);
   const client = track(await connect(login('ruled', 1)));
   await client.set('ruled', 'v');
-  await expect(client.delete('ruled')).rejects.toMatchObject(DENIED);
-  await expect(client.transaction(async (txn) => txn.delete('ruled'))).rejects.toMatchObject(
+  await expect(client.del('ruled')).rejects.toMatchObject(DENIED);
+  await expect(client.transaction(async (txn) => txn.del('ruled'))).rejects.toMatchObject(
     DENIED,
   );
   await expect(client.admin.users.list()).rejects.toMatchObject(DENIED);

@@ -5,6 +5,8 @@ import type { BaseSpec } from '../commands/spec.js';
 /** Any other group is a category of the same name, or none. */
 const GROUP_CATEGORIES: Readonly<Record<string, string>> = {
   generic: 'keyspace',
+  // Clients need discovery in order to connect. The subcommands that change anything are `admin`.
+  sentinel: 'connection',
   'sorted-set': 'sortedset',
   transactions: 'transaction',
 };
@@ -25,7 +27,10 @@ const EXCEPTIONS: ReadonlyMap<string, readonly string[]> = new Map(
   ),
 );
 
-export function toAclCommand(name: string, { group, flags }: BaseSpec): AclCommand {
+export function toAclCommand(name: string, spec: BaseSpec): AclCommand {
+  // A container that cannot run by itself leaves the categories to its subcommands.
+  if ('subcommands' in spec && !('bare' in spec)) return { name, categories: ['slow'] };
+  const { group, flags } = spec;
   const own = EXCEPTIONS.get(name) ?? EXCEPTIONS.get(name.split('|')[0] as string);
   const found = [...(own ?? [GROUP_CATEGORIES[group] ?? group])];
   // A script's flags only route it. Its calls are checked one by one.
