@@ -223,7 +223,7 @@ describe('the server', () => {
       ],
       [
         ['CONFIG', 'GET', 'SAVE', 'data*'],
-        ['save', '', 'databases', '16'],
+        ['SAVE', '', 'databases', '16'],
       ],
       [['CONFIG', 'SET', 'notify-keyspace-events', 'KEA'], '+OK'],
       [
