@@ -167,9 +167,7 @@ it('applies command rules in every API', async () => {
   const client = track(await connect(login('ruled', 1)));
   await client.set('ruled', 'v');
   await expect(client.del('ruled')).rejects.toMatchObject(DENIED);
-  await expect(client.transaction(async (txn) => txn.del('ruled'))).rejects.toMatchObject(
-    DENIED,
-  );
+  await expect(client.transaction(async (txn) => txn.del('ruled'))).rejects.toMatchObject(DENIED);
   await expect(client.admin.users.list()).rejects.toMatchObject(DENIED);
   expect((await http('ruled', 'DELETE', '/v1/kv/ruled')).status).toBe(403);
   expect((await http('ruled', 'POST', '/v1/nodes/1/drain')).status).toBe(403);
