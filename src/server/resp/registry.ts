@@ -91,7 +91,6 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
   return {
     spec,
     fullName,
-    acl: toAclCommand(fullName, spec),
     nameTokens,
     writes: spec.flags.includes('write'),
     isKeyspaceWide:

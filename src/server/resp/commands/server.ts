@@ -76,7 +76,6 @@ const snapshotCommand = (
   arity,
   flags: ['admin', 'noscript', 'no_async_loading', ...flags],
   group: 'server',
-  acl: ADMIN_ACL,
   since,
   complexity: 'O(1)',
   summary: 'Not supported; use rkv backup.',

@@ -34,12 +34,9 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
 ]);
 
 /** Rules written for Redis often name commands that rkv lacks, such as `-shutdown`. */
-const REDIS_ONLY = `acl|load bgrewriteaof bgsave failover latency|graph lolwut memory|malloc-stats
-  memory|purge migrate module|load module|loadex module|unload pfdebug pfselftest psync replconf
-  replicaof restore-asking save shutdown slaveof swapdb sync fcall fcall_ro function function|delete
-  function|dump function|flush function|help function|kill function|list function|load
-  function|restore function|stats geoadd geodist geohash geopos georadius georadius_ro
-  georadiusbymember georadiusbymember_ro geosearch geosearchstore`.split(/\s+/);
+const REDIS_ONLY = `acl|load failover latency|graph lolwut memory|malloc-stats memory|purge migrate
+  module|load module|loadex module|unload pfdebug pfselftest replconf replicaof restore-asking
+  shutdown slaveof swapdb`.split(/\s+/);
 
 const SUBCOMMANDS = RESP_SPECS.flatMap((spec) =>
   spec.kind === 'container' ? spec.subcommands.map(({ name }) => `${spec.name}|${name}`) : [],
