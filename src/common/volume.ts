@@ -1,12 +1,13 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Created by mkfs in the root of a new volume, so it does not count as data. */
-const LOST_AND_FOUND = 'lost+found';
+/** What file systems, file managers and version control leave in an otherwise empty directory. */
+const PLACEHOLDER =
+  /^(lost\+found|\.(gitkeep|gitignore|keep|placeholder|empty|DS_Store|snapshots?|zfs|Trash.*))$/;
 
-/** Filters file system artifacts out of a directory listing. */
-export const withoutSystemEntries = (names: readonly string[]): string[] =>
-  names.filter((name) => name !== LOST_AND_FOUND);
+/** Filters placeholders, which do not count as data, out of a directory listing. */
+export const withoutPlaceholders = (names: readonly string[]): string[] =>
+  names.filter((name) => !PLACEHOLDER.test(name));
 
 /** Subdirectories of the data directory that hold a node's data. */
 export const DATA_FOLDERS = ['wal', 'db', 'incoming'];
@@ -18,7 +19,7 @@ export const DATA_FOLDERS = ['wal', 'db', 'incoming'];
 export function findData(dataDir: string): string | null {
   const isNonEmpty = (folder: string): boolean => {
     try {
-      return withoutSystemEntries(readdirSync(join(dataDir, folder))).length > 0;
+      return withoutPlaceholders(readdirSync(join(dataDir, folder))).length > 0;
     } catch (error) {
       return !['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '');
     }

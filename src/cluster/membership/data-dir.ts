@@ -15,7 +15,7 @@ import { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
 import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
-import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volume.js';
+import { DATA_FOLDERS, findData, withoutPlaceholders } from '../../common/volume.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/disk-space.js';
 import { isDiskFull, systemErrorCode } from '../../storage/wal/log.js';
@@ -194,7 +194,7 @@ async function restrictPermissions(dir: string): Promise<boolean> {
 }
 
 const listEntries = async (dir: string): Promise<string[]> =>
-  withoutSystemEntries(await readdir(dir));
+  withoutPlaceholders(await readdir(dir));
 
 /** Keeps a mistyped path, such as a home directory, from becoming a data directory. */
 async function checkIsDataDir(dir: string): Promise<void> {

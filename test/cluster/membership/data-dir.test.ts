@@ -139,6 +139,15 @@ describe('a data directory', () => {
     expect((await readIdentity(dir))?.clusterId).toBe('c1');
   });
 
+  it('may hold placeholders, but no other hidden files', async () => {
+    await mkdir(dir);
+    for (const name of ['.gitkeep', '.DS_Store', '.bashrc']) await writeFile(file(name), '');
+    await expect(initialize()).rejects.toThrow("it contains '.bashrc'");
+    await rm(file('.bashrc'));
+    await initialize();
+    expect((await readIdentity(dir))?.clusterId).toBe('c1');
+  });
+
   it('may belong to another user if it is writable, with a warning', async () => {
     await mkdir(dir);
     await chmod(dir, 0o775);
