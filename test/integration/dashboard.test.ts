@@ -1,10 +1,19 @@
 /** Drives the dashboard in Chromium. The tests share one cluster and run in order. */
 import { execFileSync } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { canRun } from '../support/dependencies.js';
-import { type LocalCluster, useSandbox } from './support.js';
+import {
+  type LocalCluster,
+  releaseBasePort,
+  reserveBasePort,
+  useSandbox,
+  waitFor,
+} from './support.js';
 
 const WAIT = { timeout: 20_000 };
 
@@ -39,7 +48,10 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     url = `http://${addresses.http}/`;
     redis = new Redis(`redis://${addresses.redis}`);
     const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-    browser = await chromium.launch({ executablePath });
+    browser = await chromium.launch({
+      executablePath,
+      args: ['--host-resolver-rules=MAP proxy.test 127.0.0.1'],
+    });
     page = await browser.newPage({ colorScheme: 'dark' });
     page.setDefaultTimeout(WAIT.timeout);
     page.on('pageerror', (error) => problems.push(error.message));
@@ -186,6 +198,50 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       await tab.getByText(`value ${step}`).waitFor();
       await tab.getByText(`live/${step}`).waitFor();
     }
+  });
+
+  describe.skipIf(!canRun('nginx', ['-v']))('behind nginx, under a path prefix', () => {
+    let port: number;
+
+    beforeAll(async () => {
+      port = await reserveBasePort();
+      const config = join(sandbox.home, 'nginx.conf');
+      const tempPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
+      await writeFile(
+        config,
+        `daemon off; master_process off; pid nginx.pid; events {}
+         http {
+           access_log off;
+           ${tempPaths.map((name) => `${name}_temp_path .;`).join(' ')}
+           server { listen 127.0.0.1:${port + 1}; location /rkv/ { proxy_pass ${url}; } }
+         }`,
+      );
+      const nginx = execa('nginx', ['-e', 'stderr', '-p', sandbox.home, '-c', config], {
+        reject: false,
+      });
+      await waitFor('nginx', () => fetch(`http://127.0.0.1:${port + 1}/rkv/livez`));
+      return async () => {
+        nginx.kill('SIGKILL');
+        await nginx;
+        releaseBasePort(port);
+      };
+    });
+
+    // Browsers send Fetch Metadata over plain HTTP only to loopback names.
+    it.each(['localhost', 'proxy.test'])('watches and deletes a key on %s', async (host) => {
+      const key = 'proxied//../key';
+      await redis.set(key, 'before');
+      const tab = await browser.newPage();
+      onTestFinished(() => tab.close());
+      await tab.goto(`http://${host}:${port + 1}/rkv/#/keys`);
+      await tab.getByLabel('Key prefix').fill('proxied');
+      await tab.getByText(key).click();
+      await redis.set(key, 'after the change');
+      await tab.getByText('after the change').waitFor();
+      await tab.getByRole('button', { name: 'Delete', exact: true }).click();
+      await tab.getByRole('button', { name: 'Delete key', exact: true }).click();
+      await expect.poll(() => redis.exists(key), WAIT).toBe(0);
+    });
   });
 
   it('transfers leadership', async () => {

@@ -16,7 +16,7 @@ export interface KeyVersion extends KeyRef {
 }
 
 export const keyPath = ({ database, name }: KeyRef): string =>
-  `kv/${percentEncode(name)}?database=${database}`;
+  `kv/?key=${percentEncode(name)}&database=${database}`;
 
 /** @param revision - The expected revision, or null if the key must not exist. */
 async function write(

@@ -120,11 +120,14 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   }
 
   async function startJob({ query, headers }: JobCall, reply: FastifyReply, job: JobRequest) {
+    const { routeOptions } = reply.request;
     const request = headers['idempotency-key'] ?? randomUUID();
     const call = parseStartJobRequest({ request, job, timeoutMs: timeout(query) });
     if (query.dryRun) return { job: await admin.jobs.preview(call.job) };
     const started = await admin.jobs.start(request, call.job, call.timeoutMs);
-    reply.code(202).header('location', `/v1/jobs/${started.id}`);
+    // Relative to the route, so that it also holds under a reverse proxy's path prefix.
+    const up = '../'.repeat(routeOptions.url!.split('/').length - 3);
+    reply.code(202).header('location', `${up}jobs/${started.id}`);
     return { job: started };
   }
 

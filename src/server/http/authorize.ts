@@ -78,6 +78,9 @@ export function checkSameOrigin(
     });
   }
   const { origin, 'sec-fetch-site': site, 'sec-fetch-dest': destination } = headers;
+  // A reverse proxy may rewrite Host, so that it no longer equals Origin. Browsers send a custom
+  // header to another origin only after a CORS preflight, which a node never approves.
+  if (site === 'same-origin' || (site === undefined && 'x-requested-with' in headers)) return;
   const isForeign =
     origin === undefined
       ? // Images, scripts and frames carry no Origin. Following a link is harmless.

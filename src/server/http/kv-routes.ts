@@ -31,7 +31,7 @@ import {
   TIMEOUT_QUERY,
 } from './schema.js';
 import type { HttpServerOptions } from './types.js';
-import { pathKey } from './url.js';
+import { requestKey } from './url.js';
 
 const DEFAULT_SCAN_LIMIT = 1000;
 const OCTET_STREAM = 'application/octet-stream';
@@ -52,6 +52,7 @@ const ReadQuery = strict({
 const KeyParams = Type.Object({
   key: Type.String({ description: 'Percent-encoded bytes. May contain slashes.' }),
 });
+const KEY_QUERY = { key: optionalText('The key, if the path has none. Safe behind any proxy.') };
 const IF_MATCH = { 'if-match': optionalText("The key's expected ETag, or * if it must exist.") };
 const IDEMPOTENCY_KEY = {
   'idempotency-key': optionalText('For an hour, repeating the request returns its first result.'),
@@ -131,7 +132,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       operationId: 'get',
       summary: 'Get a value. ETag holds its revision, and Rkv-Expires-At its expiry.',
       params: KeyParams,
-      querystring: ReadQuery,
+      querystring: strict({ ...KEY_QUERY, ...ReadQuery.properties }),
       headers: Type.Object({
         ...IF_MATCH,
         'if-none-match': optionalText('Respond with 304 if the key has one of these ETags.'),
@@ -141,7 +142,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     async handler(request, reply) {
       const { value, revision, expiresAt } = await kv.get(
         context(request.caller, request.query),
-        pathKey(request),
+        requestKey(request),
       );
       const { 'if-match': ifMatch = '*', 'if-none-match': ifNoneMatch = '' } = request.headers;
       if (!matchesRevision(ifMatch, revision)) {
@@ -168,6 +169,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       summary: 'Set a key to the request body, whatever its content type',
       params: KeyParams,
       querystring: strict({
+        ...KEY_QUERY,
         ...WriteQuery.properties,
         ttl: optionalText('Time to live, such as 10s. By default the key does not expire.'),
       }),
@@ -182,7 +184,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
     async handler(request, reply) {
       const { caller, query, body = EMPTY_BYTES } = request;
-      const key = pathKey(request);
+      const key = requestKey(request);
       const revision = await kv.put(writeContext(caller, query, request.headers), key, body, {
         ttlMs: parseDuration('ttl', query.ttl),
         condition: parseCondition(request.headers),
@@ -200,12 +202,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       operationId: 'delete',
       summary: 'Delete a key, if it exists',
       params: KeyParams,
-      querystring: WriteQuery,
+      querystring: strict({ ...KEY_QUERY, ...WriteQuery.properties }),
       headers: Type.Object({ ...IF_MATCH, ...IDEMPOTENCY_KEY }),
       response: responses(Type.Object({ ...KEY, deleted: Type.Boolean() })),
     },
     async handler(request) {
-      const key = pathKey(request);
+      const key = requestKey(request);
       const condition = parseCondition(request.headers);
       if (condition === 'absent') throw new RkvError('USAGE', 'DELETE supports only If-Match');
       const deleted = await kv.delete(
@@ -273,6 +275,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       summary: 'Add to a signed 64-bit counter, which starts at 0',
       params: KeyParams,
       querystring: strict({
+        ...KEY_QUERY,
         by: Type.Optional(Type.String({ pattern: '^-?\\d{1,19}$', default: '1' })),
         ...WriteQuery.properties,
       }),
@@ -283,7 +286,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       const { caller, query, body, headers } = request;
       if (body !== undefined) throw new RkvError('USAGE', 'pass the amount as ?by=N, with no body');
       rejectCondition(headers);
-      const key = pathKey(request);
+      const key = requestKey(request);
       const value = await kv.increment(
         writeContext(caller, query, headers),
         key,

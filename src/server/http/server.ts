@@ -47,6 +47,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     openapi: {
       openapi: '3.1.0',
       info: { title: 'rkv', version: options.release },
+      servers: [{ url: '.' }],
       components: { securitySchemes: { basic: { type: 'http', scheme: 'basic' } } },
       security: [{}, { basic: [] }],
     },

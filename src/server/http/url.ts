@@ -16,14 +16,18 @@ export const parseQuery = (query: string) =>
 /** Replaces the key with a placeholder, so that the router does not split or decode it. */
 export const maskKey = ({ url = '' }: IncomingMessage): string => url.replace(KEY_PATH, '$1-');
 
-/** Returns the key in a request's path. Throws `USAGE` if it is empty or badly encoded. */
-export function pathKey({ originalUrl }: { readonly originalUrl: string }): Buffer {
-  const encoded = KEY_PATH.exec(originalUrl)?.[2];
-  if (!encoded) {
-    throw new RkvError('USAGE', 'the path has no key', {
-      hint: 'to use the empty key, call the batch routes',
-    });
-  }
+/**
+ * Returns the key of a request: the rest of its path or, if that is empty, the `key` parameter.
+ * Browsers and proxies normalize `//` and `..` in a path, but leave the query alone.
+ *
+ * @throws {RkvError} `USAGE` unless there is exactly one key, or if it is badly encoded.
+ */
+export function requestKey(request: { originalUrl: string; query: { key?: string } }): Buffer {
+  const encoded = KEY_PATH.exec(request.originalUrl)?.[2] ?? '';
+  const { key } = request.query;
+  if ((encoded === '') === (key === undefined))
+    throw new RkvError('USAGE', 'pass the key either in the path or as ?key=');
+  if (key !== undefined) return Buffer.from(key, 'latin1');
   if (/%(?![0-9a-f]{2})/i.test(encoded)) {
     throw new RkvError('USAGE', "the key has an invalid percent escape; write '%' as %25");
   }

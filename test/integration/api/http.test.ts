@@ -38,6 +38,15 @@ describe('keys', () => {
     },
   );
 
+  it.each(['', '..', 'a//b c+'])('takes the key %j from the query', async (key) => {
+    const query = `?key=${encodeURIComponent(key)}`;
+    expect((await http(`PUT /v1/kv/${query}`, '1')).json.key).toBe(key);
+    expect((await http(`POST /v1/increment/${query}`)).json.value).toBe('2');
+    expect((await http(`GET /v1/kv/${query}`)).text).toBe('2');
+    expect(await status(`DELETE /v1/kv/other${query}`)).toBe(400);
+    expect((await http(`DELETE /v1/kv/${query}`)).json.deleted).toBe(true);
+  });
+
   it.each([0, MAX_VALUE_BYTES])('stores %i bytes under the longest binary key', async (size) => {
     const path = `/v1/kv/${percentEncode(Buffer.alloc(MAX_KEY_BYTES, ALL_BYTES))}`;
     const value = Buffer.alloc(size, ALL_BYTES);
@@ -155,6 +164,7 @@ describe('bad input', () => {
     [403, 'NOT_ALLOWED', 'POST /v1/increment/bad', '', { origin: 'http://127.0.0.1:1' }],
     [403, 'NOT_ALLOWED', 'POST /v1/increment/bad', '', { origin: 'null' }],
     [403, 'NOT_ALLOWED', 'GET /v1/kv/bad', '', { 'sec-fetch-site': 'cross-site' }],
+    [403, 'NOT_ALLOWED', 'PUT /v1/kv/bad', 'v', { 'sec-fetch-site': 'same-origin', host: 'evil' }],
     [404, 'NOT_FOUND', 'GET /v1/kv/bad'],
     [404, 'NOT_FOUND', 'POST /v1/shards/99/split'],
     [404, 'NOT_FOUND', 'POST /v1/jobs/99/cancel'],
@@ -230,7 +240,9 @@ describe('administration', () => {
   async function runJob(...request: Parameters<typeof http>) {
     const started = await http(...request);
     expect(started.status, started.text).toBe(202);
-    const { job } = (await http(`GET ${started.headers.location}?wait=30s`)).json;
+    const base = `http://node${request[0].split(' ')[1]}`;
+    const { pathname } = new URL(started.headers.location!, base);
+    const { job } = (await http(`GET ${pathname}?wait=30s`)).json;
     expect(job.state).toBe('done');
     return job;
   }
