@@ -55,3 +55,7 @@ it.skipIf(!hasKubernetes || !canCreateHosts())(
     expect(output).not.toContain('PodSecurity');
   },
 );
+
+it.skipIf(!canRun('actionlint', ['-version']))('has valid workflows', async () => {
+  await run`actionlint .github/workflows/ci.yml .github/workflows/release.yml`;
+});

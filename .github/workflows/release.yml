@@ -1,0 +1,75 @@
+# Builds and checks the package. Only a pushed tag publishes it; a manual run is a rehearsal.
+name: Release
+
+on:
+  push:
+    tags: ['v*']
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
+
+  pack:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '20.19'
+      - name: Check that the tag names the package's version
+        if: github.ref_type == 'tag'
+        run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - run: npm ci && npm pack
+      - uses: actions/upload-artifact@v4
+        with:
+          name: package
+          path: rkv-*.tgz
+
+  install:
+    needs: pack
+    runs-on: ubuntu-latest
+    strategy:
+      matrix:
+        node: ['20.19', '22', '24']
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: ${{ matrix.node }}
+      - uses: actions/download-artifact@v4
+        with:
+          name: package
+      - name: Install without warnings, and run a cluster
+        shell: bash
+        run: |
+          npm install --global ./rkv-*.tgz 2>&1 | tee install.log
+          if grep -i 'npm warn' install.log; then exit 1; fi
+          rkv cluster run -n 3 -- rkv set key value
+
+  publish:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    needs: [test, install]
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+      id-token: write # For npm's trusted publishing, which needs no stored token.
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '24'
+      - uses: actions/download-artifact@v4
+        with:
+          name: package
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+          NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
+        run: |
+          npm publish ./rkv-*.tgz --tag "$NPM_TAG"
+          gh release create "$GITHUB_REF_NAME" ./rkv-*.tgz --generate-notes --prerelease="$PRERELEASE"
