@@ -1,5 +1,7 @@
 # docker build -t rkv .
-FROM node:22-bookworm-slim AS build
+# Any Debian-based image with Node.js 20.19 or later and npm will do.
+ARG BASE_IMAGE=docker.io/library/node:22-bookworm-slim
+FROM $BASE_IMAGE AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -11,7 +13,7 @@ RUN npm run build \
   && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
   && mv node_modules package/
 
-FROM node:22-bookworm-slim
+FROM $BASE_IMAGE
 COPY --from=build /src/package /opt/rkv
 RUN ln -sf /opt/rkv/bin/run.js /usr/local/bin/rkv \
   && install -d -m 700 -o 1000 -g 1000 /var/lib/rkv /etc/rkv

@@ -29,7 +29,8 @@ x-node: &node
       - NODE_EXTRA_CA_CERTS=/etc/rkv/ca.crt
       - node
       - -e
-      - fetch('https://127.0.0.1:7412/readyz').then(({ ok }) => process.exit(Number(!ok)))
+      # Podman splits arguments at spaces.
+      - fetch('https://127.0.0.1:7412/readyz').then(({ok})=>process.exit(Number(!ok)))
     interval: 5s
     timeout: 5s
     start_period: 2m

@@ -25,10 +25,17 @@ export const canCreateHosts = (): boolean =>
 export class Host {
   readonly name: string;
   readonly #init;
+  /** Prefixes a command once it is in the host's namespaces. */
+  readonly #prefix: readonly string[];
 
-  constructor(name: string, dir: string) {
+  /** @param tree - A Debian tree to boot with systemd, instead of this machine's files. */
+  constructor(name: string, dir: string, tree?: string) {
     this.name = name;
-    const boot = [join(FIXTURES, 'boot.sh'), name, dir, WORKSTATION_IP, process.execPath];
+    const script = join(FIXTURES, tree ? 'boot-systemd.sh' : 'boot.sh');
+    const boot = [script, name, dir, WORKSTATION_IP, tree ?? process.execPath];
+    this.#prefix = tree
+      ? ['sh', '-c', 'exec nsenter -t "$(pgrep -ox systemd)" -m -u -i -p "$@"', 'sh']
+      : ['env', '-C', PROJECT];
     this.#init = execa('unshare', [...NAMESPACES, 'sh', ...boot], { reject: false });
   }
 
@@ -41,10 +48,10 @@ export class Host {
     if (!Array.isArray(outcome)) throw new Error(`${this.name} did not boot: ${outcome.stderr}`);
   }
 
-  /** Starts a program in the project directory. The result does not reject if the program fails. */
+  /** Starts a program. The result does not reject if the program fails. */
   spawn(argv: readonly string[], env: Readonly<Record<string, string>> = {}) {
     const enter = ['-t', this.pid, '-n', '-m', '-u', `--pid=/proc/${this.pid}/ns/pid_for_children`];
-    return execa('nsenter', [...enter, 'env', '-C', PROJECT, ...argv], {
+    return execa('nsenter', [...enter, ...this.#prefix, ...argv], {
       env: { PATH: `${SYSTEM_PATH}:${process.env.PATH}`, ...env },
       extendEnv: false,
       reject: false,
@@ -96,8 +103,8 @@ export class Network {
     await waitFor('the name server', () => this.workstation.sh('getent hosts dns.test'));
   }
 
-  async addHost(name: string, ip: string): Promise<Host> {
-    const host = new Host(name, join(this.dir, name));
+  async addHost(name: string, ip: string, tree?: string): Promise<Host> {
+    const host = new Host(name, join(this.dir, name), tree);
     this.#hosts.push(host);
     await host.waitForBoot();
     const link = `ip link add ${name} up master eth0 type veth peer name eth0 netns ${host.pid}`;

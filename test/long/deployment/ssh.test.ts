@@ -1,6 +1,7 @@
 /** Deploys the packed tarball to three hosts over ssh. Each test continues from the previous one. */
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { waitFor } from '../../integration/support.js';
 import { canDeployOverSsh, SshCluster } from './ssh-cluster.js';
 
 describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
@@ -12,7 +13,7 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
     cluster = new SshCluster();
     await cluster.start();
     tarball = await cluster.pack();
-  });
+  }, 1_800_000);
   afterAll(() => cluster.network.close());
 
   it('changes nothing in a dry run', async () => {
@@ -48,18 +49,48 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
     expect(await failedRequests()).toEqual([]);
   });
 
-  it('keeps serving when a zone loses power', async () => {
-    await cluster.host(1).sh('ip link set eth0 down; kill -9 $(cat /run/rkv.pid)');
+  it('runs the node in the sandbox of the unit', async () => {
+    const pid = (await cluster.pids())[1];
+    const status = await cluster.host(2).sh(`cat /proc/${pid}/status`);
+    expect(status).toMatch(/^CapBnd:\s0+$/m);
+    expect(status).toMatch(/^NoNewPrivs:\s1$/m);
+    const write = cluster.host(2).sh(`nsenter -t ${pid} -m touch /opt/rkv/file`);
+    await expect(write).rejects.toThrow('Read-only file system');
+    // A long script needs a worker thread and WebAssembly under the system call filter.
+    const script = 'local sum = 0 for i = 1, 2e7 do sum = sum + 1 end return sum';
+    expect(await cluster.rkv(`exec EVAL '${script}' 0 --timeout 60s`)).toBe('20000000');
+  });
+
+  it('is restarted by systemd after a crash, but not with an invalid configuration', async () => {
+    const host = cluster.host(2);
+    const show = (property: string) => host.sh(`systemctl show --value -p ${property} rkv`);
+    await host.sh('systemctl kill -s KILL rkv');
+    await waitFor('a restart', async () => (await show('NRestarts')) === '1');
+    await cluster.rkv('health --wait 60s');
+
+    await host.sh('echo "logLevel: loud" >> /etc/rkv/rkv.yaml; systemctl restart rkv');
+    await waitFor('systemd to give up', async () => (await show('ActiveState')) === 'failed');
+    await host.sh(`sed -i '$d' /etc/rkv/rkv.yaml; systemctl start rkv`);
+    await cluster.rkv('health --wait 60s');
     expect(await failedRequests()).toEqual([]);
-    await expect.poll(() => cluster.rkv('health')).toBe('degraded: down: node 1');
+  });
+
+  it('keeps serving when a zone loses power', async () => {
+    await cluster
+      .host(1)
+      .sh('ip link set eth0 down; systemctl kill -s KILL rkv; systemctl stop rkv');
+    expect(await failedRequests()).toEqual([]);
+    await expect
+      .poll(() => cluster.rkv('health'), { timeout: 30_000 })
+      .toBe('degraded: down: node 1');
   });
 
   it('takes a node back at a new IP address, which DNS publishes after it has started', async () => {
     await cluster.host(1).setAddress('10.0.0.101');
     await cluster.host(1).sh(`
-      rm /run/rkv.log
       systemctl restart rkv
-      until grep -q 'is up' /run/rkv.log; do sleep 0.1; done`);
+      pid=$(systemctl show --value -p MainPID rkv)
+      until journalctl _PID=$pid | grep -q 'is up'; do sleep 0.1; done`);
     cluster.network.publish({ db1: ['10.0.0.101'], 'db1.test': ['10.0.0.101'] });
     await cluster.rkv('health --wait 60s');
     // Every quorum now needs the node that moved.

@@ -1,17 +1,18 @@
-/** Hosts with a real sshd, and a workstation that runs scripts/deploy.sh against them. */
-import { appendFileSync, writeFileSync } from 'node:fs';
+/** Hosts with a real systemd and sshd, and a workstation that runs scripts/deploy.sh against them. */
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect } from 'vitest';
 import type { ClusterStatus } from '../../../src/common/status.js';
+import { canCreateHosts, type Host, Network } from '../../integration/deployment/network.js';
+import { PROJECT, waitFor } from '../../integration/support.js';
 import { canRun } from '../../support/dependencies.js';
-import { PROJECT } from '../support.js';
-import { canCreateHosts, FIXTURES, type Host, Network } from './network.js';
+import { canBuildDebian, debianTree } from './debian.js';
 
 const DEPLOY = join(PROJECT, 'scripts/deploy.sh');
 
 export const canDeployOverSsh = (): boolean =>
-  canCreateHosts() && canRun('sh', ['-c', 'command -v sshd && command -v sudo']);
+  canCreateHosts() && canBuildDebian() && canRun('systemd-nspawn', ['--version']);
 
 export class SshCluster {
   readonly network = new Network();
@@ -19,7 +20,6 @@ export class SshCluster {
   readonly inventory = join(this.network.dir, 'inventory');
   readonly state = `${this.inventory}.state`;
   readonly #sshConfig = join(this.network.dir, 'ssh_config');
-  /** Serves as both the host key and the user's key. */
   readonly #key = join(this.network.dir, 'key');
 
   /** Creates three empty hosts in three zones. */
@@ -41,19 +41,16 @@ export class SshCluster {
   async addHost(zone: string): Promise<void> {
     const id = this.hosts.length + 1;
     const ip = `10.0.0.1${id}`;
-    const host = await this.network.addHost(`db${id}`, ip);
+    const host = await this.network.addHost(`db${id}`, ip, await debianTree());
     this.hosts.push(host);
     this.network.publish({ [`db${id}`]: [ip], [`db${id}.test`]: [ip] });
     appendFileSync(this.inventory, `${id} db${id}.test ${zone} deployer@db${id}\n`);
+    await waitFor(`sshd on host ${id}`, () => host.sh('systemctl is-active ssh'), 120_000);
     await host.sh(`
-      id sshd || useradd --system sshd
-      useradd ${id === 1 ? '-o -u 0' : ''} -M -d /run -s /bin/sh -p '*' deployer
+      useradd ${id === 1 ? '-o -u 0' : ''} -m -s /bin/sh -p '*' deployer
       echo 'deployer ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers
-      install -d /run/sshd /var/empty
-      install -m 644 '${this.#key}.pub' /run/authorized_keys
-      install '${FIXTURES}/systemctl.sh' /usr/local/bin/systemctl
-      install '${FIXTURES}/confine.sh' /usr/local/lib
-      "$(command -v sshd)" -f /dev/null -h '${this.#key}' -o PidFile=none -o AuthorizedKeysFile=/run/authorized_keys`);
+      mkdir /home/deployer/.ssh
+      echo '${readFileSync(`${this.#key}.pub`, 'utf8')}' > /home/deployer/.ssh/authorized_keys`);
   }
 
   host(id: number): Host {
@@ -96,8 +93,8 @@ export class SshCluster {
     return JSON.parse(await this.rkv('status --json'));
   }
 
-  /** The process ID of the node that was last started on each host. */
+  /** The process ID of the node on each host, or 0 if it is stopped. */
   pids(): Promise<string[]> {
-    return Promise.all(this.hosts.map((host) => host.sh('cat /run/rkv.pid')));
+    return Promise.all(this.hosts.map((host) => host.sh('systemctl show --value -p MainPID rkv')));
   }
 }

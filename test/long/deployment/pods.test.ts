@@ -1,14 +1,20 @@
 /**
  * Runs the commands, environment and probes of the Dockerfile, the Compose file and the StatefulSet
- * as plain processes on test hosts. No container engine or kubelet is involved.
+ * as plain processes on test hosts. This covers what compose.test.ts cannot: slow or changing DNS,
+ * and the pods' lifecycle. No kubelet is involved.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFailed } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import type { ClusterStatus } from '../../src/common/status.js';
-import { canCreateHosts, FIXTURES, type Host, Network } from '../integration/deployment/network.js';
-import { PROJECT, waitFor } from '../integration/support.js';
+import type { ClusterStatus } from '../../../src/common/status.js';
+import {
+  canCreateHosts,
+  FIXTURES,
+  type Host,
+  Network,
+} from '../../integration/deployment/network.js';
+import { PROJECT, waitFor } from '../../integration/support.js';
 
 const read = (file: string): string => readFileSync(join(PROJECT, file), 'utf8');
 const finalStage =

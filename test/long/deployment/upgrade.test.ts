@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { canDeployOverSsh, SshCluster } from '../integration/deployment/ssh-cluster.js';
+import { canDeployOverSsh, SshCluster } from './ssh-cluster.js';
 
 describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
   let cluster: SshCluster;
@@ -16,7 +16,7 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
     await cluster.prepare(tarball);
     await cluster.deploy('install', '--package', tarball);
     failedRequests = cluster.network.startLoad('db1.test:7410', cluster.state);
-  }, 300_000);
+  }, 1_800_000);
   afterEach(async () => expect(await failedRequests()).toEqual([]));
   afterAll(() => cluster.network.close());
 

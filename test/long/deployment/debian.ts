@@ -1,0 +1,32 @@
+/** A minimal Debian tree, from which the tests make systemd hosts and a container base image. */
+import { existsSync, mkdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { execa } from 'execa';
+import { PROJECT } from '../../integration/support.js';
+import { canRun } from '../../support/dependencies.js';
+
+const PACKAGES =
+  'systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,libstdc++6,ca-certificates';
+
+export const canBuildDebian = (): boolean => canRun('debootstrap', ['--version']);
+
+/**
+ * Returns the path of the tree, which includes the running Node.js and its npm. Building it takes
+ * minutes, so it is cached with the dependencies. Callers must not change it.
+ */
+export async function debianTree(): Promise<string> {
+  const tree = join(PROJECT, 'node_modules/.cache', `debian-node-${process.version}`);
+  if (existsSync(tree)) return tree;
+  const partial = `${tree}.partial`;
+  rmSync(partial, { recursive: true, force: true });
+  mkdirSync(partial, { recursive: true });
+  // The namespace takes debootstrap's mounts with it if the test is interrupted.
+  await execa`unshare --mount debootstrap --variant=minbase --include=${PACKAGES} bookworm ${partial}`;
+  const npm = dirname(dirname(realpathSync((await execa`which npm`).stdout)));
+  await execa`cp ${process.execPath} ${partial}/usr/local/bin/node`;
+  await execa`cp -r ${npm} ${partial}/usr/local/lib/npm`;
+  await execa`ln -s ../lib/npm/bin/npm-cli.js ${partial}/usr/local/bin/npm`;
+  await execa`chroot ${partial} apt-get clean`;
+  renameSync(partial, tree);
+  return tree;
+}
