@@ -1,7 +1,7 @@
 /**
  * `npm run build`: generates the protobuf code, compiles src/ and commands/ into dist/, bundles the
- * CLI and writes the oclif manifest. Build tools are imported lazily because `npx rkv` runs this
- * script, with `--if-stale`, before every command.
+ * CLI and writes the oclif manifest. Build tools are imported lazily because `npm test` runs this
+ * script, with `--if-stale`, every time.
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';

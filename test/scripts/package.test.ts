@@ -67,6 +67,14 @@ it('ships the classic-level version that ADR 19 depends on', () => {
   expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);
 });
 
+// npm 11 warns about every install script that it would have to run, including `prepare`.
+it('leaves no script for the installation of the package to run', () => {
+  const scripted = packages.filter(([, entry]) => entry.hasInstallScript && !entry.dev);
+  expect(scripted.filter(([, entry]) => !entry.inBundle).map(([path]) => path)).toEqual([]);
+  for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
+    expect(manifest.scripts).not.toHaveProperty(name);
+});
+
 it('overrides only development tools, since npm ignores the overrides of an installed package', () => {
   for (const name of Object.keys(manifest.overrides))
     expect(manifest.devDependencies).toHaveProperty([name]);
