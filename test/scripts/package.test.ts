@@ -13,6 +13,8 @@ interface LockedPackage {
   readonly resolved?: string;
   readonly link?: boolean;
   readonly hasInstallScript?: boolean;
+  readonly dev?: boolean;
+  readonly inBundle?: boolean;
 }
 
 const manifest = read('package.json');

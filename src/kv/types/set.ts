@@ -7,7 +7,7 @@
  * Other values are empty.
  */
 import { EMPTY_BYTES } from '../../common/bytes.js';
-import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { parseInteger } from '../../common/decimal.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
 import { inNameOrder } from '../txn/bulk.js';

@@ -23,6 +23,7 @@ const PLACEHOLDER_ENTRY: RegisteredCommand = {
     handle: () => undefined,
   },
   fullName: '',
+  acl: { name: '', categories: [] },
   nameTokens: 1,
   writes: false,
   isKeyspaceWide: false,

@@ -91,6 +91,7 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
   return {
     spec,
     fullName,
+    acl: toAclCommand(fullName, spec),
     nameTokens,
     writes: spec.flags.includes('write'),
     isKeyspaceWide:
