@@ -21,6 +21,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   transactions: 'Transactions',
   pubsub: 'Pub/sub',
   cluster: 'Cluster',
+  sentinel: 'Sentinel',
   server: 'Server',
 };
 

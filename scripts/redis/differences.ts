@@ -172,14 +172,12 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['cluster|slots', 'cluster|nodes', 'cluster|info', 'cluster|myid'],
-    description:
-      'Nodes, IDs and epochs differ. A node can be the leader of one shard and a follower of another.',
+    description: 'Nodes, IDs and epochs differ.',
     covers: ({ ours, theirs }) => withoutNodes(ours) === withoutNodes(theirs),
   },
   {
     commands: ['cluster|shards'],
-    description:
-      'Nodes, IDs and offsets differ. A node can be the leader of one shard and a follower of another.',
+    description: 'Nodes, IDs and offsets differ.',
     rule: 'shape',
   },
   {

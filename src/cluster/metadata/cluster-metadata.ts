@@ -122,6 +122,13 @@ export interface UserTable {
 
 export const NO_USERS: UserTable = { version: 0, lastRequestId: null, records: [] };
 
+/** The node that Redis Sentinel clients connect to. */
+export interface SentinelMaster {
+  readonly node: number;
+  /** Starts at 1 and increases with every change. */
+  readonly epoch: number;
+}
+
 export interface ClusterMetadata {
   readonly formatVersion: number;
   readonly clusterName: string;
@@ -143,6 +150,8 @@ export interface ClusterMetadata {
   readonly wallOffsetMs?: number;
   /** The `notify-keyspace-events` mask from CONFIG SET. If absent, each node uses its own option. */
   readonly keyspaceEvents?: number;
+  /** Absent until a client first asks for it. */
+  readonly sentinelMaster?: SentinelMaster;
   /** Absent until the first user is created. */
   readonly users?: UserTable;
   /** Absent until a backup is first restored. */

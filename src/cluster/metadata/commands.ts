@@ -16,6 +16,7 @@ import {
   type MetaResult,
   type NodeInfo,
   reject,
+  type SentinelMaster,
   type ShardReport,
   unchanged,
 } from './cluster-metadata.js';
@@ -54,6 +55,8 @@ export type MetaCommand =
   /** Follows a jump of the wall clocks. Ignored unless the offset is still `fromMs`. */
   | { readonly op: 'set-wall-offset'; readonly fromMs: number; readonly toMs: number }
   | { readonly op: 'set-keyspace-events'; readonly flags: number }
+  /** Ignored unless the epoch is the next one, so that the first of concurrent choices wins. */
+  | { readonly op: 'set-sentinel-master'; readonly master: SentinelMaster }
   | { readonly op: 'update-users'; readonly update: UserUpdate }
   /** Starts a restore or changes its phase. Rejected unless the latest restore is still `from`. */
   | { readonly op: 'set-restore'; readonly from: RestoreState | null; readonly to: RestoreState }
@@ -137,6 +140,10 @@ function execute(
     case 'set-wall-offset':
       if ((metadata.wallOffsetMs ?? 0) !== command.fromMs) return unchanged(metadata);
       return changed({ ...metadata, wallOffsetMs: command.toMs });
+    case 'set-sentinel-master':
+      if (command.master.epoch !== (metadata.sentinelMaster?.epoch ?? 0) + 1)
+        return unchanged(metadata);
+      return changed({ ...metadata, sentinelMaster: command.master });
     case 'update-users':
       return updateUsers(metadata, command.update);
     case 'set-restore':

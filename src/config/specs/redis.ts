@@ -70,6 +70,11 @@ export const REDIS_OPTIONS = {
     default: 1000,
     help: 'Maximum staleness of reads on a Redis connection in READONLY mode.',
   },
+  sentinelMasterName: {
+    type: 'text',
+    default: 'mymaster',
+    help: 'The master name that Redis Sentinel clients ask for. Use the same value on every node.',
+  },
   notifyKeyspaceEvents: {
     type: 'text',
     default: null,

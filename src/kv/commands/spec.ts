@@ -49,6 +49,7 @@ export type CommandGroup =
   | 'pubsub'
   | 'rkv'
   | 'scripting'
+  | 'sentinel'
   | 'server'
   | 'set'
   | 'sorted-set'

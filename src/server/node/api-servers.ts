@@ -4,6 +4,7 @@ import type { ClusterContext } from '../../cluster/context.js';
 import type { LongCommands } from '../../cluster/long/long-commands.js';
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { Routing } from '../../cluster/router/types.js';
+import { Sentinel } from '../../cluster/sentinel.js';
 import { isLoopback, splitAddress } from '../../common/address.js';
 import { META_GROUP, nodeId, shardId } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
@@ -71,6 +72,9 @@ export async function startApiServers(
   });
   closers.push(() => grpc.close());
 
+  // Also without a Redis port, since this node may become the metadata leader.
+  const sentinel = new Sentinel(cluster);
+  closers.push(() => sentinel.close());
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
@@ -80,7 +84,7 @@ export async function startApiServers(
     blocking,
     pubsub,
     keyChanges: services.keyChanges,
-    node: createNodeView(cluster, services, metrics.expiry),
+    node: createNodeView(cluster, services, metrics.expiry, sentinel),
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: respLimits(options),
@@ -114,7 +118,7 @@ export async function startApiServers(
     peer: options.advertisePeer ?? services.link.transport.address,
     redisCluster: advertised(options.advertiseRedisCluster, redis?.clusterAddress),
   };
-  return [grpc, redis, http].filter((server) => server !== undefined);
+  return [grpc, sentinel, redis, http].filter((server) => server !== undefined);
 }
 
 /** The address to advertise for a listener, or null if it is disabled. */
@@ -155,12 +159,15 @@ function createNodeView(
   { node, clusterId, options, clock, raftStore, meta, peers }: ClusterContext,
   { admin, routing, keyspaceEvents, link, local }: Services,
   expiry: { readonly keys: number },
+  sentinel: Sentinel,
 ): RespNodeView {
   return {
     nodeId: node,
     clusterId,
     release: RELEASE,
     keyspaceEvents,
+    sentinel,
+    options,
     shards: () =>
       meta.metadata.shards.map(({ id, range, rangeEpoch, members }) => ({
         id,

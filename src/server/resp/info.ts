@@ -2,6 +2,7 @@
 import { totalmem } from 'node:os';
 import type { Client } from './client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
+import { connectedReplicas, redisNodeId } from './topology.js';
 import type { LocalStats } from './types.js';
 import { REDIS_VERSION } from './types.js';
 
@@ -15,11 +16,6 @@ export interface InfoRequest {
 
 type Section = (request: InfoRequest) => Fields;
 
-/** Derives a 40-digit hexadecimal Redis node ID from the cluster ID and the node ID. */
-export function redisNodeId(clusterId: string, nodeId: number): string {
-  const hex = clusterId.replace(/[^0-9a-f]/gi, '').toLowerCase();
-  return hex.padEnd(32, '0').slice(0, 32) + nodeId.toString(16).padStart(8, '0');
-}
 
 function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
@@ -163,11 +159,16 @@ function stats({ context, localStats }: InfoRequest): Fields {
   ];
 }
 
-function replication({ context, localStats }: InfoRequest): Fields {
+function replication({ context, client, localStats }: InfoRequest): Fields {
   const applied = localStats.shards.reduce((sum, shard) => sum + shard.applied, 0);
+  const replicas = connectedReplicas(context.node, client);
   return [
     ['role', 'master'],
-    ['connected_slaves', 0],
+    ['connected_slaves', replicas.length],
+    ...replicas.map(
+      ({ host, port }, i) =>
+        [`slave${i}`, `ip=${host},port=${port},state=online,offset=${applied},lag=0`] as const,
+    ),
     ['master_failover_state', 'no-failover'],
     ['master_replid', redisNodeId(context.node.clusterId, 0)],
     ['master_repl_offset', applied],

@@ -20,6 +20,7 @@ import { ClientPool } from '../client-pool.js';
 import { AclLog } from './acl-log.js';
 import { type Client, Clients, IdleSweeper, MAX_CLIENTS_ERROR, type Mode } from './client.js';
 import { formatClientLine } from './commands/client-list.js';
+import { notifySentinelClients } from './commands/sentinel.js';
 import { RESP_SPECS } from './commands/table.js';
 import { Connection } from './connection.js';
 import { InputQuota } from './input-quota.js';
@@ -103,6 +104,9 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
   const standalone = new Listener(context, 'standalone');
   const cluster = new Listener(context, 'cluster');
   const listeners = [standalone, cluster];
+  context.node.sentinel.onChange(
+    (before, after) => void notifySentinelClients(context, before, after),
+  );
   const close = async (graceMs: number): Promise<void> => {
     const { clock } = options;
     context.draining = true;

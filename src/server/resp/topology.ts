@@ -7,7 +7,6 @@ import { isWildcard, splitAddress } from '../../common/address.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
 import { BUCKETS, keySlot, SLOTS_PER_BUCKET, slotToBucket } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
-import { redisNodeId } from './info.js';
 import { keyIndexes, type RegisteredCommand } from './registry.js';
 import type { RespNodeView, RespPeerInfo, RespShardInfo } from './types.js';
 
@@ -28,14 +27,20 @@ export interface SlotRange {
 /** An IPv6 listener reports IPv4 addresses in mapped form. */
 const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
 
-/** Returns null if the node's cluster listener is disabled or not yet known. */
+type Listener = 'redis' | 'redisCluster';
+/** The address that the client connected to. */
+type Via = Pick<Client, 'localAddress'>;
+
+/** Returns null if the node's listener is disabled or not yet known. */
 function advertisedEndpoint(
   node: RespNodeView,
   peer: RespPeerInfo,
-  client: Client,
+  client: Via,
+  listener: Listener = 'redisCluster',
 ): Endpoint | null {
-  if (peer.redisCluster === null) return null;
-  const { host, port } = splitAddress(peer.redisCluster);
+  const address = peer[listener];
+  if (address === null) return null;
+  const { host, port } = splitAddress(address);
   const peerHost = peer.host === null || isWildcard(peer.host) ? null : peer.host;
   const localHost = unmapIpv4(splitAddress(client.localAddress).host);
   const fallbackHost = peer.id === node.nodeId ? localHost : (peerHost ?? localHost);
@@ -48,13 +53,32 @@ function advertisedEndpoint(
   };
 }
 
-export function endpoints(node: RespNodeView, client: Client): Map<number, Endpoint> {
+export function endpoints(
+  node: RespNodeView,
+  client: Via,
+  listener?: Listener,
+): Map<number, Endpoint> {
   const result = new Map<number, Endpoint>();
   for (const peer of node.nodes()) {
-    const endpoint = advertisedEndpoint(node, peer, client);
+    const endpoint = advertisedEndpoint(node, peer, client, listener);
     if (endpoint !== null) result.set(peer.id, endpoint);
   }
   return result;
+}
+
+/** The replicas that ROLE and INFO list: the other reachable nodes that hold a voter. */
+export function connectedReplicas(node: RespNodeView, client: Client): Endpoint[] {
+  const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
+  const all = endpoints(node, client, client.mode === 'cluster' ? 'redisCluster' : 'redis');
+  return [...all.values()].filter(
+    (it) => it.node !== node.nodeId && it.alive && voters.has(it.node),
+  );
+}
+
+/** Derives a 40-digit hexadecimal Redis node ID from the cluster ID and the node ID. */
+export function redisNodeId(clusterId: string, nodeId: number): string {
+  const hex = clusterId.replace(/[^0-9a-f]/gi, '').toLowerCase();
+  return hex.padEnd(32, '0').slice(0, 32) + nodeId.toString(16).padStart(8, '0');
 }
 
 /** An inclusive range of slots. */

@@ -5,11 +5,13 @@ import type { LongCommandService } from '../../cluster/long/long-command-service
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
+import type { Sentinel } from '../../cluster/sentinel.js';
 import type { KeyChangeFeed } from '../../cluster/watch/key-change-feed.js';
 import type { Clock } from '../../common/clock.js';
 import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiMetrics } from '../../common/metrics.js';
 import type { ClusterStatus } from '../../common/status.js';
+import type { Options } from '../../config/options.js';
 import type { AccessControl } from '../auth/access-control.js';
 import type { RequestScheduler } from '../scheduler.js';
 import type { RequestLimits } from './codec/request-parser.js';
@@ -78,12 +80,14 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   staleReadMs: 1000,
 };
 
-/** This node's identity and its view of the cluster, for INFO and CLUSTER. */
+/** This node's identity and its view of the cluster, for INFO, CLUSTER and SENTINEL. */
 export interface RespNodeView {
   readonly nodeId: number;
   readonly clusterId: string;
   readonly release: string;
   readonly keyspaceEvents: KeyspaceEventSetting;
+  readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
+  readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;
   shards(): readonly RespShardInfo[];
   nodes(): readonly RespPeerInfo[];
   /** The last known leader of the bucket's shard. */

@@ -130,6 +130,7 @@ describe('permissions', () => {
     'DEBUG SLEEP 0',
     'CONFIG GET *',
     'MONITOR',
+    'SENTINEL FAILOVER mymaster',
     'SLOWLOG GET',
     'CLIENT UNBLOCK 1',
     'ACL LIST',

@@ -88,6 +88,38 @@ describe('discovery', () => {
     expect(await advertisedPorts([1, 1, 1])).toEqual([[7414, 7424, 7434]]);
   });
 
+  it('describes the followers of a sole leader as its replicas', async () => {
+    const options = serverOptions(new FakeRouter('manual'), 2);
+    const shards = SHARDS.map((shard) => ({ ...shard, leader: 1 }));
+    const node = { ...options.node, shards: () => shards };
+    const server = await startRespServer({ ...options, node });
+    cleanups.push(() => server.close(0));
+    const client = await RespClient.connect(server.address ?? '');
+    cleanups.push(() => client.close());
+    const [master, ...replicas] = String(await client.call('CLUSTER', 'NODES'))
+      .trim()
+      .split('\n');
+    const masterId = master!.slice(0, 40);
+    const ownId = String(await client.call('CLUSTER', 'MYID'));
+    expect(replicas[0]).toBe(
+      `${ownId} 127.0.0.1:7424@17424 myself,slave ${masterId} 0 0 1 connected`,
+    );
+    expect(await client.call('CLUSTER', 'REPLICAS', masterId)).toEqual(replicas);
+    expect(await client.call('CLUSTER', 'REPLICAS', ownId)).toBe(
+      '-ERR The specified node is not a master',
+    );
+    expect(await client.call('CLUSTER', 'MYSHARDID')).toBe(masterId);
+  });
+
+  it("counts only the keys of the node's own slots on the cluster port", async () => {
+    const { fake, plain, cluster } = await open();
+    // Every slot has one key.
+    fake.router.execute = (_, done) => done([null, [Buffer.from(LOCAL_KEY)]]);
+    expect(await plain.call('CLUSTER', 'COUNTKEYSINSLOT', '12182')).toBe(1);
+    expect(await cluster.call('CLUSTER', 'COUNTKEYSINSLOT', '12182')).toBe(0);
+    expect(await cluster.call('CLUSTER', 'GETKEYSINSLOT', '5061', '9')).toEqual([LOCAL_KEY]);
+  });
+
   it('tells each client which mode it is in', async () => {
     const { plain, cluster } = await open();
     expect(String(await plain.call('INFO', 'cluster'))).toContain('cluster_enabled:0');

@@ -7,12 +7,12 @@ import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { unwrapReply, type WalkReply } from '../../../common/reply.js';
 import { keySlot, SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
 import { decodePosition, encodePosition, type ScanPosition } from '../../../kv/scan-cursor.js';
-import { redisNodeId } from '../info.js';
 import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import {
   type Endpoint,
   endpoints,
   mergeAdjacent,
+  redisNodeId,
   type SlotRange,
   slotRanges,
 } from '../topology.js';
@@ -29,8 +29,17 @@ function parseSlot(arg: Uint8Array | undefined): number | null {
   return value === null || value < 0n || value >= BigInt(SLOTS) ? null : Number(value);
 }
 
+/** Cluster clients may add up the replies of all masters, so a node reports only its own slots. */
+function hasSlot({ context: { node }, client }: LocalCall, slot: number): boolean {
+  if (client.mode === 'standalone') return true;
+  const ranges = slotRanges(node, client);
+  const range = ranges.find(({ shard }) => shard.firstSlot <= slot && slot <= shard.lastSlot);
+  return range?.endpoints[0]?.node === node.nodeId || masterOf(ranges, node.nodeId) !== undefined;
+}
+
 /** Returns up to `limit` keys of the slot. Uses database 0, as Redis Cluster does. */
 async function scanSlot(call: LocalCall, slot: number, limit: number): Promise<Uint8Array[]> {
+  if (!hasSlot(call, slot)) return [];
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
   const found: Uint8Array[] = [];
   let from: ScanPosition | null = { bucket, after: null };
@@ -90,16 +99,30 @@ const nodeIds = (members: readonly Endpoint[]): number[] => members.map(({ node 
  * role they see and send DBSIZE, KEYS and SCAN only to masters. redis-py also demotes a master when
  * one of its replicas leads a slot.
  *
- * Replicas are therefore listed only while one node leads every shard, since clients would
- * otherwise know no other node to fail over to.
+ * Replicas therefore exist only while one node leads every shard, since clients would otherwise know
+ * no other node to fail over to. Returns that node, if there is one.
  */
+function soleMaster(ranges: readonly SlotRange[]): Endpoint | undefined {
+  const master = ranges[0]?.endpoints[0];
+  return ranges.every(({ endpoints: [first] }) => first?.node === master?.node)
+    ? master
+    : undefined;
+}
+
+/** Returns undefined unless the node is reported as a replica. */
+function masterOf(ranges: readonly SlotRange[], node: number): Endpoint | undefined {
+  const master = soleMaster(ranges);
+  const isVoter = ranges.some(({ shard }) => shard.nodes.includes(node));
+  return isVoter && master?.node !== node ? master : undefined;
+}
+
 function slots({ context, client, out }: LocalCall): void {
   const shardRanges = slotRanges(context.node, client);
-  const masters = new Set(shardRanges.map(({ endpoints: [master] }) => master?.node));
+  const hasReplicas = soleMaster(shardRanges) !== undefined;
   const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
     first: shard.firstSlot,
     last: shard.lastSlot,
-    members: masters.size > 1 ? members.slice(0, 1) : members,
+    members: hasReplicas ? members : members.slice(0, 1),
   }));
   const runs = mergeAdjacent(
     ranges,
@@ -147,23 +170,31 @@ function shards({ context, client, out }: LocalCall): void {
   for (const range of ranges) writeShard(range, out);
 }
 
-function nodes({ context, client, out }: LocalCall): void {
-  const ranges = slotRanges(context.node, client).map(({ shard, endpoints: members }) => ({
+/** The fields of each line of CLUSTER NODES. */
+function nodeLines({ context, client }: LocalCall): (readonly (string | number)[])[] {
+  const shardRanges = slotRanges(context.node, client);
+  const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
     first: shard.firstSlot,
     last: shard.lastSlot,
     owner: (members[0] as Endpoint).node,
   }));
   const leaderRanges = mergeAdjacent(ranges, (a, b) => a.owner === b.owner);
-  const lines = [...endpoints(context.node, client).values()].map((endpoint) => {
-    const flags = `${endpoint.node === context.node.nodeId ? 'myself,' : ''}master${endpoint.alive ? '' : ',fail'}`;
+  return [...endpoints(context.node, client).values()].map((endpoint) => {
+    const master = masterOf(shardRanges, endpoint.node);
+    const flags = `${endpoint.node === context.node.nodeId ? 'myself,' : ''}${master ? 'slave' : 'master'}${endpoint.alive ? '' : ',fail'}`;
+    const epoch = (master ?? endpoint).node;
     const link = endpoint.alive ? 'connected' : 'disconnected';
     const owned = leaderRanges
       .filter(({ owner }) => owner === endpoint.node)
       .map(({ first, last }) => `${first}-${last}`);
     const address = `${endpoint.host}:${endpoint.port}@${endpoint.port + BUS_PORT_OFFSET}`;
-    return [endpoint.id, address, flags, '-', 0, 0, endpoint.node, link, ...owned].join(' ');
+    return [endpoint.id, address, flags, master?.id ?? '-', 0, 0, epoch, link, ...owned];
   });
-  out.verbatim('txt', Buffer.from(`${lines.join('\n')}\n`));
+}
+
+function nodes(call: LocalCall): void {
+  const lines = nodeLines(call).map((fields) => `${fields.join(' ')}\n`);
+  call.out.verbatim('txt', Buffer.from(lines.join('')));
 }
 
 function info({ context, out }: LocalCall): void {
@@ -218,17 +249,31 @@ function links({ context, out }: LocalCall): void {
 
 /** Wraps a handler to reject unknown node IDs. */
 const requireKnownNode =
-  (writeReply: (out: ReplyOut) => void) =>
-  ({ args, context, out }: LocalCall): void => {
+  (handle: (call: LocalCall, id: string) => void) =>
+  (call: LocalCall): void => {
+    const { args, context, out } = call;
     const id = toByteKey(args[0] as Uint8Array);
     const { clusterId } = context.node;
     const isKnown = context.node.nodes().some((peer) => redisNodeId(clusterId, peer.id) === id);
-    if (isKnown) writeReply(out);
+    if (isKnown) handle(call, id);
     else out.error(`ERR Unknown node ${id}`);
   };
 
-/** Every node is a master. */
-const noReplicas = requireKnownNode((out) => out.array(0));
+const replicas = requireKnownNode((call, id) => {
+  const lines = nodeLines(call);
+  if (lines.some(([node, , , master]) => node === id && master !== '-'))
+    return call.out.error('ERR The specified node is not a master');
+  const found = lines.filter(([, , , master]) => master === id);
+  call.out.array(found.length);
+  for (const fields of found) call.out.text(fields.join(' '));
+});
+
+function myShardId({ context: { node }, client, out }: LocalCall): void {
+  const master = masterOf(slotRanges(node, client), node.nodeId);
+  out.text(master?.id ?? redisNodeId(node.clusterId, node.nodeId));
+}
+
+const REPLICAS_DIFFER = 'Nodes are replicas only while one node leads every shard.';
 
 const myId = ({ context, out }: LocalCall): void =>
   out.text(redisNodeId(context.node.clusterId, context.node.nodeId));
@@ -250,17 +295,17 @@ const NODE_SUBCOMMANDS: readonly LocalSpecInit[] = [
     ...BY_ID,
     name: 'replicas',
     since: '5.0.0',
-    summary: 'Returns an empty list: every node is a master. See CLUSTER SHARDS.',
-    differs: 'Always empty.',
-    handle: noReplicas,
+    summary: 'Lists the replicas of a master.',
+    differs: REPLICAS_DIFFER,
+    handle: replicas,
   },
   {
     ...BY_ID,
     name: 'slaves',
     since: '3.0.0',
-    summary: 'Returns an empty list: every node is a master. See CLUSTER SHARDS.',
-    differs: 'Always empty.',
-    handle: noReplicas,
+    summary: 'Lists the replicas of a master.',
+    differs: REPLICAS_DIFFER,
+    handle: replicas,
   },
   {
     ...BY_ID,
@@ -268,7 +313,7 @@ const NODE_SUBCOMMANDS: readonly LocalSpecInit[] = [
     since: '3.0.0',
     summary: 'Returns 0: failover uses Raft elections, not failure reports.',
     differs: 'Always 0.',
-    handle: requireKnownNode((out) => out.integer(0)),
+    handle: requireKnownNode(({ out }) => out.integer(0)),
   },
 ];
 
@@ -347,7 +392,7 @@ const CLUSTER: ContainerSpec = {
       arity: 2,
       since: '3.0.0',
       summary: 'Returns the nodes serving each slot range, leader first.',
-      differs: 'Lists replicas only while one node leads every shard. SHARDS always lists them.',
+      differs: REPLICAS_DIFFER,
       handle: slots,
     }),
     sub({
@@ -363,7 +408,7 @@ const CLUSTER: ContainerSpec = {
       arity: 2,
       since: '3.0.0',
       summary: 'Returns the nodes and the slots they lead.',
-      differs: 'Every node is a master. SHARDS lists the replicas.',
+      differs: REPLICAS_DIFFER,
       handle: nodes,
     }),
     sub({
@@ -387,9 +432,9 @@ const CLUSTER: ContainerSpec = {
       arity: 2,
       since: '7.2.0',
       complexity: 'O(1)',
-      summary: 'Returns the node ID, since a node can host many shards.',
-      differs: 'Returns the node ID.',
-      handle: myId,
+      summary: 'Returns an ID that a master shares with its replicas.',
+      differs: 'Changes when the master does.',
+      handle: myShardId,
     }),
     sub({
       name: 'links',
@@ -415,7 +460,7 @@ const CLUSTER: ContainerSpec = {
       since: '3.0.0',
       complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Counts the keys of a slot.',
-      differs: 'Works for any slot on any node.',
+      differs: 'On the standard port, works for any slot.',
       isBarrier: true,
       isKeyspaceWide: true,
       handle: countKeysInSlot,
@@ -427,7 +472,7 @@ const CLUSTER: ContainerSpec = {
       since: '3.0.0',
       complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Lists keys of a slot.',
-      differs: 'Works for any slot on any node.',
+      differs: 'On the standard port, works for any slot.',
       isBarrier: true,
       isKeyspaceWide: true,
       handle: getKeysInSlot,

@@ -1,6 +1,7 @@
 /** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, MODULE, and the snapshot commands that rkv rejects. */
 import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
+import { connectedReplicas } from '../topology.js';
 import { NOT_AN_INTEGER } from './parse.js';
 import { container, NODE_LOCAL_NOTE } from './spec-builders.js';
 
@@ -13,13 +14,21 @@ function time({ context, out }: LocalCall): void {
   out.text(String(Math.floor((now - seconds * 1000) * 1000)));
 }
 
-/** Every node serves every key, so to a client each is a master. */
-function role({ context, out }: LocalCall): void {
-  const { shards } = context.node.localStats();
+/**
+ * Every node serves every key, so to a client each is a master. The replicas have the same offset,
+ * because a read on any node sees every acknowledged write.
+ */
+function role({ context, client, out }: LocalCall): void {
+  const offset = context.node.localStats().shards.reduce((sum, shard) => sum + shard.applied, 0);
+  const replicas = connectedReplicas(context.node, client);
   out.array(3);
   out.text('master');
-  out.integer(shards.reduce((sum, shard) => sum + shard.applied, 0));
-  out.array(0);
+  out.integer(offset);
+  out.array(replicas.length);
+  for (const { host, port } of replicas) {
+    out.array(3);
+    for (const field of [host, port, offset]) out.text(String(field));
+  }
 }
 
 /** The number of followers guaranteed to have an acknowledged write: a quorum minus the leader. */
@@ -146,7 +155,7 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     since: '2.8.12',
     complexity: 'O(1)',
     summary: 'Returns the role of this node: always master, it serves every key.',
-    differs: 'Replicas are not listed.',
+    differs: 'Every node is a master, and lists the other reachable nodes as its replicas.',
     handle: role,
   },
   {

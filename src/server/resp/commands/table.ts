@@ -13,6 +13,7 @@ import { INFO_SPECS } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
 import { MEMORY_SPECS } from './memory.js';
 import { PUBSUB_SPECS } from './pubsub.js';
+import { SENTINEL_SPEC } from './sentinel.js';
 import { SERVER_SPECS } from './server.js';
 import { SLOW_SPECS } from './slowlog.js';
 import { TRANSACTION_SPECS } from './transactions.js';
@@ -23,6 +24,7 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...COMMAND_SPECS,
   ...CLIENT_SPECS,
   ...CLUSTER_SPECS,
+  SENTINEL_SPEC,
   ...INFO_SPECS,
   ...SERVER_SPECS,
   ...SLOW_SPECS,

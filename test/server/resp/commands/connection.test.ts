@@ -200,6 +200,7 @@ describe('the server', () => {
     for (const line of [
       'loading:0',
       'role:master',
+      'slave0:ip=127.0.0.1,port=7421,state=online,offset=7,lag=0',
       'maxmemory_policy:noeviction',
       'expired_keys:4',
       'cluster_enabled:0',
@@ -325,7 +326,7 @@ describe('the server', () => {
     const { client } = await open();
     const [seconds] = (await client.call('TIME')) as string[];
     expect(Math.abs(Number(seconds) - Date.now() / 1000)).toBeLessThan(5);
-    expect(await client.call('ROLE')).toEqual(['master', 7, []]);
+    expect(await client.call('ROLE')).toEqual(['master', 7, [['127.0.0.1', '7421', '7']]]);
     // A quorum of three nodes is the leader and one follower.
     expect(await client.call('WAIT', '2', '0')).toBe(1);
     expect(await client.call('WAITAOF', '1', '1', '0')).toEqual([1, 1]);

@@ -123,6 +123,8 @@ function fakeNode(nodeId: number): RespNodeView {
     nodeId,
     clusterId: '0123456789abcdef',
     release: '0.0.0-test',
+    sentinel: { discover: async () => null, failover: async () => false, onChange: () => {} },
+    options: { sentinelMasterName: 'mymaster', electionMs: 1000 },
     shards: () => SHARDS,
     nodes: () =>
       [1, 2, 3].map((id) => ({
