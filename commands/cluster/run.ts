@@ -9,8 +9,9 @@ export default class ClusterRun extends BaseCommand<typeof ClusterRun> {
   static override summary = 'Run a command against a temporary cluster';
   static override description =
     'Starts a cluster on free ports and runs the command with RKV_ENDPOINTS, RKV_HTTP_URL, ' +
-    'REDIS_URL, RKV_HOME and RKV_CLUSTER set. Then deletes the cluster and exits with the ' +
-    "command's status. If the command fails, keeps the node logs and prints their location.";
+    'REDIS_URL, REDIS_SENTINELS, REDIS_SENTINEL_NAME, RKV_HOME and RKV_CLUSTER set. Then ' +
+    "deletes the cluster and exits with the command's status. If the command fails, keeps the " +
+    'node logs and prints their location.';
   static override examples = [
     '<%= config.bin %> cluster run -n 3 -- npm test',
     `<%= config.bin %> cluster run -n 1 -- sh -c 'redis-cli -u "$REDIS_URL" ping'`,

@@ -98,6 +98,11 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
           `${view.name}  ${view.state}${supervisor}`,
           table(['NODE', 'STATE', 'PID', ...ADDRESS_COLUMNS, 'RESTARTS'], rows),
           ...view.nodes.flatMap(describeLastExit),
+          ...(view.sentinelMasterName && view.nodes.some(({ addresses }) => addresses.redis)
+            ? [
+                `redis   Sentinel master '${view.sentinelMasterName}'; each REDIS port is a sentinel`,
+              ]
+            : []),
           `folder  ${view.dir}`,
           // A glob, usable in a shell or a logrotate configuration.
           `logs    ${join(view.dir, 'node-*.log')}`,

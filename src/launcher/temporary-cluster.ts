@@ -4,6 +4,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import { splitAddress } from '../common/address.js';
 import { must } from '../common/assert.js';
 import { RkvError, toRkvError } from '../common/errors.js';
 import type { Program } from './child.js';
@@ -33,6 +34,7 @@ export interface TemporaryCluster extends ClusterRef, ClientSecurity {
   readonly endpoints: string[];
   readonly httpUrl: string;
   readonly redisUrl: string;
+  readonly sentinel: { name: string; sentinels: { host: string; port: number }[] };
   readonly env: Record<string, string>;
   readonly logDir: string;
   /** Stops the nodes and deletes their data. Later calls share the result of the first. */
@@ -91,6 +93,8 @@ export async function startTemporaryCluster(
   const userInfo = password ? `admin:${encodeURIComponent(password)}@` : '';
   const httpUrl = `${tls ? 'https' : 'http'}://${http}`;
   const redisUrl = `${tls ? 'rediss' : 'redis'}://${userInfo}${redis}`;
+  const sentinels = view.nodes.flatMap(({ addresses }) => addresses.redis ?? []);
+  const masterName = must(view.sentinelMasterName, 'Sentinel master name');
   let stopped: Promise<void> | undefined;
   return {
     home,
@@ -99,12 +103,15 @@ export async function startTemporaryCluster(
     endpoints: view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []),
     httpUrl,
     redisUrl,
+    sentinel: { name: masterName, sentinels: sentinels.map(splitAddress) },
     ...security,
     env: {
       ...clusterEnvironment(view),
       RKV_HOME: home,
       RKV_HTTP_URL: httpUrl,
       REDIS_URL: redisUrl,
+      REDIS_SENTINELS: sentinels.join(','),
+      REDIS_SENTINEL_NAME: masterName,
       ...(view.caFile && { RKV_CACERT: view.caFile }),
       ...(password && { RKV_PASSWORD: password }),
     },

@@ -1,9 +1,10 @@
 /** Builds the output of `cluster status` from a live supervisor or from the cluster record. */
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
+import { defaultOptions } from '../config/options.js';
 import { clusterDir } from './home.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';
-import { type ClientFiles, clientFiles } from './security.js';
+import { type ClientFiles, clientFiles, nodeOptions } from './security.js';
 import type { LastExit, SupervisedNode } from './supervised-node.js';
 
 export interface NodeView {
@@ -25,6 +26,8 @@ export interface ClusterView extends ClientFiles {
   readonly supervisor: { readonly pid: number } | null;
   /** Set if the cluster was started with `--proxied`. */
   readonly proxied?: boolean;
+  /** The master name for Redis Sentinel clients. Absent if the cluster's record is unreadable. */
+  readonly sentinelMasterName?: string;
   readonly nodes: readonly NodeView[];
 }
 
@@ -41,6 +44,7 @@ export function buildClusterView(
     supervisor: record.supervisor === null ? null : { pid: record.supervisor.pid },
     ...(record.proxied === true ? { proxied: true } : {}),
     ...clientFiles(home, record),
+    sentinelMasterName: defaultOptions(nodeOptions(home, record)).sentinelMasterName,
     nodes: record.nodes.map((entry) => {
       const node = nodes.find(({ id }) => id === entry.id);
       return node === undefined ? stoppedNode(entry) : liveNode(entry, node);

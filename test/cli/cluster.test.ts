@@ -111,6 +111,7 @@ describe('cluster commands', () => {
       "default  stopped
       NODE  STATE  PID  HOST       GRPC  REDIS  HTTP  PEER  RESTARTS
       1     down   -    127.0.0.1  7410  7411   -     7413  0
+      redis   Sentinel master 'mymaster'; each REDIS port is a sentinel
       folder  FOLDER
       logs    FOLDER/node-*.log
       "

@@ -6,6 +6,7 @@ import { createConnection } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
+import { Redis } from 'ioredis';
 import {
   afterAll,
   afterEach,
@@ -51,6 +52,12 @@ describe('startCluster', () => {
     cluster = await startCluster({ timeoutMs: 60_000 });
   });
   afterAll(() => cluster?.stop());
+
+  it('has the settings of a Sentinel client', async () => {
+    const redis = new Redis(cluster.sentinel);
+    onTestFinished(() => redis.disconnect());
+    expect(await redis.set('sentinel', 'v')).toBe('OK');
+  });
 
   it.runIf(hasIpv6)('serves every client port on ::1', async () => {
     const { grpc, http, redis, redisCluster } = record().nodes[0]!.ports!;
@@ -100,10 +107,13 @@ describe('cluster run', () => {
   const RUN = ['cluster', 'run', '-n', '1', '--'];
 
   it('passes the addresses and arguments to the command, then cleans up', async () => {
-    const script = '"$0" put k v && "$0" cluster stop >&2 && echo $RKV_HTTP_URL $REDIS_URL "$@"';
+    const script =
+      '"$0" put k v && "$0" cluster stop >&2 && echo $RKV_HTTP_URL $REDIS_URL $REDIS_SENTINEL_NAME@$REDIS_SENTINELS "$@"';
     const result = await rkv([...RUN, 'sh', '-c', script, BIN, '--help', '--', '-n']);
     expect(result.exitCode, result.stderr).toBe(0);
-    expect(result.stdout).toMatch(/^OK\nhttp:\S+:\d+ redis:\S+:\d+ --help -- -n$/);
+    expect(result.stdout).toMatch(
+      /^OK\nhttp:\S+:\d+ redis:\/\/(\S+:\d+) mymaster@\1 --help -- -n$/,
+    );
     expect(readdirSync(dir)).toEqual([]);
   });
 
