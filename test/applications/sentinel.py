@@ -1,0 +1,58 @@
+"""Like sentinel.js, for redis-py and Celery: `python3 sentinel.py CLIENT PORT...`.
+
+`celery` fills a queue that has no worker, and `celery-results` calls `celery-worker`.
+"""
+
+import itertools
+import sys
+import time
+
+client, *ports = sys.argv[1:]
+NAME = "mymaster"
+TIMEOUTS = {"socket_timeout": 2, "socket_connect_timeout": 2}
+
+if client == "redis-py":
+    from redis.sentinel import Sentinel
+
+    master = Sentinel([("127.0.0.1", int(port)) for port in ports], **TIMEOUTS).master_for(NAME)
+
+    def write(n):
+        master.sadd("written:redis-py", n)
+
+else:
+    from celery import Celery
+
+    url = ";".join(f"sentinel://127.0.0.1:{port}" for port in ports)
+    options = {"master_name": NAME, "sentinel_kwargs": TIMEOUTS, **TIMEOUTS}
+    app = Celery("tasks", broker=url, backend=url)
+    app.conf.update(
+        broker_transport_options=options,
+        result_backend_transport_options=options,
+        redis_socket_timeout=2,
+        redis_socket_connect_timeout=2,
+    )
+
+    @app.task(name="add")
+    def add(n):
+        app.backend.client.sadd("written:celery-results", n)
+
+    def write(n):
+        # Celery loses a task whose BRPOP reply is lost, so a worker's task counts once it has a result.
+        if client == "celery-results":
+            add.apply_async((n,), expires=4).get(timeout=4)
+        else:
+            add.apply_async((n,), task_id=str(n), queue="backlog", ignore_result=True)
+
+    if client == "celery-worker":
+        # With kombu 5.2.3 to 5.3, the event loop stops consuming after any reconnection
+        # (https://github.com/celery/kombu/pull/2007).
+        app.Worker(pool="solo", use_eventloop=False, without_mingle=True, without_gossip=True).start()
+        sys.exit()
+
+for n in itertools.count():
+    try:
+        write(n)
+        print(n, flush=True)
+    except Exception as error:
+        print(repr(error), file=sys.stderr)
+    time.sleep(0.1)
