@@ -336,6 +336,10 @@ redisBufferBytes: 1 GiB
 # a duration from 0ms to 3600000ms · --redis-stale-read-ms · RKV_REDIS_STALE_READ_MS
 redisStaleReadMs: 1000ms
 
+# The master name that Redis Sentinel clients ask for. Use the same value on every node.
+# text · --sentinel-master-name · RKV_SENTINEL_MASTER_NAME
+sentinelMasterName: mymaster
+
 # Redis keyspace notifications to send, such as KEA. Unset: none. Use the same value on every node. CONFIG SET overrides it permanently.
 # text or null · --notify-keyspace-events · RKV_NOTIFY_KEYSPACE_EVENTS
 notifyKeyspaceEvents: null

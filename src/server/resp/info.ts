@@ -16,7 +16,6 @@ export interface InfoRequest {
 
 type Section = (request: InfoRequest) => Fields;
 
-
 function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
   return power < 1 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${' KMGT'[power]}`;
