@@ -3,9 +3,9 @@
  * both Ctrl-C and the failure of the node being polled.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Flags } from '@oclif/core';
 import type { Client } from '../client/client.js';
+import { retryFor } from '../common/abort.js';
 import { RkvError } from '../common/errors.js';
 import { isFinished, type JobRequest, type JobStatus } from '../common/jobs.js';
 import { ClientCommand } from './client-command.js';
@@ -78,7 +78,7 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
       let job = started;
       while (!isFinished(job)) {
         if (showProgress) redrawLine(progressLine(job));
-        job = await this.#withRetry(() => client.admin.watchJob(started.id, waitMs));
+        job = await this.getJob(client, started.id, waitMs);
       }
       return requireSuccess(job);
     } catch (thrown) {
@@ -96,23 +96,10 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
     }
   }
 
-  /** Fetches the current status of a job. */
-  protected getJob(client: Client, id: number): Promise<JobStatus> {
-    return this.#withRetry(() => client.admin.watchJob(id, 1));
-  }
-
-  /** Retries retryable errors for up to `--timeout`, to ride out node restarts. */
-  async #withRetry(request: () => Promise<JobStatus>): Promise<JobStatus> {
-    const deadline = performance.now() + this.timeoutMs;
-    for (;;) {
-      try {
-        return await request();
-      } catch (thrown) {
-        if (!(thrown instanceof RkvError) || !thrown.retryable || performance.now() >= deadline)
-          throw thrown;
-      }
-      await sleep(RETRY_MS);
-    }
+  /** Fetches the status of a job. Retries for up to `--timeout`, to ride out node restarts. */
+  protected getJob(client: Client, id: number, waitMs = 1): Promise<JobStatus> {
+    const watch = () => client.admin.watchJob(id, waitMs);
+    return retryFor(this.timeoutMs, RETRY_MS, (error) => error.retryable, watch);
   }
 }
 

@@ -26,6 +26,53 @@ export interface Clock {
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.after(ms, resolve));
 
+/** Checks `isDone` every `intervalMs`. Resolves with false if it does not hold after `timeoutMs`. */
+export async function pollUntil(
+  clock: Clock,
+  isDone: () => boolean,
+  timeoutMs: number,
+  intervalMs: number,
+): Promise<boolean> {
+  const deadline = clock.monotonic() + timeoutMs;
+  while (!isDone()) {
+    if (clock.monotonic() >= deadline) return false;
+    await sleep(clock, intervalMs);
+  }
+  return true;
+}
+
+/** Work that repeats in the background. */
+export interface PeriodicTask {
+  readonly isStopped: boolean;
+  /** Starts no further round. A round that is running continues, and can check `isStopped`. */
+  stop(): void;
+}
+
+/**
+ * Runs rounds one after another, the first one at once or after `firstDelayMs`. Each resolves with
+ * the milliseconds until the next, or with null to end the task.
+ */
+export function repeat(
+  clock: Clock,
+  round: (task: PeriodicTask) => Promise<number | null>,
+  firstDelayMs = 0,
+): PeriodicTask {
+  let timer = firstDelayMs > 0 ? clock.after(firstDelayMs, run) : undefined;
+  const task = {
+    isStopped: false,
+    stop() {
+      task.isStopped = true;
+      timer?.cancel();
+    },
+  };
+  async function run(): Promise<void> {
+    const delayMs = await round(task);
+    if (delayMs !== null && !task.isStopped) timer = clock.after(delayMs, run);
+  }
+  if (timer === undefined) void run();
+  return task;
+}
+
 /** Resolves at the end of this event-loop iteration. Used to time-slice long work. */
 export const yieldToEventLoop = (clock: Pick<Clock, 'defer'>): Promise<void> =>
   new Promise((resolve) => clock.defer(resolve));

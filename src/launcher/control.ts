@@ -7,7 +7,7 @@ import { rm, rmdir } from 'node:fs/promises';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
+import { pollUntil, systemClock } from '../common/clock.js';
 import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import type { Fault } from './fault-types.js';
 import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
@@ -144,12 +144,6 @@ function restoreSocket(server: Server, path: string): void {
   }
 }
 
-/** Gives the supervisor time to restore a deleted socket. */
-async function waitForSocket(path: string): Promise<void> {
-  const deadline = performance.now() + SOCKET_WAIT_MS;
-  while (!existsSync(path) && performance.now() < deadline) await delay(SOCKET_CHECK_MS / 5);
-}
-
 function listen(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     // Stays attached, so that a failure to restore the socket does not crash the supervisor.
@@ -213,7 +207,9 @@ export async function sendControlRequest(
   request: ControlRequest,
   options: ControlOptions = {},
 ): Promise<unknown> {
-  if (control !== null) await waitForSocket(control);
+  // Give the supervisor time to restore a deleted socket.
+  const hasSocket = () => control === null || existsSync(control);
+  await pollUntil(systemClock, hasSocket, SOCKET_WAIT_MS, SOCKET_CHECK_MS / 5);
   return new Promise((resolve, reject) => {
     // Without --name, the suggested command would stop a different cluster.
     const nameFlag = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;

@@ -1,6 +1,6 @@
 /** Signals the processes listed in a cluster record. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pollUntil, systemClock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { ClusterRecord } from './record.js';
@@ -47,11 +47,7 @@ async function signalAndWait(
   timeoutMs: number,
 ): Promise<boolean> {
   for (const target of targets.filter(isAlive)) sendSignal(target, signal);
-  const deadline = performance.now() + timeoutMs;
-  while (targets.some(isAlive) && performance.now() < deadline) {
-    await sleep(10);
-  }
-  return !targets.some(isAlive);
+  return pollUntil(systemClock, () => !targets.some(isAlive), timeoutMs, 10);
 }
 
 function sendSignal({ pid }: ProcessIdentity, signal: NodeJS.Signals): void {

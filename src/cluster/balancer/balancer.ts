@@ -5,7 +5,7 @@
  */
 import { must } from '../../common/assert.js';
 import type { BalanceAction, BalanceStatus, BalanceStep } from '../../common/balance.js';
-import { sleep, type Timer } from '../../common/clock.js';
+import { type PeriodicTask, repeat, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
@@ -44,8 +44,7 @@ export class Balancer {
   readonly #smallSince = new Map<number, MonoMs>();
   /** The last time at which the workload called for no transfer, or transfers were started. */
   #leadersSettledAt: MonoMs;
-  #timer: Timer | null = null;
-  #stopped = false;
+  #task: PeriodicTask | undefined;
 
   constructor(cluster: ClusterContext) {
     this.#cluster = cluster;
@@ -53,22 +52,15 @@ export class Balancer {
   }
 
   start(): void {
-    if (this.#cluster.options.balanceMs > 0) this.#schedule(false);
+    const { clock, options } = this.#cluster;
+    if (options.balanceMs > 0) this.#task = repeat(clock, () => this.#round(), options.balanceMs);
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
+    this.#task?.stop();
   }
 
-  #schedule(busy: boolean): void {
-    if (this.#stopped) return;
-    const { clock, options } = this.#cluster;
-    const ms = busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
-    this.#timer = clock.after(ms, () => void this.#round());
-  }
-
-  async #round(): Promise<void> {
+  async #round(): Promise<number> {
     const { raftStore, meta, node, logger, clock, options } = this.#cluster;
     let busy = false;
     if (raftStore.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
@@ -88,7 +80,7 @@ export class Balancer {
         logger.debug({ error: String(error) }, 'balancer round failed');
       }
     }
-    this.#schedule(busy);
+    return busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
   }
 
   async handleRequest(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus> {

@@ -2,7 +2,7 @@
  * The cluster's side of a join. Any member accepts the request on its peer port and proposes it to
  * the metadata group. Joining is idempotent, because a disk keeps its assigned node ID.
  */
-import { type Clock, sleep } from '../../common/clock.js';
+import { pollUntil } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import { type GroupId, groupId, META_GROUP, type MonoMs } from '../../common/ids.js';
 import { NO_ADDRESSES } from '../../common/status.js';
@@ -10,7 +10,6 @@ import type { ImmutableOptions } from '../../config/options.js';
 import type { ClusterContext } from '../context.js';
 import { type ClusterMetadata, findNode } from '../metadata/cluster-metadata.js';
 import { findUpToDateNode, readLatestMetadata } from '../metadata/linearizable-read.js';
-import type { MetadataState } from '../metadata/metadata-state.js';
 import { hasEpochsAtLeast } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import {
@@ -95,7 +94,8 @@ async function propose(
   if (!reply.ok) return { kind: 'refused', code: reply.code, message: reply.message };
   const assignedId = reply.node ?? 0;
   // The metadata in the response must include the join itself.
-  return (await waitForLocalApply(meta, clock, assignedId, node.diskId))
+  const isApplied = (): boolean => findNode(meta.metadata, assignedId)?.diskId === node.diskId;
+  return (await pollUntil(clock, isApplied, LOCAL_APPLY_TIMEOUT_MS, POLL_MS))
     ? membershipResponse(cluster, assignedId, fresh)
     : notReady(`node ${assignedId} has joined, but this node has not applied the change yet`);
 }
@@ -162,17 +162,6 @@ function membershipResponse(cluster: MemberContext, node: number, fresh: boolean
 }
 
 /** The leader applies the join first. Returns whether this node has applied it in time. */
-async function waitForLocalApply(
-  meta: MetadataState,
-  clock: Clock,
-  id: number,
-  diskId: string,
-): Promise<boolean> {
-  const deadline = clock.monotonic() + LOCAL_APPLY_TIMEOUT_MS;
-  const isApplied = (): boolean => findNode(meta.metadata, id)?.diskId === diskId;
-  while (!isApplied() && clock.monotonic() < deadline) await sleep(clock, POLL_MS);
-  return isApplied();
-}
 
 /**
  * Finds a shard that is ahead of the metadata or cannot be reached, or returns null.

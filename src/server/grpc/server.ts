@@ -1,7 +1,7 @@
 /** The gRPC server: the Kv and Admin services, health and reflection. */
 import { type MethodDefinition, Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { withPort } from '../../common/address.js';
-import { type Clock, sleep } from '../../common/clock.js';
+import { type Clock, pollUntil } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import { listenForClients, plaintext } from '../../common/listener.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
@@ -102,13 +102,10 @@ class SessionManager {
   }
 
   async drain(graceMs: number): Promise<void> {
-    const { clock } = this.#options;
-    const deadline = clock.monotonic() + graceMs;
     this.#draining = true;
     for (const stream of this.#streams) stream.startDraining();
-    while ([...this.#streams].some((stream) => !stream.idle) && clock.monotonic() < deadline) {
-      await sleep(clock, CLOSE_POLL_MS);
-    }
+    const isIdle = () => [...this.#streams].every((stream) => stream.idle);
+    await pollUntil(this.#options.clock, isIdle, graceMs, CLOSE_POLL_MS);
     for (const stream of this.#streams) stream.finish();
   }
 }

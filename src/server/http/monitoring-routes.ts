@@ -21,8 +21,7 @@ const NodeTotals = Type.Object({
 
 export function addMonitoringRoutes(app: App, sources: MetricSources): void {
   const exporter = new MetricsExporter(sources);
-  app.server.once('listening', () => exporter.start());
-  app.addHook('onClose', async () => exporter.stop());
+  app.server.once('listening', () => app.server.once('close', exporter.sampleEventLoop().stop));
 
   app.route({
     method: 'GET',

@@ -1,6 +1,6 @@
 /** Renders a node's metrics in the Prometheus text format. */
 import { type Metric, Registry } from 'prom-client';
-import type { Timer } from '../../common/clock.js';
+import { type PeriodicTask, repeat } from '../../common/clock.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import { LATENCY_BOUNDS_MS, LatencyHistogram } from '../../common/metrics.js';
 import { METRICS, type MetricDefinition, type MetricSources, type Series } from './definitions.js';
@@ -12,15 +12,21 @@ export class MetricsExporter {
   readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
   readonly #eventLoopDelay = new LatencyHistogram();
-  #timer: Timer | null = null;
 
   constructor(sources: MetricSources) {
     this.#sources = sources;
   }
 
-  /** Samples the event loop until `stop` is called. */
-  start(): void {
-    this.#timer = this.#sampleEventLoop();
+  /** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
+  sampleEventLoop(): PeriodicTask {
+    const { clock } = this.#sources;
+    let expectedAt: number | undefined;
+    return repeat(clock, async () => {
+      const now = clock.monotonic();
+      if (expectedAt !== undefined) this.#eventLoopDelay.observe(Math.max(0, now - expectedAt));
+      expectedAt = now + EVENT_LOOP_SAMPLE_MS;
+      return EVENT_LOOP_SAMPLE_MS;
+    });
   }
 
   /** Works without a quorum. An unresponsive peer delays it by at most half a second. */
@@ -42,25 +48,11 @@ export class MetricsExporter {
     return registry.metrics();
   }
 
-  stop(): void {
-    this.#timer?.cancel();
-  }
-
   async #roundTripMs(peer: NodeId): Promise<number | null> {
     const { clock, peers, raftStore } = this.#sources;
     if (!raftStore.heartbeats.isAlive(peer)) return null;
     const sentAt = clock.monotonic();
     return (await peers.ping(peer, null, PING_TIMEOUT_MS)) ? clock.monotonic() - sentAt : null;
-  }
-
-  /** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
-  #sampleEventLoop(): Timer {
-    const { clock } = this.#sources;
-    const expectedAt = clock.monotonic() + EVENT_LOOP_SAMPLE_MS;
-    return clock.after(EVENT_LOOP_SAMPLE_MS, () => {
-      this.#eventLoopDelay.observe(Math.max(0, clock.monotonic() - expectedAt));
-      this.#timer = this.#sampleEventLoop();
-    });
   }
 }
 

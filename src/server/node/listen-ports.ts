@@ -4,9 +4,10 @@
  */
 
 import { isIP } from 'node:net';
+import { retryFor } from '../../common/abort.js';
 import { splitAddress, withPort } from '../../common/address.js';
 import { sleep, systemClock } from '../../common/clock.js';
-import { listenError, RkvError } from '../../common/errors.js';
+import { listenError, type RkvError } from '../../common/errors.js';
 import { type Listener, listen, listenForClients } from '../../common/listener.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { OFF } from '../../config/option-spec.js';
@@ -67,20 +68,15 @@ export async function startWhenPortsFree<T>(
 ): Promise<T> {
   const { options, waitMs, logger } = wait;
   if (waitMs === 0) return start();
-  const deadline = systemClock.monotonic() + waitMs;
-  for (let tries = 0; ; tries++) {
-    try {
-      // Fail before the expensive WAL replay. `start` reports a port that is taken after this
-      // check.
-      await checkPortsAvailable(options);
-      return await start();
-    } catch (thrown) {
-      const isTaken = thrown instanceof RkvError && thrown.code === 'PORT_TAKEN';
-      if (!isTaken || systemClock.monotonic() >= deadline) throw thrown;
-      if (tries === 0) logger.warn({ error: thrown.message, waitMs }, 'waiting for a port');
-    }
-    await sleep(systemClock, RETRY_INTERVAL_MS);
-  }
+  const isTaken = ({ code, message }: RkvError, failures: number): boolean => {
+    if (code !== 'PORT_TAKEN') return false;
+    if (failures === 1) logger.warn({ error: message, waitMs }, 'waiting for a port');
+    return true;
+  };
+  // Fail before the expensive WAL replay. `start` reports a port that is taken after this check.
+  return retryFor(waitMs, RETRY_INTERVAL_MS, isTaken, () =>
+    checkPortsAvailable(options).then(start),
+  );
 }
 
 /**

@@ -7,7 +7,7 @@ import type { ClusterContext } from '../../cluster/context.js';
 import type { ClusterMetadata, NodeRecord } from '../../cluster/metadata/cluster-metadata.js';
 import { desiredState } from '../../cluster/metadata/desired-state.js';
 import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
-import type { Timer } from '../../common/clock.js';
+import { type PeriodicTask, repeat } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import { failAsRemoved, type NodeContext } from './context.js';
@@ -134,23 +134,15 @@ const TIMEOUT_MS = 2_000;
  * Polls peers for the cluster metadata until this node has its own replica of the metadata group,
  * so that a node that has just joined can already route requests and register.
  */
-export function startMetadataPoller(cluster: ClusterContext): { stop(): void } {
+export function startMetadataPoller(cluster: ClusterContext): PeriodicTask {
   const { clock, meta, peers } = cluster;
-  const state: { timer: Timer | null; stopped: boolean } = { timer: null, stopped: false };
-  const poll = async (): Promise<void> => {
-    const from = pickSource(cluster);
+  return repeat(clock, async (task) => {
+    const from = meta.hasLocalReplica ? null : pickSource(cluster);
     const metadata = from === null ? undefined : await peers.metadata(from, null, TIMEOUT_MS);
-    if (state.stopped || meta.hasLocalReplica) return;
+    if (task.isStopped || meta.hasLocalReplica) return null;
     if (metadata !== undefined) meta.adopt(metadata);
-    state.timer = clock.after(POLL_INTERVAL_MS, () => void poll());
-  };
-  if (!meta.hasLocalReplica) void poll();
-  return {
-    stop() {
-      state.stopped = true;
-      state.timer?.cancel();
-    },
-  };
+    return POLL_INTERVAL_MS;
+  });
 }
 
 /** Prefers the metadata leader and falls back to any live node. */

@@ -26,7 +26,7 @@ import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport, Rates } from '../../cluster/status/reports.js';
 import { KeyChangeFeed } from '../../cluster/watch/key-change-feed.js';
 import { WatchService } from '../../cluster/watch/watch-service.js';
-import { sleep } from '../../common/clock.js';
+import { pollUntil } from '../../common/clock.js';
 import { type GroupId, nodeId } from '../../common/ids.js';
 import { parseEventFlags } from '../../common/keyspace-events.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
@@ -312,10 +312,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       for (const task of tasks) task.stop();
       longCommands.close();
       raftStore.drainLeaders();
-      const deadline = clock.monotonic() + LEADER_TRANSFER_TIMEOUT_MS;
-      while (raftStore.hasLeadersToDrain && clock.monotonic() < deadline) {
-        await sleep(clock, LEADER_TRANSFER_POLL_MS);
-      }
+      const isDrained = () => !raftStore.hasLeadersToDrain;
+      await pollUntil(clock, isDrained, LEADER_TRANSFER_TIMEOUT_MS, LEADER_TRANSFER_POLL_MS);
       // Client requests finish before the WAL and the store close.
       const services = [watches, watch, ...servers, blocking, keyChanges, accessControl, backup];
       await Promise.all(services.map((service) => service.close()));

@@ -12,7 +12,7 @@ import {
 } from '../../cluster/metadata/cluster-metadata.js';
 import { commonVersion, isRegistered, nextVersion } from '../../cluster/metadata/nodes.js';
 import { REPORT_TIMEOUT_MS, ShardReporter } from '../../cluster/metadata/shard-reporter.js';
-import type { Timer } from '../../common/clock.js';
+import { type PeriodicTask, repeat } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import type { Transport } from '../../rpc/transport/transport.js';
@@ -35,8 +35,7 @@ export class Registration {
   readonly #clockMonitor: ClockMonitor;
   /** The cluster version recorded in the data directory. */
   #persistedVersion: number;
-  #timer: Timer | null = null;
-  #stopped = false;
+  #task: PeriodicTask | undefined;
 
   constructor(context: NodeContext, cluster: ClusterContext, transport: Transport) {
     this.#context = context;
@@ -48,12 +47,11 @@ export class Registration {
   }
 
   start(): void {
-    void this.#round();
+    this.#task = repeat(this.#context.clock, () => this.#round());
   }
 
   stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
+    this.#task?.stop();
     this.#watcher.stop();
     this.#shardReporter.stop();
   }
@@ -71,7 +69,7 @@ export class Registration {
     };
   }
 
-  async #round(): Promise<void> {
+  async #round(): Promise<number> {
     this.#watcher.maybeRedial();
     void this.#clockMonitor.check();
     await this.#markVersion();
@@ -81,11 +79,7 @@ export class Registration {
       await this.#reportUnreachable();
       await this.#raiseVersion();
     }
-    if (this.#stopped) return;
-    this.#timer = this.#context.clock.after(
-      registered ? INTERVAL_MS : UNREGISTERED_INTERVAL_MS,
-      () => void this.#round(),
-    );
+    return registered ? INTERVAL_MS : UNREGISTERED_INTERVAL_MS;
   }
 
   /**

@@ -2,6 +2,8 @@
  * Verifies stored records against their digests in the background, at a limited rate: shortly after
  * startup, and then periodically. A mismatch quarantines the replica.
  */
+
+import { type PeriodicTask, repeat } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import { isStoreCorruption } from '../../storage/engine/ordered-store.js';
@@ -15,24 +17,22 @@ export function startScrubber(
   context: NodeContext,
   raftStore: RaftStore,
   state: OpenedNodeState,
-): { stop(): void } {
+): PeriodicTask {
   const { clock, logger, failure, nodeOptions } = context;
   const bytesPerSecond = nodeOptions.options.scrubBytesPerSecond;
-  let stopped = false;
-  let timer = clock.after(INITIAL_DELAY_MS, () => void round());
-  const round = async (): Promise<void> => {
+
+  async function round(task: PeriodicTask): Promise<number> {
     for (const replica of [...raftStore.replicas.values()]) {
-      if (stopped) return;
-      if (replica.quarantined || replica.stateMachine === null) continue;
-      await scrub(replica.group);
+      if (task.isStopped) break;
+      if (!replica.quarantined && replica.stateMachine !== null) await scrub(replica.group, task);
     }
-    if (!stopped) timer = clock.after(INTERVAL_MS, () => void round());
-  };
+    return INTERVAL_MS;
+  }
 
   /** The store reports mismatches through its `onCorrupt` hook, which quarantines the replica. */
-  async function scrub(group: GroupId): Promise<void> {
+  async function scrub(group: GroupId, task: PeriodicTask): Promise<void> {
     try {
-      const result = await state.scrub(group, { bytesPerSecond, stopped: () => stopped });
+      const result = await state.scrub(group, { bytesPerSecond, stopped: () => task.isStopped });
       logger.debug(
         { group, rows: result.records, bytes: result.bytes, wrong: result.problem },
         'scrubbed',
@@ -49,12 +49,7 @@ export function startScrubber(
     }
   }
 
-  return {
-    stop() {
-      stopped = true;
-      timer.cancel();
-    },
-  };
+  return repeat(clock, round, INITIAL_DELAY_MS);
 }
 
 /** Whether every local group has a quorum of live voters on other nodes. */

@@ -17,7 +17,7 @@ import {
 } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { must } from '../../common/assert.js';
-import type { Clock, Timer } from '../../common/clock.js';
+import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import {
@@ -146,7 +146,7 @@ export class CertificateStore implements TlsDialOptions {
   /** Why the files on disk are not in use, or null if they are. */
   reloadError: string | null = null;
   #current: LoadedCertificate;
-  #timer: Timer | null = null;
+  #poller: PeriodicTask | undefined;
   readonly #options: Options;
   readonly #logger: Logger;
 
@@ -162,7 +162,7 @@ export class CertificateStore implements TlsDialOptions {
     const loaded = await validate(await readFiles(options), options);
     const store = new CertificateStore(loaded, options, logger);
     await store.#reportLoaded();
-    store.#schedulePoll(clock);
+    store.#poller = repeat(clock, () => store.reload().then(() => POLL_MS), POLL_MS);
     return store;
   }
 
@@ -203,15 +203,7 @@ export class CertificateStore implements TlsDialOptions {
   }
 
   close(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
-  }
-
-  #schedulePoll(clock: Clock): void {
-    this.#timer = clock.after(POLL_MS, async () => {
-      await this.reload();
-      if (this.#timer !== null) this.#schedulePoll(clock);
-    });
+    this.#poller?.stop();
   }
 
   async #reportLoaded(): Promise<void> {

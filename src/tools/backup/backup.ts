@@ -1,6 +1,5 @@
-/** Creates, verifies and restores backup files, holding only a few chunks in memory. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupClient } from '../../client/backup.js';
+import { retryFor } from '../../common/abort.js';
 import type { BackupManifest } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { decodeChunkHeader } from '../../rpc/codec/backup-chunk.js';
@@ -26,20 +25,11 @@ const RETRY_MS = 200;
 const MAX_CHUNKS_IN_FLIGHT = 12;
 const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024;
 
+const isTransient = (error: RkvError) => error.retryable || error.code === 'OUTCOME_UNKNOWN';
+
 /** Repeats an idempotent call, to ride out failovers. */
-async function retry<T>(timeoutMs: number, call: () => Promise<T>): Promise<T> {
-  const deadline = performance.now() + timeoutMs;
-  for (;;) {
-    try {
-      return await call();
-    } catch (thrown) {
-      const isTransient =
-        thrown instanceof RkvError && (thrown.retryable || thrown.code === 'OUTCOME_UNKNOWN');
-      if (!isTransient || performance.now() >= deadline) throw thrown;
-    }
-    await sleep(RETRY_MS);
-  }
-}
+const retry = <T>(timeoutMs: number, call: () => Promise<T>): Promise<T> =>
+  retryFor(timeoutMs, RETRY_MS, isTransient, call);
 
 /**
  * Backs up a running cluster. On failure, `path` is left as it was.

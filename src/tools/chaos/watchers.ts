@@ -1,8 +1,8 @@
 /** Watches the lists of the transaction workload, moving to another node every few events. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
+import { pollUntil, systemClock } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { ListTransaction } from '../verify/list-append.js';
 import { checkWatchEvents, type ListEvent } from '../verify/watch.js';
@@ -40,10 +40,9 @@ export class WatchWorkload {
 
   /** Waits for the watchers to catch up with a finished history, and checks their events. */
   async check(history: readonly ListTransaction[]): Promise<WatchFinding> {
-    const deadline = performance.now() + CATCH_UP_MS;
     const findAnomalies = (): string[] =>
       [...this.#logs].flatMap((events) => checkWatchEvents(history, events));
-    while (findAnomalies().length > 0 && performance.now() < deadline) await sleep(POLL_MS);
+    await pollUntil(systemClock, () => findAnomalies().length === 0, CATCH_UP_MS, POLL_MS);
     this.stop();
     return {
       events: [...this.#logs].reduce((sum, { length }) => sum + length, 0),
