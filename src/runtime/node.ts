@@ -262,7 +262,7 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
     const { members, storage, failure } = this.#deps;
     if (storage.identities.identity.bootstrapped || this.#connected.size < members.size - 1) return;
     // Files are written in order, so the peers' disk IDs are durable once this resolves.
-    storage.identities.markBootstrapped().then(() => {
+    storage.identities.update({ bootstrapped: true }).then(() => {
       if (!this.#stopping) this.#replica?.start();
     }, failure.report);
   }

@@ -39,7 +39,7 @@ export interface Snapshot extends EntryId {
 
 /** The identity of this node, and what it remembers about its peers. */
 export interface IdentityStore
-  extends Pick<DataDir, 'bootId' | 'peerBoot' | 'recordPeerBoot' | 'markBootstrapped'> {
+  extends Pick<DataDir, 'bootId' | 'peerBoot' | 'recordPeerBoot' | 'update'> {
   readonly identity: Pick<
     Identity,
     'clusterId' | 'diskId' | 'bootCount' | 'boots' | 'bootstrapped'
@@ -138,8 +138,8 @@ export async function openMemoryStorage(options: StorageOptions): Promise<Opened
     async recordPeerBoot(peer, boot) {
       peerBoots.set(peer, boot);
     },
-    async markBootstrapped() {
-      identity.bootstrapped = true;
+    async update(changes) {
+      Object.assign(identity, changes);
     },
   };
   // Saved snapshots are read only after a restart. Followers are sent a fresh one.

@@ -60,6 +60,9 @@ export type AssignedIdentity = Required<
   >
 >;
 
+/** The fields that only opening the directory sets. */
+type FixedField = 'clusterId' | 'nodeId' | 'diskId' | 'bootCount' | 'boots' | 'immutableOptions';
+
 export interface DataDir {
   readonly identity: Identity;
   /** The directory had no identity before this start. */
@@ -75,20 +78,10 @@ export interface DataDir {
   persistBoot(): Promise<void>;
   /** The peer's latest known boot. Survives restarts of this node. */
   peerBoot(peer: NodeId): PeerBoot | null;
-  /** Records that peers rejected this boot as a stale copy. */
-  markBootRejected(): Promise<void>;
   /** Durably records a peer's boot. */
   recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void>;
-  /** Records that the initial groups exist, so later starts do not bootstrap again. */
-  markBootstrapped(): Promise<void>;
-  /** Records that the data may now use this cluster version, which locks out older builds. */
-  markVersion(version: number): Promise<void>;
-  /** Records that the cluster has removed this node, so later starts fail. */
-  markRemoved(): Promise<void>;
-  /** Records what a later start needs to rebuild the store. */
-  recordForRebuild(
-    changes: Pick<Identity, 'peerAddresses' | 'storeDamage' | 'hasUsers'>,
-  ): Promise<void>;
+  /** Durably changes the identity. Like the peers' boots, changes are written in call order. */
+  update(changes: Partial<Omit<Identity, FixedField>>): Promise<void>;
   /** Releases the lock. Call after closing the WAL and the store. */
   release(): Promise<void>;
 }
@@ -342,13 +335,9 @@ class OpenedDataDir implements DataDir {
 
   async persistBoot(): Promise<void> {
     if (this.fresh) return;
-    await this.#updateIdentity({}).catch((error: unknown) => {
+    await this.update({}).catch((error: unknown) => {
       throw mapDiskFull(error, this.#request.dir);
     });
-  }
-
-  markBootRejected(): Promise<void> {
-    return this.#updateIdentity({ bootRejected: true });
   }
 
   peerBoot(peer: NodeId): PeerBoot | null {
@@ -362,25 +351,7 @@ class OpenedDataDir implements DataDir {
     return this.#replace(PEERS_FILE, () => encodePeerBoots(this.#peerBoots));
   }
 
-  markBootstrapped(): Promise<void> {
-    return this.#updateIdentity({ bootstrapped: true });
-  }
-
-  markVersion(version: number): Promise<void> {
-    return this.#updateIdentity({ clusterVersion: version });
-  }
-
-  markRemoved(): Promise<void> {
-    return this.#updateIdentity({ removed: true });
-  }
-
-  recordForRebuild(
-    changes: Pick<Identity, 'peerAddresses' | 'storeDamage' | 'hasUsers'>,
-  ): Promise<void> {
-    return this.#updateIdentity(changes);
-  }
-
-  #updateIdentity(changes: Partial<Identity>): Promise<void> {
+  update(changes: Partial<Identity>): Promise<void> {
     this.identity = { ...this.identity, ...changes };
     return this.#replace(IDENTITY_FILE, () => encodeIdentity(this.identity));
   }

@@ -27,6 +27,7 @@ export interface Identity {
    * IDs of the latest boots, newest first. Peers use them to detect a stale copy of the directory.
    */
   readonly boots: readonly string[];
+  /** The initial groups exist, so later starts do not bootstrap again. */
   readonly bootstrapped: boolean;
   /** The options that were fixed when the cluster was created. */
   readonly immutableOptions: ImmutableOptions;

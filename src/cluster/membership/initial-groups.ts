@@ -1,7 +1,7 @@
 /**
  * Creates this node's share of a new cluster: each group gets a start position (compaction point) in the WAL,
  * then a descriptor in the store. Every step can be repeated after a crash, because nothing is
- * voted on or acknowledged before `markBootstrapped`.
+ * voted on or acknowledged before the identity says `bootstrapped`.
  */
 import { createHash } from 'node:crypto';
 import { must } from '../../common/assert.js';

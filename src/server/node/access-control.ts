@@ -52,7 +52,7 @@ export function startAccessControl(
     auth.load(users);
     if (dataDir.identity.hasUsers) return;
     marked = dataDir
-      .recordForRebuild({ hasUsers: true })
+      .update({ hasUsers: true })
       .catch((error) => failure.report(toNodeError(error)));
   });
 

@@ -28,7 +28,7 @@ export async function bootstrapCluster(
   await waitForBootstrapNodes(context, link);
   await failure.race(createInitialGroups(self, plans, meta, storage.log, storage.state));
   // Files are written in order, so the peers' disk IDs are durable once this resolves.
-  await dataDir.markBootstrapped();
+  await dataDir.update({ bootstrapped: true });
 }
 
 async function waitForBootstrapNodes(context: NodeContext, link: PeerLink): Promise<void> {

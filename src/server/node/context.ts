@@ -37,7 +37,7 @@ export interface NodeContext {
 /** Shuts down a node that the cluster has removed, and marks its data directory as unusable. */
 export async function failAsRemoved({ self, dataDir, failure }: NodeContext): Promise<void> {
   // If this write fails, the next start learns of the removal from its peers.
-  await dataDir.markRemoved().catch(() => undefined);
+  await dataDir.update({ removed: true }).catch(() => undefined);
   const cluster = dataDir.identity.clusterId;
   failure.report(
     new RkvError('WRONG_IDENTITY', `node ${self} was removed from cluster ${cluster}`, {

@@ -49,7 +49,7 @@ export class MetadataWatcher {
     );
     if (peerAddresses.join() === (dataDir.identity.peerAddresses ?? []).join()) return;
     // After a failure, the next start saves them.
-    dataDir.recordForRebuild({ peerAddresses }).catch(() => undefined);
+    dataDir.update({ peerAddresses }).catch(() => undefined);
   }
 
   #onMetadata(metadata: ClusterMetadata): void {

@@ -97,7 +97,7 @@ async function failAsRejected(
   reason: string,
   explanation: string,
 ): Promise<void> {
-  if (reason === 'old-boot') await dataDir.markBootRejected().catch(() => undefined);
+  if (reason === 'old-boot') await dataDir.update({ bootRejected: true }).catch(() => undefined);
   failure.report(
     new RkvError('WRONG_IDENTITY', `the other nodes rejected node ${self}: ${explanation}`, {
       hint: `start it with its original data directory; if that is lost: rkv node replace ${self}`,

@@ -90,7 +90,7 @@ export class Registration {
     const { meta } = this.#cluster;
     const version = Math.min(commonVersion(meta.metadata), SUPPORTED_VERSIONS.max);
     if (version <= this.#persistedVersion) return;
-    await this.#context.dataDir.markVersion(version).then(
+    await this.#context.dataDir.update({ clusterVersion: version }).then(
       () => {
         this.#persistedVersion = version;
       },

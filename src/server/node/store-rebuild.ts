@@ -36,7 +36,7 @@ export function shouldRebuildStore(context: NodeContext, error: RkvError): boole
 export async function scheduleRebuild(context: NodeContext, error: RkvError): Promise<RkvError> {
   if (!shouldRebuildStore(context, error)) return error;
   const message = `${error.message}; the node will rebuild its store from its peers when it restarts`;
-  return context.dataDir.recordForRebuild({ storeDamage: error.message }).then(
+  return context.dataDir.update({ storeDamage: error.message }).then(
     () => new RkvError('NOT_READY', message, { cause: error }),
     () => error,
   );
@@ -60,7 +60,7 @@ export async function setStoreAside(
   const store = must(await environment.lockDamagedStore?.(storage.dir), 'a store to rebuild');
   try {
     // Cleared first, so that after a refusal the node can still start and serve what is readable.
-    await dataDir.recordForRebuild({ storeDamage: undefined });
+    await dataDir.update({ storeDamage: undefined });
     const log = await openLog(storage, environment.files);
     try {
       await requestApproval(context, log, damage);

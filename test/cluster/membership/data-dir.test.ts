@@ -114,7 +114,7 @@ describe('a data directory', () => {
     await initialize();
     const refused = await openDataDir(request());
     await refused.persistBoot();
-    await refused.markBootRejected();
+    await refused.update({ bootRejected: true });
     await refused.release();
     const again = await openDataDir(request());
     expect(again.bootId).toBe(refused.bootId);
@@ -169,7 +169,7 @@ describe('a data directory', () => {
     const open = await openDataDir(request());
     await Promise.all([
       open.recordPeerBoot(nodeId(2), { count: 7, bootId: 'a', diskId: 'd' }),
-      open.markBootstrapped(),
+      open.update({ bootstrapped: true }),
       open.recordPeerBoot(nodeId(3), { count: 1, bootId: 'c', diskId: 'd' }),
       open.recordPeerBoot(nodeId(2), { count: 8, bootId: 'b', diskId: 'd' }),
     ]);
@@ -215,12 +215,12 @@ describe('openDataDir rejects', () => {
   it('data of an unsupported cluster version', async () => {
     const open = await openDataDir(request());
     expect(open.identity.clusterVersion).toBe(MIN_CLUSTER_VERSION);
-    await open.markVersion(SUPPORTED_VERSIONS.max);
+    await open.update({ clusterVersion: SUPPORTED_VERSIONS.max });
     await open.release();
     await initialize();
     expect((await readIdentity(dir))?.clusterVersion).toBe(SUPPORTED_VERSIONS.max);
     const newer = await openDataDir(request());
-    await newer.markVersion(SUPPORTED_VERSIONS.max + 1);
+    await newer.update({ clusterVersion: SUPPORTED_VERSIONS.max + 1 });
     await newer.release();
     const error = openDataDir(request());
     await expect(error).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
@@ -304,7 +304,7 @@ describe('openDataDir rejects', () => {
 describe('the memory engine', () => {
   it('gets a new disk ID on each start and writes nothing', async () => {
     const first = await openDataDir(request({ ephemeral: true }));
-    await first.markBootstrapped();
+    await first.update({ bootstrapped: true });
     await first.recordPeerBoot(nodeId(2), { count: 1, bootId: 'a', diskId: 'd' });
     expect(await readdir(dir)).toEqual(['LOCK']);
     await first.release();
@@ -386,7 +386,7 @@ describe('a directory that joins', () => {
 
   it('never opens again when its cluster has removed it', async () => {
     const open = await openDataDir(request());
-    await open.markRemoved();
+    await open.update({ removed: true });
     await open.release();
     const error = openDataDir(request());
     await expect(error).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });

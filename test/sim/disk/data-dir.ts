@@ -86,11 +86,7 @@ export class SimDataDir {
         await this.#diskOperation(process);
         this.#peers = new Map(peers);
       },
-      markBootstrapped: () => change({ bootstrapped: true }),
-      markVersion: (clusterVersion) => change({ clusterVersion }),
-      markRemoved: () => change({ removed: true }),
-      markBootRejected: () => change({ bootRejected: true }),
-      recordForRebuild: change,
+      update: change,
       release: async () => undefined,
     };
   }

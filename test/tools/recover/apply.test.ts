@@ -43,7 +43,7 @@ async function bootstrap(survivors: readonly number[], nodes: number): Promise<v
       clusterId: 'c',
       immutableOptions: fingerprint,
     });
-    await opened.markBootstrapped();
+    await opened.update({ bootstrapped: true });
     await opened.release();
     await withStorage(dir, async ({ log, state }) => {
       const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
