@@ -65,9 +65,6 @@ export const sizeOfBytes = (length: number): number => 1 + sizeOfVarint(length) 
 /** Size of a varint field. Zero, the proto3 default, is omitted. */
 export const sizeOfNumber = (value: number): number => (value === 0 ? 0 : 1 + sizeOfVarint(value));
 
-export const sizeOfText = (text: string): number =>
-  text === '' ? 0 : sizeOfBytes(Buffer.byteLength(text, 'utf8'));
-
 /** The size of the length that `ProtoWriter.begin` reserves, which is enough for 256 MiB. */
 const PADDED_LENGTH_BYTES = 4;
 
@@ -127,13 +124,6 @@ export class ProtoWriter extends ByteWriter {
     this.bytes(bytes);
   }
 
-  putUtf8(tag: number, text: string): void {
-    if (text === '') return;
-    const length = Buffer.byteLength(text, 'utf8');
-    this.header(tag, length);
-    this.buffer.write(text, this.advance(length), 'utf8');
-  }
-
   putLatin1(tag: number, text: string): void {
     this.byte(tag);
     this.text(text);
@@ -183,11 +173,6 @@ export class ProtoReader extends ByteReader {
     if (encoded >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
     const value = (encoded >> 1n) ^ -(encoded & 1n);
     return Number.isSafeInteger(Number(value)) ? Number(value) : value;
-  }
-
-  utf8(): string {
-    const start = this.advance(this.varint());
-    return this.buffer.toString('utf8', start, this.offset);
   }
 
   /** Enters a nested message. Pass the return value to `leave`. */

@@ -15,7 +15,7 @@ import {
   varintField,
   WireError,
 } from '../wire.js';
-import { readError, sizeOfError, writeError } from './error.js';
+import { decodeError, encodeError } from './error.js';
 import { readReply, sizeOfReply, writeReply } from './reply.js';
 
 export type ReplyOrError = Reply | RkvError;
@@ -37,7 +37,7 @@ const REPLY = bytesField(2);
 const ERROR = bytesField(3);
 
 export const sizeOfResult = (result: ReplyOrError): number =>
-  result instanceof RkvError ? sizeOfError(result) : sizeOfReply(result);
+  result instanceof RkvError ? encodeError(result).length : sizeOfReply(result);
 
 const sizeOfResponse = (response: WireResponse): number =>
   sizeOfNumber(response.id) + sizeOfBytes(response.size);
@@ -50,10 +50,11 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
     writer.header(RESPONSE, sizeOfResponse(response));
     writer.putNumber(ID, response.id);
     const { result } = response;
-    const failed = result instanceof RkvError;
-    writer.header(failed ? ERROR : REPLY, response.size);
-    if (failed) writeError(writer, result);
-    else writeReply(writer, result);
+    if (result instanceof RkvError) writer.putBytes(ERROR, encodeError(result));
+    else {
+      writer.header(REPLY, response.size);
+      writeReply(writer, result);
+    }
   }
   return writer.finish();
 }
@@ -97,9 +98,10 @@ function readResponse(reader: ProtoReader, handler: ServerFrameHandler): void {
   let result: ReplyOrError | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ID) id = reader.varint();
-    else if (tag === REPLY || tag === ERROR) {
+    else if (tag === ERROR) result = decodeError(reader.bytes());
+    else if (tag === REPLY) {
       const outer = reader.enter();
-      result = tag === REPLY ? readReply(reader) : readError(reader);
+      result = readReply(reader);
       reader.leave(outer);
     } else reader.skip(tag);
   }
