@@ -27,7 +27,7 @@ import {
   type ServerFrameHandler,
 } from '../rpc/codec/client/response.js';
 import { WireError } from '../rpc/codec/wire.js';
-import { grpcTarget } from '../rpc/grpc-target.js';
+import { DIRECT_CONNECTION, grpcTarget } from '../rpc/grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { PendingRequest } from './pending-request.js';
 import { setIoTimeout } from './timers.js';
@@ -84,12 +84,9 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.keepalive_time_ms': KEEPALIVE_MS,
   'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
   'grpc-node.flow_control_window': 4 * MIB,
-  'grpc.use_local_subchannel_pool': 1,
+  ...DIRECT_CONNECTION,
   // Admin calls reuse their channels. The default would ignore a restarted node for two minutes.
   'grpc.max_reconnect_backoff_ms': 1000,
-  'grpc.enable_retries': 0,
-  'grpc.enable_http_proxy': 0,
-  'grpc.service_config_disable_resolution': 1,
 };
 
 export const openChannel = (

@@ -62,3 +62,11 @@ experimental.registerResolver(SCHEME, Resolver);
 /** Converts `host:port` to the target of a gRPC channel. */
 export const grpcTarget = (address: string): string =>
   isIP(splitAddress(address).host) === 0 ? `${SCHEME}:${address}` : address;
+
+/** Channel options for a fresh connection without proxies. The caller handles retries. */
+export const DIRECT_CONNECTION = {
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.enable_http_proxy': 0,
+  'grpc.service_config_disable_resolution': 1,
+  'grpc.enable_retries': 0,
+};

@@ -247,13 +247,9 @@ export function decodeAppends(bytes: Uint8Array): Received<AppendFrame> {
       else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
-    if (fragment.length > 0) return fragmentFrom(fragment, last);
+    if (fragment.length > 0) return { kind: 'fragment', fragment: { fragment, last } };
     return { kind: 'frame', frame: { messages, counted, acked } };
   });
-}
-
-function fragmentFrom(fragment: Uint8Array, last: boolean | null | undefined): Received<never> {
-  return { kind: 'fragment', fragment: { fragment, last: last ?? false } };
 }
 
 export function encodeAppendFragment({ fragment, last }: FragmentFrame): Buffer {
@@ -357,7 +353,7 @@ export function decodeCalls(bytes: Uint8Array): Received<CallFrame> {
       else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
-    if (fragment.length > 0) return fragmentFrom(fragment, last);
+    if (fragment.length > 0) return { kind: 'fragment', fragment: { fragment, last } };
     return { kind: 'frame', frame: { requests, responses } };
   });
 }

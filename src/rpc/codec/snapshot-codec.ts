@@ -33,20 +33,19 @@ export type SnapshotSenderMessage =
   | { readonly kind: 'finish'; readonly totals: SnapshotSummary }
   | { readonly kind: 'abort'; readonly reason: string };
 
-export function encodeSnapshotReceiverMessage(message: SnapshotReceiverMessage): Buffer {
+export const encodeSnapshotReceiverMessage = (message: SnapshotReceiverMessage): Buffer =>
+  finish(peer.SnapshotReceiverMessage.encode(receiverProperties(message)));
+
+function receiverProperties(message: SnapshotReceiverMessage) {
   switch (message.kind) {
-    case 'hello': {
-      const { hello, offer } = message;
-      return finish(peer.SnapshotReceiverMessage.encode({ hello: helloProperties(hello), offer }));
-    }
+    case 'hello':
+      return { hello: helloProperties(message.hello), offer: message.offer };
     case 'acked':
-      return finish(peer.SnapshotReceiverMessage.encode({ acked: message.chunks }));
+      return { acked: message.chunks };
     case 'installed':
-      return finish(peer.SnapshotReceiverMessage.encode({ installed: true }));
+      return { installed: true };
     case 'refused':
-      return finish(
-        peer.SnapshotReceiverMessage.encode({ refused: message.reason || 'no reason given' }),
-      );
+      return { refused: message.reason || 'no reason given' };
   }
 }
 
@@ -63,11 +62,6 @@ export function decodeSnapshotReceiverMessage(bytes: Uint8Array): SnapshotReceiv
   return { kind: 'acked', chunks };
 }
 
-function headerProperties(header: SnapshotHeader): rkv.peer.SnapshotHeader.$Properties {
-  const { descriptor, ...rest } = header;
-  return { ...rest, descriptorBytes: descriptor };
-}
-
 function headerFrom(wire: rkv.peer.SnapshotHeader.$Properties): SnapshotHeader {
   return {
     group: validateField(groupId, wire.group),
@@ -82,28 +76,23 @@ function headerFrom(wire: rkv.peer.SnapshotHeader.$Properties): SnapshotHeader {
   };
 }
 
-export function encodeSnapshotSenderMessage(message: SnapshotSenderMessage): Buffer {
+export const encodeSnapshotSenderMessage = (message: SnapshotSenderMessage): Buffer =>
+  finish(peer.SnapshotSenderMessage.encode(senderProperties(message)));
+
+function senderProperties(message: SnapshotSenderMessage) {
   switch (message.kind) {
     case 'welcome':
-      return finish(
-        peer.SnapshotSenderMessage.encode({ welcome: welcomeProperties(message.welcome) }),
-      );
+      return { welcome: welcomeProperties(message.welcome) };
     case 'header':
-      return finish(
-        peer.SnapshotSenderMessage.encode({ header: headerProperties(message.header) }),
-      );
-    case 'chunk': {
-      const { fragment, last, crc } = message;
-      return finish(
-        peer.SnapshotSenderMessage.encode({ chunk: { fragment, fragmentLast: last, crc } }),
-      );
-    }
+      return { header: { ...message.header, descriptorBytes: message.header.descriptor } };
+    case 'chunk':
+      return {
+        chunk: { fragment: message.fragment, fragmentLast: message.last, crc: message.crc },
+      };
     case 'finish':
-      return finish(peer.SnapshotSenderMessage.encode({ finish: message.totals }));
+      return { finish: message.totals };
     case 'abort':
-      return finish(
-        peer.SnapshotSenderMessage.encode({ abort: message.reason || 'no reason given' }),
-      );
+      return { abort: message.reason || 'no reason given' };
   }
 }
 

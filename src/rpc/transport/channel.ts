@@ -18,7 +18,7 @@ import { listenError } from '../../common/errors.js';
 import { type Listener, listen, plaintext } from '../../common/listener.js';
 import { joinCodec } from '../codec/peer-codec.js';
 import { createInjector } from '../grpc-injector.js';
-import { grpcTarget } from '../grpc-target.js';
+import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import type { TransportLimits } from './options.js';
 
@@ -97,11 +97,7 @@ export function createPeerClient(
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc-node.flow_control_window': limits.flowWindowBytes,
     'grpc.keepalive_permit_without_calls': 1,
-    // Use a fresh, direct connection for each attempt. The dialer handles retries.
-    'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_http_proxy': 0,
-    'grpc.service_config_disable_resolution': 1,
-    'grpc.enable_retries': 0,
+    ...DIRECT_CONNECTION,
   });
 }
 
@@ -120,8 +116,7 @@ const codecs = {
   responseStream: true,
 };
 
-const encodeJoin = joinCodec.encode;
-const decodeJoin = (bytes: Buffer): JoinMessage => ({ body: joinCodec.decode(bytes) });
+export const decodeJoin = (bytes: Buffer): JoinMessage => ({ body: joinCodec.decode(bytes) });
 
 /** Wraps the JSON value, because grpc-js treats a falsy message as missing. */
 interface JoinMessage {
@@ -134,13 +129,11 @@ const SERVICE: ServiceDefinition = {
   call: { ...codecs, path: PATHS.call },
   snapshot: { ...codecs, path: PATHS.snapshot, requestStream: true },
   join: {
+    ...codecs,
     path: JOIN_PATH,
-    requestStream: false,
     responseStream: false,
-    requestSerialize: encodeJoin,
     requestDeserialize: decodeJoin,
-    responseSerialize: encodeJoin,
-    responseDeserialize: decodeJoin,
+    responseSerialize: joinCodec.encode,
   },
 };
 

@@ -22,7 +22,7 @@ import type { PeerProcess } from './transport.js';
 
 interface DialEvents {
   /** Validates the peer's identity. Returns a refusal reason, or null to accept. */
-  onWelcome(hello: HelloFrame): string | null;
+  onWelcome(hello: HelloFrame, attempt: DialAttempt): string | null;
   /**
    * The peer refused the handshake, possibly including its own identity. `onDisconnect` follows.
    */
@@ -174,7 +174,7 @@ export class DialAttempt {
     }
     const { hello } = welcome;
     const restarted = this.#process !== null && this.#process.bootId !== hello.bootId;
-    const refusal = restarted ? null : this.#events.onWelcome(hello);
+    const refusal = restarted ? null : this.#events.onWelcome(hello, this);
     if (restarted) this.#fail('the peer restarted');
     else if (refusal !== null) this.#fail(refusal, true);
     if (this.#closed) return;
@@ -190,9 +190,7 @@ export class DialAttempt {
 /** An attempt with no response for this long is abandoned when the peer dials this node. */
 const STALE_ATTEMPT_MS = 1000;
 
-export interface DialerEvents extends Omit<DialEvents, 'onWelcome' | 'onDisconnect'> {
-  /** Like `DialEvents.onWelcome`, with the attempt that received the welcome. */
-  onWelcome(hello: HelloFrame, attempt: DialAttempt): string | null;
+export interface DialerEvents extends Omit<DialEvents, 'onDisconnect'> {
   onDisconnect(reason: string): void;
   /** Builds the hello for a new attempt. */
   hello(): HelloFrame;
@@ -328,7 +326,6 @@ export class Dialer {
       this.#queues,
       {
         ...this.#events,
-        onWelcome: (hello) => this.#events.onWelcome(hello, attempt),
         onDisconnect: (reason, refused) => this.#onDisconnect(attempt, reason, refused),
       },
     );

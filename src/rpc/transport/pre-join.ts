@@ -1,18 +1,14 @@
-/**
- * Client for the pre-join RPC: a unary JSON call to the peer port from a node that has no cluster
- * identity yet.
- */
-import type { LookupAddress } from 'node:dns';
-import { isIP } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { Client, type ServiceError, status } from '@grpc/grpc-js';
+import { raceTimeout } from '../../common/abort.js';
 import { splitAddress } from '../../common/address.js';
-import { systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { hostResolver } from '../../common/host-resolver.js';
+import { type HostResolver, hostResolver } from '../../common/host-resolver.js';
 import { findTlsError } from '../../common/tls.js';
 import { joinCodec } from '../codec/peer-codec.js';
+import { DIRECT_CONNECTION } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
-import { JOIN_PATH } from './channel.js';
+import { decodeJoin, JOIN_PATH } from './channel.js';
 
 /**
  * Sends a pre-join request on a new connection and returns the unvalidated response.
@@ -25,17 +21,12 @@ export function sendPreJoin(
   timeoutMs: number,
   tls?: TlsDialOptions,
 ): Promise<unknown> {
-  const client = new Client(address, channelCredentials(address, tls), {
-    'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_http_proxy': 0,
-    'grpc.service_config_disable_resolution': 1,
-    'grpc.enable_retries': 0,
-  });
+  const client = new Client(address, channelCredentials(address, tls), DIRECT_CONNECTION);
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       JOIN_PATH,
       joinCodec.encode,
-      (bytes: Buffer) => ({ body: joinCodec.decode(bytes) }),
+      decodeJoin,
       request,
       { deadline: Date.now() + timeoutMs },
       (error, reply) => {
@@ -72,20 +63,9 @@ function toRkvError(error: ServiceError, address: string): RkvError {
 export async function resolveAddresses(
   address: string,
   timeoutMs: number,
-  resolver: typeof lookupAll = lookupAll,
+  resolver: Pick<HostResolver, 'resolve'> = hostResolver,
 ): Promise<readonly string[]> {
   const { host, port } = splitAddress(address);
-  const found = await new Promise<readonly LookupAddress[]>((resolve) => {
-    const timer = systemClock.after(timeoutMs, () => resolve([]));
-    resolver(host)
-      .then(resolve, () => resolve([]))
-      .finally(() => timer.cancel());
-  });
-  return found.map((record) => {
-    const name = record.family === 6 ? `[${record.address}]` : record.address;
-    return `${name}:${port}`;
-  });
+  const found = await raceTimeout(resolver.resolve(host), timeoutMs, () => []).catch(() => []);
+  return found.map((ip) => (isIPv6(ip) ? `[${ip}]:${port}` : `${ip}:${port}`));
 }
-
-const lookupAll = async (host: string): Promise<readonly LookupAddress[]> =>
-  (await hostResolver.resolve(host)).map((address) => ({ address, family: isIP(address) }));

@@ -3,11 +3,8 @@ import { resolveAddresses } from '../../../src/rpc/transport/pre-join.js';
 
 describe('resolveAddresses', () => {
   it('returns every address with the port', async () => {
-    const found = [
-      { address: '10.0.0.1', family: 4 },
-      { address: '::1', family: 6 },
-    ];
-    expect(await resolveAddresses('db:7413', 1000, async () => found)).toEqual([
+    const resolver = { resolve: async () => ['10.0.0.1', '::1'] };
+    expect(await resolveAddresses('db:7413', 1000, resolver)).toEqual([
       '10.0.0.1:7413',
       '[::1]:7413',
     ]);
@@ -15,8 +12,8 @@ describe('resolveAddresses', () => {
 
   it('returns none on lookup failure or timeout', async () => {
     const unknown = () => Promise.reject(new Error('ENOTFOUND'));
-    expect(await resolveAddresses('db:7413', 1000, unknown)).toEqual([]);
+    expect(await resolveAddresses('db:7413', 1000, { resolve: unknown })).toEqual([]);
     const silent = () => new Promise<never>(() => undefined);
-    expect(await resolveAddresses('db:7413', 1, silent)).toEqual([]);
+    expect(await resolveAddresses('db:7413', 1, { resolve: silent })).toEqual([]);
   });
 });
