@@ -4,14 +4,7 @@
  */
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
-import {
-  MAX_BATCH_BYTES,
-  MAX_FORWARDED_REPLY_BYTES,
-  MAX_KEY_BYTES,
-  MAX_REPLY_BYTES,
-  MAX_REQUEST_BYTES,
-  MAX_VALUE_BYTES,
-} from '../common/limits.js';
+import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../common/limits.js';
 import { minMemoryBytes } from './memory.js';
 import { flagName, OFF } from './option-spec.js';
 import type { Options } from './options.js';
@@ -37,106 +30,12 @@ export interface Constraint {
 
 export function evaluateConstraints(options: Options): readonly Constraint[] {
   const largestEntry = MAX_REQUEST_BYTES + FRAMING_BYTES;
-  const constraint = (name: string, holds: boolean, reason: string): Constraint => ({
-    name,
-    holds,
-    reason,
-  });
-  return [
-    constraint(
-      'MAX_KEY_BYTES + MAX_VALUE_BYTES + framing <= MAX_REQUEST_BYTES',
-      MAX_KEY_BYTES + MAX_VALUE_BYTES + FRAMING_BYTES <= MAX_REQUEST_BYTES,
-      'the largest key and value must fit in one request',
-    ),
-    constraint(
-      'MAX_BATCH_BYTES < MAX_REQUEST_BYTES + framing',
-      MAX_BATCH_BYTES < largestEntry,
-      'the largest write batch must fit wherever the largest request does',
-    ),
-    constraint(
-      'MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES',
-      MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES &&
-        MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES,
-      'a page must fit at least one key and value, and every reply must be forwardable',
-    ),
-    constraint(
-      'replicas is odd',
-      options.replicas % 2 === 1,
-      'an even count adds a replica without adding fault tolerance',
-    ),
-    ...timingConstraints(options),
-    constraint(
-      'maxBatchBytes <= maxAppendBytes',
-      options.maxBatchBytes <= options.maxAppendBytes,
-      'a batched entry must fit in one append message',
-    ),
-    constraint(
-      'maxAppendBytes <= maxInflightBytes',
-      options.maxAppendBytes <= options.maxInflightBytes,
-      'an append message must fit in the in-flight window',
-    ),
-    constraint(
-      'maxInflightBytes <= peerQueueBytes',
-      options.maxInflightBytes <= options.peerQueueBytes,
-      'the peer queue would drop messages that flow control allowed',
-    ),
-    constraint(
-      'largest request <= peerQueueBytes',
-      largestEntry <= options.peerQueueBytes,
-      'the largest entry must fit in the peer queue',
-    ),
-    constraint(
-      'largest request <= maxUncommittedBytes',
-      largestEntry <= options.maxUncommittedBytes,
-      'the largest request could never be proposed',
-    ),
-    constraint(
-      'largest request <= grpcMessageBytes',
-      largestEntry <= options.grpcMessageBytes,
-      'gRPC would reject requests that rkv allows',
-    ),
-    constraint(
-      'maxAppendBytes <= grpcWindowBytes',
-      options.maxAppendBytes <= options.grpcWindowBytes,
-      'an append would stall waiting for an HTTP/2 window update',
-    ),
-    ...storageConstraints(options),
-    ...redisConstraints(options),
-  ];
-}
-
-function redisConstraints(options: Options): readonly Constraint[] {
   return [
     {
-      name: 'largest request <= redisPipelineBytes',
-      holds: MAX_REQUEST_BYTES <= options.redisPipelineBytes,
-      reason: 'a maximum-size request would stall its connection forever',
+      name: 'replicas is odd',
+      holds: options.replicas % 2 === 1,
+      reason: 'an even count adds a replica without adding fault tolerance',
     },
-    {
-      name: 'largest value <= redisUnsentBytes',
-      holds: MAX_VALUE_BYTES <= options.redisUnsentBytes,
-      reason: 'a single maximum-size reply must not trigger back-pressure',
-    },
-    {
-      name: '2 redisUnsentBytes <= redisOutputBytes',
-      holds: 2 * options.redisUnsentBytes <= options.redisOutputBytes,
-      reason: 'back-pressure must apply before a slow client is disconnected',
-    },
-    {
-      name: '16 largest values <= redisOutputBytes',
-      holds: 16 * MAX_VALUE_BYTES <= options.redisOutputBytes,
-      reason: 'up to 16 replies can be pending before their sizes are known',
-    },
-    {
-      name: 'redisPipelineRequests <= maxWaitingRequests',
-      holds: options.redisPipelineRequests <= options.maxWaitingRequests,
-      reason: 'a single pipeline would overload a shard',
-    },
-  ];
-}
-
-function timingConstraints(options: Options): readonly Constraint[] {
-  return [
     {
       name: 'heartbeatMs is a multiple of tickMs',
       holds: options.heartbeatMs % options.tickMs === 0,
@@ -167,11 +66,41 @@ function timingConstraints(options: Options): readonly Constraint[] {
       holds: options.electionMs <= options.digestEveryMs,
       reason: 'digests are only useful once a group is stable',
     },
-  ];
-}
-
-function storageConstraints(options: Options): readonly Constraint[] {
-  return [
+    {
+      name: 'maxBatchBytes <= maxAppendBytes',
+      holds: options.maxBatchBytes <= options.maxAppendBytes,
+      reason: 'a batched entry must fit in one append message',
+    },
+    {
+      name: 'maxAppendBytes <= maxInflightBytes',
+      holds: options.maxAppendBytes <= options.maxInflightBytes,
+      reason: 'an append message must fit in the in-flight window',
+    },
+    {
+      name: 'maxInflightBytes <= peerQueueBytes',
+      holds: options.maxInflightBytes <= options.peerQueueBytes,
+      reason: 'the peer queue would drop messages that flow control allowed',
+    },
+    {
+      name: 'largest request <= peerQueueBytes',
+      holds: largestEntry <= options.peerQueueBytes,
+      reason: 'the largest entry must fit in the peer queue',
+    },
+    {
+      name: 'largest request <= maxUncommittedBytes',
+      holds: largestEntry <= options.maxUncommittedBytes,
+      reason: 'the largest request could never be proposed',
+    },
+    {
+      name: 'largest request <= grpcMessageBytes',
+      holds: largestEntry <= options.grpcMessageBytes,
+      reason: 'gRPC would reject requests that rkv allows',
+    },
+    {
+      name: 'maxAppendBytes <= grpcWindowBytes',
+      holds: options.maxAppendBytes <= options.grpcWindowBytes,
+      reason: 'an append would stall waiting for an HTTP/2 window update',
+    },
     {
       name: '2 frames <= segmentBytes',
       holds: 2 * options.frameBytes <= options.segmentBytes,
@@ -217,6 +146,31 @@ function storageConstraints(options: Options): readonly Constraint[] {
       name: 'runtime + write buffers + smallest caches <= memory',
       holds: options.memory === 0 || minMemoryBytes(options) <= options.memory,
       reason: `--memory must be at least ${Math.ceil(minMemoryBytes(options) / MIB)}MiB`,
+    },
+    {
+      name: 'largest request <= redisPipelineBytes',
+      holds: MAX_REQUEST_BYTES <= options.redisPipelineBytes,
+      reason: 'a maximum-size request would stall its connection forever',
+    },
+    {
+      name: 'largest value <= redisUnsentBytes',
+      holds: MAX_VALUE_BYTES <= options.redisUnsentBytes,
+      reason: 'a single maximum-size reply must not trigger back-pressure',
+    },
+    {
+      name: '2 redisUnsentBytes <= redisOutputBytes',
+      holds: 2 * options.redisUnsentBytes <= options.redisOutputBytes,
+      reason: 'back-pressure must apply before a slow client is disconnected',
+    },
+    {
+      name: '16 largest values <= redisOutputBytes',
+      holds: 16 * MAX_VALUE_BYTES <= options.redisOutputBytes,
+      reason: 'up to 16 replies can be pending before their sizes are known',
+    },
+    {
+      name: 'redisPipelineRequests <= maxWaitingRequests',
+      holds: options.redisPipelineRequests <= options.maxWaitingRequests,
+      reason: 'a single pipeline would overload a shard',
     },
   ];
 }

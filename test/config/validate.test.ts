@@ -1,7 +1,19 @@
 /** Every cross-option constraint holds for the defaults and detects a violation. */
 import { describe, expect, it } from 'vitest';
+import {
+  MAX_BATCH_BYTES,
+  MAX_FORWARDED_REPLY_BYTES,
+  MAX_KEY_BYTES,
+  MAX_REPLY_BYTES,
+  MAX_REQUEST_BYTES,
+  MAX_VALUE_BYTES,
+} from '../../src/common/limits.js';
 import { defaultOptions, type Options } from '../../src/config/options.js';
-import { evaluateConstraints, NUMBERED_BATCH_BYTES } from '../../src/config/validate.js';
+import {
+  evaluateConstraints,
+  FRAMING_BYTES,
+  NUMBERED_BATCH_BYTES,
+} from '../../src/config/validate.js';
 import { LOSS_DETECTION_WINDOW_BYTES } from '../../src/storage/store/batch-writer.js';
 
 const MIB = 1024 * 1024;
@@ -55,15 +67,26 @@ describe('option constraints', () => {
     for (const constraint of violated) expect(constraint.reason).not.toBe('');
   });
 
-  it('each have a violation case, except those between constants', () => {
+  it('each have a violation case', () => {
     const names = evaluateConstraints(defaultOptions()).map((constraint) => constraint.name);
-    const constant = names.filter((name) => name.startsWith('MAX_'));
-    expect(names.filter((name) => !constant.includes(name)).sort()).toEqual(
-      VIOLATIONS.map(([name]) => name).sort(),
-    );
+    expect(names.sort()).toEqual(VIOLATIONS.map(([name]) => name).sort());
   });
 
   it('use the same batch retention size as the store', () => {
     expect(NUMBERED_BATCH_BYTES).toBe(LOSS_DETECTION_WINDOW_BYTES);
+  });
+});
+
+describe('fixed limits', () => {
+  const largestItem = MAX_KEY_BYTES + MAX_VALUE_BYTES;
+
+  it('fit the largest key and value in a request, and in a reply that can be forwarded', () => {
+    expect(largestItem + FRAMING_BYTES).toBeLessThanOrEqual(MAX_REQUEST_BYTES);
+    expect(largestItem).toBeLessThanOrEqual(MAX_REPLY_BYTES);
+    expect(MAX_REPLY_BYTES).toBeLessThanOrEqual(MAX_FORWARDED_REPLY_BYTES);
+  });
+
+  it('fit the largest write batch wherever the largest request fits', () => {
+    expect(MAX_BATCH_BYTES).toBeLessThan(MAX_REQUEST_BYTES + FRAMING_BYTES);
   });
 });

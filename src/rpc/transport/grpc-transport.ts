@@ -21,7 +21,7 @@ import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec
 import { WireError } from '../codec/wire.js';
 import { addPeerService, bindPeerServer, createPeerServer, type StreamName } from './channel.js';
 import { Handshaker } from './handshake.js';
-import { checkTransportLimits, type GrpcTransportOptions } from './options.js';
+import type { GrpcTransportOptions } from './options.js';
 import { Peer, type PeerContext } from './peer.js';
 import { PendingHandshakes } from './pending-handshakes.js';
 import { SnapshotFetch } from './snapshot-fetch.js';
@@ -60,7 +60,6 @@ class GrpcNode implements GrpcTransport, PeerContext {
   #closed = false;
 
   constructor(options: GrpcTransportOptions) {
-    checkTransportLimits(options.limits);
     this.options = options;
     this.#refusalLog = new RateLimitedLog(options.clock, options.logger);
     this.#server = createPeerServer(options.limits);

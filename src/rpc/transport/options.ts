@@ -1,6 +1,5 @@
 /** Options and limits of the gRPC transport. */
 
-import { assert } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { TlsTerminator } from '../../common/listener.js';
@@ -36,8 +35,8 @@ export interface GrpcTransportOptions {
 }
 
 /**
- * Transport limits. They are cross-checked at startup, because an inconsistency would otherwise
- * appear only under load, as a stall or a rejected message.
+ * Transport limits. An inconsistency would appear only under load, as a stall or a rejected message,
+ * so a test cross-checks them for every valid configuration.
  */
 export interface TransportLimits {
   /** Envelopes larger than this are split into fragments. */
@@ -121,44 +120,3 @@ export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
 
 /** Allowance for the framing around a fragment or envelope payload. */
 export const OVERHEAD_BYTES = 64 * KIB;
-
-/** Throws an assertion error if the limits are inconsistent. */
-export function checkTransportLimits(limits: TransportLimits): TransportLimits {
-  for (const [name, value] of Object.entries(limits)) {
-    assert(
-      Number.isSafeInteger(value) && value >= 0,
-      `${name} must be a non-negative integer, got ${value}`,
-    );
-  }
-  const { fragmentBytes, maxMessageBytes, maxEnvelopeBytes, appendWindowBytes } = limits;
-  assert(fragmentBytes > 0, 'fragmentBytes must be positive');
-  assert(
-    fragmentBytes + OVERHEAD_BYTES <= maxMessageBytes,
-    'a fragment must fit in maxMessageBytes',
-  );
-  assert(fragmentBytes <= maxEnvelopeBytes, 'a fragment must fit in maxEnvelopeBytes');
-  assert(
-    limits.appendBatchBytes <= fragmentBytes,
-    'appendBatchBytes must not exceed fragmentBytes',
-  );
-  assert(fragmentBytes <= appendWindowBytes, 'a fragment must fit in appendWindowBytes');
-  assert(
-    appendWindowBytes <= limits.appendQueueBytes,
-    'appendWindowBytes must not exceed appendQueueBytes',
-  );
-  assert(
-    maxEnvelopeBytes <= limits.callQueueBytes,
-    'maxEnvelopeBytes must not exceed callQueueBytes',
-  );
-  assert(limits.flowWindowBytes >= fragmentBytes, 'a fragment must fit in flowWindowBytes');
-  assert(limits.appendWindowEnvelopes >= 1, 'appendWindowEnvelopes must be positive');
-  assert(limits.backoffMinMs >= 1, 'backoffMinMs must be positive');
-  assert(limits.refusedBackoffMs >= 1, 'refusedBackoffMs must be positive');
-  assert(limits.backoffMinMs <= limits.backoffMaxMs, 'backoffMinMs must not exceed backoffMaxMs');
-  assert(
-    limits.keepaliveTimeoutMs >= 1 && limits.keepaliveMs >= 1,
-    'keepalive times must be positive',
-  );
-  assert(limits.snapshotBytesPerSecond >= 1, 'snapshotBytesPerSecond must be positive');
-  return limits;
-}

@@ -1,32 +1,44 @@
-import { describe, expect, test } from 'vitest';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { defaultOptions } from '../../../src/config/options.js';
+import { OPTION_SPECS } from '../../../src/config/specs/index.js';
+import { evaluateConstraints } from '../../../src/config/validate.js';
 import {
-  checkTransportLimits,
   DEFAULT_TRANSPORT_LIMITS,
+  OVERHEAD_BYTES,
+  type TransportLimits,
 } from '../../../src/rpc/transport/options.js';
+import { transportLimits } from '../../../src/server/node/limits.js';
 
-const LIMITS = DEFAULT_TRANSPORT_LIMITS;
+function expectConsistent(limits: TransportLimits): void {
+  for (const [name, value] of Object.entries(limits))
+    expect(Number.isSafeInteger(value) && value > 0, name).toBe(true);
+  const { fragmentBytes } = limits;
+  expect(fragmentBytes + OVERHEAD_BYTES).toBeLessThanOrEqual(limits.maxMessageBytes);
+  expect(fragmentBytes).toBeLessThanOrEqual(limits.maxEnvelopeBytes);
+  expect(fragmentBytes).toBeLessThanOrEqual(limits.appendWindowBytes);
+  expect(fragmentBytes).toBeLessThanOrEqual(limits.flowWindowBytes);
+  expect(limits.appendBatchBytes).toBeLessThanOrEqual(fragmentBytes);
+  expect(limits.appendWindowBytes).toBeLessThanOrEqual(limits.appendQueueBytes);
+  expect(limits.maxEnvelopeBytes).toBeLessThanOrEqual(limits.callQueueBytes);
+  expect(limits.backoffMinMs).toBeLessThanOrEqual(limits.backoffMaxMs);
+}
 
-describe('limits', () => {
-  test('the defaults are consistent', () => {
-    expect(checkTransportLimits(LIMITS)).toBe(LIMITS);
-  });
+const extremes = (spec: { min: number; default: number; max: number }) =>
+  fc.constantFrom(spec.min, spec.default, spec.max);
 
-  test.each([
-    ['a fragment must fit in maxMessageBytes', { maxMessageBytes: LIMITS.fragmentBytes }],
-    ['a fragment must fit in maxEnvelopeBytes', { maxEnvelopeBytes: 1000 }],
-    [
-      'appendBatchBytes must not exceed fragmentBytes',
-      { appendBatchBytes: 2 * LIMITS.fragmentBytes },
-    ],
-    ['a fragment must fit in appendWindowBytes', { appendWindowBytes: 1000 }],
-    [
-      'appendWindowBytes must not exceed appendQueueBytes',
-      { appendQueueBytes: LIMITS.fragmentBytes },
-    ],
-    ['maxEnvelopeBytes must not exceed callQueueBytes', { callQueueBytes: LIMITS.fragmentBytes }],
-    ['a fragment must fit in flowWindowBytes', { flowWindowBytes: 65_535 }],
-    ['backoffMinMs must not exceed backoffMaxMs', { backoffMaxMs: 1 }],
-  ])('%s', (relation, change) => {
-    expect(() => checkTransportLimits({ ...LIMITS, ...change })).toThrow(relation);
-  });
+test('the default limits are consistent', () => expectConsistent(DEFAULT_TRANSPORT_LIMITS));
+
+test('every valid configuration gives consistent limits', () => {
+  const configurations = fc
+    .record({
+      peerQueueBytes: extremes(OPTION_SPECS.peerQueueBytes),
+      maxInflightBytes: extremes(OPTION_SPECS.maxInflightBytes),
+      snapshotBytesPerSecond: extremes(OPTION_SPECS.snapshotBytesPerSecond),
+      grpcWindowBytes: extremes(OPTION_SPECS.grpcWindowBytes),
+      keepaliveMs: extremes(OPTION_SPECS.keepaliveMs),
+    })
+    .map(defaultOptions)
+    .filter((options) => evaluateConstraints(options).every(({ holds }) => holds));
+  fc.assert(fc.property(configurations, (options) => expectConsistent(transportLimits(options))));
 });
