@@ -77,7 +77,7 @@ export class AdminClient {
     update: (name, change) => this.#mutate(ADMIN_METHODS.updateUser, { ...change, name }, {}),
     remove: (name) => this.#mutate(ADMIN_METHODS.removeUser, { name }, {}),
     export: () => this.#query(ADMIN_METHODS.exportUsers, {}, {}),
-    import: async (records) => void (await this.#mutate(ADMIN_METHODS.importUsers, records, {})),
+    import: (records) => this.#mutate(ADMIN_METHODS.importUsers, records, {}),
   };
   /** The low-level calls behind `rkv backup`. */
   readonly backup: BackupClient = createBackupClient((method, request) =>
@@ -236,44 +236,31 @@ export class AdminClient {
     );
   }
 
-  /** Makes a read-only call, for which a lost response is an ordinary failure. */
-  async #query<Request, Response>(
-    call: UnaryMethod<Request, Response>,
-    request: Request,
-    options: AdminOptions,
-  ): Promise<Response> {
-    const result = await this.#callWithFailover(call, request, options);
-    if ('error' in result) throw result.error;
-    return result.response;
-  }
-
   /** Makes a call that changes state, for which a lost response means `OUTCOME_UNKNOWN`. */
-  async #mutate<Request, Response>(
+  #mutate<Request, Response>(
     call: UnaryMethod<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<Response> {
-    const result = await this.#callWithFailover(call, request, options);
-    if (!('error' in result)) return result.response;
-    if (!result.outcomeUnknown) throw result.error;
-    throw new RkvError(
-      'OUTCOME_UNKNOWN',
-      'no response received; check the cluster status to see whether the change was made',
-      {
-        cause: result.error,
-      },
-    );
+    return this.#query(call, request, options, (cause) => {
+      const message =
+        'no response received; check the cluster status to see whether the change was made';
+      return new RkvError('OUTCOME_UNKNOWN', message, { cause });
+    });
   }
 
   /**
    * Tries each node until one responds. This is safe because admin calls are idempotent (jobs are
    * deduplicated by request ID).
+   *
+   * @param whenLost - Gives the error if a response was lost. For a read, that is an ordinary failure.
    */
-  async #callWithFailover<Request, Response>(
+  async #query<Request, Response>(
     call: UnaryMethod<Request, Response>,
     request: Request,
     options: AdminOptions,
-  ): Promise<{ readonly response: Response } | Failure> {
+    whenLost = (error: RkvError) => error,
+  ): Promise<Response> {
     const encoded = call.request.encode(request);
     const addresses = this.#addresses(options);
     const deadline = Date.now() + this.#resolveTimeout(options) + MARGIN_MS;
@@ -283,14 +270,14 @@ export class AdminClient {
     for (const address of addresses) {
       if (this.#closed) break;
       const result = await this.#unary(address, call, encoded, deadline);
-      if ('response' in result) return result;
+      if ('response' in result) return result.response;
       outcomeUnknown ||= result.outcomeUnknown;
       if (result.error.code === 'UNREACHABLE') continue;
       error = result.error;
       break;
     }
     if (this.#closed) error = new RkvError('CANCELLED', 'this client is closed');
-    return { error, outcomeUnknown };
+    throw outcomeUnknown ? whenLost(error) : error;
   }
 
   #unary<Request, Response>(

@@ -32,17 +32,9 @@ export const createBackupClient = (call: Call): BackupClient => ({
     const { chunk } = await call(ADMIN_METHODS.readBackup, request);
     return chunk.length === 0 ? null : chunk;
   },
-  async release(id) {
-    await call(ADMIN_METHODS.releaseBackup, { id });
-  },
+  release: (id) => call(ADMIN_METHODS.releaseBackup, { id }),
   startRestore: (request) => call(ADMIN_METHODS.startRestore, request),
-  async restoreChunk(id, chunk) {
-    await call(ADMIN_METHODS.restoreChunk, { id, chunk });
-  },
-  async finishRestore(id, users) {
-    await call(ADMIN_METHODS.finishRestore, { id, users });
-  },
-  async abortRestore() {
-    await call(ADMIN_METHODS.abortRestore, {});
-  },
+  restoreChunk: (id, chunk) => call(ADMIN_METHODS.restoreChunk, { id, chunk }),
+  finishRestore: (id, users) => call(ADMIN_METHODS.finishRestore, { id, users }),
+  abortRestore: () => call(ADMIN_METHODS.abortRestore, {}),
 });

@@ -31,10 +31,9 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: Us
     adminMethod<object, Topology>('WatchTopology'),
     (_request, _timeout, ended) => topologyUpdates(admin, ended),
   );
-  methods.unary(ADMIN_METHODS.transferLeader, async ({ shard, toNode, timeoutMs }, timeout) => {
-    await admin.transferLeader(shard, toNode, timeout(timeoutMs));
-    return {};
-  });
+  methods.unary(ADMIN_METHODS.transferLeader, ({ shard, toNode, timeoutMs }, timeout) =>
+    admin.transferLeader(shard, toNode, timeout(timeoutMs)),
+  );
   methods.unary(
     ADMIN_METHODS.probe,
     async ({ timeoutMs }, timeout) => (await admin.probe(timeout(timeoutMs))).shards,
@@ -43,14 +42,12 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: Us
   methods.unary(ADMIN_METHODS.balance, ({ verb, timeoutMs }, timeout) =>
     admin.balance(parseBalanceAction(verb), timeout(timeoutMs)),
   );
-  methods.unary(ADMIN_METHODS.undrainNode, async ({ node, timeoutMs }, timeout) => {
-    await admin.undrainNode(node, timeout(timeoutMs));
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.removeNode, async ({ node, timeoutMs }, timeout) => {
-    await admin.removeNode(node, timeout(timeoutMs));
-    return {};
-  });
+  methods.unary(ADMIN_METHODS.undrainNode, ({ node, timeoutMs }, timeout) =>
+    admin.undrainNode(node, timeout(timeoutMs)),
+  );
+  methods.unary(ADMIN_METHODS.removeNode, ({ node, timeoutMs }, timeout) =>
+    admin.removeNode(node, timeout(timeoutMs)),
+  );
   methods.unary(ADMIN_METHODS.localRead, async ({ database, key }, _timeout, caller) => {
     // The hidden databases hold the stored replies of all users.
     caller.requireRead(database > MAX_USER_DATABASE ? { prefix: Buffer.alloc(0) } : { key });
@@ -150,26 +147,18 @@ function addBackupMethods(
   methods.unary(ADMIN_METHODS.readBackup, async (request) => ({
     chunk: (await backup.read(request)) ?? EMPTY_BYTES,
   }));
-  methods.unary(ADMIN_METHODS.releaseBackup, async ({ id }) => {
-    backup.release(id);
-    return {};
-  });
+  methods.unary(ADMIN_METHODS.releaseBackup, async ({ id }) => backup.release(id));
   methods.unary(ADMIN_METHODS.startRestore, async (request, timeout) => {
     const { id, phase } = await restore.start(request, timeout());
     return { id, isLoaded: phase !== 'loading' };
   });
-  methods.unary(ADMIN_METHODS.restoreChunk, async ({ id, chunk }, timeout) => {
-    await restore.load(id, chunk, timeout());
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.finishRestore, async ({ id, users }, timeout, caller) => {
-    await restore.finish(id, () => userService.import(caller.user, users), timeout());
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.abortRestore, async (_request, timeout) => {
-    await restore.abort(timeout());
-    return {};
-  });
+  methods.unary(ADMIN_METHODS.restoreChunk, ({ id, chunk }, timeout) =>
+    restore.load(id, chunk, timeout()),
+  );
+  methods.unary(ADMIN_METHODS.finishRestore, ({ id, users }, timeout, caller) =>
+    restore.finish(id, () => userService.import(caller.user, users), timeout()),
+  );
+  methods.unary(ADMIN_METHODS.abortRestore, (_request, timeout) => restore.abort(timeout()));
 }
 
 function addUserMethods(methods: MethodRegistry, users: UserService): void {
@@ -185,8 +174,7 @@ function addUserMethods(methods: MethodRegistry, users: UserService): void {
     async ({ name }, _timeout, caller) => (await users.remove(caller.user, [name])) > 0,
   );
   methods.unary(ADMIN_METHODS.exportUsers, () => users.records());
-  methods.unary(ADMIN_METHODS.importUsers, async (records, _timeout, caller) => {
-    await users.import(caller.user, records);
-    return {};
-  });
+  methods.unary(ADMIN_METHODS.importUsers, (records, _timeout, caller) =>
+    users.import(caller.user, records),
+  );
 }

@@ -10,7 +10,7 @@ import type { BalanceStatus } from '../../../common/balance.js';
 import type { JobStatus, StartJobRequest } from '../../../common/jobs.js';
 import type { ClusterStatus, LongCommandList, LongCommandStatus } from '../../../common/status.js';
 import type { User, UserChange, UserRecord } from '../../../common/users.js';
-import { METHODS } from '../generated/admin-schema.js';
+import { MESSAGES, METHODS } from '../generated/admin-schema.js';
 import { rkv } from '../generated/client.js';
 import { finish, parse } from '../wire.js';
 import { fromMessage, toMessage, validateRequest } from './plain-message.js';
@@ -45,15 +45,19 @@ function codec<T>(type: string, isRequest: boolean): Codec<T> {
       if (isRequest) validateRequest(type, value);
       return finish(generated.encode(toMessage(type, value)));
     },
-    decode: (bytes) => fromMessage(type, parse(generated.decode, bytes)) as T,
+    decode(bytes) {
+      const value = fromMessage(type, parse(generated.decode, bytes));
+      return (isRequest || MESSAGES[type]?.length ? value : undefined) as T;
+    },
   };
 }
 
 /**
  * Describes a method of the Admin service in terms of plain values; see plain-message.ts. Encoding a
- * request throws `USAGE` if it does not fit its message, and decoding throws `WireError`.
+ * request throws `USAGE` if it does not fit its message, and decoding throws `WireError`. A reply
+ * without fields is `undefined`.
  */
-export function adminMethod<Request, Response = object>(
+export function adminMethod<Request, Response = void>(
   name: string,
 ): UnaryMethod<Request, Response> {
   const [request, response] = must(METHODS[name], `method ${name} in admin.proto`);

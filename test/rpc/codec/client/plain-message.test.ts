@@ -146,7 +146,7 @@ const SAMPLES: {
   [Name in keyof Methods]: [Complete<Value<Name, 'request'>>, Complete<Value<Name, 'response'>>];
 } = {
   status: [timed, status],
-  transferLeader: [{ shard: 1, toNode: 2, ...timed }, {}],
+  transferLeader: [{ shard: 1, toNode: 2, ...timed }, undefined],
   probe: [timed, [1, 70_000]],
   options: [{}, { engine: 'level', empty: '', sync: false, ratio: 0.5, none: 0 }],
   startJob: [startJob, job],
@@ -157,14 +157,14 @@ const SAMPLES: {
   cancelLongCommand: [{ id: '2-17', ...timed }, longCommand],
   openBackup: [{}, { manifest, nodes: [1], pausedMs: 2 }],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
-  releaseBackup: [{ id: 'b' }, {}],
+  releaseBackup: [{ id: 'b' }, undefined],
   startRestore: [
     { backupId: 'b', revision: 2 ** 52, wallOffsetMs: -1 },
     { id: 1, isLoaded: true },
   ],
-  restoreChunk: [{ id: 1, chunk: bytes }, {}],
-  finishRestore: [{ id: 1, users: [record] }, {}],
-  abortRestore: [{}, {}],
+  restoreChunk: [{ id: 1, chunk: bytes }, undefined],
+  finishRestore: [{ id: 1, users: [record] }, undefined],
+  abortRestore: [{}, undefined],
   balance: [
     { verb: 'plan', ...timed },
     {
@@ -175,14 +175,14 @@ const SAMPLES: {
       nodes: [{ node: 1, leaders: 4, requestsPerSecond: 900, cpuPercent: 40, why: 'saturated' }],
     },
   ],
-  undrainNode: [{ node: 1, ...timed }, {}],
-  removeNode: [{ node: 1, ...timed }, {}],
+  undrainNode: [{ node: 1, ...timed }, undefined],
+  removeNode: [{ node: 1, ...timed }, undefined],
   listUsers: [{}, [user]],
   addUser: [change, user],
   updateUser: [change, user],
   removeUser: [{ name: 'app' }, true],
   exportUsers: [{}, [record]],
-  importUsers: [[record], {}],
+  importUsers: [[record], undefined],
   localRead: [{ database: 1, key: bytes }, { value: bytes }],
 };
 
