@@ -5,10 +5,10 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
-import { must } from '../../common/assert.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
-import type { Command, ReadMode } from '../../common/request.js';
+import type { Reply } from '../../common/reply.js';
+import type { ReadMode } from '../../common/request.js';
 import { HistoryRecorder } from '../history-recorder.js';
 import {
   type Configuration,
@@ -18,10 +18,12 @@ import {
 } from './configuration.js';
 import { historyLine } from './history.js';
 import { Ledger, type Loss } from './ledger.js';
-import { type BulkJob, LoadRun, microClock, runBulk } from './load.js';
+import { LoadRun, microClock } from './load.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
-import { createValueGenerator, keyName, newRunId, VALUE_HEADER_BYTES } from './workload.js';
+import { createValueGenerator, keyBytes, newRunId, VALUE_HEADER_BYTES } from './workload.js';
 
+const BULK_IN_FLIGHT = 512;
+const BULK_RETRY_MS = 100;
 const DELETE_BATCH_SIZE = 256;
 /**
  * Requests in flight when a client disconnects keep a deduplication record in each bucket for ten
@@ -145,40 +147,54 @@ class Bench {
 
   /** Writes every key once so that reads hit. Returns the last write ID. */
   async prefill(): Promise<number> {
-    const { keys, valueBytes, seed } = this.#options;
+    const { valueBytes, seed } = this.#options;
     const values = createValueGenerator(valueBytes, seed, this.#runId);
-    const writes = new Map<Command, Pick<Operation, 'key' | 'id' | 'callUs'>>();
     let lastId = 0;
-    const write = (key: number): Command => {
-      lastId += 1;
-      const args = [Buffer.from(keyName(key), 'latin1'), values(lastId)];
-      const command = { name: 'set', database: 0, args };
-      writes.set(command, { key, id: lastId, callUs: this.#nowUs() });
-      return command;
-    };
-    const onCompleted = (command: Command, reply: Operation['reply']): number => {
-      const pending = must(writes.get(command), 'a write of this run');
-      writes.delete(command);
-      this.#record({ client: 0, kind: 'set', ...pending, returnUs: this.#nowUs(), reply });
-      return pending.key;
-    };
-    let next = 0;
-    await this.#bulk({
-      next: () => (next === keys || this.#signal.aborted ? undefined : write(next++)),
-      onReply: onCompleted,
-      // Retry under a new write ID: the first attempt may still be applied, even after later
-      // writes.
-      retryWith: (command, error) => {
-        const key = onCompleted(command, error);
-        return this.#signal.aborted ? undefined : write(key);
-      },
+    await this.#bulk(this.#keysUntilAborted(this.#touched.keys()), BULK_IN_FLIGHT, async (key) => {
+      if (this.#signal.aborted) return null;
+      // A retry gets a new write ID: the first attempt may still be applied, even after later writes.
+      const id = ++lastId;
+      const callUs = this.#nowUs();
+      const reply = await this.#send('set', [keyBytes(key), values(id)]);
+      this.#record({ client: 0, kind: 'set', key, id, callUs, returnUs: this.#nowUs(), reply });
+      return reply;
     });
     return lastId;
   }
 
-  /** Gives up after four request timeouts without a success. */
-  #bulk(bulk: BulkJob): Promise<void> {
-    return runBulk(this.#target, bulk, 4 * this.#options.timeoutMs);
+  #send(name: string, args: readonly Buffer[]): Promise<Reply | RkvError> {
+    return new Promise((resolve) => this.#target.submit({ name, database: 0, args }, resolve));
+  }
+
+  /**
+   * Runs a bulk phase (prefill, read-back, cleanup). Failed attempts are repeated, so a slow reply or
+   * an election does not abort the phase; only a long stall does.
+   *
+   * Rejects on a non-retryable error, or after four request timeouts without a success.
+   */
+  async #bulk<Item>(
+    items: Generator<Item>,
+    inFlight: number,
+    attempt: (item: Item) => Promise<Reply | RkvError>,
+  ): Promise<void> {
+    const stallMs = 4 * this.#options.timeoutMs;
+    let lastSuccessAt = performance.now();
+    // The workers share the generator. One that throws closes it, which stops the others.
+    const worker = async (): Promise<void> => {
+      for (const item of items) {
+        for (
+          let reply = await attempt(item);
+          reply instanceof RkvError;
+          reply = await attempt(item)
+        ) {
+          const isTransient = reply.retryable || reply.kind === 'unknown';
+          if (!isTransient || performance.now() - lastSuccessAt > stallMs) throw reply;
+          await delay(BULK_RETRY_MS);
+        }
+        lastSuccessAt = performance.now();
+      }
+    };
+    await Promise.all(Array.from({ length: inFlight }, worker));
   }
 
   #record(operation: Operation): void {
@@ -200,10 +216,14 @@ class Bench {
     const keys = ledger.keys();
     const losses: Loss[] = [];
     let read = 0;
-    const failure = await this.#readBack(keys, (key, value) => {
+    const failure = await this.#bulk(this.#keysUntilAborted(keys), BULK_IN_FLIGHT, async (key) => {
+      if (this.#signal.aborted) return null;
+      const reply = await this.#send('get', [keyBytes(key)]);
+      if (reply instanceof RkvError) return reply;
       read += 1;
-      const loss = ledger.check(key, value);
+      const loss = ledger.check(key, reply instanceof Uint8Array ? reply : null);
       if (loss !== null) losses.push(loss);
+      return reply;
     }).then(
       () => (this.#signal.aborted ? 'interrupted' : null),
       (error: unknown) => toRkvError(error).message,
@@ -218,42 +238,25 @@ class Bench {
     return { verified, unverified: null, losses: found };
   }
 
-  async #readBack(
-    keys: readonly number[],
-    onValue: (key: number, value: Uint8Array | null) => void,
-  ): Promise<void> {
-    const keyByCommand = new Map<Command, number>();
-    let next = 0;
-    await this.#bulk({
-      next: () => {
-        const key = keys[next];
-        if (key === undefined || this.#signal.aborted) return undefined;
-        next += 1;
-        const command = { name: 'get', database: 0, args: [Buffer.from(keyName(key), 'latin1')] };
-        keyByCommand.set(command, key);
-        return command;
-      },
-      onReply: (command, reply) => {
-        const key = must(keyByCommand.get(command), 'a read of this run');
-        keyByCommand.delete(command);
-        onValue(key, reply instanceof Uint8Array ? reply : null);
-      },
-      retryWith: (command) => (this.#signal.aborted ? undefined : command),
-    });
+  *#keysUntilAborted(keys: Iterable<number>): Generator<number> {
+    for (const key of keys) {
+      if (this.#signal.aborted) return;
+      yield key;
+    }
+  }
+
+  *#touchedBatches(): Generator<Buffer[]> {
+    const batch: Buffer[] = [];
+    for (const [key, isTouched] of this.#touched.entries()) {
+      if (isTouched && batch.push(keyBytes(key)) === DELETE_BATCH_SIZE) yield batch.splice(0);
+    }
+    if (batch.length > 0) yield batch;
   }
 
   /** Deletes the written keys. Resolves with an error message, or null on success. */
   async cleanUp(): Promise<string | null> {
-    let key = 0;
-    const next = (): Command | undefined => {
-      const args: Buffer[] = [];
-      for (; key < this.#touched.length && args.length < DELETE_BATCH_SIZE; key += 1) {
-        if (this.#touched[key] === 1) args.push(Buffer.from(keyName(key), 'latin1'));
-      }
-      return args.length === 0 ? undefined : { name: 'del', database: 0, args };
-    };
-    const bulk = { next, onReply: () => undefined, inFlight: DELETIONS_IN_FLIGHT };
-    return this.#bulk(bulk).then(
+    const deleteKeys = (keys: Buffer[]) => this.#send('del', keys);
+    return this.#bulk(this.#touchedBatches(), DELETIONS_IN_FLIGHT, deleteKeys).then(
       () => null,
       (error: unknown) => toRkvError(error).message,
     );
