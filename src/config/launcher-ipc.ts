@@ -3,14 +3,14 @@
  * sends requests, but only to nodes started with `--inject-faults`. A closed channel means that the
  * launcher has exited.
  */
-import type { ErrorCode } from '../common/errors.js';
+import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import type { Addresses } from '../common/status.js';
 
 export type ChildReport =
   /** All listeners are bound and the WAL is replayed. Raft groups may not have leaders yet. */
   | { readonly kind: 'ready'; readonly nodeId: number; readonly addresses: Addresses }
   /** The process is about to exit with the code of this error. */
-  | { readonly kind: 'failed'; readonly code: ErrorCode; readonly message: string }
+  | ({ readonly kind: 'failed' } & ErrorReport)
   /** Acknowledges a request and reports the current fault counters. */
   | { readonly kind: 'ack'; readonly requestId: number; readonly hits: FaultHits };
 
@@ -40,8 +40,31 @@ export interface FaultHits {
 
 export const NO_FAULTS: NodeFaults = { disk: { kind: 'none' }, clockOffsetMs: 0 };
 
-export type ChildRequest = { readonly requestId: number } & (
+export type ChildRequest = ChildRequestBody & { readonly requestId: number };
+
+export type ChildRequestBody =
   | { readonly kind: 'faults'; readonly faults: NodeFaults }
   /** Overrides the address of a peer that is about to join, in `--dial-peers` syntax. */
-  | { readonly kind: 'dial-peers'; readonly list: string }
-);
+  | { readonly kind: 'dial-peers'; readonly list: string };
+
+/** An error as it is sent to another process. */
+export interface ErrorReport {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly hint?: string | undefined;
+}
+
+export function toErrorReport(thrown: unknown): ErrorReport {
+  const { code, message, details } = toRkvError(thrown);
+  return { code, message, hint: details.hint };
+}
+
+/** The other process may run another version, with codes that this one does not know. */
+export const fromErrorReport = ({ code, message, hint }: ErrorReport): RkvError =>
+  new RkvError(isErrorCode(code) ? code : 'INTERNAL', message, hint ? { hint } : {});
+
+/** Resolves once the report is sent. Does nothing if there is no parent or its channel has closed. */
+export function reportToParent<Report>(report: Report): Promise<void> {
+  if (process.send === undefined || !process.connected) return Promise.resolve();
+  return new Promise((resolve) => process.send?.(report, undefined, undefined, () => resolve()));
+}

@@ -4,7 +4,12 @@ import { appendFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, resolve } from 'node:path';
 import { identifyProcess, type ProcessIdentity } from '../common/lockfile.js';
-import type { ChildReport, ChildRequest, FaultHits, NodeFaults } from '../config/launcher-ipc.js';
+import type {
+  ChildReport,
+  ChildRequestBody,
+  FaultHits,
+  NodeFaults,
+} from '../config/launcher-ipc.js';
 import { toFlags } from '../config/load.js';
 import { envVarName } from '../config/option-spec.js';
 import { defaultOptions, type Options } from '../config/options.js';
@@ -161,20 +166,18 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
   );
   closeSync(log);
   let failure: ChildExit['failure'] = null;
-  const requests = new PendingRequests((request) => {
-    // If the channel has just closed, the exit handler rejects the request.
-    subprocess.send(request as never, () => undefined);
-  });
+  /** Resolves the requests that the node has not acknowledged yet, by ID. */
+  const unacknowledged = new Map<number, (hits: FaultHits) => void>();
+  let lastRequestId = 0;
   const ready = new Promise<Extract<ChildReport, { kind: 'ready' }>>((resolve) => {
     subprocess.on('message', (message) => {
       const report = message as unknown as ChildReport;
       if (report.kind === 'ready') resolve(report);
       else if (report.kind === 'failed') failure = report;
-      else requests.onAck(report);
+      else unacknowledged.get(report.requestId)?.(report.hits);
     });
   });
   const exit = subprocess.then(async (result): Promise<ChildExit> => {
-    requests.onExit();
     const spawned = result.exitCode !== undefined || result.signal !== undefined;
     if (!spawned) await logSpawnFailure(spec.node, result.originalMessage ?? 'no reason given');
     return {
@@ -183,6 +186,15 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
       failure,
     };
   });
+  const request = (body: ChildRequestBody): Promise<FaultHits> => {
+    const requestId = ++lastRequestId;
+    return new Promise<FaultHits>((resolve, reject) => {
+      unacknowledged.set(requestId, resolve);
+      void exit.then(() => reject(new Error('the node process has exited')));
+      // If the channel has closed, the exit rejects the request.
+      subprocess.send({ ...body, requestId } as never, () => undefined);
+    }).finally(() => unacknowledged.delete(requestId));
+  };
   const pid = subprocess.pid ?? 0;
   return {
     pid,
@@ -190,8 +202,8 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
     ready,
     exit,
     signal: (signal) => void subprocess.kill(signal),
-    setFaults: (faults) => requests.send({ kind: 'faults', faults }),
-    addPeers: (peers) => requests.send({ kind: 'dial-peers', list: formatPeers(peers) }),
+    setFaults: (faults) => request({ kind: 'faults', faults }),
+    addPeers: (peers) => request({ kind: 'dial-peers', list: formatPeers(peers) }),
   };
 }
 
@@ -202,48 +214,6 @@ function logSpawnFailure({ id, log }: NodePlan, reason: string): Promise<void> {
   const msg = `cannot start the process: ${reason}`;
   const line = JSON.stringify({ level: 50, time: new Date().toISOString(), node: id, msg });
   return appendFile(log, `${line}\n`).catch(() => undefined);
-}
-
-const exitedError = (): Error => new Error('the node process has exited');
-
-interface PendingRequest {
-  readonly resolve: (hits: FaultHits) => void;
-  readonly reject: (error: Error) => void;
-}
-
-type WithoutRequestId<T> = T extends ChildRequest ? Omit<T, 'requestId'> : never;
-
-/** IPC requests that the node has not acknowledged yet. */
-class PendingRequests {
-  readonly #send: (request: ChildRequest) => void;
-  readonly #pending = new Map<number, PendingRequest>();
-  #lastRequestId = 0;
-  #exited = false;
-
-  constructor(send: (request: ChildRequest) => void) {
-    this.#send = send;
-  }
-
-  send(request: WithoutRequestId<ChildRequest>): Promise<FaultHits> {
-    if (this.#exited) return Promise.reject(exitedError());
-    this.#lastRequestId += 1;
-    const requestId = this.#lastRequestId;
-    return new Promise((resolve, reject) => {
-      this.#pending.set(requestId, { resolve, reject });
-      this.#send({ ...request, requestId });
-    });
-  }
-
-  onAck({ requestId, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
-    this.#pending.get(requestId)?.resolve(hits);
-    this.#pending.delete(requestId);
-  }
-
-  onExit(): void {
-    this.#exited = true;
-    for (const { reject } of this.#pending.values()) reject(exitedError());
-    this.#pending.clear();
-  }
 }
 
 const MODULE_FLAGS: readonly string[] = [

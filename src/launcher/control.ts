@@ -8,7 +8,8 @@ import { createConnection, createServer, type Server, type Socket } from 'node:n
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import { pollUntil, systemClock } from '../common/clock.js';
-import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
+import { RkvError } from '../common/errors.js';
+import { type ErrorReport, fromErrorReport, toErrorReport } from '../config/launcher-ipc.js';
 import type { Fault } from './fault-types.js';
 import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
 import type { ClusterRecord } from './record.js';
@@ -46,15 +47,7 @@ export type ControlRequest =
   /** Ends all faults. */
   | { readonly op: 'heal' };
 
-type ControlResponse =
-  | { readonly ok: unknown }
-  | {
-      readonly error: {
-        readonly code: ErrorCode;
-        readonly message: string;
-        readonly hint?: string;
-      };
-    };
+type ControlResponse = { readonly ok: unknown } | { readonly error: ErrorReport };
 
 /** Generous, because a request may be queued behind another node operation. */
 const DEFAULT_TIMEOUT_MS = 60_000;
@@ -161,10 +154,7 @@ async function respond(
   try {
     reply = { ok: (await handle(JSON.parse(line) as ControlRequest)) ?? null };
   } catch (thrown) {
-    const { code, message, details } = toRkvError(thrown);
-    reply = {
-      error: { code, message, ...(details.hint === undefined ? {} : { hint: details.hint }) },
-    };
+    reply = { error: toErrorReport(thrown) };
   }
   if (socket.destroyed) return;
   await new Promise<void>((resolve) => {
@@ -225,7 +215,7 @@ export async function sendControlRequest(
       socket.destroy();
       if (result === null) reject(unreachableError());
       else if ('ok' in result) resolve(result.ok);
-      else reject(remoteError(result.error));
+      else reject(fromErrorReport(result.error));
     };
     const socket = createConnection(control ?? '', () =>
       socket.write(`${JSON.stringify(request)}\n`),
@@ -245,11 +235,6 @@ export async function sendControlRequest(
       if (options.waitForExit !== true || !('ok' in result)) finish();
     });
   });
-}
-
-function remoteError(error: { code: string; message: string; hint?: string }): RkvError {
-  const code = isErrorCode(error.code) ? error.code : 'INTERNAL';
-  return new RkvError(code, error.message, error.hint === undefined ? {} : { hint: error.hint });
 }
 
 /** Removes a control socket and its directory. */

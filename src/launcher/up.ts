@@ -6,9 +6,15 @@
 import { openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { TERMINATION_SIGNALS } from '../common/process.js';
+import {
+  type ErrorReport,
+  fromErrorReport,
+  reportToParent,
+  toErrorReport,
+} from '../config/launcher-ipc.js';
 import { detachedOptions, loadSpawn, type Program, resolveNodeOptions } from './child.js';
 import { sendControlRequest } from './control.js';
 import { requireClusterData, requireUnusedDataDirs } from './data-checks.js';
@@ -47,12 +53,7 @@ export type UpResult =
 export type SupervisorReport =
   | { readonly kind: 'progress'; readonly progress: Progress }
   | { readonly kind: 'ready'; readonly view: ClusterView }
-  | {
-      readonly kind: 'failed';
-      readonly code: ErrorCode;
-      readonly message: string;
-      readonly hint: string | null;
-    };
+  | ({ readonly kind: 'failed' } & ErrorReport);
 
 export async function up(request: UpRequest): Promise<UpResult> {
   const { spec, home } = request;
@@ -190,7 +191,7 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
           resolve(report.view);
           break;
         case 'failed':
-          reject(errorFromReport(report));
+          reject(fromErrorReport(report));
           break;
       }
     });
@@ -203,11 +204,6 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
   return { kind: 'detached', view };
 }
 
-function errorFromReport(report: Extract<SupervisorReport, { kind: 'failed' }>): RkvError {
-  const code = isErrorCode(report.code) ? report.code : 'INTERNAL';
-  return new RkvError(code, report.message, report.hint === null ? {} : { hint: report.hint });
-}
-
 /**
  * Main function of a detached supervisor. Receives the plan over IPC, runs the cluster and returns
  * the exit code. If the channel closes during startup, `up` was interrupted, so the cluster is
@@ -217,8 +213,7 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   const plan = await new Promise<ClusterPlan>((resolve) => {
     process.once('message', (message) => resolve(message as ClusterPlan));
   });
-  const onProgress = (progress: Progress): void =>
-    void reportToParent({ kind: 'progress', progress });
+  const onProgress = (progress: Progress): void => void reportToUp({ kind: 'progress', progress });
   const supervisor = new Supervisor({ plan, program, onProgress, ...(probe ? { probe } : {}) });
   const signalExitCode = stopOnSignal(supervisor);
   const interrupted = (): void => void supervisor.stop();
@@ -226,22 +221,17 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   try {
     await supervisor.start();
   } catch (thrown) {
-    const { code, message, details, exitCode } = toRkvError(thrown);
+    const { message, exitCode } = toRkvError(thrown);
     logSupervisor(message);
-    await reportToParent({ kind: 'failed', code, message, hint: details.hint ?? null });
+    await reportToUp({ kind: 'failed', ...toErrorReport(thrown) });
     await supervisor.flushResponses();
     return exitCode;
   }
   process.off('disconnect', interrupted);
-  await reportToParent({ kind: 'ready', view: supervisor.view() });
+  await reportToUp({ kind: 'ready', view: supervisor.view() });
   await supervisor.ended;
   await supervisor.flushResponses();
   return signalExitCode() ?? supervisor.exitCode;
 }
 
-function reportToParent(report: SupervisorReport): Promise<void> {
-  if (process.send === undefined || !process.connected) return Promise.resolve();
-  return new Promise((resolve) => {
-    process.send?.(report, undefined, undefined, () => resolve());
-  });
-}
+const reportToUp = reportToParent<SupervisorReport>;

@@ -12,6 +12,7 @@ import {
   type FaultHits,
   NO_FAULTS,
   type NodeFaults,
+  reportToParent,
 } from '../../config/launcher-ipc.js';
 import { parseBootstrap } from '../../config/membership.js';
 import {
@@ -94,8 +95,11 @@ export function handleLauncherRequests(
     else if (message.kind === 'dial-peers') {
       for (const [peer, address] of parseBootstrap(message.list)) dialPeers.set(peer, address);
     } else return;
-    const report: ChildReport = { kind: 'ack', requestId: message.requestId, hits: injector.hits };
-    process.send?.(report, undefined, undefined, () => undefined);
+    void reportToParent<ChildReport>({
+      kind: 'ack',
+      requestId: message.requestId,
+      hits: injector.hits,
+    });
   });
 }
 

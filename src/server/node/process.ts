@@ -8,7 +8,7 @@ import { setFlagsFromString } from 'node:v8';
 import { raceTimeout } from '../../common/abort.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Log } from '../../common/logging/logger.js';
-import type { ChildReport } from '../../config/launcher-ipc.js';
+import { type ChildReport, reportToParent, toErrorReport } from '../../config/launcher-ipc.js';
 import type { RunningNode } from './types.js';
 
 /** Abandoning a slow shutdown is safe, because every acknowledged write is in the WAL. */
@@ -53,7 +53,7 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
     node = await Promise.race([start(), interrupted]);
     starting = false;
   } catch (thrown) {
-    await reportToLauncher({ kind: 'failed', ...describe(toRkvError(thrown)) });
+    await reportToLauncher({ kind: 'failed', ...toErrorReport(thrown) });
     throw thrown;
   }
   log.logger.info(
@@ -81,7 +81,7 @@ async function shutDown(node: RunningNode, exitReason: ExitReason, log: Log): Pr
     case 'failed': {
       const { code, message } = exitReason.error;
       log.logger.error({ code, exitCode: exitReason.error.exitCode }, message);
-      await reportToLauncher({ kind: 'failed', ...describe(exitReason.error) });
+      await reportToLauncher({ kind: 'failed', ...toErrorReport(exitReason.error) });
       return exitReason.error.exitCode;
     }
     case 'parent-disconnected':
@@ -128,20 +128,9 @@ function waitForExitReason(): Promise<ExitReason> {
   });
 }
 
-const describe = (error: RkvError): { code: RkvError['code']; message: string } => ({
-  code: error.code,
-  message: error.message,
-});
-
 function enabledAddresses(node: RunningNode): Record<string, string> {
   const open = Object.entries(node.addresses).filter(([, address]) => address !== null);
   return Object.fromEntries(open) as Record<string, string>;
 }
 
-/** Does nothing if there is no launcher or its channel has closed. */
-function reportToLauncher(message: ChildReport): Promise<void> {
-  if (process.send === undefined || !process.connected) return Promise.resolve();
-  return new Promise((resolve) => {
-    process.send?.(message, undefined, undefined, () => resolve());
-  });
-}
+const reportToLauncher = reportToParent<ChildReport>;
