@@ -1,16 +1,11 @@
 /** Implements `cluster run`. Stdin and stdout belong to the user's command. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { TERMINATION_SIGNALS } from '../common/process.js';
+import { onSignals, signalExitCode } from '../common/process.js';
 import {
   startTemporaryCluster,
   type TemporaryClusterOptions,
 } from '../launcher/temporary-cluster.js';
-import {
-  isDeliveredByTerminal,
-  reportSpawnError,
-  signalExitCode,
-  waitForExit,
-} from './subprocess.js';
+import { isDeliveredByTerminal, reportSpawnError, waitForExit } from './subprocess.js';
 
 /**
  * Runs a command against a temporary cluster and returns its exit code. A termination signal
@@ -23,11 +18,10 @@ export async function clusterRun(
 ): Promise<number> {
   const startup = new AbortController();
   let child: ChildProcess | undefined;
-  const onSignal = (signal: NodeJS.Signals): void => {
+  const unlisten = onSignals((signal) => {
     if (child === undefined) startup.abort(signal);
     else if (!isDeliveredByTerminal(signal, child)) child.kill(signal);
-  };
-  for (const signal of Object.keys(TERMINATION_SIGNALS)) process.on(signal, onSignal);
+  });
   try {
     const cluster = await startTemporaryCluster({ ...options, signal: startup.signal });
     let code: number;
@@ -49,6 +43,6 @@ export async function clusterRun(
     if (startup.signal.aborted) return signalExitCode(startup.signal.reason);
     throw error;
   } finally {
-    for (const signal of Object.keys(TERMINATION_SIGNALS)) process.off(signal, onSignal);
+    unlisten();
   }
 }

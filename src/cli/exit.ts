@@ -5,7 +5,7 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../common/errors.js';
-import { TERMINATION_SIGNALS } from '../common/process.js';
+import { onSignals, signalExitCode } from '../common/process.js';
 import { reportError } from './report-error.js';
 
 /** 128 + SIGPIPE, the conventional code when the reader closes the pipe (`rkv scan | head`). */
@@ -116,19 +116,12 @@ export async function runUntilSignal<T>(
 ): Promise<{ readonly result: T; readonly code: number | null }> {
   const controller = new AbortController();
   let code: number | null = null;
-  const listeners = Object.entries(TERMINATION_SIGNALS).map(([name, exitCode]) => {
-    const listener = (): void => {
-      code = exitCode;
-      unlisten();
-      const reason = new DOMException('This operation was aborted', 'AbortError');
-      controller.abort(Object.assign(reason, { cause: name }));
-    };
-    process.once(name, listener);
-    return [name, listener] as const;
+  const unlisten = onSignals((signal) => {
+    code = signalExitCode(signal);
+    unlisten();
+    const reason = new DOMException('This operation was aborted', 'AbortError');
+    controller.abort(Object.assign(reason, { cause: signal }));
   });
-  const unlisten = (): void => {
-    for (const [name, listener] of listeners) process.off(name, listener);
-  };
   try {
     return { result: await work(controller.signal), code };
   } finally {
@@ -144,12 +137,9 @@ export async function runUntilSignal<T>(
  * @returns A function that removes the handlers.
  */
 export function exitOnSignal(message: string, prefix = '\n'): () => void {
-  const exit = (signal: keyof typeof TERMINATION_SIGNALS): void =>
-    void process.stderr.write(`${prefix}${message}\n`, () =>
-      process.exit(TERMINATION_SIGNALS[signal]),
-    );
-  for (const signal of Object.keys(TERMINATION_SIGNALS)) process.once(signal, exit);
-  return () => {
-    for (const signal of Object.keys(TERMINATION_SIGNALS)) process.off(signal, exit);
-  };
+  const unlisten = onSignals((signal) => {
+    unlisten();
+    process.stderr.write(`${prefix}${message}\n`, () => process.exit(signalExitCode(signal)));
+  });
+  return unlisten;
 }

@@ -6,8 +6,8 @@ import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
 import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lock.js';
-import { readProcessStat } from '../common/process.js';
-import { reportSpawnError, signalExitCode, waitForExit } from './subprocess.js';
+import { onSignals, readProcessStat, signalExitCode } from '../common/process.js';
+import { reportSpawnError, waitForExit } from './subprocess.js';
 
 const POLL_MS = 20;
 /** SIGKILL takes milliseconds, unless a process is in uninterruptible sleep or has another owner. */
@@ -134,8 +134,11 @@ export async function runLocked(
     // Ctrl-Z is ignored: it would suspend the renewals, but not the command.
     if (signal !== 'SIGTSTP') tree?.signal(signal);
   };
-  const signals = [...TERMINATING_SIGNALS, ...OTHER_FORWARDED_SIGNALS, 'SIGTSTP'];
-  for (const signal of signals) process.on(signal, onSignal);
+  const unlisten = onSignals(onSignal, [
+    ...TERMINATING_SIGNALS,
+    ...OTHER_FORWARDED_SIGNALS,
+    'SIGTSTP',
+  ]);
   try {
     const lock = await client.lock(name, { ...options, signal: interrupted });
     tree = new ProcessTree(command, args, {
@@ -157,7 +160,7 @@ export async function runLocked(
     throw error;
   } finally {
     tree?.detach();
-    for (const signal of signals) process.off(signal, onSignal);
+    unlisten();
   }
 }
 

@@ -1,13 +1,11 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
 
 import { type ChildProcess, execFileSync } from 'node:child_process';
-import { constants } from 'node:os';
-import { readProcessStat } from '../common/process.js';
+import { readProcessStat, signalExitCode } from '../common/process.js';
 
 /** The exit codes that POSIX shells use. */
 const EXIT_NOT_EXECUTABLE = 126;
 const EXIT_NOT_FOUND = 127;
-export const signalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
 
 /** Removes and returns everything after `--`, so that oclif never takes its flags for ours. */
 export function takeCommandLine(argv: string[]): string[] {

@@ -1,8 +1,22 @@
 /** Signals and the state of operating-system processes. */
 import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
 
-/** Termination signals and their conventional exit codes (128 + signal number). */
-export const TERMINATION_SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
+export const TERMINATION_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+
+/** The conventional exit code of a process that a signal has ended. */
+export const signalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+
+/** Handles signals, by default the termination signals. Returns a function that removes the handler. */
+export function onSignals(
+  handler: (signal: NodeJS.Signals) => void,
+  signals = TERMINATION_SIGNALS,
+): () => void {
+  for (const signal of signals) process.on(signal, handler);
+  return () => {
+    for (const signal of signals) process.off(signal, handler);
+  };
+}
 
 /**
  * Returns null if the process or /proc does not exist.

@@ -103,7 +103,7 @@ export type Progress =
 export interface SupervisorSettings {
   readonly plan: ClusterPlan;
   readonly program: Program;
-  readonly probe?: Probe;
+  readonly probe?: Probe | undefined;
   /** Fetches the ID for a new node. Tests replace it. */
   readonly nextNode?: typeof fetchNextNodeId;
   readonly onProgress?: (progress: Progress) => void;

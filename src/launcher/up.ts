@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RkvError, toRkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
-import { TERMINATION_SIGNALS } from '../common/process.js';
+import { onSignals, signalExitCode } from '../common/process.js';
 import {
   type ErrorReport,
   fromErrorReport,
@@ -118,48 +118,38 @@ async function alreadyUp(record: ClusterRecord, request: UpRequest): Promise<UpR
 
 async function upForeground(plan: ClusterPlan, request: UpRequest): Promise<UpResult> {
   const { program, onProgress, probe } = request;
-  const supervisor = new Supervisor({ plan, program, onProgress, ...(probe ? { probe } : {}) });
-  const signalExitCode = stopOnSignal(supervisor);
+  const supervisor = new Supervisor({ plan, program, onProgress, probe });
+  const signals = stopOnSignal(supervisor);
   try {
     await supervisor.start();
   } catch (error) {
-    const code = signalExitCode();
+    const code = signals.exitCode;
     await supervisor.flushResponses();
     if (code !== null) process.exit(code);
-    signalExitCode.dispose();
+    signals.unlisten();
     throw error;
   }
-  const ended = supervisor.ended.then(async () => {
-    await supervisor.flushResponses();
-    return signalExitCode() ?? supervisor.exitCode;
-  });
+  const ended = signals.waitForExitCode();
   return { kind: 'foreground', view: supervisor.view(), ended, stop: () => supervisor.stop() };
 }
 
-interface SignalWatcher {
-  /** Returns the exit code for the first signal received, or null if there was none. */
-  (): number | null;
-  /** Restores the default signal handling. */
-  dispose(): void;
-}
-
 /** The first signal stops the nodes gracefully; the second kills them. */
-function stopOnSignal(supervisor: Supervisor): SignalWatcher {
-  let first: number | null = null;
-  const listeners = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
-    const onSignal = (): void => {
-      if (first !== null) supervisor.killAll();
-      first ??= code;
+function stopOnSignal(supervisor: Supervisor) {
+  const signals = {
+    /** The exit code for the first signal received, or null if there was none. */
+    exitCode: null as number | null,
+    unlisten: onSignals((signal) => {
+      if (signals.exitCode !== null) supervisor.killAll();
+      signals.exitCode ??= signalExitCode(signal);
       void supervisor.stop();
-    };
-    process.on(signal, onSignal);
-    return () => process.off(signal, onSignal);
-  });
-  return Object.assign(() => first, {
-    dispose: () => {
-      for (const removeListener of listeners) removeListener();
+    }),
+    async waitForExitCode(): Promise<number> {
+      await supervisor.ended;
+      await supervisor.flushResponses();
+      return signals.exitCode ?? supervisor.exitCode;
     },
-  });
+  };
+  return signals;
 }
 
 /** The hidden command that runs a detached supervisor. */
@@ -214,8 +204,8 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
     process.once('message', (message) => resolve(message as ClusterPlan));
   });
   const onProgress = (progress: Progress): void => void reportToUp({ kind: 'progress', progress });
-  const supervisor = new Supervisor({ plan, program, onProgress, ...(probe ? { probe } : {}) });
-  const signalExitCode = stopOnSignal(supervisor);
+  const supervisor = new Supervisor({ plan, program, onProgress, probe });
+  const signals = stopOnSignal(supervisor);
   const interrupted = (): void => void supervisor.stop();
   process.once('disconnect', interrupted);
   try {
@@ -229,9 +219,7 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   }
   process.off('disconnect', interrupted);
   await reportToUp({ kind: 'ready', view: supervisor.view() });
-  await supervisor.ended;
-  await supervisor.flushResponses();
-  return signalExitCode() ?? supervisor.exitCode;
+  return signals.waitForExitCode();
 }
 
 const reportToUp = reportToParent<SupervisorReport>;

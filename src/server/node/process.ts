@@ -3,11 +3,11 @@
  * serve`; embedded nodes call `startNode` directly.
  */
 
-import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { raceTimeout } from '../../common/abort.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Log } from '../../common/logging/logger.js';
+import { onSignals, signalExitCode } from '../../common/process.js';
 import { type ChildReport, reportToParent, toErrorReport } from '../../config/launcher-ipc.js';
 import type { RunningNode } from './types.js';
 
@@ -27,7 +27,7 @@ const LOG_FLUSH_MS = 300;
 const HEAP_GROWTH = '--heap-growing-percent=120';
 
 type ExitReason =
-  | { readonly kind: 'signal'; readonly signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP' }
+  | { readonly kind: 'signal'; readonly signal: NodeJS.Signals }
   | { readonly kind: 'parent-disconnected' }
   | { readonly kind: 'failed'; readonly error: RkvError };
 
@@ -73,7 +73,7 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
 
 /** Exiting during startup is equivalent to a crash, which is safe. */
 function exitDuringStartup(exitReason: ExitReason): never {
-  process.exit(exitReason.kind === 'signal' ? signalExitCode(exitReason.signal) : 0);
+  process.exit(exitReason.kind === 'signal' ? exitCodeFor(exitReason.signal) : 0);
 }
 
 async function shutDown(node: RunningNode, exitReason: ExitReason, log: Log): Promise<number> {
@@ -91,7 +91,7 @@ async function shutDown(node: RunningNode, exitReason: ExitReason, log: Log): Pr
     case 'signal':
       log.logger.info({ signal: exitReason.signal }, 'stopping');
       await stopWithin(node, STOP_TIMEOUT_MS, log);
-      return signalExitCode(exitReason.signal);
+      return exitCodeFor(exitReason.signal);
   }
 }
 
@@ -105,23 +105,21 @@ async function stopWithin(node: RunningNode, limitMs: number, log: Log): Promise
   }
 }
 
-const signalExitCode = (signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP'): number =>
-  signal === 'SIGTERM' ? 0 : 128 + constants.signals[signal];
+const exitCodeFor = (signal: NodeJS.Signals): number =>
+  signal === 'SIGTERM' ? 0 : signalExitCode(signal);
 
 /** Resolves on the first signal or launcher disconnect. A later second signal exits immediately. */
 function waitForExitReason(): Promise<ExitReason> {
   return new Promise((resolve) => {
     let firstSignalAt: number | null = null;
-    for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
-      process.on(signal, () => {
-        const now = performance.now();
-        if (firstSignalAt !== null && now - firstSignalAt > DUPLICATE_SIGNAL_MS) {
-          process.exit(128 + constants.signals[signal]);
-        }
-        firstSignalAt ??= now;
-        resolve({ kind: 'signal', signal });
-      });
-    }
+    onSignals((signal) => {
+      const now = performance.now();
+      if (firstSignalAt !== null && now - firstSignalAt > DUPLICATE_SIGNAL_MS) {
+        process.exit(signalExitCode(signal));
+      }
+      firstSignalAt ??= now;
+      resolve({ kind: 'signal', signal });
+    });
     if (process.channel !== undefined) {
       process.once('disconnect', () => resolve({ kind: 'parent-disconnected' }));
     }
