@@ -3,23 +3,16 @@
  */
 import { currentProgram } from '../launcher/child.js';
 import { fallbackHome, rkvHome } from '../launcher/home.js';
-import { loadClusterSpec } from '../launcher/spec.js';
-import type { Progress } from '../launcher/supervisor.js';
+import { loadClusterSpec, type SpecFlags } from '../launcher/spec.js';
 import { up } from '../launcher/up.js';
 import type { ClusterView } from '../launcher/view.js';
 import { setShutdownHook } from './exit.js';
 
-export interface UpFlags {
-  readonly name?: string | undefined;
-  readonly nodes?: number | undefined;
-  readonly shards?: number | undefined;
-  readonly replicas?: number | undefined;
-  readonly engine?: string | undefined;
+export interface UpFlags extends Omit<SpecFlags, 'basePort' | 'dataDir'> {
   readonly file?: string | undefined;
   readonly detach: boolean;
   readonly proxied: boolean;
   readonly secure?: boolean;
-  readonly ports?: string | undefined;
   readonly 'base-port'?: number | undefined;
   readonly 'data-dir'?: string | undefined;
   readonly 'wait-timeout': number;
@@ -43,7 +36,7 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
     env: process.env,
     flags: { ...flags, basePort: flags['base-port'], dataDir: flags['data-dir'] },
   });
-  const start = (onProgress: (progress: Progress) => void) =>
+  const start = (onProgress: (message: string) => void) =>
     up({
       spec,
       home: rkvHome(),
@@ -98,7 +91,7 @@ export const exampleCommand = (cluster: string): string => `rkv set k v${cluster
 
 async function withProgress<T>(
   name: string,
-  start: (onProgress: (progress: Progress) => void) => Promise<T>,
+  start: (onProgress: (message: string) => void) => Promise<T>,
 ): Promise<T> {
   const { Listr } = await import('listr2');
   let result: T | undefined;
@@ -106,8 +99,8 @@ async function withProgress<T>(
     {
       title: `cluster '${name}'`,
       task: async (_, task) => {
-        result = await start((progress) => {
-          task.output = describeProgress(progress);
+        result = await start((message) => {
+          task.output = message;
         });
         task.title = `cluster '${name}' is ready`;
       },
@@ -116,17 +109,4 @@ async function withProgress<T>(
   );
   await tasks.run();
   return result as T;
-}
-
-function describeProgress(progress: Progress): string {
-  switch (progress.kind) {
-    case 'starting':
-      return `starting ${progress.nodes} node${progress.nodes === 1 ? '' : 's'}`;
-    case 'node-up':
-      return `node ${progress.node} is up (${progress.up} of ${progress.total})`;
-    case 'probing':
-      return `checking reads and writes on ${progress.shards} shards`;
-    case 'port-conflict':
-      return `${progress.message}; trying the next port range`;
-  }
 }

@@ -29,7 +29,7 @@ import {
   portLayouts,
   resolvePlanOptions,
 } from './plan.js';
-import { type NodePorts, portsInUse } from './ports.js';
+import { listenerPorts, type NodePorts, portsInUse } from './ports.js';
 import { Proxies } from './proxies.js';
 import {
   clientProbe,
@@ -94,19 +94,14 @@ class DirectoryMonitor {
   }
 }
 
-export type Progress =
-  | { readonly kind: 'starting'; readonly nodes: number }
-  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly total: number }
-  | { readonly kind: 'probing'; readonly shards: number }
-  | { readonly kind: 'port-conflict'; readonly message: string };
-
 export interface SupervisorSettings {
   readonly plan: ClusterPlan;
   readonly program: Program;
   readonly probe?: Probe | undefined;
   /** Fetches the ID for a new node. Tests replace it. */
   readonly nextNode?: typeof fetchNextNodeId;
-  readonly onProgress?: (progress: Progress) => void;
+  /** Receives a line for the user at each step of the startup. */
+  readonly onProgress?: (message: string) => void;
 }
 
 export class Supervisor {
@@ -114,7 +109,7 @@ export class Supervisor {
   readonly #nextNode: typeof fetchNextNodeId;
   readonly #program: Program;
   readonly #probe: Probe | undefined;
-  readonly #onProgress: (progress: Progress) => void;
+  readonly #onProgress: (message: string) => void;
   #nodes: SupervisedNode[] = [];
   proxies: Proxies | null = null;
   readonly #faults: FaultInjector;
@@ -247,7 +242,7 @@ export class Supervisor {
     for await (const ports of portLayouts(this.#plan)) {
       if (
         this.#plan.ports.kind === 'search' &&
-        (await portsInUse(ports.flatMap(portList))).length > 0
+        (await portsInUse(ports.flatMap(listenerPorts))).length > 0
       ) {
         continue;
       }
@@ -258,7 +253,7 @@ export class Supervisor {
         if (!(error instanceof RkvError) || error.code !== 'PORT_TAKEN') throw error;
         portError = error;
         await this.#undoLayout();
-        this.#onProgress({ kind: 'port-conflict', message: error.message });
+        this.#onProgress(`${error.message}; trying the next port range`);
       }
     }
     throw (
@@ -280,14 +275,12 @@ export class Supervisor {
       );
     }
     this.#nodes = nodes.map((node) => this.#supervise(node));
-    this.#onProgress({ kind: 'starting', nodes: nodes.length });
+    this.#onProgress(`starting ${nodes.length} node${nodes.length === 1 ? '' : 's'}`);
     for (const node of this.#nodes) node.start();
     if (this.#probe === undefined) void preloadClient();
     let up = 0;
-    const reportUp = (node: number): void => {
-      up += 1;
-      this.#onProgress({ kind: 'node-up', node, up, total: nodes.length });
-    };
+    const reportUp = (id: number) =>
+      this.#onProgress(`node ${id} is up (${++up} of ${nodes.length})`);
     for (const node of this.#nodes) void node.whenUp().then(() => reportUp(node.id), ignore);
     const { bootstrapped } = this.#plan;
     await waitForNodes(this.#nodes, deadline, ({ code }) => bootstrapped && code !== 'PORT_TAKEN');
@@ -342,7 +335,8 @@ export class Supervisor {
    * Waits for the readiness probe. Rejects if a `required` node fails or the cluster is stopped.
    */
   async #waitUntilServing(deadline: number, required: readonly SupervisedNode[]): Promise<void> {
-    this.#onProgress({ kind: 'probing', shards: resolvePlanOptions(this.#plan).shards });
+    const { shards } = resolvePlanOptions(this.#plan);
+    this.#onProgress(`checking reads and writes on ${shards} shards`);
     const { name } = this.#plan;
     const serving = waitUntilServing({
       name,
@@ -524,8 +518,6 @@ const without = <T extends { readonly id: number }>(nodes: readonly T[], id: num
 
 const stoppingError = (name: string): RkvError =>
   new RkvError('CANCELLED', `cluster '${name}' is being stopped`);
-
-const portList = (ports: NodePorts): number[] => Object.values(ports) as number[];
 
 /**
  * Writes a line to stderr, the supervisor's log. Synchronous and never throws, because the error

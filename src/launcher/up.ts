@@ -24,14 +24,14 @@ import type { Probe } from './readiness.js';
 import { checkReadyFilesWritable, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, isSupervised, readRecord } from './record.js';
 import type { ClusterSpec } from './spec.js';
-import { logSupervisor, type Progress, Supervisor } from './supervisor.js';
+import { logSupervisor, Supervisor } from './supervisor.js';
 import type { ClusterView } from './view.js';
 
 export interface UpRequest extends PlanSettings {
   readonly spec: ClusterSpec;
   readonly program: Program;
   readonly detach: boolean;
-  readonly onProgress: (progress: Progress) => void;
+  readonly onProgress: (message: string) => void;
   readonly probe?: Probe;
 }
 
@@ -51,7 +51,7 @@ export type UpResult =
 
 /** IPC messages from a detached supervisor to the `up` command that spawned it. */
 export type SupervisorReport =
-  | { readonly kind: 'progress'; readonly progress: Progress }
+  | { readonly kind: 'progress'; readonly message: string }
   | { readonly kind: 'ready'; readonly view: ClusterView }
   | ({ readonly kind: 'failed' } & ErrorReport);
 
@@ -175,7 +175,7 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
       const report = message as unknown as SupervisorReport;
       switch (report.kind) {
         case 'progress':
-          request.onProgress(report.progress);
+          request.onProgress(report.message);
           break;
         case 'ready':
           resolve(report.view);
@@ -203,7 +203,7 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   const plan = await new Promise<ClusterPlan>((resolve) => {
     process.once('message', (message) => resolve(message as ClusterPlan));
   });
-  const onProgress = (progress: Progress): void => void reportToUp({ kind: 'progress', progress });
+  const onProgress = (message: string) => void reportToUp({ kind: 'progress', message });
   const supervisor = new Supervisor({ plan, program, onProgress, probe });
   const signals = stopOnSignal(supervisor);
   const interrupted = (): void => void supervisor.stop();

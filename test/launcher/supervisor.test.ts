@@ -45,12 +45,10 @@ describe('start', () => {
     );
     const endpoints = view.nodes.map(({ addresses }) => addresses.grpc);
     expect(home.probed.sort()).toEqual([...endpoints].sort());
-    expect(home.progress.map(({ kind }) => kind)).toEqual([
-      'starting',
-      'node-up',
-      'node-up',
-      'node-up',
-      'probing',
+    expect(home.progress).toEqual([
+      'starting 3 nodes',
+      ...[1, 2, 3].map((up) => expect.stringMatching(`^node \\d is up \\(${up} of 3\\)$`)),
+      expect.stringMatching(/^checking reads and writes on \d+ shards$/),
     ]);
     expect(JSON.parse(await readFile(home.clusterPath('ready'), 'utf8'))).toEqual(view);
     expect(await readFile(home.clusterPath('env'), 'utf8')).toBe(
@@ -203,7 +201,7 @@ describe('start', () => {
     };
     const supervisor = await home.supervisor({ nodes: 1 }, { waitMs: 1e9, probe });
     const started = supervisor.start().catch((error: unknown) => error);
-    await waitUntil('the probe', () => home.progress.some(({ kind }) => kind === 'probing'));
+    await waitUntil('the probe', () => home.progress.some((line) => line.startsWith('checking')));
     await supervisor.stop();
     expect(await started).toMatchObject({ code: 'CANCELLED' });
     hasLeader = true;
@@ -249,7 +247,7 @@ describe('ports', () => {
     // A retry deletes the cluster's data. A foreign cluster ID preserves the fake's start counter.
     await writeFile(home.clusterPath('node-1', 'node.json'), '{"clusterId":"somebody else"}');
     await home.up({ nodes: 2, ports: 'auto' });
-    expect(home.progress.map(({ kind }) => kind)).toContain('port-conflict');
+    expect(home.progress.join()).toContain('trying the next port range');
     expect(await home.startCount(1)).toBe(2);
     expect(await home.startCount(2)).toBe(1);
   });

@@ -8,7 +8,7 @@ import { planCluster } from '../../src/launcher/plan.js';
 import type { Probe } from '../../src/launcher/readiness.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
-import { type Progress, Supervisor } from '../../src/launcher/supervisor.js';
+import { Supervisor } from '../../src/launcher/supervisor.js';
 
 export const FAKE_SERVE: Program = {
   execPath: process.execPath,
@@ -33,7 +33,7 @@ export const misbehave = (behavior: object): void => {
 
 export class TestHome {
   readonly path: string;
-  readonly progress: Progress[] = [];
+  readonly progress: string[] = [];
   /** Endpoints that were probed, in order. */
   readonly probed: string[] = [];
   /** The ID to assign to the next added node. */
