@@ -77,8 +77,8 @@ export class FaultInjector {
   }
 
   /** Marks the fault active (synchronously) and resolves when it expires or is healed. */
-  async #activate(fault: Fault): Promise<void> {
-    await new Promise<void>((resolve) => {
+  #activate(fault: Fault): Promise<void> {
+    return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
         this.#active.delete(active);

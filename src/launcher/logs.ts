@@ -1,9 +1,12 @@
 /** Prints and follows the log files of a local cluster. */
-import { createReadStream, watch } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sleepUnlessAborted } from '../common/abort.js';
 import { RkvError } from '../common/errors.js';
 import type { ClusterView } from './view.js';
+
+const FOLLOW_POLL_MS = 100;
 
 export interface LogSource {
   readonly label: string;
@@ -74,25 +77,8 @@ export async function followLogs(
   signal: AbortSignal,
 ): Promise<void> {
   const readers = sources.map((source) => new LogReader(source));
-  let wake: () => void = () => undefined;
-  let changed = true;
-  const onChange = (): void => {
-    changed = true;
-    wake();
-  };
-  const dirs = new Set(sources.map(({ path }) => join(path, '..')));
-  const watchers = [...dirs].map((dir) => watch(dir, onChange));
-  signal.addEventListener('abort', onChange, { once: true });
-  try {
-    while (!signal.aborted) {
-      changed = false;
-      for (const reader of readers) await reader.readNew(write);
-      if (changed) continue;
-      await new Promise<void>((resolve) => {
-        wake = resolve;
-      });
-    }
-  } finally {
-    for (const watcher of watchers) watcher.close();
+  while (!signal.aborted) {
+    for (const reader of readers) await reader.readNew(write);
+    await sleepUnlessAborted(FOLLOW_POLL_MS, signal);
   }
 }

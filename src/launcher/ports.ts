@@ -4,15 +4,13 @@
  */
 import { createServer, type Server } from 'node:net';
 
-export interface NodePorts {
-  readonly grpc: number;
-  readonly redis: number;
-  readonly http: number;
-  readonly peer: number;
-  readonly redisCluster: number;
-}
-
 export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster'] as const;
+
+type ByListener<T> = Readonly<Record<(typeof PORT_NAMES)[number], T>>;
+export type NodePorts = ByListener<number>;
+
+export const byListener = <T>(value: (name: keyof NodePorts, index: number) => T) =>
+  Object.fromEntries(PORT_NAMES.map((name, index) => [name, value(name, index)])) as ByListener<T>;
 export const listenerPorts = (ports: NodePorts): number[] => PORT_NAMES.map((name) => ports[name]);
 
 export const DEFAULT_BASE = 7400;
@@ -22,13 +20,8 @@ export const BASE_STEP = 100;
 /** base + 10 · id must stay below the next base. */
 export const MAX_NODES_PER_BASE = 9;
 
-export const consecutivePorts = (first: number): NodePorts => ({
-  grpc: first,
-  redis: first + 1,
-  http: first + 2,
-  peer: first + 3,
-  redisCluster: first + 4,
-});
+export const consecutivePorts = (first: number): NodePorts =>
+  byListener((_, index) => first + index);
 
 export const portsForNode = (base: number, id: number): NodePorts =>
   consecutivePorts(base + 10 * id);
@@ -61,16 +54,7 @@ export async function ephemeralPorts(nodes: number): Promise<NodePorts[]> {
   }
   const numbers = servers.map((server) => (server.address() as { port: number }).port);
   await Promise.all(servers.map(close));
-  return Array.from({ length: nodes }, (_, node) => {
-    const portAt = (index: number): number => numbers[node * PORT_NAMES.length + index] as number;
-    return {
-      grpc: portAt(0),
-      redis: portAt(1),
-      http: portAt(2),
-      peer: portAt(3),
-      redisCluster: portAt(4),
-    };
-  });
+  return Array.from({ length: nodes }, () => byListener(() => numbers.shift() as number));
 }
 
 /**

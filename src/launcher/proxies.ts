@@ -2,7 +2,15 @@
  * The network of a proxied cluster: one loopback TCP proxy for each ordered pair of nodes. As on a
  * real network, a link mode applies to a direction of traffic, regardless of which node dialed.
  */
-import { createServer, connect as dial, type Server, type Socket } from 'node:net';
+
+import { once } from 'node:events';
+import {
+  type AddressInfo,
+  createServer,
+  connect as dial,
+  type Server,
+  type Socket,
+} from 'node:net';
 import { type LinkMode, PASS, ProxyPipe } from './proxy-pipe.js';
 
 /** A direction of traffic between two nodes. */
@@ -40,17 +48,11 @@ class Link {
   }
 
   get port(): number {
-    const address = this.#server.address();
-    if (address === null || typeof address === 'string')
-      throw new Error('the proxy is not listening');
-    return address.port;
+    return (this.#server.address() as AddressInfo).port;
   }
 
-  open(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(0, HOST, () => resolve());
-    });
+  async open(): Promise<void> {
+    await once(this.#server.listen(0, HOST), 'listening');
   }
 
   close(): void {

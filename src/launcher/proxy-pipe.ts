@@ -23,11 +23,9 @@ export const PASS: LinkMode = { kind: 'pass' };
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
 
 type SocketEvent =
-  | { readonly kind: 'bytes'; readonly deliverAt: number; readonly bytes: Buffer }
-  | { readonly kind: 'end'; readonly deliverAt: number }
-  /** The source closed cleanly in both directions. */
-  | { readonly kind: 'close'; readonly deliverAt: number }
-  | { readonly kind: 'reset'; readonly deliverAt: number };
+  | { readonly kind: 'bytes'; readonly bytes: Buffer }
+  /** `close`: the source closed cleanly in both directions. */
+  | { readonly kind: 'end' | 'close' | 'reset' };
 
 export interface ProxyPipeOptions {
   readonly source: Socket;
@@ -42,7 +40,7 @@ export class ProxyPipe {
   readonly #sink: Socket;
   readonly #onHit: () => void;
   #mode: LinkMode;
-  #queue: SocketEvent[] = [];
+  #queue: (SocketEvent & { readonly deliverAt: number })[] = [];
   #queuedBytes = 0;
   #timer: NodeJS.Timeout | null = null;
   #sinkFull = false;
@@ -54,12 +52,10 @@ export class ProxyPipe {
     this.#sink = sink;
     this.#mode = mode;
     this.#onHit = onHit;
-    source.on('data', (bytes: Buffer) =>
-      this.#onSourceEvent({ kind: 'bytes', deliverAt: 0, bytes }),
-    );
-    source.on('end', () => this.#onSourceEvent({ kind: 'end', deliverAt: 0 }));
+    source.on('data', (bytes: Buffer) => this.#onSourceEvent({ kind: 'bytes', bytes }));
+    source.on('end', () => this.#onSourceEvent({ kind: 'end' }));
     source.on('close', () =>
-      this.#onSourceEvent({ kind: source.readableEnded ? 'close' : 'reset', deliverAt: 0 }),
+      this.#onSourceEvent({ kind: source.readableEnded ? 'close' : 'reset' }),
     );
     sink.on('drain', () => {
       this.#sinkFull = false;
@@ -83,29 +79,17 @@ export class ProxyPipe {
   }
 
   #onSourceEvent(event: SocketEvent): void {
-    const now = performance.now();
-    const last = this.#queue.at(-1)?.deliverAt ?? now;
-    switch (this.#mode.kind) {
-      case 'drop':
-        this.#onHit();
-        this.droppedData = true;
-        return;
-      case 'stall':
-      case 'pass':
-        this.#enqueue(event, Math.max(now, last));
-        break;
-      case 'delay':
-        this.#onHit();
-        this.#enqueue(event, Math.max(now + this.#mode.ms, last));
-        break;
+    const mode = this.#mode;
+    if (mode.kind === 'drop' || mode.kind === 'delay') this.#onHit();
+    if (mode.kind === 'drop') {
+      this.droppedData = true;
+      return;
     }
+    const dueAt = performance.now() + (mode.kind === 'delay' ? mode.ms : 0);
+    this.#queue.push({ ...event, deliverAt: Math.max(dueAt, this.#queue.at(-1)?.deliverAt ?? 0) });
+    if (event.kind === 'bytes') this.#queuedBytes += event.bytes.length;
     this.#deliver();
     this.#updateBackPressure();
-  }
-
-  #enqueue(event: SocketEvent, deliverAt: number): void {
-    this.#queue.push({ ...event, deliverAt });
-    if (event.kind === 'bytes') this.#queuedBytes += event.bytes.length;
   }
 
   #dropQueued(): void {

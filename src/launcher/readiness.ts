@@ -59,19 +59,7 @@ export async function preloadClient(): Promise<void> {
   await import('../client/connect.js').catch(() => undefined);
 }
 
-/**
- * Probes each endpoint until it succeeds. Rejects with `NOT_READY` after `timeoutMs`, or
- * immediately on a non-retryable error.
- */
-async function probeAll(
-  endpoints: readonly string[],
-  timeoutMs: number,
-  probe: Probe,
-): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  await Promise.all(endpoints.map((endpoint) => probeUntil(endpoint, deadline, probe)));
-}
-
+/** Rejects with `NOT_READY` at the deadline, or immediately on a non-retryable error. */
 async function probeUntil(endpoint: string, deadline: number, probe: Probe): Promise<void> {
   let reason = 'the timeout expired before the first probe';
   for (;;) {
@@ -157,7 +145,7 @@ export async function waitUntilServing({
     if (endpoints.length === 0) {
       throw explainNotReady(name, nodes, new RkvError('NOT_READY', 'no node is up'));
     }
-    const served = probeAll(endpoints, deadline - performance.now(), probe);
+    const served = Promise.all(endpoints.map((endpoint) => probeUntil(endpoint, deadline, probe)));
     const failed = await raceNodeFailure(nodes, served).catch((thrown: unknown) => {
       const error = toRkvError(thrown);
       throw error.code === 'NOT_READY' ? explainNotReady(name, nodes, error) : error;
@@ -191,7 +179,7 @@ interface NodeFailure {
 /** Returns the first node to fail before `work` resolves, or null. Rejects if `work` does. */
 async function raceNodeFailure(
   nodes: readonly SupervisedNode[],
-  work: Promise<void>,
+  work: Promise<unknown>,
 ): Promise<NodeFailure | null> {
   const unwatch: (() => void)[] = [];
   const failing = new Promise<NodeFailure>((resolve) => {

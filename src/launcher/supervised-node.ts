@@ -104,7 +104,10 @@ export class SupervisedNode {
   #failedStarts = 0;
   /** True if `kill` or `stop` requested the next exit. */
   #exitExpected = false;
-  #waiters: { resolve: (addresses: Addresses) => void; reject: (error: RkvError) => void }[] = [];
+  readonly #waiters: {
+    resolve: (addresses: Addresses) => void;
+    reject: (error: RkvError) => void;
+  }[] = [];
   readonly #failureListeners = new Set<(error: RkvError) => void>();
 
   constructor(settings: SupervisedNodeOptions) {
@@ -242,26 +245,12 @@ export class SupervisedNode {
 
   #setState(state: NodeState): void {
     this.state = state;
-    const waiters = this.#waiters;
-    switch (state.kind) {
-      case 'up':
-        this.#waiters = [];
-        for (const waiter of waiters) waiter.resolve(state.addresses);
-        break;
-      case 'failed':
-        this.#waiters = [];
-        for (const waiter of waiters) waiter.reject(state.error);
-        break;
-      case 'down':
-        this.#waiters = [];
-        for (const waiter of waiters) {
-          waiter.reject(new RkvError('NOT_READY', `node ${this.id} was stopped`));
-        }
-        break;
-      case 'starting':
-      case 'stopping':
-      case 'restarting':
-        break;
+    if (state.kind === 'up' || state.kind === 'failed' || state.kind === 'down') {
+      for (const { resolve, reject } of this.#waiters.splice(0)) {
+        if (state.kind === 'up') resolve(state.addresses);
+        else if (state.kind === 'failed') reject(state.error);
+        else reject(new RkvError('NOT_READY', `node ${this.id} was stopped`));
+      }
     }
     this.#settings.onChange();
   }

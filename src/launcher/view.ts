@@ -3,6 +3,7 @@ import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import { defaultOptions } from '../config/options.js';
 import { clusterDir } from './home.js';
+import { byListener } from './ports.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';
 import { type ClientFiles, clientFiles, nodeOptions } from './security.js';
 import type { LastExit, SupervisedNode } from './supervised-node.js';
@@ -45,10 +46,12 @@ export function buildClusterView(
     ...(record.proxied === true ? { proxied: true } : {}),
     ...clientFiles(home, record),
     sentinelMasterName: defaultOptions(nodeOptions(home, record)).sentinelMasterName,
-    nodes: record.nodes.map((entry) => {
-      const node = nodes.find(({ id }) => id === entry.id);
-      return node === undefined ? stoppedNode(entry) : liveNode(entry, node);
-    }),
+    nodes: record.nodes.map((entry) =>
+      nodeView(
+        entry,
+        nodes.find(({ id }) => id === entry.id),
+      ),
+    ),
   };
 }
 
@@ -67,41 +70,23 @@ export function recordedView(home: string, record: ClusterRecord): ClusterView {
 const runningNode = (node: NodeView, identity: ProcessIdentity | null | undefined): NodeView =>
   identity && isAlive(identity) ? { ...node, state: 'up', pid: identity.pid } : node;
 
-function liveNode(entry: NodeRecord, node: SupervisedNode): NodeView {
+/** A node that is not supervised is shown as down. */
+function nodeView(entry: NodeRecord, node: SupervisedNode | undefined): NodeView {
+  const { state = { kind: 'down' }, pid = null, restarts = 0, lastExit = null } = node ?? {};
   return {
     id: entry.id,
-    pid: node.pid,
-    state: node.state.kind,
-    restarts: node.restarts,
-    lastExit: node.lastExit,
-    addresses: node.state.kind === 'up' ? node.state.addresses : recordedAddresses(entry),
+    pid,
+    state: state.kind,
+    restarts,
+    lastExit,
+    addresses: state.kind === 'up' ? state.addresses : recordedAddresses(entry),
     log: entry.log,
-    ...(node.state.kind === 'failed' ? { reason: node.state.error.message } : {}),
-  };
-}
-
-function stoppedNode(entry: NodeRecord): NodeView {
-  return {
-    id: entry.id,
-    pid: null,
-    state: 'down',
-    restarts: 0,
-    lastExit: null,
-    addresses: recordedAddresses(entry),
-    log: entry.log,
+    ...(state.kind === 'failed' ? { reason: state.error.message } : {}),
   };
 }
 
 /** Returns the last reported addresses, or derives them from the assigned ports. */
 function recordedAddresses(entry: NodeRecord): Addresses {
   if (entry.addresses !== null) return entry.addresses;
-  const loopback = (port: number | undefined): string | null =>
-    port === undefined ? null : `127.0.0.1:${port}`;
-  return {
-    grpc: loopback(entry.ports?.grpc),
-    redis: loopback(entry.ports?.redis),
-    http: loopback(entry.ports?.http),
-    peer: loopback(entry.ports?.peer),
-    redisCluster: loopback(entry.ports?.redisCluster),
-  };
+  return byListener((name) => (entry.ports?.[name] ? `127.0.0.1:${entry.ports[name]}` : null));
 }
