@@ -1,8 +1,6 @@
 /** Parses slot arguments. Shards start at bucket boundaries, which are multiples of 64. */
 import { RkvError } from '../common/errors.js';
-
-export const SLOTS = 16_384;
-const SLOTS_PER_BUCKET = 64;
+import { SLOTS, SLOTS_PER_BUCKET } from '../common/shard/slot.js';
 
 export const isBucketBoundary = (slot: number): boolean => slot % SLOTS_PER_BUCKET === 0;
 

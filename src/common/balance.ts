@@ -4,44 +4,20 @@ import { RkvError } from './errors.js';
 /**
  * One balancer action on `shard`. `from` and `to` are node IDs; `why` is a human-readable reason.
  */
-export type BalanceStep =
-  /** Transfer leadership. */
-  | {
-      readonly do: 'lead';
-      readonly shard: number;
-      readonly from: number;
-      readonly to: number;
-      readonly why: string;
-    }
+export type BalanceStep = {
+  readonly shard: number;
+  readonly why: string;
+} /** Transfer leadership. */ & (
+  | { readonly do: 'lead'; readonly from: number; readonly to: number }
   /** Move a replica. */
-  | {
-      readonly do: 'move';
-      readonly shard: number;
-      readonly from: number;
-      readonly to: number;
-      readonly why: string;
-    }
+  | { readonly do: 'move'; readonly from: number; readonly to: number }
   /** Add a read replica. */
-  | {
-      readonly do: 'copy';
-      readonly shard: number;
-      readonly to: number;
-      readonly why: string;
-    }
+  | { readonly do: 'copy'; readonly to: number }
   /** Split the shard. `at` is the first slot of the new shard. */
-  | {
-      readonly do: 'split';
-      readonly shard: number;
-      readonly at: number;
-      readonly why: string;
-    }
+  | { readonly do: 'split'; readonly at: number }
   /** Merge the shard into the adjacent shard `into`. */
-  | {
-      readonly do: 'merge';
-      readonly shard: number;
-      readonly into: number;
-      readonly why: string;
-    };
+  | { readonly do: 'merge'; readonly into: number }
+);
 
 export const BALANCE_ACTIONS = ['plan', 'run', 'pause', 'resume'] as const;
 /**

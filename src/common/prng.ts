@@ -2,6 +2,7 @@
  * A deterministic seeded generator (xoshiro128**, Blackman and Vigna 2018) for election timeouts,
  * jitter and simulation. Not cryptographically secure.
  */
+import { mix32 } from './integers.js';
 export interface Prng {
   /** Returns an integer in [0, bound). */
   below(bound: number): number;
@@ -14,10 +15,7 @@ function splitmix32(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x9e3779b9) >>> 0;
-    let z = state;
-    z = Math.imul(z ^ (z >>> 16), 0x85ebca6b);
-    z = Math.imul(z ^ (z >>> 13), 0xc2b2ae35);
-    return (z ^ (z >>> 16)) >>> 0;
+    return mix32(state) >>> 0;
   };
 }
 

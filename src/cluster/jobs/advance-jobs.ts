@@ -10,6 +10,7 @@ import {
   type ClusterMetadata,
   findJob,
   findShard,
+  findShards,
   isFinished,
   type JobPlan,
   type JobRecord,
@@ -119,6 +120,9 @@ const hasPendingChange = (metadata: ClusterMetadata, shard: ShardRecord): boolea
   shard.pendingSplit !== null ||
   findMerge(metadata, shard.id) !== undefined;
 
+const findBusyShard = (metadata: ClusterMetadata, ids: readonly number[]): number | undefined =>
+  findShards(metadata, ids).find((shard) => hasPendingChange(metadata, shard))?.id;
+
 /**
  * Removes learners that are no longer going to be promoted. This uses the reported members, not the
  * canceled job's plan: the leader may have added a learner before it saw the cancellation and
@@ -144,10 +148,7 @@ function beginJob(
   const blockingJob = shards.map((shard) => jobByShard.get(shard)).find((id) => id !== undefined);
   if (blockingJob !== undefined)
     return keepQueued(metadata, job, shards, `waiting for job ${blockingJob}`);
-  const busyShard = shards.find((id) => {
-    const shard = findShard(metadata, id);
-    return shard !== undefined && hasPendingChange(metadata, shard);
-  });
+  const busyShard = findBusyShard(metadata, shards);
   if (busyShard !== undefined) {
     return keepQueued(metadata, job, shards, `waiting for a pending change to shard ${busyShard}`);
   }
@@ -197,11 +198,7 @@ function keepQueued(
 
 /** Takes the job's next step, unless a shard leader is still working on the previous one. */
 function advanceJob(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
-  const busy = job.shards.some((id) => {
-    const shard = findShard(metadata, id);
-    return shard !== undefined && hasPendingChange(metadata, shard);
-  });
-  if (busy) return metadata;
+  if (findBusyShard(metadata, job.shards) !== undefined) return metadata;
   const step = nextStep(metadata, job);
   switch (step.do) {
     case 'finish':

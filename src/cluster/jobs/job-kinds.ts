@@ -113,7 +113,7 @@ export interface JobHandler<K extends JobKind> {
   check(metadata: ClusterMetadata, args: JobArgsByKind[K]): Rejection | null;
   shards(metadata: ClusterMetadata, args: JobArgsByKind[K]): readonly number[];
   /** The buckets to split at. Computed once, when the job starts. */
-  splitPoints(metadata: ClusterMetadata, args: JobArgsByKind[K]): readonly number[];
+  splitPoints?(metadata: ClusterMetadata, args: JobArgsByKind[K]): readonly number[];
   next(
     metadata: ClusterMetadata,
     args: JobArgsByKind[K],
@@ -129,7 +129,6 @@ const missingShardStep = (shard: number): Step => ({
   do: 'fail',
   reason: `shard ${shard} no longer exists`,
 });
-const noSplitPoints = (): readonly number[] => [];
 
 /**
  * Splits at the highest remaining point first, so that the lower points stay in the parent shard.
@@ -236,7 +235,6 @@ const move: JobHandler<'move'> = {
     return checkTarget(metadata, { node: to, role: leaving.role });
   },
   shards: (_, { shard }) => [shard],
-  splitPoints: noSplitPoints,
   next(metadata, { shard: id, from, to }) {
     const shard = findShard(metadata, id);
     if (shard === undefined) return missingShardStep(id);
@@ -267,7 +265,6 @@ const drain: JobHandler<'drain'> = {
     return conflict(`no other node can take shard ${stuck.id} from node ${id}: ${remedy} first`);
   },
   shards: (metadata, { node }) => establishedShardsOn(metadata, node).map((shard) => shard.id),
-  splitPoints: noSplitPoints,
   next(metadata, { node }) {
     const [shard] = establishedShardsOn(metadata, node);
     if (shard === undefined) return finishDrainWhenEmpty(metadata, node);
@@ -317,7 +314,6 @@ const replace: JobHandler<'replace'> = {
     );
   },
   shards: (metadata, { node }) => shardsOn(metadata, node).map((shard) => shard.id),
-  splitPoints: noSplitPoints,
   next(metadata, { node: id }, _, shards) {
     const node = findNode(metadata, id);
     if (node === undefined)
@@ -413,7 +409,6 @@ const rebalance: JobHandler<'rebalance'> = {
     );
   },
   shards: (_, { shard }) => [shard],
-  splitPoints: noSplitPoints,
   next(metadata, { shard: id, desired }) {
     const shard = findShard(metadata, id);
     return shard === undefined ? missingShardStep(id) : placementStep(metadata, shard, desired);
@@ -431,7 +426,6 @@ const merge: JobHandler<'merge'> = {
     return conflict(`shards ${target} and ${source} are not adjacent: ${ranges}`);
   },
   shards: (_, { target, source }) => [target, source],
-  splitPoints: noSplitPoints,
   next(metadata, { target, source }) {
     const [into, from] = [findShard(metadata, target), findShard(metadata, source)];
     if (into === undefined) return missingShardStep(target);
@@ -471,6 +465,6 @@ export const checkPlan = (metadata: ClusterMetadata, plan: JobPlan): Rejection |
 export const affectedShards = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
   handlerFor(plan).shards(metadata, plan.args);
 export const planSplitPoints = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
-  handlerFor(plan).splitPoints(metadata, plan.args);
+  handlerFor(plan).splitPoints?.(metadata, plan.args) ?? [];
 export const nextStep = (metadata: ClusterMetadata, job: JobRecord): Step =>
   handlerFor(job).next(metadata, job.args, job.splitPoints, job.shards);

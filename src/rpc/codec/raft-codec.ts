@@ -6,6 +6,8 @@
  * The decoder throws `WireError` for out-of-range values, which closes the connection. It builds
  * each message kind with a fixed property order, so that the kind has a single V8 hidden class.
  */
+
+import { Arena } from '../../common/arena.js';
 import { assert, unreachable } from '../../common/assert.js';
 import {
   groupId,
@@ -435,23 +437,12 @@ const SLAB_BYTES = 64 * 1024;
 /** Larger payloads get their own allocation. This also bounds the waste per slab. */
 const LARGE_BYTES = 8 * 1024;
 
-let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
-let used = 0;
+const slab = new Arena(SLAB_BYTES);
 
 /** Copies `bytes` into memory that is never reused. */
 function copyToSlab(bytes: Uint8Array): Buffer {
   const { length } = bytes;
-  if (length > LARGE_BYTES) {
-    const copy = Buffer.allocUnsafeSlow(length);
-    copy.set(bytes);
-    return copy;
-  }
-  if (length > SLAB_BYTES - used) {
-    slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
-    used = 0;
-  }
-  const copy = slab.subarray(used, used + length);
+  const copy = length > LARGE_BYTES ? Buffer.allocUnsafeSlow(length) : slab.allocate(length);
   copy.set(bytes);
-  used += length;
   return copy;
 }

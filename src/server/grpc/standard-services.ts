@@ -1,17 +1,14 @@
-/** The standard gRPC health and reflection services. */
-import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import type { Server, UntypedHandleCall } from '@grpc/grpc-js';
 import type { IDescriptorProto } from 'protobufjs/ext/descriptor.js';
 import type { Clock, Timer } from '../../common/clock.js';
+import { PACKAGE_ROOT } from '../node/release.js';
 
 const loadModule = createRequire(import.meta.url);
 const HEALTH_POLL_MS = 200;
 /** The empty name stands for the whole server. */
 const HEALTH_NAMES = ['', 'rkv.v1.Kv', 'rkv.v1.Admin'];
-/** Relative to the CLI bundle, the source tree and the compiled library. */
-const PACKAGE_ROOTS = ['../../', '../../../', '../../../../'];
 
 type ServiceHost = Pick<Server, 'addService'>;
 
@@ -102,9 +99,7 @@ function fileDescriptors(): Uint8Array[] {
   const descriptor: typeof import('protobufjs/ext/descriptor.js') = loadModule(
     'protobufjs/ext/descriptor.js',
   );
-  const adminProto = PACKAGE_ROOTS.map((root) =>
-    fileURLToPath(new URL(`${root}proto/admin.proto`, import.meta.url)),
-  ).find(existsSync)!;
+  const adminProto = fileURLToPath(new URL('proto/admin.proto', PACKAGE_ROOT));
   const root = new Root().loadSync([adminProto, healthLibrary().protoPath], { keepCase: true });
   root.resolveAll();
   return root.toDescriptor('proto3').file.map((file) => {

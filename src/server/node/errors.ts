@@ -25,24 +25,18 @@ export class LostLogError extends Error {
 /** Converts a WAL, store or codec failure to the error that the node exits with. */
 export function toNodeError(thrown: unknown): RkvError {
   if (thrown instanceof RkvError) return thrown;
-  if (thrown instanceof LogCorruption || thrown instanceof LostLogError) {
-    return new RkvError('CORRUPT', thrown.message, { cause: thrown });
-  }
-  if (thrown instanceof LogMismatch) {
-    return new RkvError('WRONG_IDENTITY', thrown.message, { cause: thrown });
-  }
-  if (thrown instanceof LogFailure) {
-    return new RkvError(storageErrorCode(thrown.systemCode), thrown.message, { cause: thrown });
-  }
-  if (thrown instanceof StoreOpenFailed || thrown instanceof StoreFailed) {
-    return new RkvError(storageErrorCode(storeErrorCode(thrown)), thrown.message, {
-      cause: thrown,
-    });
-  }
-  if (thrown instanceof UnknownEntryError) {
-    return new RkvError('CONFLICT', thrown.message, { cause: thrown });
-  }
-  return toRkvError(thrown);
+  const code = errorCodeOf(thrown);
+  if (code === null) return toRkvError(thrown);
+  return new RkvError(code, (thrown as Error).message, { cause: thrown });
+}
+
+function errorCodeOf(thrown: unknown): ErrorCode | null {
+  if (thrown instanceof LogCorruption || thrown instanceof LostLogError) return 'CORRUPT';
+  if (thrown instanceof LogMismatch) return 'WRONG_IDENTITY';
+  if (thrown instanceof LogFailure) return storageErrorCode(thrown.systemCode);
+  if (thrown instanceof StoreOpenFailed || thrown instanceof StoreFailed)
+    return storageErrorCode(storeErrorCode(thrown));
+  return thrown instanceof UnknownEntryError ? 'CONFLICT' : null;
 }
 
 /**

@@ -35,7 +35,7 @@ export class LoadRun {
   readonly #target: Target;
   readonly #options: LoadOptions;
   readonly #observe: Observer | null;
-  readonly #keys: KeyChooser;
+  readonly #nextKey: KeyChooser;
   readonly #values: ValueGenerator;
   readonly #prng;
   readonly #writes = createHistogram();
@@ -70,7 +70,7 @@ export class LoadRun {
     this.#nowUs = nowUs;
     this.#lastId = options.lastId;
     this.#prng = createPrng(options.seed);
-    this.#keys = keyChooser(options.distribution, options.keys, createPrng(options.seed + 1));
+    this.#nextKey = keyChooser(options.distribution, options.keys, createPrng(options.seed + 1));
     this.#values = createValueGenerator(options.valueBytes, options.seed + 2, options.runId);
   }
 
@@ -125,7 +125,7 @@ export class LoadRun {
 
   #issue(client: number, intendedUs?: number): void {
     const isRead = this.#prng.below(RATIO_SCALE) < this.#options.reads * RATIO_SCALE;
-    const key = this.#keys.next();
+    const key = this.#nextKey();
     const id = isRead ? 0 : ++this.#lastId;
     const name = keyBytes(key);
     const command: Command = isRead

@@ -10,10 +10,8 @@ export type Distribution = (typeof DISTRIBUTIONS)[number];
 const THETA = 0.99;
 const PRNG_RANGE = 2 ** 30;
 
-export interface KeyChooser {
-  /** A number from 0 to `keys` − 1. */
-  next(): number;
-}
+/** Returns a number from 0 to `keys` − 1. */
+export type KeyChooser = () => number;
 
 function zeta(count: number): number {
   let sum = 0;
@@ -32,22 +30,20 @@ function zipf(keys: number, prng: Prng): KeyChooser {
   const alpha = 1 / (1 - THETA);
   const half = 1 + 0.5 ** THETA;
   const eta = (1 - (2 / keys) ** (1 - THETA)) / (1 - half / zetaN);
-  return {
-    next() {
-      const u = prng.below(PRNG_RANGE) / PRNG_RANGE;
-      const scaled = u * zetaN;
-      if (scaled < 1) return 0;
-      if (scaled < half) return scatter(1, keys);
-      const rank = Math.floor(keys * (eta * u - eta + 1) ** alpha);
-      return scatter(Math.min(rank, keys - 1), keys);
-    },
+  return () => {
+    const u = prng.below(PRNG_RANGE) / PRNG_RANGE;
+    const scaled = u * zetaN;
+    if (scaled < 1) return 0;
+    if (scaled < half) return scatter(1, keys);
+    const rank = Math.floor(keys * (eta * u - eta + 1) ** alpha);
+    return scatter(Math.min(rank, keys - 1), keys);
   };
 }
 
 /** Key selection for the benchmark: uniform or Zipfian. */
 export function keyChooser(distribution: Distribution, keys: number, prng: Prng): KeyChooser {
   if (distribution === 'zipf' && keys > 2) return zipf(keys, prng);
-  return { next: () => prng.below(keys) };
+  return () => prng.below(keys);
 }
 
 /** Keys have a fixed length, as in redis-benchmark. */

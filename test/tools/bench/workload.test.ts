@@ -6,7 +6,7 @@ function counts(distribution: 'uniform' | 'zipf', keys: number, draws: number): 
   const chooser = keyChooser(distribution, keys, createPrng(7));
   const seen = new Array<number>(keys).fill(0);
   for (let i = 0; i < draws; i += 1) {
-    const key = chooser.next();
+    const key = chooser();
     if (!Number.isInteger(key) || key < 0 || key >= keys) throw new Error(`no such key: ${key}`);
     seen[key] = (seen[key] as number) + 1;
   }
