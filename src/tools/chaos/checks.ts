@@ -5,6 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
+import { type PeriodicTask, repeat, systemClock } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { ClusterStatus, ShardStatus, Topology } from '../../common/status.js';
 import type { ReplicaFinding } from './types.js';
@@ -53,37 +54,14 @@ function quarantinedReplicas(status: ClusterStatus): string[] {
   );
 }
 
-/**
- * No injected fault corrupts data, so a quarantined replica is a violation.
- */
-export class QuarantineMonitor {
-  readonly #client: Client;
-  readonly #timer: NodeJS.Timeout;
-  readonly found = new Set<string>();
-  #polling = false;
-
-  constructor(client: Client) {
-    this.#client = client;
-    this.#timer = setInterval(() => void this.#poll(), STATUS_POLL_MS);
-  }
-
-  async #poll(): Promise<void> {
-    if (this.#polling) return;
-    this.#polling = true;
-    try {
-      const status = await this.#client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
-      for (const description of quarantinedReplicas(status)) this.found.add(description);
-    } catch {
-      // Expected under faults; the next poll retries.
-    } finally {
-      this.#polling = false;
-    }
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-}
+/** Adds quarantined replicas to `found`. No injected fault corrupts data, so each is a violation. */
+export const monitorQuarantines = (client: Client, found: Set<string>): PeriodicTask =>
+  repeat(systemClock, async () => {
+    // Failures are expected under faults; the next poll retries.
+    const status = await client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null);
+    for (const description of status ? quarantinedReplicas(status) : []) found.add(description);
+    return STATUS_POLL_MS;
+  });
 
 const POLL_INTERVAL_MS = 100;
 const TIMEOUT_MS = 2_000;

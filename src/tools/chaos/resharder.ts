@@ -76,9 +76,9 @@ const WATCH_TIMEOUT_MS = 500;
 const STOP_TIMEOUT_MS = 10_000;
 
 export interface ReshardCounts {
-  readonly done: number;
+  done: number;
   /** Operations that were rejected, failed or have an unknown outcome. */
-  readonly failed: number;
+  failed: number;
 }
 
 export type Reshards = Readonly<Record<ReshardKind, ReshardCounts>>;
@@ -89,9 +89,9 @@ export class Resharder {
   readonly #admin: Admin;
   readonly #prng: Prng;
   readonly #log: (message: string) => void;
-  readonly #counts = new Map<ReshardKind, { done: number; failed: number }>(
+  readonly counts = Object.fromEntries(
     RESHARD_KINDS.map((kind) => [kind, { done: 0, failed: 0 }]),
-  );
+  ) as Reshards;
   #work: Promise<void> = Promise.resolve();
   /** When to cancel the current job. Infinite until `stop` is called. */
   #deadline = Number.POSITIVE_INFINITY;
@@ -100,10 +100,6 @@ export class Resharder {
     this.#admin = admin;
     this.#prng = createPrng(seed);
     this.#log = log;
-  }
-
-  get counts(): Reshards {
-    return Object.fromEntries(this.#counts) as Reshards;
   }
 
   start(): void {
@@ -118,22 +114,17 @@ export class Resharder {
 
   async #run(): Promise<void> {
     while (this.#deadline === Number.POSITIVE_INFINITY) {
-      const next = await this.#choose();
+      const status = await this.#admin.status().catch(() => null);
+      const next = status && chooseReshard(this.#prng, status);
       if (next !== null) {
         const isDone = await this.#execute(next).catch((error: unknown) => {
           this.#log(`${next.kind}: ${toRkvError(error).message}`);
           return false;
         });
-        const counts = this.#counts.get(next.kind);
-        if (counts !== undefined) counts[isDone ? 'done' : 'failed'] += 1;
+        this.counts[next.kind][isDone ? 'done' : 'failed'] += 1;
       }
       await sleep(PAUSE_MS);
     }
-  }
-
-  async #choose(): Promise<Reshard | null> {
-    const status = await this.#admin.status().catch(() => null);
-    return status === null ? null : chooseReshard(this.#prng, status);
   }
 
   async #execute(next: Reshard): Promise<boolean> {

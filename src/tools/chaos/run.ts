@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { linkSignals, sleepUnlessAborted } from '../../common/abort.js';
-import { systemClock } from '../../common/clock.js';
+import { type PeriodicTask, systemClock } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { FaultKind } from '../../launcher/fault-types.js';
 import {
@@ -26,7 +26,7 @@ import { HistoryChecker, perKeyBudget } from '../verify/linearizability.js';
 import {
   compareReplicas,
   LeaderMonitor,
-  QuarantineMonitor,
+  monitorQuarantines,
   waitForAvailability,
 } from './checks.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
@@ -51,18 +51,11 @@ import { WatchWorkload } from './watchers.js';
 import { Workload } from './workload.js';
 import type { ChaosClient, Via } from './workload-client.js';
 
-interface MutableFaultCounts {
-  injected: number;
-  effective: number;
-  hits: number;
-  readonly nodes: Record<string, number>;
-}
-
 /** Run statistics: operation outcomes, the longest gap without a success, and faults by kind. */
 export class RunStats {
   readonly #outcomes = { ok: 0, refused: 0, unknown: 0 };
   readonly #codes: Record<string, number> = {};
-  readonly #kinds = new Map<FaultKind, MutableFaultCounts>();
+  readonly #kinds = new Map<FaultKind, FaultCounts>();
   #lastOkUs: number;
   #longestUs = 0;
 
@@ -116,16 +109,12 @@ const TRANSACTION_SHARE = 0.1;
 const TRANSACTION_CLIENTS = 6;
 const ORDERING_CLIENTS = 4;
 
-/** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
-async function inspectCluster(
-  cluster: ClusterRef,
-): Promise<{ view: ClusterView } & ClusterCapabilities> {
-  const view = await clusterStatus(cluster);
-  if (view.supervisor === null || view.state !== 'running')
-    throw noClusterError(cluster.home, cluster.name);
-  const { proxied = false, nodes, name } = view;
+/** Rejects with `NO_CLUSTER` unless the cluster is running. */
+async function inspectCluster(cluster: ClusterRef): Promise<ClusterCapabilities> {
+  const { supervisor, state, proxied = false, nodes, name } = await clusterStatus(cluster);
+  if (supervisor === null || state !== 'running') throw noClusterError(cluster.home, cluster.name);
   const inMemory = readRecord(cluster.home, name)?.options.engine === 'memory';
-  return { view, proxied, nodes: nodes.length, inMemory, cluster: name };
+  return { proxied, nodes: nodes.length, inMemory, cluster: name };
 }
 
 export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
@@ -142,7 +131,7 @@ export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
 export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   const { cluster } = request;
   const capabilities = await inspectCluster(cluster);
-  const options: ChaosOptions = {
+  const options: ChaosRequest = {
     ...request,
     rates: resolveRates(request.requestedKinds, request.rates, capabilities),
   };
@@ -154,26 +143,17 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
     const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
     const security = await readClientFiles(view, request.login);
     connections.push(...(await connectAll(view, security, options.timeoutMs)));
+    const clientOptions = { view, security, connections, timeoutMs: options.timeoutMs };
     const clients = options.clients + TRANSACTION_CLIENTS;
-    workloadClients = createWorkloadClients(options.via, {
-      ...options,
-      clients,
-      view,
-      security,
-      connections,
-    });
+    workloadClients = createWorkloadClients(options.via, { ...clientOptions, clients });
     if (options.verify && view.nodes.some(({ addresses }) => addresses.redis !== null))
       orderingClients = Array.from(
         { length: ORDERING_CLIENTS },
         (_, index) =>
           new RedisWorkloadClient(redisAddresses(view), index, options.timeoutMs, security),
       );
-    const report = await new Run(request, options, view, {
-      connections,
-      workloadClients,
-      orderingClients,
-      recorder,
-    }).run();
+    const resources = { connections, workloadClients, orderingClients, recorder };
+    const report = await new Run(options, view, resources).run();
     return { ...report, unrecorded: (await recorder?.end()) ?? null };
   } finally {
     for (const client of [...workloadClients, ...orderingClients]) client.close();
@@ -206,9 +186,7 @@ interface RunResources {
 }
 
 class Run {
-  readonly #request: ChaosRequest;
-  readonly #options: ChaosOptions;
-  readonly #nodes: readonly number[];
+  readonly #options: ChaosRequest;
   readonly #client: Client;
   readonly #workload: Workload;
   readonly #transactions: TransactionWorkload;
@@ -217,30 +195,28 @@ class Run {
   readonly #injector: Injector;
   readonly #resharder: Resharder | null;
   readonly #leaders: LeaderMonitor;
-  readonly #quarantines: QuarantineMonitor;
+  readonly #quarantined = new Set<string>();
+  readonly #quarantines: PeriodicTask;
   readonly #stats: RunStats;
   readonly #checker = new HistoryChecker();
   readonly #recorder: HistoryRecorder | null;
   readonly #beginMs = performance.now();
 
   constructor(
-    request: ChaosRequest,
-    options: ChaosOptions,
+    options: ChaosRequest,
     { nodes }: ClusterView,
     { connections, workloadClients, orderingClients, recorder }: RunResources,
   ) {
-    const { cluster, log } = request;
+    const { cluster, log } = options;
     const nowUs = (): number => this.#nowUs();
-    this.#request = request;
     this.#options = options;
-    this.#nodes = nodes.map(({ id }) => id);
     const client = connections[0];
     if (client === undefined) throw new RkvError('NOT_READY', 'no node is up');
     this.#client = client;
     this.#stats = new RunStats(this.#nowUs(), options.rates.keys());
     this.#recorder = recorder;
     this.#leaders = new LeaderMonitor(() => bestTopology(connections));
-    this.#quarantines = new QuarantineMonitor(client);
+    this.#quarantines = monitorQuarantines(client, this.#quarantined);
     const prefix = `chaos:${randomBytes(4).toString('hex')}:`;
     this.#transactions = new TransactionWorkload({
       clients: workloadClients.slice(options.clients),
@@ -260,7 +236,7 @@ class Run {
     });
     this.#resharder = options.reshard ? new Resharder(client.admin, options.seed, log) : null;
     this.#injector = new Injector({
-      nodes: this.#nodes,
+      nodes: nodes.map(({ id }) => id),
       leaders: () => this.#leaders.leaders,
       inject: (fault) => injectFault(cluster, fault),
       heal: () => healFaults(cluster),
@@ -286,14 +262,10 @@ class Run {
   }
 
   async run(): Promise<Omit<ChaosReport, 'unrecorded'>> {
-    const { signal, cluster } = this.#request;
-    const { seed, durationMs, rates, keep, via } = this.#options;
+    const { signal, cluster, seed, durationMs, rates, keep, via } = this.#options;
+    const workloads = [this.#workload, this.#transactions, this.#ordering];
     try {
-      const work = Promise.all([
-        this.#workload.run(),
-        this.#transactions.run(),
-        this.#ordering.run(),
-      ]);
+      const work = Promise.all(workloads.map((workload) => workload.run()));
       if (this.#options.verify) this.#watchers.start(durationMs);
       this.#resharder?.start();
       await this.#injectFaults(planFaults(seed, durationMs, rates));
@@ -301,9 +273,7 @@ class Run {
       const notServing = await waitForAvailability(this.#client, performance.now() + RECOVERY_MS);
       // The workload runs until here, because recovering under load is the harder case.
       const endUs = this.#nowUs();
-      this.#workload.stop();
-      this.#transactions.stop();
-      this.#ordering.stop();
+      for (const workload of workloads) workload.stop();
       await work;
       const findings = {
         durationMs: Math.round(endUs / 1000),
@@ -324,12 +294,8 @@ class Run {
       const verdict = verification === null ? null : computeVerdict(findings, verification);
       return { ...findings, cluster: cluster.name, via, seed, interrupted, verification, verdict };
     } finally {
-      this.#watchers.stop();
-      this.#leaders.stop();
-      this.#quarantines.stop();
-      this.#workload.stop();
-      this.#transactions.stop();
-      this.#ordering.stop();
+      for (const task of [this.#watchers, this.#leaders, this.#quarantines, ...workloads])
+        task.stop();
       await this.#resharder?.stop();
     }
   }
@@ -339,7 +305,7 @@ class Run {
    * them.
    */
   async #injectFaults(plan: ReturnType<typeof planFaults>): Promise<void> {
-    const wait = linkSignals(this.#request.signal);
+    const wait = linkSignals(this.#options.signal);
     const remainingMs = this.#beginMs + this.#options.durationMs - performance.now();
     const faults = this.#injector.run(plan);
     const injectionFailure = faults.then(() => new Promise<never>(() => undefined));
@@ -353,7 +319,7 @@ class Run {
   }
 
   async #verify(notServing: string | null): Promise<Verification> {
-    const { log, cluster } = this.#request;
+    const { log, cluster } = this.#options;
     // Watchers cannot catch up with an unavailable shard, which would look like lost events.
     const watches =
       notServing === null
@@ -362,18 +328,15 @@ class Run {
     log('waiting for the digests of all replicas');
     const replicas = await compareReplicas(this.#client);
     this.#quarantines.stop();
-    const problems = [...this.#quarantines.found, ...failedNodes(await clusterStatus(cluster))];
+    const problems = [...this.#quarantined, ...failedNodes(await clusterStatus(cluster))];
     log('checking the history');
     const history = checkAll(this.#checker);
     const transactions = this.#transactions.check();
     const ordering = this.#ordering.check();
-    if (problems.length === 0) return { history, transactions, ordering, watches, replicas };
     const mismatches = replicas.kind === 'differ' ? replicas.what : [];
-    const differ: ReplicaFinding = {
-      kind: 'differ',
-      what: [...new Set([...problems, ...mismatches])],
-    };
-    return { history, transactions, ordering, watches, replicas: differ };
+    const what = [...new Set([...problems, ...mismatches])];
+    const finding: ReplicaFinding = problems.length === 0 ? replicas : { kind: 'differ', what };
+    return { history, transactions, ordering, watches, replicas: finding };
   }
 
   async #cleanUp(): Promise<void> {
@@ -383,7 +346,7 @@ class Run {
         await this.#client.mdel(keys.slice(i, i + DELETE_BATCH_SIZE));
       }
     } catch (error) {
-      this.#request.log(`failed to delete the workload's keys: ${toRkvError(error).message}`);
+      this.#options.log(`failed to delete the workload's keys: ${toRkvError(error).message}`);
     }
   }
 }
@@ -393,14 +356,9 @@ class Run {
  * different node.
  */
 function bestTopology(connections: readonly Client[]): Client['topology'] {
-  let best: Client['topology'] = null;
-  for (const { topology } of connections) {
-    if (topology === null) continue;
-    const knownLeaders = (candidate: NonNullable<Client['topology']>): number =>
-      candidate.shards.filter(({ leader }) => leader !== null).length;
-    if (best === null || knownLeaders(topology) > knownLeaders(best)) best = topology;
-  }
-  return best;
+  const knownLeaders = ({ topology }: Client): number =>
+    topology?.shards.filter(({ leader }) => leader !== null).length ?? -1;
+  return connections.toSorted((a, b) => knownLeaders(b) - knownLeaders(a))[0]?.topology ?? null;
 }
 
 /** No injected fault should cause a fatal error, so a failed node is a violation. */

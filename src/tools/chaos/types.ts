@@ -48,11 +48,11 @@ export interface OperationCounts extends Readonly<Record<HistoryResult, number>>
 }
 
 export interface FaultCounts {
-  readonly injected: number;
-  readonly effective: number;
-  readonly hits: number;
+  injected: number;
+  effective: number;
+  hits: number;
   /** How often each node was targeted. */
-  readonly nodes: Readonly<Record<string, number>>;
+  readonly nodes: Record<string, number>;
 }
 
 /** Measurements of a finished run; input to `computeVerdict`. */
