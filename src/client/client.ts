@@ -92,7 +92,6 @@ class AbortListeners {
   }
 }
 
-const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_PAGE_SIZE = 1000;
 
 /** Shrinks the page so that it cannot exceed `limit`. Throws `USAGE` for an invalid size. */
@@ -123,12 +122,8 @@ export class Client {
     this.#dispatcher = dispatcher;
     this.#database = options.database ?? 0;
     setMaxListeners(0, this.#closed.signal);
-    this.#watches = new WatchClient(
-      dispatcher,
-      options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-      this.#closed.signal,
-    );
-    this.admin = new AdminClient(dispatcher, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    this.#watches = new WatchClient(dispatcher, this.#closed.signal);
+    this.admin = new AdminClient(dispatcher, dispatcher.timeoutMs);
   }
 
   /** The latest nodes, shards and leaders pushed by the cluster. */
@@ -176,7 +171,7 @@ export class Client {
 
   #execute(command: Command, options: CallOptions): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      const { signal, timeoutMs, read } = options;
+      const { signal } = options;
       if (signal?.aborted) {
         reject(new RkvError('CANCELLED', 'the call was aborted', { cause: signal.reason }));
         return;
@@ -189,10 +184,7 @@ export class Client {
           if (result instanceof RkvError) reject(result);
           else resolve(result);
         },
-        {
-          ...(timeoutMs === undefined ? {} : { timeoutMs }),
-          ...(read === undefined ? {} : { read }),
-        },
+        options,
       );
       if (signal === undefined || pending === null) return;
       unwatch = this.#abortListeners.watch(signal, () =>

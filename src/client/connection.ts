@@ -26,10 +26,11 @@ import {
   readServerFrame,
   type ServerFrameHandler,
 } from '../rpc/codec/client/response.js';
-import { WireError } from '../rpc/codec/wire.js';
+import { passThrough, WireError } from '../rpc/codec/wire.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../rpc/grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { PendingRequest } from './pending-request.js';
+import type { ClientSession } from './session.js';
 import { setIoTimeout } from './timers.js';
 
 export interface ChannelSecurity {
@@ -40,10 +41,8 @@ export interface ChannelSecurity {
 
 /** Session state and event callbacks provided by the dispatcher. */
 export interface ConnectionOwner extends ChannelSecurity {
-  readonly session: string;
+  readonly session: ClientSession;
   readonly clock: Clock;
-  /** The ack watermark that is safe to send with this timestamp. */
-  ackWatermarkAt(time: EpochMs): number;
   /** The estimated current cluster time, used to timestamp first attempts. */
   clusterTime(): EpochMs;
   onReady(connection: Connection): void;
@@ -108,8 +107,6 @@ export function describeConnectionError(details: string): string {
   return findTlsError(details) ?? details;
 }
 
-const identity = (bytes: Buffer): Buffer => bytes;
-
 export class Connection implements ServerFrameHandler {
   readonly address: string;
   ready = false;
@@ -137,8 +134,8 @@ export class Connection implements ServerFrameHandler {
     this.#channel = openChannel(address, owner);
     this.#call = this.#channel.makeBidiStreamRequest(
       KV_SESSION_PATH,
-      identity,
-      identity,
+      passThrough,
+      passThrough,
       new Metadata(),
       {},
     );
@@ -148,12 +145,12 @@ export class Connection implements ServerFrameHandler {
       const [trailer] = error.metadata?.get(ERROR_TRAILER) ?? [];
       if (error.code === status.UNAUTHENTICATED && Buffer.isBuffer(trailer))
         this.loginError = decodeError(trailer);
-      this.#fail(describeConnectionError(error.details));
+      this.close(describeConnectionError(error.details));
     });
-    this.#call.on('end', () => this.#fail('the node ended the stream'));
+    this.#call.on('end', () => this.close('the node ended the stream'));
     this.#connectTimer = setIoTimeout(owner.clock, connectMs, () => {
       this.connectTimedOut = true;
-      this.#fail('connection timed out');
+      this.close('connection timed out');
     });
   }
 
@@ -203,7 +200,7 @@ export class Connection implements ServerFrameHandler {
     const owner = this.#owner;
     const now = owner.clock.monotonic();
     const time = owner.clusterTime();
-    const ackWatermark = owner.ackWatermarkAt(time);
+    const ackWatermark = owner.session.ackWatermarkAt(time);
     for (const pending of frame) {
       pending.id = this.#nextId++;
       pending.timeoutMs = serverTimeoutMs(pending, pending.deadline - now);
@@ -219,7 +216,7 @@ export class Connection implements ServerFrameHandler {
       pending.attempts++;
       this.#inFlight.set(pending.id, pending);
     }
-    if (!this.#call.write(encodeClientFrame(owner.session, frame))) this.#blocked = true;
+    if (!this.#call.write(encodeClientFrame(owner.session.id, frame))) this.#blocked = true;
   }
 
   #onDrain(): void {
@@ -232,7 +229,7 @@ export class Connection implements ServerFrameHandler {
       readServerFrame(frame, this);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#fail(`the node sent a malformed frame: ${error.message}`);
+      this.close(`the node sent a malformed frame: ${error.message}`);
     }
     // Fewer requests are in flight now, so a delayed batch may be ready to send.
     if (this.#queue.length > 0) this.#schedule();
@@ -264,10 +261,6 @@ export class Connection implements ServerFrameHandler {
   }
 
   close(reason: string): void {
-    this.#fail(reason);
-  }
-
-  #fail(reason: string): void {
     if (this.broken) return;
     this.broken = true;
     this.ready = false;

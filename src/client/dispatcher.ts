@@ -62,9 +62,10 @@ export class Dispatcher implements ConnectionOwner {
   readonly routingTable = new RoutingTable();
   readonly tls: TlsDialOptions | undefined;
   readonly interceptors: Interceptor[];
-  readonly #clientSession = new ClientSession();
+  readonly session = new ClientSession();
+  /** The default timeout of calls, in milliseconds. */
+  readonly timeoutMs: number;
   readonly #pool: ConnectionPool;
-  readonly #timeoutMs: number;
   readonly #hasOwnTimeout: boolean;
   readonly #read: ReadMode;
   readonly #maxPending: number;
@@ -84,7 +85,7 @@ export class Dispatcher implements ConnectionOwner {
 
   constructor(options: ConnectOptions) {
     this.clock = options.clock ?? systemClock;
-    this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#hasOwnTimeout = options.timeoutMs !== undefined;
     this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
@@ -96,11 +97,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#retries = new RetryQueue(this.clock, (pending) => this.#route(pending));
     this.#deadlines = new DeadlineTimer(this.clock, (now) => this.#onDeadline(now));
     this.#pool = new ConnectionPool(this.#endpoints, this.routingTable, this);
-    validateTimeout(this.#timeoutMs);
-  }
-
-  get session(): string {
-    return this.#clientSession.id;
+    validateTimeout(this.timeoutMs);
   }
 
   /** Known node addresses, connected ones first. */
@@ -108,16 +105,12 @@ export class Dispatcher implements ConnectionOwner {
     return this.#pool.addresses;
   }
 
-  ackWatermarkAt(time: EpochMs): number {
-    return this.#clientSession.ackWatermarkAt(time);
-  }
-
   clusterTime(): EpochMs {
     return Math.floor(this.#clockOffset + this.clock.monotonic()) as EpochMs;
   }
 
   /** Resolves when any endpoint responds. Rejects with `UNREACHABLE` if all fail or time out. */
-  connect(timeoutMs = this.#timeoutMs): Promise<void> {
+  connect(timeoutMs = this.timeoutMs): Promise<void> {
     return new Promise((resolve, reject) => {
       let tried = 0;
       let failed = 0;
@@ -147,7 +140,7 @@ export class Dispatcher implements ConnectionOwner {
 
   /** Like `connect`, but keeps retrying unreachable endpoints until the timeout. */
   async connectWhenReady(): Promise<void> {
-    const deadline = this.clock.monotonic() + this.#timeoutMs;
+    const deadline = this.clock.monotonic() + this.timeoutMs;
     while (!this.#pool.anyReady) {
       await this.connect(Math.max(1, deadline - this.clock.monotonic())).catch(
         (error: RkvError) => {
@@ -185,7 +178,7 @@ export class Dispatcher implements ConnectionOwner {
       this.clock.defer(() => done(rejection));
       return null;
     }
-    const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
+    const timeoutMs = options.timeoutMs ?? this.timeoutMs;
     validateTimeout(timeoutMs);
     const read = options.read === undefined ? this.#read : normalizeReadMode(options.read);
     const pending = new PendingRequest({
@@ -193,7 +186,7 @@ export class Dispatcher implements ConnectionOwner {
       read,
       bucket: routingBucket(command),
       bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
-      sequence: KNOWN_READS.has(command.name) ? 0 : this.#clientSession.nextSequence(),
+      sequence: KNOWN_READS.has(command.name) ? 0 : this.session.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
       hasOwnTimeout: this.#hasOwnTimeout || options.timeoutMs !== undefined,
       done,
@@ -335,7 +328,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#activeBytes -= pending.bytes;
     if (pending.isWrite) {
       const wasRejected = response instanceof RkvError && response.kind === 'refused';
-      this.#clientSession.complete(pending.sequence, wasRejected ? null : pending.firstAttemptAt);
+      this.session.complete(pending.sequence, wasRejected ? null : pending.firstAttemptAt);
     }
     pending.done(response);
   }

@@ -1,5 +1,6 @@
 /** The standard gRPC health check, which needs no credentials. */
 import { RkvError } from '../common/errors.js';
+import { passThrough } from '../rpc/codec/wire.js';
 import { openChannel } from './connection.js';
 import { resolveTls } from './security.js';
 import type { ConnectOptions } from './types.js';
@@ -14,11 +15,10 @@ export async function waitUntilHealthy(
   timeoutMs: number,
 ): Promise<void> {
   const channel = openChannel(endpoint, { tls: resolveTls(tls) });
-  const identity = (bytes: Buffer) => bytes;
   const updates = channel.makeServerStreamRequest(
     '/grpc.health.v1.Health/Watch',
-    identity,
-    identity,
+    passThrough,
+    passThrough,
     Buffer.alloc(0),
     { deadline: Date.now() + timeoutMs },
   );

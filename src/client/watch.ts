@@ -62,15 +62,12 @@ function toStreamError(error: ServiceError, address: string): RkvError {
 
 export class WatchClient {
   readonly #dispatcher: Dispatcher;
-  readonly #timeoutMs: number;
   readonly #closed: AbortSignal;
   /** The channels on which new streams may start. */
   readonly #channels = new Set<SharedChannel>();
 
-  /** @param timeoutMs - How long to retry a watch that has never been established. */
-  constructor(dispatcher: Dispatcher, timeoutMs: number, closed: AbortSignal) {
+  constructor(dispatcher: Dispatcher, closed: AbortSignal) {
     this.#dispatcher = dispatcher;
-    this.#timeoutMs = timeoutMs;
     this.#closed = closed;
   }
 
@@ -87,7 +84,8 @@ export class WatchClient {
     const stop = linkSignals(this.#closed, options.signal);
     const { signal } = stop;
     const tried = new Set<string>();
-    const startDeadline = clock.monotonic() + this.#timeoutMs;
+    // A watch that has never been established is retried only for this long.
+    const startDeadline = clock.monotonic() + this.#dispatcher.timeoutMs;
     let token: string | undefined;
     try {
       for (let failures = 0; !signal.aborted; failures++) {

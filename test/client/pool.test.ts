@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ConnectionOwner } from '../../src/client/connection.js';
 import { ConnectionPool } from '../../src/client/pool.js';
 import { RoutingTable } from '../../src/client/routing-table.js';
+import { ClientSession } from '../../src/client/session.js';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
@@ -49,9 +50,8 @@ describe('connection pool', () => {
     const clock = manualClock();
     const broken: string[] = [];
     const owner: ConnectionOwner = {
-      session: '',
+      session: new ClientSession(),
       clock,
-      ackWatermarkAt: () => 1,
       clusterTime: () => clock.wall(),
       onReady: () => undefined,
       onTopology: () => undefined,

@@ -7,6 +7,7 @@ import { connect } from '../../src/client/connect.js';
 import { openChannel } from '../../src/client/connection.js';
 import { Dispatcher } from '../../src/client/dispatcher.js';
 import { loginInterceptors } from '../../src/client/security.js';
+import { ClientSession } from '../../src/client/session.js';
 import type { Grants } from '../../src/common/users.js';
 import { startNode } from '../../src/embedded.js';
 import { GRPC_RULES, HTTP_RULES } from '../../src/server/auth/rules.js';
@@ -192,9 +193,7 @@ it('applies command rules in every API', async () => {
 
 it("does not replay the replies of another user's session", async () => {
   class FixedSession extends Dispatcher {
-    override get session() {
-      return 'sixteen byte id!';
-    }
+    override readonly session = Object.assign(new ClientSession(), { id: 'sixteen byte id!' });
   }
   const increment = (user: string) =>
     new Promise((done) =>

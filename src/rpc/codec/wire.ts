@@ -37,6 +37,9 @@ interface GeneratedWriter {
 /** protobufjs returns a Buffer on Node.js, although it is typed as Uint8Array. */
 export const finish = (writer: GeneratedWriter): Buffer => writer.finish() as Buffer;
 
+/** The gRPC serializer and deserializer of messages that the caller encodes and decodes itself. */
+export const passThrough = (bytes: Buffer): Buffer => bytes;
+
 /** Runs a decoder and converts any exception to a `WireError`. */
 export function parse<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
   try {

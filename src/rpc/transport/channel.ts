@@ -17,6 +17,7 @@ import {
 import { listenError } from '../../common/errors.js';
 import { type Listener, listen, plaintext } from '../../common/listener.js';
 import { joinCodec } from '../codec/peer-codec.js';
+import { passThrough } from '../codec/wire.js';
 import { createInjector } from '../grpc-injector.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
@@ -40,8 +41,6 @@ export const JOIN_PATH = '/rkv.peer.Peer/Join';
 const MAX_CLIENT_MESSAGE_BYTES = 64 * 1024;
 /** Per connection. Three are in use; the rest is headroom for streams that are closing. */
 const MAX_STREAMS = 16;
-
-const passThrough = (bytes: Buffer): Buffer => bytes;
 
 function commonOptions(limits: TransportLimits): ChannelOptions {
   return {

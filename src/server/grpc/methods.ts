@@ -3,7 +3,7 @@ import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } fro
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { Reader } from '../../rpc/codec/generated/runtime.js';
-import { finish } from '../../rpc/codec/wire.js';
+import { finish, passThrough } from '../../rpc/codec/wire.js';
 import type { Caller } from '../auth/caller.js';
 import { MAX_BATCH_KEYS } from '../kv-service.js';
 import type { RequestScheduler } from '../scheduler.js';
@@ -61,8 +61,6 @@ class BoundedReader extends Reader {
   }
 }
 
-const identity = (bytes: Buffer): Buffer => bytes;
-
 /** Runs inside the handler, because gRPC would report a malformed request as an internal error. */
 function decode<Request>({ path, request }: Method<Request, never>, bytes: Buffer): Request {
   try {
@@ -105,7 +103,7 @@ export class MethodRegistry {
         freeRequest();
       }
     };
-    this.#server.register(spec.path, handle, identity, identity, 'unary');
+    this.#server.register(spec.path, handle, passThrough, passThrough, 'unary');
   }
 
   /** Pulls the next message only after sending the last. `ended` aborts when the call is over. */
@@ -142,7 +140,7 @@ export class MethodRegistry {
         if (!call.destroyed) call.emit('error', toGrpcStatus(thrown));
       }
     };
-    this.#server.register(spec.path, handle, identity, identity, 'serverStream');
+    this.#server.register(spec.path, handle, passThrough, passThrough, 'serverStream');
   }
 
   #timeout(deadline: Date | number): Timeout {

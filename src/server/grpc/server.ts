@@ -1,11 +1,12 @@
 /** The gRPC server: the Kv and Admin services, health and reflection. */
-import { type MethodDefinition, Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { withPort } from '../../common/address.js';
 import { type Clock, pollUntil } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import { listenForClients, plaintext } from '../../common/listener.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
+import { passThrough } from '../../rpc/codec/wire.js';
 import { createInjector } from '../../rpc/grpc-injector.js';
 import { parseBasicAuth } from '../auth/access-control.js';
 import { addAdminMethods } from './admin-service.js';
@@ -24,21 +25,6 @@ import {
 } from './types.js';
 
 type SessionCall = ServerDuplexStream<Buffer, Buffer>;
-
-const identity = (bytes: Buffer): Buffer => bytes;
-
-/**
- * Frames are decoded by `SessionStream`, so a malformed one is not mistaken for a transport error.
- */
-const SESSION_METHOD: MethodDefinition<Buffer, Buffer> = {
-  path: KV_SESSION_PATH,
-  requestStream: true,
-  responseStream: true,
-  requestSerialize: identity,
-  requestDeserialize: identity,
-  responseSerialize: identity,
-  responseDeserialize: identity,
-};
 
 /** Interval between keepalive pings to an idle client. */
 const KEEPALIVE_MS = 10_000;
@@ -127,10 +113,9 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     'grpc.keepalive_time_ms': KEEPALIVE_MS,
     'grpc.keepalive_timeout_ms': KEEPALIVE_MS,
   });
-  server.addService(
-    { session: SESSION_METHOD },
-    { session: (call: SessionCall) => sessions.accept(call) },
-  );
+  // Frames are decoded by `SessionStream`, so a malformed one is not mistaken for a transport error.
+  const accept = (call: SessionCall) => sessions.accept(call);
+  server.register(KV_SESSION_PATH, accept, passThrough, passThrough, 'bidi');
   const methods = new MethodRegistry(server, limits, options.scheduler);
   addKvMethods(methods, options.kv);
   methods.serverStream(WATCH_METHOD, (request, _timeout, ended, caller) =>
