@@ -334,7 +334,7 @@ async function serverDeps({ router }: FakeServer) {
     router,
     clock: systemClock,
     logger: quiet,
-    node: {} as never,
+    node: { sentinel: { onChange: () => undefined } } as never,
     debugCommand: false,
   };
 }
