@@ -73,7 +73,7 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: [
       ...['client|help', 'cluster|help', 'command|help', 'config|help', 'latency|help'],
       ...['memory|help', 'module|help', 'object|help', 'slowlog|help'],
-      ...['pubsub|help', 'script|help', 'xgroup|help', 'xinfo|help'],
+      ...['function|help', 'pubsub|help', 'script|help', 'xgroup|help', 'xinfo|help'],
     ],
     description: 'Lists the subcommands that rkv supports, with different wording.',
     covers: ({ ours, theirs }) => heading(ours) === heading(theirs),

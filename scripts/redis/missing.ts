@@ -4,10 +4,6 @@
  */
 export const MISSING: readonly { commands: readonly string[]; reason: string }[] = [
   {
-    commands: ['fcall', 'fcall_ro', 'function'],
-    reason: 'Function libraries are not implemented. Use SCRIPT LOAD, which is durable in rkv.',
-  },
-  {
     commands: ['acl|load'],
     reason: 'Users are stored in the cluster, not in a file.',
   },

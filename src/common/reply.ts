@@ -45,10 +45,16 @@ export interface AggregateReply {
 }
 
 /** A pub/sub message for a channel or a shard channel. */
-export type ChannelMessage = readonly [
-  kind: 'channel' | 'shard',
-  channel: Uint8Array,
-  payload: Uint8Array,
+export type ChannelMessage =
+  | readonly [kind: 'channel' | 'shard', channel: Uint8Array, payload: Uint8Array]
+  | readonly [kind: 'shard', channel: Uint8Array, command: Uint8Array, wasDenied: boolean];
+
+/** Reports that a script has called an admin command. It goes to the audit log, not to subscribers. */
+export const auditMessage = (command: string, denied: string | null): ChannelMessage => [
+  'shard',
+  bulk('__rkv@audit__'),
+  bulk(command),
+  denied !== null,
 ];
 
 /** The keys that a request with `reportsKeys` has used. It travels among the result's messages. */

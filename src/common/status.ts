@@ -146,7 +146,7 @@ export interface LongCommandStatus {
   /** Replaces `key` if that is not valid UTF-8. */
   readonly keyBase64?: string;
   readonly user: string;
-  /** The SHA-1 digest of its first script, or null if it has none. */
+  /** Its first script's SHA-1 digest or, for a function, `name()`. Null if it has neither. */
   readonly script: string | null;
   /** A `queued` command holds no locks, and a `committing` one cannot be canceled. */
   readonly phase: 'queued' | 'running' | 'staging' | 'committing';

@@ -17,7 +17,7 @@ import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spe
 import { findSpec } from './commands/table.js';
 import { decodeExec, EXEC, type Watched } from './commands/transaction.js';
 import { CommandError, wrongArity } from './txn/errors.js';
-import type { ScriptIdentity } from './txn/txn.js';
+import type { FunctionLibrary, ScriptIdentity } from './txn/txn.js';
 
 export type Request = GroupMember | GroupRequest;
 export type GroupMember = CommandRequest | BatchRequest | OnceRequest;
@@ -46,6 +46,11 @@ export interface CommandRequest extends Command, Summary {
   readonly spec: CommandSpec;
   /** The positions of its keys in `args`. */
   readonly keyIndexes: readonly number[];
+  /**
+   * For FCALL, set by the script cache: the function's library, or null if there is no such function.
+   * If undefined, the handler reads the store.
+   */
+  readonly library?: FunctionLibrary | null | undefined;
 }
 
 /** Requests that run atomically and in order, unless a watched key has changed. Replies with an array. */

@@ -191,6 +191,21 @@ it('applies command rules in every API', async () => {
   await admin.admin.users.remove('ruled');
 });
 
+it("runs a function with its caller's permissions, and protects libraries", async () => {
+  const code = `#!lua name=acl
+    redis.register_function('peek', function(keys) return redis.call('get', keys[1]) end)`;
+  await admin.execute(command('function', 'load', code));
+  const client = await redis('app', 1);
+  expect(await client.call('FCALL', 'peek', '1', 'app:s1')).toBe('v');
+  for (const denied of [
+    ['FCALL', 'peek', '1', 'secret'],
+    ['FUNCTION', 'LOAD', 'REPLACE', code],
+    ['FUNCTION', 'DELETE', 'acl'],
+    ['FUNCTION', 'FLUSH'],
+  ])
+    expect(await client.call(...denied)).toMatch(/^-NOPERM/);
+});
+
 it("does not replay the replies of another user's session", async () => {
   class FixedSession extends Dispatcher {
     override readonly session = Object.assign(new ClientSession(), { id: 'sixteen byte id!' });

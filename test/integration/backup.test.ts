@@ -125,7 +125,7 @@ it('reports an unfinished restore, and discards it on request', async () => {
   expect(await redis.keys('*')).toEqual([]);
 });
 
-it('restores all types, TTLs and scripts when it is rerun after a crash', async () => {
+it('restores all types, TTLs, scripts and functions when it is rerun after a crash', async () => {
   const from = redisOf(source, 15);
   await from.set('string', Buffer.from([0, 255]), 'EX', 3600);
   await from.hset('hash', 'z', 0, 'a', 1, 'b', 2);
@@ -146,6 +146,12 @@ it('restores all types, TTLs and scripts when it is rerun after a crash', async 
     .expire('bitmap', 3600)
     .exec();
   const sha = await from.script('LOAD', 'return 42');
+  // Together they span several chunks.
+  const libraries = ['one', 'two', 'three'];
+  for (const name of libraries) {
+    const code = `#!lua name=${name}\nredis.register_function('${name}', function() return '${name}' end) --`;
+    await from.function('LOAD', code.padEnd(200_000, 'x'));
+  }
   const create = ['backup', 'create', 'all', '--cluster', source.name];
   const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
   expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 3);
@@ -167,6 +173,7 @@ it('restores all types, TTLs and scripts when it is rerun after a crash', async 
   expect([await to.strlen('bitmap'), await to.bitpos('bitmap', 1)]).toEqual([1e8 + 1, 4e8]);
   expect(await to.pexpiretime('bitmap')).toBe(await from.pexpiretime('bitmap'));
   expect(await to.evalsha(String(sha), 0)).toBe(42);
+  for (const name of libraries) expect(await to.fcall(name, 0)).toBe(name);
   expect(((await to.call('rkv.get', 'string')) as number[])[1]).toBeGreaterThan(revision);
   await from.del('list', 'long');
 });

@@ -126,6 +126,37 @@ it("cancels a script that waits for another's lock, and leaves the other running
   expect(await holder).toContain('SCRIPT KILL');
 });
 
+it('shows and kills a runaway function through another node', async () => {
+  const ann = redis(1, 'ann');
+  const code = `redis.register_function('spin', function(KEYS) ${RUNAWAY} end)`;
+  await ann.function('LOAD', `#!lua name=runaway\n${code}`);
+  const reply = redis(2, 'ann').fcall('spin', 1, 'spun').catch(String);
+  await waitForCommands(1, 1);
+  expect(((await ann.function('STATS')) as unknown[])[1]).toEqual([
+    'name',
+    'spin',
+    'command',
+    ['fcall', 'spin'],
+    'duration_ms',
+    expect.any(Number),
+  ]);
+  await expect(ann.script('KILL')).rejects.toThrow('NOTBUSY');
+  await expect(redis(1, 'bob').function('KILL')).rejects.toThrow('NOTBUSY');
+  expect(await ann.function('KILL')).toBe('OK');
+  expect(await reply).toContain('Script killed by user');
+  expect(await ann.exists('spun')).toBe(0);
+});
+
+it('audits the FLUSHDB of a script, and its denial', async () => {
+  const script = "redis.call('set', KEYS[1], 1) return redis.call('flushdb')";
+  await expect(redis(2, 'bob').eval(script, 1, 'k')).rejects.toThrow('NOPERM');
+  expect(await redis(2, 'admin').eval(script, 1, 'k')).toBe('OK');
+  await waitFor('the audit log entries', async () => {
+    const log = await readFile(cluster.nodes[1]!.log, 'utf8');
+    return /"user":"admin".*"flushdb"/.test(log) && /"user":"bob".*"flushdb".*denied/.test(log);
+  });
+});
+
 it('reports a node that is down', async () => {
   await cluster.rkv('cluster', 'kill', '3');
   expect((await list()).unreachable).toEqual([3]);

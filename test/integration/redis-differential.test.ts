@@ -249,9 +249,9 @@ describe.skipIf(!REDIS_SERVER)(
 
     it('reports the same arity, flags, keys and categories', async () => {
       // ASKING, WAIT and WAITAOF follow later Redis versions, and subcommands often differ.
-      // The flags of EVAL decide how rkv routes it.
+      // The flags of EVAL and FCALL decide how rkv routes them.
       const names = [...ALL_SPECS.keys()].filter(
-        (name) => !/\||^(asking|wait|waitaof|eval.*)$/.test(name),
+        (name) => !/\||^(asking|wait|waitaof|eval.*|fcall.*)$/.test(name),
       );
       const [ours, theirs] = [
         await fetchCommandInfo(singleNode.redis, names),

@@ -3,6 +3,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { MAX_KEYS } from '../../src/cluster/coordinator/read-phase.js';
+import { command, plain } from '../kv/support/memory-keyspace.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, spreadLeaders } from './writers.js';
 
@@ -108,10 +109,84 @@ it('lists keys atomically with the writes that depend on them', async () => {
 
 it.each([
   ['SCRIPT HELP', 'LOAD'],
+  ['FUNCTION HELP', 'RESTORE'],
   ['XGROUP HELP', 'SETID'],
   ['XINFO HELP', 'GROUPS'],
 ])('%s lists the subcommands', async (line, subcommand) => {
   expect(String(await first.call(...(line.split(' ') as [string])))).toContain(subcommand);
+});
+
+const library = (name: string, body: string): string =>
+  `#!lua name=${name}\nlocal calls = 0 redis.register_function('${name}', function(keys, args) ${body} end)`;
+
+it('shows every node a change of a library or a SCRIPT FLUSH once it is acknowledged', async () => {
+  const nodes = [first, second, connectRedis(2)];
+  const callAll = (...[name, ...args]: [string, ...string[]]) =>
+    Promise.all(nodes.map((redis, i) => redis.call(name, ...args, 1, KEYS[i]!).catch(String)));
+  for (let version = 0; version < 9; version++) {
+    await nodes[version % 3]!.function('LOAD', 'REPLACE', library('version', `return ${version}`));
+    expect(await callAll('FCALL', 'version')).toEqual(Array(3).fill(version));
+  }
+  await second.function('DELETE', 'version');
+  for (const reply of await callAll('FCALL', 'version')) expect(reply).toMatch(/not found/);
+  const sha = (await first.script('LOAD', 'return 1')) as string;
+  expect(await callAll('EVALSHA', sha)).toEqual([1, 1, 1]);
+  await first.script('FLUSH');
+  for (const reply of await callAll('EVALSHA', sha)) expect(reply).toMatch(/NOSCRIPT/);
+});
+
+it('runs a function across shards, in MULTI, as a long command and through gRPC', async () => {
+  const body = `calls = calls + 1
+    for i = 1, tonumber(args[1]) do end
+    for _, key in ipairs{'a', 'b', 'c', 'd'} do redis.call('incrby', key, calls) end
+    return redis.call('get', keys[1])`;
+  await first.del(KEYS);
+  const loaded = first.multi().function('LOAD', library('bump', body)).fcall('bump', 1, 'a', 0);
+  expect(await loaded.exec()).toEqual([
+    [null, 'bump'],
+    [null, '1'],
+  ]);
+  const replies = await second.multi().fcall('bump', 1, 'b', 0).fcall('bump', 1, 'c', 0).exec();
+  expect(replies).toEqual(['2', '3'].map((reply) => [null, reply]));
+  expect(await second.fcall('bump', 1, 'd', 5e6)).toBe('4');
+  expect(plain(await client.execute(command('fcall', 'bump', 1, 'a', 0)))).toBe('5');
+  const listed = await client.execute(
+    command('function', 'list', 'libraryname', 'bump', 'withcode'),
+  );
+  expect((plain(listed) as unknown[][])[0]?.at(-1)).toBe(library('bump', body));
+});
+
+it('lets a cluster client send a change of the libraries to every node', async () => {
+  const nodes = cluster.nodes.map(
+    ({ addresses }) => new Redis(`redis://${addresses.redisCluster}`),
+  );
+  connections.push(...nodes);
+  const code = library('shared', 'return 1');
+  for (const redis of nodes) expect(await redis.function('LOAD', code)).toBe('shared');
+  await expect(first.function('LOAD', code)).rejects.toThrow('already exists');
+  await expect(nodes[0]!.function('LOAD', `${code} `)).rejects.toThrow('already exists');
+  const payload = await first.functionBuffer('DUMP');
+  for (const redis of nodes) expect(await redis.function('RESTORE', payload)).toBe('OK');
+  for (const redis of nodes) expect(await redis.function('DELETE', 'shared')).toBe('OK');
+});
+
+it('tells a script how many subscribers a message has, and sends it once', async () => {
+  const received: string[] = [];
+  const [byName, byPattern, byShard] = [connectRedis(1), connectRedis(2), connectRedis(2)];
+  byName.on('message', (_, message) => received.push(message));
+  await Promise.all([
+    byName.subscribe('news'),
+    byPattern.psubscribe('n*'),
+    byShard.ssubscribe('news'),
+  ]);
+  const script = `for i = 1, tonumber(ARGV[1]) do end
+    redis.call('set', KEYS[1], redis.call('publish', 'news', ARGV[1]))
+    return {redis.call('get', KEYS[1]), redis.call('spublish', 'news', 'm'), redis.call('publish', 'other', 'm')}`;
+  for (const loops of [0, 5e6])
+    expect(await first.eval(script, 1, 'a', loops)).toEqual(['2', 1, 0]);
+  await first.publish('news', 'end');
+  await waitFor('the last message', () => received.includes('end'));
+  expect(received).toEqual(['0', '5000000', 'end']);
 });
 
 it('pages through a stream in the key viewer', async () => {
@@ -134,10 +209,11 @@ it('pages through a stream in the key viewer', async () => {
   expect(await page('101-0')).toMatchObject({ contents: { elements: [cells], cursor: null } });
 });
 
-it('keeps loaded scripts, stream entries and pending entries when every node is killed', async () => {
+it('keeps loaded scripts, functions, stream entries and pending entries when every node is killed', async () => {
   const consume = `redis.call('incr', KEYS[1] .. ':calls')
     return redis.call('xreadgroup', 'group', 'g', 'c', 'count', 1, 'streams', KEYS[1], '>')`;
   const sha = (await first.script('LOAD', consume)) as string;
+  await first.function('LOAD', library('durable', 'return 7'));
   await first.flushall();
   expect(await first.dbsize()).toBe(0);
   await first.xgroup('CREATE', '{a}s', 'g', 0, 'MKSTREAM');
@@ -149,6 +225,7 @@ it('keeps loaded scripts, stream entries and pending entries when every node is 
   expect(await second.evalsha(sha, 1, '{a}s')).toEqual([['{a}s', [['2-0', ['f', 'v']]]]]);
   expect(await second.get('{a}s:calls')).toBe('2');
   expect(await second.xpending('{a}s', 'g')).toEqual([2, '1-0', '2-0', [['c', '2']]]);
+  expect(await second.fcall('durable', 1, 'b')).toBe(7);
   await second.script('FLUSH');
   await expect(second.evalsha(sha, 1, '{a}s')).rejects.toThrow(/^NOSCRIPT/);
 });

@@ -13,6 +13,7 @@ import { type GroupId, META_GROUP, type MonoMs } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
 import type { RouteResult } from '../../kv/routing.js';
+import { isFunctionStore } from '../../kv/scripting/function-store.js';
 import { isScriptStore } from '../../kv/scripting/script-store.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { WritePause } from '../../raftstore/replica/write-queue.js';
@@ -219,7 +220,7 @@ async function* addElements(view: KeyView, group: GroupId, key: StoredKey, chunk
 }
 
 const isBackedUp = (key: StoredKey): boolean =>
-  key.database !== PROBE_DATABASE || isScriptStore(key);
+  key.database !== PROBE_DATABASE || isScriptStore(key) || isFunctionStore(key);
 
 async function* bucketChunks(view: KeyView, group: GroupId, bucket: number) {
   const chunk = new ChunkBuilder(bucket);

@@ -8,10 +8,11 @@ import { isUnfinished, type RestoreState, type StartRestoreRequest } from '../..
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs, Revision } from '../../common/ids.js';
 import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE } from '../../common/limits.js';
-import { type Reply, unwrapReply } from '../../common/reply.js';
+import { bulk, type Reply, unwrapReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
+import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
 import { STRING } from '../../kv/txn/txn.js';
 import { VALUE_TYPES } from '../../kv/types/registry.js';
@@ -43,7 +44,8 @@ const isSupported = (key: BackupKey): boolean =>
   (key.stringLength === null || key.type === STRING) &&
   (key.database <= MAX_USER_DATABASE ||
     key.database === IDEMPOTENCY_DATABASE ||
-    isScriptStore(key));
+    isScriptStore(key) ||
+    isFunctionStore(key));
 
 function validate({ backupId, revision, wallOffsetMs }: StartRestoreRequest): void {
   if (!/^[0-9a-f]{1,64}$/.test(backupId) || !Number.isSafeInteger(wallOffsetMs))
@@ -102,6 +104,14 @@ export class RestoreService {
     await Promise.all(
       storedScripts(keys.find(isScriptStore)?.elements ?? []).map(({ owner, source }) =>
         this.#run({ name: 'script|load', database: 0, args: [source] }, deadline, owner),
+      ),
+    );
+    await Promise.all(
+      librarySources(keys.find(isFunctionStore)?.elements ?? []).map((source) =>
+        this.#run(
+          { name: 'function|load', database: 0, args: [bulk('REPLACE'), source] },
+          deadline,
+        ),
       ),
     );
   }

@@ -23,6 +23,7 @@ import { commandsOf, isBlindWrite, type Request } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import type { Execution } from '../../kv/txn/execute.js';
 import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
+import type { PubSub } from '../pubsub/pubsub.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/types.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
@@ -52,6 +53,7 @@ export interface ReadPhaseDeps {
   readonly operations: OperationClient;
   readonly scheduler: StepRunner;
   readonly runCommand: RunCommand;
+  readonly pubsub: Pick<PubSub, 'countReceivers'>;
 }
 
 export interface ReadPhaseOptions {
@@ -107,6 +109,12 @@ export class ReadPhase {
       const { discovered } = source;
       for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
       for (const [id, query] of discovered.queries) footprint.queries.set(id, query);
+      const channels = [...source.uncounted.values()];
+      if (channels.length > 0) {
+        const counts = await this.#deps.pubsub.countReceivers(channels);
+        for (const [i, channel] of channels.entries())
+          source.receivers.set(channel, counts[i] ?? 0);
+      }
       // The missing data may show that the new keys are not needed.
       if (source.incomplete.size === 0) await this.acquire(discovered);
       else {

@@ -18,6 +18,7 @@ import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import { type Execution, execute, failedExecution, splitResults } from '../../kv/txn/execute.js';
 import {
   type Absence,
+  type ChannelId,
   type KeyQuery,
   type KeyQueryResult,
   type SourceKey,
@@ -62,6 +63,9 @@ export class RemoteSource implements TxnSource {
   discovered = new Footprint();
   /** The keys of which the last run missed a value or pages. */
   readonly incomplete = new Set<RemoteKey>();
+  /** The number of receivers by channel, and the channels for which the last run missed it. */
+  readonly receivers = new NameMap<number>();
+  uncounted = new NameMap<ChannelId>();
   readonly #routing: Routing;
   /** The keys that have a tree, by `treeKey`. */
   readonly #trees = new Map<string, RemoteKey>();
@@ -103,6 +107,7 @@ export class RemoteSource implements TxnSource {
   run(request: Request, seed: number, acceptsPrefix: boolean): Execution | null {
     this.discovered = new Footprint();
     this.incomplete.clear();
+    if (this.uncounted.size > 0) this.uncounted = new NameMap();
     this.#missedBytes = 0;
     this.#isRevisionUsed = false;
     this.#isRevisionStale = false;
@@ -188,6 +193,14 @@ export class RemoteSource implements TxnSource {
     this.discovered.queries.set(id, query);
     this.#onMiss(0);
     throw STOPPED;
+  }
+
+  countReceivers(channel: ChannelId): number {
+    const count = this.receivers.get(channel);
+    if (count !== undefined) return count;
+    this.uncounted.set(channel, channel);
+    this.#onMiss(channel.length);
+    return 0;
   }
 
   /** A script that fails on a missing value would otherwise take a round trip for each scanned key. */

@@ -144,7 +144,9 @@ export class LongAttempt {
     this.#failure ??= thrown;
   };
 
-  async #serve(call: Call): Promise<Pick<NonNullable<Answer>, 'results' | 'found'> | undefined> {
+  async #serve(
+    call: Call,
+  ): Promise<Pick<NonNullable<Answer>, 'results' | 'found' | 'receivers'> | undefined> {
     const { command } = this.#options;
     switch (call.kind) {
       case 'lock':
@@ -153,6 +155,8 @@ export class LongAttempt {
         return { results: await this.#lock(call.items, [], false) };
       case 'query':
         return { found: await this.#query(call.query) };
+      case 'count-receivers':
+        return { receivers: (await this.#deps.pubsub.countReceivers([call.channel]))[0] ?? 0 };
       case 'start':
         await this.#lock([{ bucket: this.#options.work.primaryBucket }], [], true);
         this.#now = Math.max(...this.#logTimes.values()) as EpochMs;

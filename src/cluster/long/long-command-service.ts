@@ -29,6 +29,11 @@ const PEER_TIMEOUT_FRACTION = 0.5;
 
 type Context = Pick<ClusterContext, 'node' | 'clock' | 'meta' | 'raftStore'>;
 
+export type ScriptKind = 'script' | 'function';
+
+export const scriptKind = ({ script }: Pick<LongCommand, 'script'>): ScriptKind | null =>
+  script === null ? null : script.endsWith('()') ? 'function' : 'script';
+
 const userOf = ({ user }: LongCommand): string => user || DEFAULT_USER;
 const isQueued = ({ phase }: LongCommand): number => Number(phase === 'queued');
 
@@ -37,7 +42,7 @@ export class LongCommandService {
   readonly #list: RemoteCall<Owner, Omit<LongCommandList, 'unreachable'>>;
   /** Responds with null if there is no such command. */
   readonly #cancel: RemoteCall<number, { command: LongCommandStatus; isStopped: boolean } | null>;
-  readonly #kill: RemoteCall<Owner, Omit<KillResult, 'unreachable'>>;
+  readonly #kill: Record<ScriptKind, RemoteCall<Owner, Omit<KillResult, 'unreachable'>>>;
 
   constructor(cluster: Context, messenger: Messenger, { active }: LongCommands) {
     this.#cluster = cluster;
@@ -56,11 +61,15 @@ export class LongCommandService {
       if (command === undefined) return null;
       return { command: this.#status(command), isStopped: command.stop(CANCELED) };
     });
-    this.#kill = define('killScripts', (owner: Owner) => {
-      const scripts = ownedBy(owner).filter(({ script }) => script !== null);
+    const kill = (kind: ScriptKind) => (owner: Owner) => {
+      const scripts = ownedBy(owner).filter((command) => scriptKind(command) === kind);
       const killed = scripts.filter((script) => script.stop(KILLED)).length;
       return { killed, unkillable: scripts.length - killed };
-    });
+    };
+    this.#kill = {
+      script: define('killScripts', kill('script')),
+      function: define('killFunctions', kill('function')),
+    };
   }
 
   async list(owner: Owner, timeoutMs: number): Promise<LongCommandList> {
@@ -95,8 +104,8 @@ export class LongCommandService {
   }
 
   /** Also stops queued scripts, which would otherwise take over the workers at once. */
-  async killScripts(owner: Owner, timeoutMs: number): Promise<KillResult> {
-    const { responses, unreachable } = await this.#callAll(this.#kill, owner, timeoutMs);
+  async killScripts(kind: ScriptKind, owner: Owner, timeoutMs: number): Promise<KillResult> {
+    const { responses, unreachable } = await this.#callAll(this.#kill[kind], owner, timeoutMs);
     return {
       killed: responses.reduce((sum, { killed }) => sum + killed, 0),
       unkillable: responses.reduce((sum, { unkillable }) => sum + unkillable, 0),

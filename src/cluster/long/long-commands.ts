@@ -5,12 +5,14 @@
  * @see docs/internals/long-commands.md
  */
 import { getHeapStatistics } from 'node:v8';
+import { toByteKey } from '../../common/bytes.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { type ErrorReply, errorReply } from '../../common/reply.js';
 import type { Options } from '../../config/options.js';
 import { arg } from '../../kv/commands/args.js';
+import { isFunctionCall } from '../../kv/commands/functions.js';
 import { commandsOf, namedKeys, type Request } from '../../kv/request.js';
 import { sha1Hex } from '../../kv/scripting/source.js';
 import type { CommandWorker } from './protocol.js';
@@ -34,6 +36,7 @@ export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
 
 /** An idle worker ends after this long, which frees its memory. */
 const IDLE_MS = 10_000;
+const MAX_NAME_BYTES = 256;
 const MIN_CHECKED_HEAP_BYTES = 4 * 1024 * 1024;
 const MAX_QUEUED_PER_USER = 1024;
 const MAX_QUEUED_BYTES_PER_USER = 256 * 1024 * 1024;
@@ -65,7 +68,7 @@ export class LongCommand {
   readonly key: Uint8Array | null;
   /** Empty for the default user. */
   readonly user: string;
-  /** The SHA-1 digest of its first script, if it has one. */
+  /** Identifies its first script or function, if it has one. See `LongCommandStatus.script`. */
   readonly script: string | null;
   readonly requestBytes: number;
   readonly startedAt: MonoMs;
@@ -118,8 +121,10 @@ function firstKey(request: Request): Uint8Array | null {
 
 /** The script cache has replaced the first use of each digest by its source. */
 function firstScript(request: Request): string | null {
-  for (const { name, args } of commandsOf(request))
+  for (const { name, args } of commandsOf(request)) {
     if (name === 'eval' || name === 'eval_ro') return sha1Hex(arg(args, 0));
+    if (isFunctionCall(name)) return `${toByteKey(arg(args, 0).subarray(0, MAX_NAME_BYTES))}()`;
+  }
   return null;
 }
 

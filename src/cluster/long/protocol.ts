@@ -9,7 +9,7 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import type { ErrorReply } from '../../common/reply.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
 import type { ReadItem, ReadItemResult, StageItem } from '../../kv/operation.js';
-import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
+import type { ChannelId, KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
 
 /** One attempt at a request. */
 export interface Job {
@@ -35,6 +35,7 @@ export type Call =
   /** Reads values or pages of locked keys. */
   | { readonly kind: 'read'; readonly items: readonly ReadItem[] }
   | { readonly kind: 'query'; readonly query: KeyQuery }
+  | { readonly kind: 'count-receivers'; readonly channel: ChannelId }
   /** The keys that are known in advance have been locked. */
   | { readonly kind: 'start' }
   /** The handler has completed. `encoded` has the reply and then the messages, as by `writeReply`. */
@@ -59,6 +60,7 @@ export type Answer = {
   /** By item. */
   readonly results?: readonly ReadItemResult[];
   readonly found?: KeyQueryResult;
+  readonly receivers?: number;
 } | null;
 
 /** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */

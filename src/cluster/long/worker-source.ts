@@ -17,6 +17,7 @@ import type { Budget } from '../../kv/txn/budget.js';
 import { TxnAbortedError } from '../../kv/txn/errors.js';
 import {
   type Absence,
+  type ChannelId,
   type KeyQuery,
   type KeyQueryResult,
   type SourceKey,
@@ -101,6 +102,8 @@ export class WorkerSource implements TxnSource, Budget {
   readonly #pages: LRUCache<string, Page>;
   /** By `queryId`. */
   readonly #queries = new NameMap<KeyQueryResult>();
+  /** By `ChannelId`. */
+  readonly #receivers = new NameMap<number>();
   /** The keys that queries have found, and the position of each in that list. */
   readonly #found: { readonly database: number; readonly key: ByteKey }[] = [];
   readonly #foundAt = new NameMap<number>();
@@ -240,6 +243,11 @@ export class WorkerSource implements TxnSource, Budget {
     return must(this.#queries.get(id), 'the result of a query');
   }
 
+  countReceivers(channel: ChannelId): number {
+    if (!this.#receivers.has(channel)) this.#callNow({ kind: 'count-receivers', channel });
+    return must(this.#receivers.get(channel), 'the number of receivers');
+  }
+
   #addKey(id: KeyId, bucket: number): LockedKey {
     const key = { id, bucket, index: this.#ordered.length, snapshot: null, value: null, run: 0 };
     this.#keys.set(id, key);
@@ -316,6 +324,7 @@ export class WorkerSource implements TxnSource, Budget {
     this.now = answer.now;
     this.#revision = answer.revision;
     if (call.kind === 'query') this.#onFound(call.query, answer.found as KeyQueryResult);
+    if (call.kind === 'count-receivers') this.#receivers.set(call.channel, answer.receivers ?? 0);
     for (const [i, { snapshot, pages }] of answer.results?.entries() ?? []) {
       const { key: id } = (call as Extract<Call, { items: unknown }>).items[i] as ReadItem;
       const key = this.#keys.get(id) as LockedKey;

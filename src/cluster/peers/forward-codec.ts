@@ -8,6 +8,7 @@ import { epoch, type GroupId, groupId } from '../../common/ids.js';
 import { fromRecorded, toRecorded } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
+import { isFunctionCall } from '../../kv/commands/functions.js';
 import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
 import { RequestIdReader, writeRequestId } from '../../kv/entry/request-ids.js';
@@ -23,13 +24,14 @@ import {
   type BatchMember,
   type BatchRequest,
   batchRequest,
+  type CommandRequest,
   commandRequest,
   type GroupMember,
   groupRequest,
   onceRequest,
 } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
-import type { ScriptIdentity } from '../../kv/txn/txn.js';
+import type { FunctionLibrary, ScriptIdentity } from '../../kv/txn/txn.js';
 
 const WRITE = 1;
 const READ = 2;
@@ -56,6 +58,20 @@ const RESPONSE_KINDS = [
 
 const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4 } as const;
 
+const LIBRARY_TAGS = { unresolved: 0, missing: 1, digest: 2, source: 3 } as const;
+
+/**
+ * The function libraries, by digest, that a receiver has been sent. A call of one of these carries only
+ * the digest. By default they are those earlier in the same message.
+ */
+export interface SentLibraries {
+  get(sha: string): FunctionLibrary | undefined;
+  set(sha: string, library: FunctionLibrary): unknown;
+}
+
+/** The receiver no longer has a library whose source the sender left out. */
+export const UNKNOWN_LIBRARY = new Error('a forwarded call names an unknown library');
+
 const writer = new ByteWriter();
 
 /** Drops what only saves work on the coordinator's own node. */
@@ -70,7 +86,7 @@ const withoutLocalState = (prepare: OperationOf<'prepare'>) => ({
   })),
 });
 
-function writeWork(out: ByteWriter, work: ShardWork): void {
+function writeWork(out: ByteWriter, work: ShardWork, sent: SentLibraries): void {
   if (!isRequest(work)) {
     out.byte(WORK_TAGS.operation);
     writeValue(out, work.kind === 'prepare' ? withoutLocalState(work) : work);
@@ -78,24 +94,25 @@ function writeWork(out: ByteWriter, work: ShardWork): void {
     out.byte(WORK_TAGS.group);
     out.varint(work.members.length);
     const scripts: Uint8Array[] = [];
-    for (const member of work.members) writeRequest(out, member, scripts);
-  } else writeRequest(out, work, []);
+    for (const member of work.members) writeRequest(out, member, scripts, sent);
+  } else writeRequest(out, work, [], sent);
 }
 
 /** Encodes a request for `readWork`. */
 export function* encodeRequestInSteps(request: GroupMember): Steps<Buffer> {
   const out = new ByteWriter();
-  if (request.kind !== 'batch') writeRequest(out, request, []);
+  const sent: SentLibraries = new Map();
+  if (request.kind !== 'batch') writeRequest(out, request, [], sent);
   else {
     writeWatched(out, request);
-    yield* forEachInSteps(request.members, (member) => writeMember(out, member));
+    yield* forEachInSteps(request.members, (member) => writeMember(out, member, sent));
     writeOptions(out, request);
   }
   return out.buffer.subarray(0, out.offset);
 }
 
 /** @throws {RkvError} `UNKNOWN_COMMAND` for a command or operation of a newer build. */
-export function* readWork(reader: ByteReader): Steps<ShardWork> {
+export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): Steps<ShardWork> {
   const tag = reader.byte();
   if (tag === WORK_TAGS.operation) {
     const operation = readValue(reader) as Operation;
@@ -103,24 +120,33 @@ export function* readWork(reader: ByteReader): Steps<ShardWork> {
     throw new RkvError('UNKNOWN_COMMAND', `unknown operation '${operation.kind}'`);
   }
   const scripts: Uint8Array[] = [];
-  if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts);
+  if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts, sent);
   const members: GroupMember[] = [];
   for (let left = reader.count(); left > 0; left--)
-    members.push(yield* readRequest(reader, reader.byte(), scripts));
+    members.push(yield* readRequest(reader, reader.byte(), scripts, sent));
   return groupRequest(members);
 }
 
 /** @param scripts - The sources written so far. A group often runs the same script many times. */
-function writeRequest(out: ByteWriter, request: GroupMember, scripts: Uint8Array[]): void {
+function writeRequest(
+  out: ByteWriter,
+  request: GroupMember,
+  scripts: Uint8Array[],
+  sent: SentLibraries,
+): void {
   if (request.kind === 'batch') {
     writeWatched(out, request);
-    for (const member of request.members) writeMember(out, member);
-  } else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request);
+    for (const member of request.members) writeMember(out, member, sent);
+  } else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request, sent);
   else {
     const source = request.args[0] as Uint8Array;
     const index = scripts.indexOf(source);
     if (index < 0) scripts.push(source);
-    writeMember(out, index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) });
+    writeMember(
+      out,
+      index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) },
+      sent,
+    );
     out.varint(index + 1);
   }
   writeOptions(out, request);
@@ -134,8 +160,15 @@ function writeOptions(out: ByteWriter, { scriptIdentity, reportsKeys }: GroupMem
   if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
 }
 
-function* readRequest(reader: ByteReader, tag: number, scripts: Uint8Array[]): Steps<GroupMember> {
-  let request = yield* tag === WORK_TAGS.batch ? readBatch(reader) : readMember(reader, tag);
+function* readRequest(
+  reader: ByteReader,
+  tag: number,
+  scripts: Uint8Array[],
+  sent: SentLibraries,
+): Steps<GroupMember> {
+  let request = yield* tag === WORK_TAGS.batch
+    ? readBatch(reader, sent)
+    : readMember(reader, tag, sent);
   if (request.kind === 'command' && request.name === 'eval') {
     const index = reader.varint() - 1;
     const source = index < 0 ? request.args[0] : scripts[index];
@@ -163,7 +196,7 @@ function writeWatched(out: ByteWriter, { watched, members }: BatchRequest): void
   out.varint(members.length);
 }
 
-function* readBatch(reader: ByteReader): Steps<BatchRequest> {
+function* readBatch(reader: ByteReader, sent: SentLibraries): Steps<BatchRequest> {
   const watched: Watched[] = [];
   for (let left = reader.count(); left > 0; left--) {
     watched.push({ database: reader.byte(), key: reader.bytes(), revision: reader.double() });
@@ -171,13 +204,13 @@ function* readBatch(reader: ByteReader): Steps<BatchRequest> {
   }
   const members: BatchMember[] = [];
   for (let left = reader.count(); left > 0; left--) {
-    members.push(yield* readMember(reader, reader.byte()));
+    members.push(yield* readMember(reader, reader.byte(), sent));
     if (left % ITEMS_PER_STEP === 0) yield;
   }
   return batchRequest(members, { watched });
 }
 
-function writeMember(out: ByteWriter, member: BatchMember): void {
+function writeMember(out: ByteWriter, member: BatchMember, sent: SentLibraries): void {
   out.byte(WORK_TAGS[member.kind]);
   if (member.kind === 'once') out.bytes(member.idempotencyKey);
   const { name, database, args, buckets } = member.kind === 'once' ? member.command : member;
@@ -186,12 +219,48 @@ function writeMember(out: ByteWriter, member: BatchMember): void {
   out.varint(args.length);
   for (const arg of args) out.bytes(arg);
   out.flag(buckets !== undefined);
+  if (member.kind === 'command' && isFunctionCall(name)) writeLibrary(out, member, sent);
   if (buckets === undefined) return;
   out.byte(buckets.first);
   out.byte(buckets.last);
 }
 
-function* readMember(reader: ByteReader, tag: number): Steps<BatchMember> {
+function writeLibrary(
+  out: ByteWriter,
+  { library, growsData }: CommandRequest,
+  sent: SentLibraries,
+): void {
+  if (!library) {
+    out.byte(library === null ? LIBRARY_TAGS.missing : LIBRARY_TAGS.unresolved);
+    return;
+  }
+  const isKnown = sent.get(library.sha) !== undefined;
+  out.byte(isKnown ? LIBRARY_TAGS.digest : LIBRARY_TAGS.source);
+  out.flag(growsData);
+  out.text(library.sha);
+  if (isKnown) return;
+  out.bytes(library.source);
+  sent.set(library.sha, library);
+}
+
+function readLibrary(
+  reader: ByteReader,
+  call: CommandRequest,
+  sent: SentLibraries,
+): CommandRequest {
+  const tag = reader.byte();
+  if (tag === LIBRARY_TAGS.unresolved) return call;
+  if (tag === LIBRARY_TAGS.missing) return { ...call, library: null };
+  const [growsData, sha] = [reader.flag(), reader.text()];
+  // The copy does not pin the message.
+  const library =
+    tag === LIBRARY_TAGS.source ? { sha, source: new Uint8Array(reader.bytes()) } : sent.get(sha);
+  if (library === undefined) throw UNKNOWN_LIBRARY;
+  if (tag === LIBRARY_TAGS.source) sent.set(sha, library);
+  return { ...call, library, growsData };
+}
+
+function* readMember(reader: ByteReader, tag: number, sent: SentLibraries): Steps<BatchMember> {
   if (tag > WORK_TAGS.once) throw new MalformedRecord(`request tag ${tag}`);
   const idempotencyKey = tag === WORK_TAGS.once ? reader.bytes() : null;
   const name = reader.text();
@@ -203,7 +272,8 @@ function* readMember(reader: ByteReader, tag: number): Steps<BatchMember> {
   }
   const buckets = reader.flag() ? { first: reader.byte(), last: reader.byte() } : undefined;
   const command = commandRequest({ name, database, args, buckets });
-  return idempotencyKey === null ? command : onceRequest(idempotencyKey, command);
+  if (idempotencyKey !== null) return onceRequest(idempotencyKey, command);
+  return isFunctionCall(name) ? readLibrary(reader, command, sent) : command;
 }
 
 function forwardKind(forward: ForwardRequest): number {
@@ -212,7 +282,11 @@ function forwardKind(forward: ForwardRequest): number {
 }
 
 /** `timeoutMs` is the time remaining until the client's deadline. */
-export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffer {
+export function encodeForward(
+  forward: ForwardRequest,
+  timeoutMs: number,
+  sent: SentLibraries = new Map(),
+): Buffer {
   writer.reset();
   writer.byte(forwardKind(forward));
   writer.varint(forward.group);
@@ -224,7 +298,7 @@ export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffe
     if (forward.mode.kind === 'stale') writer.varint(Math.floor(forward.mode.maxStalenessMs));
     writer.varint(forward.rangeEpoch ?? 0);
   }
-  writeWork(writer, forward.work);
+  writeWork(writer, forward.work, sent);
   return writer.finish();
 }
 
@@ -233,10 +307,13 @@ export interface DecodedForward {
   readonly timeoutMs: number;
 }
 
-export const decodeForward = (bytes: Uint8Array): DecodedForward =>
-  runToEnd(decodeForwardInSteps(bytes));
+export const decodeForward = (bytes: Uint8Array, sent?: SentLibraries): DecodedForward =>
+  runToEnd(decodeForwardInSteps(bytes, sent));
 
-export function* decodeForwardInSteps(bytes: Uint8Array): Steps<DecodedForward> {
+export function* decodeForwardInSteps(
+  bytes: Uint8Array,
+  sent?: SentLibraries,
+): Steps<DecodedForward> {
   const reader = new ByteReader(bytes);
   const kind = reader.byte();
   const group = groupId(reader.varint());
@@ -245,17 +322,22 @@ export function* decodeForwardInSteps(bytes: Uint8Array): Steps<DecodedForward> 
     case WRITE:
     case RELAYED_WRITE: {
       const requestId = reader.flag() ? new RequestIdReader(reader).read() : null;
-      const write = { kind: 'write', group, work: yield* readWork(reader), requestId } as const;
+      const write = {
+        kind: 'write',
+        group,
+        work: yield* readWork(reader, sent),
+        requestId,
+      } as const;
       return { forward: kind === WRITE ? write : { ...write, relay: true }, timeoutMs };
     }
     case READ:
     case LEASE_READ: {
       const mode = kind === READ ? LINEARIZABLE : ({ kind: 'lease' } as const);
-      return { forward: yield* readForwardedRead(reader, group, mode), timeoutMs };
+      return { forward: yield* readForwardedRead(reader, group, mode, sent), timeoutMs };
     }
     case STALE_READ: {
       const mode = { kind: 'stale', maxStalenessMs: reader.varint() } as const;
-      return { forward: yield* readForwardedRead(reader, group, mode), timeoutMs };
+      return { forward: yield* readForwardedRead(reader, group, mode, sent), timeoutMs };
     }
     default:
       throw new MalformedRecord(`forward kind ${kind}`);
@@ -267,9 +349,10 @@ function* readForwardedRead(
   reader: ByteReader,
   group: GroupId,
   mode: ReadConsistency,
+  sent: SentLibraries | undefined,
 ): Steps<ForwardRequest> {
   const rangeEpoch = epoch(reader.varint());
-  const work = yield* readWork(reader);
+  const work = yield* readWork(reader, sent);
   return { kind: 'read', group, work, mode, rangeEpoch: rangeEpoch || undefined };
 }
 

@@ -1,14 +1,16 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
+import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs, NodeId } from '../../common/ids.js';
-import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
+import { MAX_FORWARDED_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { replyBytes, toRecorded } from '../../common/reply.js';
 import type { StepRunner } from '../../common/steps.js';
 import { UnknownEntryError } from '../../kv/entry/errors.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import type { Completed, ForwardRequest, Replied, RouteResult } from '../../kv/routing.js';
+import type { FunctionLibrary } from '../../kv/txn/txn.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Respond, Transport } from '../../rpc/transport/transport.js';
 import {
@@ -18,6 +20,7 @@ import {
   decodeForwardResponse,
   encodeForward,
   encodeForwardResponse,
+  UNKNOWN_LIBRARY,
 } from './forward-codec.js';
 import { type Messenger, methodId } from './messenger.js';
 
@@ -49,15 +52,30 @@ function tryDecodeResponse(body: Uint8Array): RouteResult | null {
   }
 }
 
-export const forwardOver =
-  (transport: Pick<Transport, 'request'>): Forward =>
-  (to, forward, timeoutMs, done) => {
-    const body = encodeForward(forward, timeoutMs);
+/** Holds the libraries of several requests of the maximum size. */
+const newLibraryCache = () =>
+  new LRUCache<string, FunctionLibrary>({
+    maxSize: 4 * MAX_REQUEST_BYTES,
+    sizeCalculation: ({ source }) => source.length,
+  });
+
+export function forwardOver(transport: Pick<Transport, 'request'>): Forward {
+  const sentByNode = new Map<NodeId, ReturnType<typeof newLibraryCache>>();
+  return (to, forward, timeoutMs, done) => {
+    let sent = sentByNode.get(to);
+    if (sent === undefined) {
+      sent = newLibraryCache();
+      sentByNode.set(to, sent);
+    }
+    const body = encodeForward(forward, timeoutMs, sent);
     transport.request(to, FORWARD_ID, body, timeoutMs, (failure, response) => {
       const decoded = failure === null ? tryDecodeResponse(response) : null;
+      // The node may lack a library, so the retry carries its source.
+      if (decoded?.kind === 'unreachable' && sentByNode.get(to) === sent) sentByNode.delete(to);
       done(decoded ?? (failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward)));
     });
   };
+}
 
 /** Fallback responses for when the real one is too large or the send queue is full. */
 // A write is retried with the same request ID, and then gets its recorded reply.
@@ -97,6 +115,7 @@ const NOT_LEADER = encodeForwardResponse({ kind: 'not-leader' });
 /** During an upgrade, the next leader may know a command that this node does not. */
 function onUndecodable(error: unknown, respond: Respond): void {
   if (error instanceof RkvError && error.code === 'UNKNOWN_COMMAND') respond(NOT_LEADER);
+  else if (error === UNKNOWN_LIBRARY) respond(encodeForwardResponse(UNREACHABLE));
 }
 
 /**
@@ -112,6 +131,8 @@ export function serveForwards(
   scheduler: StepRunner,
   relay: Forward,
 ): void {
+  const libraries = newLibraryCache();
+
   function execute(
     { forward, timeoutMs }: DecodedForward,
     receivedAt: MonoMs,
@@ -137,7 +158,7 @@ export function serveForwards(
   messenger.handle(FORWARD, (body, respond) => {
     const receivedAt = clock.monotonic();
     if (body.length > MAX_UNSLICED_FORWARD_BYTES) {
-      scheduler.runSteps(decodeForwardInSteps(body)).then(
+      scheduler.runSteps(decodeForwardInSteps(body, libraries)).then(
         (decoded) => execute(decoded, receivedAt, respond),
         (error: unknown) => onUndecodable(error, respond),
       );
@@ -145,7 +166,7 @@ export function serveForwards(
     }
     let decoded: DecodedForward;
     try {
-      decoded = decodeForward(body);
+      decoded = decodeForward(body, libraries);
     } catch (error) {
       onUndecodable(error, respond);
       return;

@@ -3,7 +3,7 @@
  * and every message is broadcast to the live nodes. Delivery is at most once.
  */
 
-import type { ByteKey } from '../../common/bytes.js';
+import { type ByteKey, EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { newStepBudget, reusableGlob } from '../../common/glob.js';
 import type { NodeId } from '../../common/ids.js';
@@ -12,6 +12,7 @@ import { NameSet } from '../../common/map-key.js';
 import type { ChannelMessage } from '../../common/reply.js';
 import type { StepRunner, Steps } from '../../common/steps.js';
 import { CommandError } from '../../kv/txn/errors.js';
+import type { ChannelId } from '../../kv/txn/source.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import {
   MAX_USER_MATCH_STEPS,
@@ -24,6 +25,8 @@ const MAX_BATCH_MESSAGES = 256;
 const MAX_BATCH_BYTES = 1024 * 1024;
 /** A node that is this far behind drops further batches. */
 const MAX_UNDELIVERED_BYTES = 256 * 1024 * 1024;
+/** A script holds its locks while it waits for the number of receivers. */
+const RECEIVERS_TIMEOUT_MS = 500;
 
 interface QueuedMessage {
   readonly message: ChannelMessage;
@@ -45,6 +48,12 @@ const LISTING_TOO_LARGE = new CommandError(
 const messageBytes = ([, channel, payload]: ChannelMessage): number =>
   channel.length + payload.length;
 
+const emptyMessage = (id: ChannelId): ChannelMessage => [
+  id.startsWith('shard') ? 'shard' : 'channel',
+  fromByteKey(id.slice(id.indexOf(':') + 1)),
+  EMPTY_BYTES,
+];
+
 export class PubSub {
   readonly subscriptions = new Subscriptions();
   readonly #node: NodeId;
@@ -52,6 +61,7 @@ export class PubSub {
   readonly #scheduler: StepRunner;
   readonly #deliver: RemoteCall<readonly ChannelMessage[], number[]>;
   readonly #count: RemoteCall<CountRequest, number[]>;
+  readonly #countReceivers: RemoteCall<readonly ChannelId[], number[]>;
   readonly #list: RemoteCall<ListRequest, Listing>;
   /** Bounded by the servers' in-flight limits, since a request completes only after its broadcast. */
   readonly #outbox: QueuedMessage[] = [];
@@ -71,6 +81,9 @@ export class PubSub {
     this.#count = messenger.define('countSubscribers', ([kind, names]: CountRequest) =>
       names.map((name) => this.subscriptions.byName(kind).get(name)?.size ?? 0),
     );
+    this.#countReceivers = messenger.define('countReceivers', (channels: readonly ChannelId[]) =>
+      scheduler.runSteps(this.subscriptions.deliver(channels.map(emptyMessage), true)),
+    );
     this.#list = messenger.define('listSubscriptions', (request: ListRequest) =>
       scheduler.runSteps(this.#listLocally(request)),
     );
@@ -82,6 +95,16 @@ export class PubSub {
       this.#outbox.push({ message, done });
       if (!this.#isSending) void this.#drainOutbox();
     });
+  }
+
+  /** Returns what `publish` would for each channel, including the matches of patterns. */
+  async countReceivers(channels: readonly ChannelId[]): Promise<number[]> {
+    const counts = await Promise.all(
+      this.#nodes('cluster').map((node) =>
+        this.#countReceivers(node, channels, RECEIVERS_TIMEOUT_MS),
+      ),
+    );
+    return channels.map((_, i) => sumColumn(counts, i));
   }
 
   /** Counts the subscribers of each name in one of `nameChunks`. Unreachable nodes are left out. */

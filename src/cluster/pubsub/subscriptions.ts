@@ -81,23 +81,28 @@ export class Subscriptions {
     return this.#subscribers[kind];
   }
 
-  /** Returns the number of deliveries of each message. A client gets one per matching subscription. */
-  *deliver(messages: readonly ChannelMessage[]): Steps<number[]> {
+  /**
+   * Returns the number of deliveries of each message. A client gets one per matching subscription.
+   *
+   * @param isDryRun - Only counts.
+   */
+  *deliver(messages: readonly ChannelMessage[], isDryRun = false): Steps<number[]> {
     const counts: number[] = [];
     for (const message of messages) {
       const [kind, channelBytes] = message;
       const channel = toByteKey(channelBytes);
       const subscribers = this.#subscribers[kind].get(channel);
-      let count = subscribers === undefined ? 0 : yield* this.#send(message, null, subscribers);
+      let count =
+        subscribers === undefined ? 0 : yield* this.#send(message, null, subscribers, isDryRun);
       if (kind === 'channel' && this.#matchers.size > 0)
-        count += yield* this.#deliverByPattern(message, channel);
+        count += yield* this.#deliverByPattern(message, channel, isDryRun);
       counts.push(count);
       if (channel.length >= CHUNK_BYTES) yield;
     }
     return counts;
   }
 
-  *#deliverByPattern(message: ChannelMessage, channel: ByteKey): Steps<number> {
+  *#deliverByPattern(message: ChannelMessage, channel: ByteKey, isDryRun: boolean): Steps<number> {
     const stepsByUser = new Map<string, number>();
     let count = 0;
     // A copy, or a client that keeps resubscribing could prolong the loop forever.
@@ -112,7 +117,7 @@ export class Subscriptions {
       const steps = maxSteps - budget.remaining;
       stepsByUser.set(user, (stepsByUser.get(user) ?? 0) + steps);
       if (steps > maxSteps) for (const subscriber of subscribers) subscriber.onPatternTooSlow();
-      if (isMatch) count += yield* this.#send(message, pattern, subscribers);
+      if (isMatch) count += yield* this.#send(message, pattern, subscribers, isDryRun);
       if (this.#shouldYield(steps)) yield;
     }
     return count;
@@ -122,13 +127,14 @@ export class Subscriptions {
     message: ChannelMessage,
     pattern: ByteKey | null,
     subscribers: ReadonlySet<Subscriber>,
+    isDryRun: boolean,
   ): Steps<number> {
     const steps = SUBSCRIPTION_STEPS + message[2].length / COPIED_BYTES_PER_STEP;
     let count = 0;
     // A client that unsubscribes meanwhile must get nothing, and one that resubscribes only one copy.
     for (const subscriber of [...subscribers]) {
       if (subscriber.isClosed || !subscribers.has(subscriber)) continue;
-      subscriber.onMessage(message, pattern);
+      if (!isDryRun) subscriber.onMessage(message, pattern);
       count++;
       if (this.#shouldYield(steps)) yield;
     }

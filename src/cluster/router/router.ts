@@ -67,7 +67,7 @@ export class ShardRouter implements Router {
 
   constructor(
     routing: Routing,
-    pubsub: Pick<PubSub, 'publish'>,
+    pubsub: Pick<PubSub, 'publish' | 'countReceivers'>,
     scheduler: StepRunner,
     runCommand: RunCommand,
     longCommands: LongCommands,
@@ -79,7 +79,7 @@ export class ShardRouter implements Router {
     const operations = new OperationClient(this.#context, scheduler);
     const resolver = new Resolver(routing, operations);
     this.#coordinator = new Coordinator(
-      { routing, operations, scheduler, runCommand },
+      { routing, operations, scheduler, runCommand, pubsub },
       resolver,
       longCommands,
     );
@@ -126,7 +126,7 @@ export class ShardRouter implements Router {
   }
 
   #finish(routed: Routed, result: Result | RkvError, done: Done): void {
-    const { work: request } = routed;
+    const { work: request, onAudit } = routed;
     if (result instanceof RkvError) done(result);
     else if (request.kind === 'group' && isArrayReply(result.reply)) {
       const results = splitResults(result);
@@ -137,6 +137,7 @@ export class ShardRouter implements Router {
             request.members[i] as Request,
             reply,
             takeKeyReport(routed, messages, i),
+            onAudit,
           ),
         );
         void Promise.all(replies).then(done);
@@ -144,7 +145,7 @@ export class ShardRouter implements Router {
     } else if (result.messages === undefined) done(result.reply);
     else {
       const messages = takeKeyReport(routed, result.messages, 0);
-      void this.#publishCommitted(request, result.reply, messages).then(done);
+      void this.#publishCommitted(request, result.reply, messages, onAudit).then(done);
     }
   }
 
@@ -185,8 +186,16 @@ export class ShardRouter implements Router {
     request: Request,
     reply: Reply,
     messages: readonly ChannelMessage[],
+    onAudit: Routed['onAudit'],
   ): Promise<Reply> {
-    const counts = await Promise.all(messages.map((message) => this.#pubsub.publish(message)));
+    const counts = await Promise.all(
+      messages.map((message) => {
+        const [, , payload, wasDenied] = message;
+        if (wasDenied === undefined) return this.#pubsub.publish(message);
+        onAudit?.(toByteKey(payload), wasDenied);
+        return 0;
+      }),
+    );
     if (request.kind !== 'batch' || !isArrayReply(reply)) return reply;
     const countByChannel = new Map(messages.map((message, i) => [channelId(message), counts[i]]));
     return request.members.map((member, i) =>

@@ -1,10 +1,10 @@
 /**
- * A node's script cache, in front of the router. It rewrites EVALSHA to EVAL, so that a script is
- * found whichever shard or leader runs it.
+ * A node's script cache, in front of the router. It rewrites EVALSHA to EVAL and attaches its library
+ * to FCALL, so that the code is found whichever shard or leader runs it.
  *
  * The cache holds the scripts that this node's clients have sent, and copies of those in the durable
- * store (kv/scripting/script-store.ts). A digest always denotes the same source, so a stale entry can
- * only delay the effect of SCRIPT FLUSH.
+ * store (kv/scripting/script-store.ts). A digest always denotes the same source, so only SCRIPT FLUSH
+ * makes an entry stale. It clears the cache of every node that it reaches.
  *
  * Each user has a separate cache. When together they are too large, the largest one shrinks, so a user
  * that floods the node with scripts evicts only its own.
@@ -17,6 +17,7 @@ import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { bulk, isArrayReply, isErrorReply, OK, type Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE } from '../../common/request.js';
 import { arg } from '../../kv/commands/args.js';
+import { changesLibraries, isFunctionCall } from '../../kv/commands/functions.js';
 import {
   FETCH_SCRIPTS,
   type FetchedScripts,
@@ -32,8 +33,16 @@ import {
   groupRequest,
   type Request,
 } from '../../kv/request.js';
+import { functionId } from '../../kv/scripting/function-store.js';
 import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
 import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
+import {
+  type CacheName,
+  type DefineInvalidation,
+  FunctionCache,
+  type Functions,
+  LEASE_MS,
+} from './function-cache.js';
 import type { Routed, RoutedResponse, Router, Routing } from './types.js';
 
 interface CachedScript {
@@ -44,11 +53,11 @@ interface CachedScript {
 
 type UserCache = LRUCache<string, CachedScript>;
 type Done = (response: RoutedResponse) => void;
-/** How often a script in use is checked against SCRIPT FLUSH on other nodes. */
-const CHECK_INTERVAL_MS = 1000;
+/** How often a script in use is checked against a SCRIPT FLUSH that did not reach this node. */
+const CHECK_INTERVAL_MS = LEASE_MS;
 /** If the store does not reply within this time, the cached script is used anyway. */
 const CHECK_TIMEOUT_MS = 250;
-/** Larger than a user's share of the store, so that the scripts of one lookup do not evict each other. */
+/** Larger than a request, so that the scripts of one lookup do not evict each other. */
 const MAX_USER_BYTES = 3 * MAX_STORED_BYTES;
 const MAX_TOTAL_BYTES = 4 * MAX_USER_BYTES;
 const ENTRY_BYTES = Math.ceil(MAX_STORED_BYTES / MAX_STORED_SCRIPTS);
@@ -62,44 +71,91 @@ const hasCacheableSource = ({ name, args }: Command): boolean =>
   (name === 'eval' || name === 'eval_ro' || name === 'script|load') &&
   arg(args, 0).length <= MAX_SCRIPT_BYTES;
 
+function libraryBytes(request: Request): number {
+  let bytes = 0;
+  for (const library of new Set(Array.from(commandsOf(request), (each) => each.library)))
+    bytes += library?.source.length ?? 0;
+  return bytes;
+}
+
 export class ScriptCache implements Router {
   readonly #router: Router;
   readonly #routing: Pick<Routing, 'clock' | 'clusterNow'>;
   readonly #caches = new Map<string, UserCache>();
+  readonly #functions: FunctionCache;
+  readonly #invalidateEverywhere: ReturnType<DefineInvalidation>;
 
-  constructor(router: Router, routing: Pick<Routing, 'clock' | 'clusterNow'>) {
+  constructor(
+    router: Router,
+    routing: Pick<Routing, 'clock' | 'clusterNow'>,
+    defineInvalidation: DefineInvalidation,
+  ) {
+    this.#functions = new FunctionCache(router, routing.clock);
+    // A lookup in flight then fills a script cache that is no longer in use.
+    this.#invalidateEverywhere = defineInvalidation((cache) =>
+      cache === 'scripts' ? this.#caches.clear() : this.#functions.invalidate(),
+    );
     this.#router = router;
     this.#routing = routing;
   }
 
   execute(routed: Routed, done: Done): void {
-    const { work, user = '', scriptPermissions: permissions = null } = routed;
-    if (!usesScripts(work)) {
+    if (!usesScripts(routed.work)) {
       this.#router.execute(routed, done);
       return;
     }
+    const commands = [...commandsOf(routed.work)].filter(isScripting);
+    const isChange = commands.some(({ spec }) => changesLibraries(spec));
+    // A call that may follow a change in the same request must read the store instead.
+    if (isChange || !commands.some(({ name }) => isFunctionCall(name)))
+      this.#send(routed, commands, null, done);
+    else {
+      this.#functions.get(routed.deadline, (functions) =>
+        functions instanceof RkvError
+          ? done(functions)
+          : this.#send(routed, commands, functions, done),
+      );
+    }
+  }
+
+  #send(
+    routed: Routed,
+    commands: readonly CommandRequest[],
+    functions: Functions | null,
+    done: Done,
+  ): void {
+    const { work, user = '', scriptPermissions: permissions = null } = routed;
     const scripts = this.#cacheOf(user);
-    this.#refresh(scripts, [...commandsOf(work)].filter(isScripting), routed.deadline, done, () => {
+    this.#refresh(scripts, commands, routed.deadline, done, () => {
       const scriptIdentity =
         user === '' && permissions === null ? undefined : { user, permissions };
       const rewrite = (request: GroupMember): GroupMember => ({
         ...(request.kind === 'batch'
-          ? batchRequest(this.#expand(scripts, request.members), request)
-          : (this.#expand(scripts, [request])[0] as BatchMember)),
+          ? batchRequest(this.#expand(scripts, functions, request.members), request)
+          : (this.#expand(scripts, functions, [request])[0] as BatchMember)),
         scriptIdentity,
       });
       const rewritten =
         work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
       // The permissions are forwarded with the request.
-      const bytes = rewritten.bytes + (permissions?.length ?? 0);
+      let bytes = rewritten.bytes + (permissions?.length ?? 0);
+      // Libraries are rarely forwarded, so they count only if the request could then be too large.
+      const withLibraries = bytes + (functions === null ? 0 : libraryBytes(rewritten));
+      if (withLibraries > MAX_REQUEST_BYTES) bytes = withLibraries;
       if (work.kind === 'group' && bytes > MAX_REQUEST_BYTES) {
         // The members are then sent singly, which is cheaper than running them as a long command.
         done(new RkvError('LIMIT', `the group and its scripts exceed ${MAX_REQUEST_BYTES} bytes`));
         return;
       }
-      this.#router.execute({ ...routed, work: { ...rewritten, bytes } }, (response) =>
-        done(response instanceof RkvError ? response : this.#onReply(scripts, work, response)),
-      );
+      this.#router.execute({ ...routed, work: { ...rewritten, bytes } }, (response) => {
+        if (response instanceof RkvError) return done(response);
+        const stale: CacheName[] = [];
+        const reply = this.#onReply(scripts, work, response, stale);
+        if (stale.length === 0) return done(reply);
+        void Promise.all([...new Set(stale)].map(this.#invalidateEverywhere)).then(() =>
+          done(reply),
+        );
+      });
     });
   }
 
@@ -176,11 +232,17 @@ export class ScriptCache implements Router {
   }
 
   /** Caches the sources among the commands, and inserts the source at the first use of each digest. */
-  #expand(scripts: UserCache, members: readonly BatchMember[]): BatchMember[] {
+  #expand(
+    scripts: UserCache,
+    functions: Functions | null,
+    members: readonly BatchMember[],
+  ): BatchMember[] {
     const included = new Set<string>();
     return members.map((command) => {
       if (!isScripting(command)) return command;
       const { name, database, args } = command;
+      if (functions !== null && isFunctionCall(name))
+        return { ...command, ...(functions.get(functionId(arg(args, 0))) ?? { library: null }) };
       // Cached before it runs: clients switch to EVALSHA even if their first EVAL times out.
       if (hasCacheableSource(command))
         this.#add(scripts, sha1Hex(arg(args, 0)), arg(args, 0), this.#routing.clusterNow());
@@ -197,15 +259,19 @@ export class ScriptCache implements Router {
     });
   }
 
-  #onReply(scripts: UserCache, command: Request, reply: Reply): Reply {
+  /** @param stale - Receives the caches that every node must invalidate before the client gets the reply. */
+  #onReply(scripts: UserCache, command: Request, reply: Reply, stale: CacheName[]): Reply {
     if ('members' in command && isArrayReply(reply))
-      return reply.map((own, i) => this.#onReply(scripts, command.members[i] as Request, own));
+      return reply.map((own, i) =>
+        this.#onReply(scripts, command.members[i] as Request, own, stale),
+      );
     if (!isScripting(command)) return reply;
     const { name, args } = command;
     if (name === 'script|exists' && isArrayReply(reply))
       return reply.map((isStored, i) => isStored || Number(scripts.has(parseSha(arg(args, i)))));
-    if (name === 'script|flush' && reply === OK)
-      for (const cache of this.#caches.values()) cache.clear();
+    if (name === 'script|flush' && reply === OK) stale.push('scripts');
+    // An error, too, can tell the client that an earlier try has made the change.
+    if (changesLibraries(command.spec)) stale.push('functions');
     if (hasCacheableSource(command) && isErrorReply(reply) && reply.code === 'BAD_SCRIPT')
       scripts.delete(sha1Hex(arg(args, 0)));
     return reply;

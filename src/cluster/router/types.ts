@@ -26,6 +26,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly user?: string | undefined;
   /** The encoded permissions that the request's scripts run with. Absent means all. */
   readonly scriptPermissions?: Uint8Array;
+  /** Called after the commit, for each admin command that a script has called or was denied. */
+  readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
   readonly onLong?: (() => void) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */

@@ -153,6 +153,10 @@ export function denialText(user: string, { reason, object }: Denial, isVerbose =
 export class Permissions {
   /** Whether every access is allowed, so that callers can skip the check. */
   readonly isUnrestricted: boolean;
+  get mayWrite(): boolean {
+    return this.#rights.includes('write');
+  }
+
   /** The form that travels with a script to the node that runs it. */
   readonly encoded: Buffer;
   readonly #selectors: readonly Selector[];

@@ -31,17 +31,23 @@ function serialize(txn: Txn, key: Key): Buffer {
   txn.charge(key.elementCount * ENCODED_ELEMENT_STEPS);
   const type = valueType(key.type);
   const encoded = encodeValue({ type: type.name, items: type.dump(txn, key) } as RdbValue);
-  const chunks = [Buffer.of(encoded.rdbType), ...encoded.chunks];
+  return toPayload(txn, [Buffer.of(encoded.rdbType), ...encoded.chunks], encoded.version);
+}
+
+/** Appends the version and the checksum. */
+export function toPayload(txn: Txn, chunks: Args, version: number): Buffer {
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
   txn.checkSize(length);
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const payload = Buffer.concat(chunks, length);
-  payload.writeUInt16LE(encoded.version, length - FOOTER_BYTES);
+  payload.writeUInt16LE(version, length - FOOTER_BYTES);
   payload.writeBigUInt64LE(crc64(payload.subarray(0, -CHECKSUM_BYTES)), length - CHECKSUM_BYTES);
   return payload;
 }
 
-function deserialize(txn: Txn, key: Key, payload: Buffer): void {
+/** Verifies the version and the checksum, and returns a reader of what precedes them. */
+export function openPayload(txn: Txn, bytes: Uint8Array): { reader: RdbReader; version: number } {
+  const payload = asBuffer(bytes);
   const { length } = payload;
   if (length < FOOTER_BYTES) throw BAD_PAYLOAD;
   const version = payload.readUInt16LE(length - FOOTER_BYTES);
@@ -49,7 +55,11 @@ function deserialize(txn: Txn, key: Key, payload: Buffer): void {
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
   if (crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum) throw BAD_PAYLOAD;
-  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), txn);
+  return { reader: new RdbReader(payload.subarray(0, -FOOTER_BYTES), txn), version };
+}
+
+function deserialize(txn: Txn, key: Key, payload: Uint8Array): void {
+  const { reader, version } = openPayload(txn, payload);
   const { type, items } = wellFormed(decodeValue(reader.byte(), version, reader));
   key.delete();
   wellFormed(VALUE_TYPES.find(({ name }) => name === type)).restore(txn, key, items);
@@ -105,7 +115,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
         throw new CommandError('BUSYKEY Target key name already exists.', 'BUSY_KEY');
       const ttlMs = integerArg(args, 1);
       if (ttlMs < 0) throw new CommandError('ERR Invalid TTL value, must be >= 0');
-      deserialize(txn, key, asBuffer(arg(args, 2)));
+      deserialize(txn, key, arg(args, 2));
       const unit = options.has('ABSTTL') ? 'PXAT' : 'PX';
       if (ttlMs > 0 && key.exists)
         key.setExpiry(resolveExpiry(txn, BigInt(ttlMs), unit, 'restore'));

@@ -1,6 +1,7 @@
 /**
  * PUBLISH and SPUBLISH. The handlers run only inside transactions and scripts, where they queue the
- * message until the commit. See cluster/pubsub for delivery.
+ * message until the commit, and the router or the script's invocation fills in the reply. See
+ * cluster/pubsub for delivery.
  */
 import { MAX_KEY_BYTES } from '../../common/limits.js';
 import type { ChannelMessage } from '../../common/reply.js';
@@ -38,7 +39,6 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
   complexity: 'O(N) with N nodes, subscribers and patterns',
   summary,
   usage: 'channel message',
-  differs: 'Returns 0 inside a script, because the message is sent only after the script commits.',
   accesses: (args) => [{ kind: 'publish', name: arg(args, 0) }],
   handler(txn, args) {
     txn.charge(KEY_STEPS);

@@ -21,7 +21,10 @@ export const FETCH_SCRIPTS = 'rkv.scripts';
 export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];
 
 const NO_SCRIPT = new CommandError('NOSCRIPT No matching script. Please use EVAL.', 'NO_SCRIPT');
-const SCRIPTING = {
+export const WRITES_IN_RO = new CommandError(
+  'ERR Can not execute a script with write flag using *_ro command.',
+);
+export const SCRIPTING = {
   group: 'scripting',
   since: '2.6.0',
   accesses: (): Access[] => [],
@@ -48,7 +51,7 @@ const decodedUsers = new LRUCache<string, ScriptUser>({
   },
 });
 
-function scriptUser({ scriptIdentity }: Txn): ScriptUser {
+export function scriptUser({ scriptIdentity }: Txn): ScriptUser {
   if (scriptIdentity === undefined) return UNRESTRICTED_DEFAULT;
   const { user, permissions } = scriptIdentity;
   return decodedUsers.memo(`${user} ${permissions === null ? '' : asBuffer(permissions)}`);
@@ -65,7 +68,7 @@ export function scriptKeyIndexes(args: Args): number[] | null {
     : args.slice(0, count).map((_, i) => i + 2);
 }
 
-function keyCountArg(args: Args): number {
+export function keyCountArg(args: Args): number {
   const count = integerArg(args, 1);
   if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
   if (count > args.length - 2)
@@ -73,9 +76,9 @@ function keyCountArg(args: Args): number {
   return count;
 }
 
-function evalCommand(name: string, summary: string, findSpec: FindSpec) {
+/** What the specs of EVAL, FCALL and their variants share. */
+export function callSpec(name: string) {
   const isReadOnly = name.endsWith('_ro');
-  const takesSha = name.startsWith('evalsha');
   return {
     ...SCRIPTING,
     name,
@@ -91,6 +94,14 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
     },
     movableKeys: scriptKeyIndexes,
     hasUndeclaredKeys: true,
+  } satisfies Partial<CommandSpec>;
+}
+
+function evalCommand(name: string, summary: string, findSpec: FindSpec) {
+  const isReadOnly = name.endsWith('_ro');
+  const takesSha = name.startsWith('evalsha');
+  return {
+    ...callSpec(name),
     since: isReadOnly ? '7.0.0' : '2.6.0',
     complexity: 'Depends on the script',
     summary,
@@ -107,10 +118,7 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
         const script = interpreter.compile(body);
         scriptsByTxn.set(txn, scripts.set(script.sha, body));
         const mayWrite = !(script.flags?.includes('no-writes') ?? isReadOnly);
-        if (isReadOnly && mayWrite)
-          throw new CommandError(
-            'ERR Can not execute a script with write flag using *_ro command.',
-          );
+        if (isReadOnly && mayWrite) throw WRITES_IN_RO;
         invocation.mode = mayWrite ? 'write' : 'read';
         return interpreter.run(script, args.slice(2, keysEnd), args.slice(keysEnd));
       });
@@ -123,12 +131,12 @@ const loadCommand = (findSpec: FindSpec) =>
     ...SCRIPTING,
     name: 'script|load',
     arity: 3,
-    flags: ['write', 'noscript'],
+    flags: ['write', 'denyoom', 'noscript'],
     complexity: 'O(N) with N bytes of source',
     summary: 'Stores a script and returns its SHA-1 digest.',
     usage: 'script',
     differs:
-      "Durable and cluster-wide. Beyond 10,000 scripts or 12 MiB, the user's oldest are evicted.",
+      'Durable and cluster-wide, so a full disk rejects it. A user without the write right keeps only its latest 10,000 scripts or 12 MiB.',
     handler(txn: Txn, args: Args): Reply {
       const user = scriptUser(txn);
       const body = arg(args, 0);
@@ -136,7 +144,7 @@ const loadCommand = (findSpec: FindSpec) =>
       const { sha } = withInterpreter(user.interpreterKey, invocation, (interpreter) =>
         interpreter.compile(body),
       );
-      new ScriptStore(txn).add(user.name, sha, body);
+      new ScriptStore(txn).add(user.name, sha, body, user.permissions?.mayWrite === false);
       return bulk(sha);
     },
   }) satisfies CommandSpec;
@@ -180,7 +188,6 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     complexity: 'O(1)',
     summary: 'Removes all cached scripts.',
     usage: '[ASYNC | SYNC]',
-    differs: 'Other nodes may accept EVALSHA for about another second.',
     handler: flushScripts,
   },
   {
@@ -194,7 +201,10 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     usage: 'NO',
     differs: 'There is no debugger; only NO is accepted.',
     handler(_, args) {
-      if (optionToken(args[0]) === 'NO') return OK;
+      const mode = optionToken(args[0]);
+      if (mode === 'NO') return OK;
+      if (mode !== 'YES' && mode !== 'SYNC')
+        throw new CommandError('ERR Use SCRIPT DEBUG YES/SYNC/NO');
       throw new CommandError('ERR the Lua debugger is not supported', 'NOT_ALLOWED');
     },
   },

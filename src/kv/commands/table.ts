@@ -9,6 +9,7 @@ import { BLOCKING_COMMANDS } from './blocking.js';
 import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
+import { functionCommands } from './functions.js';
 import { GEO_COMMANDS } from './geo.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { HASH_COMMANDS } from './hashes.js';
@@ -59,6 +60,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_GROUP_COMMANDS,
   ...STREAM_INFO_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
+  ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
 ];
 

@@ -338,7 +338,9 @@ export class Evaluator {
 
   /** Many calls of a runaway script would otherwise each use up a budget before they moved to a worker. */
   #attempt(source: ShardSource, request: Request): HandlerOutcome {
-    const script = request.kind === 'command' && request.name === 'eval' ? request.args[0] : null;
+    const isScript =
+      request.kind === 'command' && (request.name === 'eval' || request.name === 'fcall');
+    const script = isScript ? request.args[0] : null;
     if (!script) return source.attempt(request);
     const last = this.#longScript;
     const isSame =

@@ -132,7 +132,7 @@ export class RestoreSteps {
   }
 
   #shouldLoad(ref: KeyRef, key: BackupKey, expiresAt: number | null): boolean {
-    // Scripts are restored with SCRIPT LOAD.
+    // Scripts and functions are restored with SCRIPT LOAD and FUNCTION LOAD.
     if (ref.database === PROBE_DATABASE) return false;
     // A collection is loaded or skipped as a whole, even if it expires in between.
     if (key.isContinuation) {

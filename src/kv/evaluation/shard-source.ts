@@ -29,7 +29,7 @@ import type { ProposedKey, ProposedState } from './proposed-state.js';
 export type Interruption =
   /** A key of the command belongs to another shard. */
   | { readonly kind: 'moved' }
-  /** The handler opened an undeclared key of another shard, or a key range. */
+  /** The handler opened an undeclared key of another shard or a key range, or counted subscribers. */
   | { readonly kind: 'needs-coordinator' }
   /** The request must run as a long command. */
   | { readonly kind: 'over-budget' }
@@ -216,6 +216,10 @@ export class ShardSource implements TxnSource {
   }
 
   scanKeys(): never {
+    return this.#interrupt({ kind: 'needs-coordinator' });
+  }
+
+  countReceivers(): never {
     return this.#interrupt({ kind: 'needs-coordinator' });
   }
 

@@ -1,5 +1,5 @@
 /**
- * Compiles and runs scripts. Each user has a Lua interpreter with its own memory, so a script that
+ * Compiles and runs scripts and functions. Each user has a Lua interpreter with its own memory, so a script that
  * exploits a bug in Lua cannot read or alter the scripts of another user.
  */
 import { LRUCache } from 'lru-cache';
@@ -7,8 +7,10 @@ import { assert, must } from '../../common/assert.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { Reply } from '../../common/reply.js';
 import type { Args } from '../commands/spec.js';
-import { BYTES_PER_STEP, OVER_BUDGET } from '../txn/budget.js';
+import { BYTES_PER_STEP, OVER_BUDGET, SHORT_STEPS } from '../txn/budget.js';
 import { CommandError, TxnAbortedError } from '../txn/errors.js';
+import type { FunctionLibrary } from '../txn/txn.js';
+import { type FunctionDefinition, functionId } from './function-store.js';
 import type { Invocation } from './invocation.js';
 import { BIT } from './libraries/bit.js';
 import { cjsonLibrary, defaultJsonSettings } from './libraries/cjson.js';
@@ -18,9 +20,9 @@ import { baseOverrides, mathOverrides, stringOverrides } from './libraries/stand
 import { STRUCT } from './libraries/struct.js';
 import { readReply, scriptError, singleLine } from './replies.js';
 import { SANDBOX_SOURCE } from './sandbox.js';
-import { invalidScript, parseSource, sha1Hex } from './source.js';
+import { invalidScript, libraryCode, parseSource, sha1Hex } from './source.js';
 import { GLOBALS, type HostFunction, type Library, LuaStack, REGISTRY } from './stack.js';
-import { LuaInstance } from './wasm.js';
+import { LuaInstance, type Meter } from './wasm.js';
 
 /** Valid only within the `withInterpreter` call that compiled it. */
 export interface CompiledScript {
@@ -30,10 +32,20 @@ export interface CompiledScript {
   readonly reference: number;
 }
 
+/** Valid only within the `withInterpreter` call that opened it. */
+interface OpenedLibrary {
+  /** By lowercase name. */
+  readonly functions: ReadonlyMap<string, FunctionDefinition>;
+  /** Refers to the Lua function that finds a callback. */
+  readonly reference: number;
+  readonly sourceBytes: number;
+}
+
 // The main thread's stack.
 const SCRIPT_GLOBALS = 1;
 const ERROR_HANDLER = 2;
-const RESULT = 3;
+const OPEN_LIBRARY = 3;
+const RESULT = 4;
 
 const MAX_COMPILED_SCRIPTS = 1000;
 const MAX_COMPILED_SOURCE_BYTES = 4 * 1024 * 1024;
@@ -42,12 +54,21 @@ const MAX_IDLE_MEMORY_BYTES = 48 * 1024 * 1024;
 /** Holds about 60 interpreters. An evicted one is created again when needed. */
 const MAX_POOL_BYTES = 320 * 1024 * 1024;
 const SCRIPT_STEPS = 200;
+const MAX_OPENED_SOURCE_BYTES = 8 * 1024 * 1024;
+
+/** What FUNCTION LOAD may spend on compiling and running a library: 100 ms, and more for a large one. */
+const maxLoadSteps = (sourceBytes: number): number => 10_000_000 + 50 * sourceBytes;
+/** The cost varies with garbage collection, and a stored library must not fail to open. */
+const maxReopenSteps = (sourceBytes: number): number => 2 * maxLoadSteps(sourceBytes);
+const LOAD_TIMEOUT = invalidScript('Error registering functions: ERR FUNCTION LOAD timeout');
 
 export class Interpreter {
   invocation: Invocation | null = null;
   /** False if an exception has unwound the interpreter in the middle of an operation. */
   isIntact = true;
-  readonly #instance = new LuaInstance(() => this.invocation);
+  /** Set while a library is prepared. */
+  #setupMeter: Meter | null = null;
+  readonly #instance = new LuaInstance(() => this.#setupMeter ?? this.invocation);
   readonly #lua: LuaStack;
   readonly #pushFunction: (run: HostFunction) => void;
   /** Keyed by source, which is cheaper to look up than to digest. */
@@ -55,6 +76,12 @@ export class Interpreter {
     max: MAX_COMPILED_SCRIPTS,
     maxSize: MAX_COMPILED_SOURCE_BYTES,
     sizeCalculation: (_, source) => source.length + 1,
+    dispose: ({ reference }) => this.#lua.releaseReference(reference),
+  });
+  /** By digest. */
+  readonly #opened = new LRUCache<string, OpenedLibrary>({
+    maxSize: MAX_OPENED_SOURCE_BYTES,
+    sizeCalculation: ({ sourceBytes }) => sourceBytes,
     dispose: ({ reference }) => this.#lua.releaseReference(reference),
   });
 
@@ -75,7 +102,7 @@ export class Interpreter {
     this.#install('cmsgpack', () => CMSGPACK);
     this.#install('struct', () => STRUCT);
     this.#install('bit', () => BIT);
-    const isReady = this.#lua.compile(SANDBOX_SOURCE, '=sandbox') && this.#lua.protectedCall(2);
+    const isReady = this.#lua.compile(SANDBOX_SOURCE, '=sandbox') && this.#lua.protectedCall(0, 3);
     assert(isReady, 'the Lua sandbox must load');
   }
 
@@ -86,6 +113,8 @@ export class Interpreter {
   /** Charges all further work and memory to an invocation. */
   begin(invocation: Invocation): void {
     this.invocation = invocation;
+    // The budget may have run out just after a callback was pushed.
+    this.#lua.top = RESULT - 1;
     this.#instance.idleBytes = this.#instance.heap.length;
     this.#instance.hostBytes = 0;
   }
@@ -119,24 +148,105 @@ export class Interpreter {
     this.#setGlobalArray('KEYS', keys);
     this.#setGlobalArray('ARGV', args);
     lua.getItem(REGISTRY, reference);
-    const hasSucceeded = lua.protectedCall(1, ERROR_HANDLER);
+    return this.#invoke(0, sha);
+  }
+
+  /**
+   * Compiles a library and runs its code, unless this interpreter already has.
+   *
+   * @throws {CommandError} `BAD_SCRIPT` if the library is invalid.
+   */
+  openLibrary({ sha, source }: FunctionLibrary, purpose: 'load' | 'call'): OpenedLibrary {
+    const lua = this.#lua;
+    const sourceBytes = source.length;
+    const maxSteps = (purpose === 'load' ? maxLoadSteps : maxReopenSteps)(sourceBytes);
+    const open = (): OpenedLibrary => {
+      lua.pushCopy(OPEN_LIBRARY);
+      if (!lua.compile(libraryCode(source), '@user_function')) this.#fail('compiling function');
+      if (!lua.protectedCall(1, 2)) this.#fail('registering functions');
+      const definitions = readReply(lua, RESULT + 1, 2) as FunctionDefinition[];
+      lua.pop();
+      const functions = new Map(definitions.map((each) => [functionId(each[0]), each]));
+      const opened = { functions, reference: lua.createReference(), sourceBytes };
+      this.#opened.set(sha, opened);
+      return opened;
+    };
+    return this.#opened.get(sha) ?? this.#setUp(maxSteps, open);
+  }
+
+  /** Like `run`, for a function. */
+  call(library: OpenedLibrary, [name]: FunctionDefinition, keys: Args, args: Args): Reply {
+    const lua = this.#lua;
+    this.#setUp(maxReopenSteps(library.sourceBytes), () => {
+      lua.getItem(REGISTRY, library.reference);
+      lua.push(functionId(name));
+      if (!lua.protectedCall(1, 1)) this.#fail('registering functions');
+    });
+    this.isIntact = false;
+    lua.charge(SCRIPT_STEPS);
+    for (const global of ['KEYS', 'ARGV']) {
+      lua.push(global);
+      lua.push(null);
+      lua.setPair(SCRIPT_GLOBALS);
+    }
+    for (const values of [keys, args]) lua.pushArray(values, (value) => lua.push(value));
+    return this.#invoke(2, toByteKey(name));
+  }
+
+  /**
+   * Prepares a library under a limit of its own, and charges part of the cost afterwards. Exceeding the
+   * budget halfway would discard the interpreter, so a large library would never be cached.
+   */
+  #setUp<T>(maxSteps: number, prepare: () => T): T {
+    const invocation = must(this.invocation, 'running script');
+    let steps = 0;
+    this.#setupMeter = {
+      charge(more) {
+        steps += more;
+        if (steps > maxSteps) throw LOAD_TIMEOUT;
+      },
+      checkSize: (bytes) => invocation.checkSize(bytes),
+    };
+    this.isIntact = false;
+    try {
+      const result = prepare();
+      this.isIntact = true;
+      return result;
+    } finally {
+      this.#setupMeter = null;
+      invocation.charge(Math.min(steps, SHORT_STEPS / 2));
+    }
+  }
+
+  /** Throws the error on top of the stack. */
+  #fail(activity: string): never {
+    const message = this.#lua.text(-1);
+    this.#lua.top = RESULT - 1;
+    this.isIntact = true;
+    throw invalidScript(`Error ${activity}: ${message}`);
+  }
+
+  /** Calls the function that has been pushed with its arguments. */
+  #invoke(argumentCount: number, name: string): Reply {
+    const lua = this.#lua;
+    const hasSucceeded = lua.protectedCall(argumentCount, 1, ERROR_HANDLER);
     this.#instance.hostBytes = 0;
     const reply = hasSucceeded
       ? readReply(lua, RESULT, must(this.invocation, 'running script').protocol)
-      : this.#readError(sha);
-    lua.top = ERROR_HANDLER;
+      : this.#readError(name);
+    lua.top = RESULT - 1;
     this.isIntact = true;
     return reply;
   }
 
-  #readError(sha: string): Reply {
+  #readError(name: string): Reply {
     const lua = this.#lua;
     // Lua bypasses the error handler if an allocation or the handler itself fails.
     if (lua.type(RESULT) !== 'table') throw new Error(lua.text(RESULT));
     lua.getField(RESULT, 'text');
     const text = lua.text(-1);
     if (lua.getField(RESULT, 'position') === 'nil') return scriptError(text);
-    return scriptError(`${text} script: ${sha}, on ${lua.text(-1)}.`);
+    return scriptError(`${text} script: ${name}, on ${lua.text(-1)}.`);
   }
 
   #setGlobalArray(name: string, values: Args): void {

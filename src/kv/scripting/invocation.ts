@@ -4,13 +4,14 @@ import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { newStepBudget } from '../../common/glob.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
-import { errorReply, OK, type Reply } from '../../common/reply.js';
+import { auditMessage, errorReply, isErrorReply, OK, type Reply } from '../../common/reply.js';
 import { DEFAULT_USER } from '../../common/users.js';
 import type { Access } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import { type Denial, denialText, type Permissions } from '../access/permissions.js';
 import { arg, optionToken } from '../commands/args.js';
+import { isPublish, parseMessage } from '../commands/publish.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
 import { NOT_AN_INTEGER } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
@@ -25,7 +26,7 @@ const NOT_ALLOWED = scriptError('ERR This Redis command is not allowed from scri
 const READ_ONLY = scriptError('ERR Write commands are not allowed from read-only scripts.');
 const ABANDONED = scriptError('ERR the attempt was abandoned');
 const SERVER_COMMANDS =
-  /^(info|config|client|cluster|script|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
+  /^(info|config|client|cluster|script|function|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
 
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;
@@ -55,6 +56,7 @@ export class Invocation {
   #database: number;
   #seeded: Prng | null = null;
   #unwindSteps = 0;
+  readonly #audited: string[] = [];
 
   /** @param permissions - Null allows every command. */
   constructor(txn: Txn, findSpec: FindSpec, permissions: Permissions | null = null) {
@@ -101,8 +103,12 @@ export class Invocation {
     return fitsArity(spec, args) && this.#findDenied(() => commandAccesses(spec, args)) === null;
   }
 
-  /** Runs a command. Never throws; check `abandonedBy` afterwards. */
-  call(tokens: Args): Reply {
+  /**
+   * Runs a command. Never throws; check `abandonedBy` afterwards.
+   *
+   * @param isReplyUnused - Spares PUBLISH from asking every node for its subscribers.
+   */
+  call(tokens: Args, isReplyUnused: boolean): Reply {
     if (this.abandonedBy !== null) return ABANDONED;
     if (this.mode === 'none') return NOT_ALLOWED;
     const spec = this.#resolve(tokens);
@@ -115,15 +121,25 @@ export class Invocation {
     const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
     if (!fitsArity(spec, args)) return WRONG_ARITY;
     if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
-    if (this.mode === 'read' && isWrite(spec)) return READ_ONLY;
+    if (this.mode === 'read' && (isWrite(spec) || isPublish(spec.name))) return READ_ONLY;
     try {
       const denied = this.#findDenied(() => commandAccesses(spec, args));
+      if (spec.name === 'flushdb' || spec.name === 'flushall') this.#audit(spec.name, denied);
       if (denied !== null) return this.#noPermission(denied);
-      return this.#txn.call({ name: spec.name, database: this.#database, args });
+      const reply = this.#txn.call({ name: spec.name, database: this.#database, args });
+      if (isReplyUnused || !isPublish(spec.name) || isErrorReply(reply)) return reply;
+      return this.#txn.countReceivers(parseMessage(spec.name, args));
     } catch (thrown) {
       this.abandonedBy = thrown;
       return ABANDONED;
     }
+  }
+
+  /** Once per command, so that a loop cannot flood the log. */
+  #audit(command: string, denied: string | null): void {
+    if (this.#audited.includes(command)) return;
+    this.#audited.push(command);
+    this.#txn.publish(auditMessage(command, denied));
   }
 
   #noPermission(denial: Denial): Reply {

@@ -1,8 +1,10 @@
+import { FUNCTION_SANDBOX_SOURCE } from './function-sandbox.js';
+
 /**
  * Lua code that builds the environment of scripts. A user's scripts share one interpreter, so
  * everything they can reach is behind an empty, read-only proxy table.
  *
- * Returns the table behind the globals, and the error handler for scripts.
+ * Returns the table behind the globals, the error handler for scripts, and `openLibrary`.
  */
 export const SANDBOX_SOURCE = `
 local getinfo, type, error, tostring, rawget = debug.getinfo, type, error, tostring, rawget
@@ -67,11 +69,12 @@ function globals.load(read, name)
 end
 
 getmetatable('').__metatable = protect({ __index = globals.string })
-globals._G = protect(setmetatable(globals, {
+local strict = {
   __index = function(_, name)
     error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,
-}))
+}
+globals._G = protect(setmetatable(globals, strict))
 setfenv(0, globals._G)
 
 local function describeError(problem)
@@ -89,6 +92,6 @@ local function describeError(problem)
   end
   return { text = text }
 end
-
-return globals, describeError
+${FUNCTION_SANDBOX_SOURCE}
+return globals, describeError, openLibrary
 `;

@@ -18,7 +18,6 @@ import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
 import { SHA_LENGTH } from './source.js';
 
 export const MAX_STORED_SCRIPTS = 10_000;
-/** All of an owner's scripts fit in one reply. */
 export const MAX_STORED_BYTES = 12 * 1024 * 1024;
 
 /** The tag hashes to slot 0, where commands without keys are routed. */
@@ -68,8 +67,11 @@ export class ScriptStore {
     return this.#key.element(`s${sha}${owner}`)?.subarray(NUMBER_BYTES) ?? null;
   }
 
-  /** Adds a script. An owner that exceeds a limit loses the scripts that it loaded longest ago. */
-  add(owner: string, sha: string, body: Uint8Array): void {
+  /**
+   * @param isLimited - For an owner that could not otherwise fill the disk. If it exceeds a limit, it
+   *   loses the scripts that it loaded longest ago.
+   */
+  add(owner: string, sha: string, body: Uint8Array, isLimited: boolean): void {
     const key = this.#key;
     if (!key.exists) this.flush(0);
     const loadCount = numberAt(key.value(), 1) + 1;
@@ -85,7 +87,7 @@ export class ScriptStore {
     const usage = key.element(`u${owner}`);
     let count = numberAt(usage, 0) + 1;
     let bytes = numberAt(usage, 1) + record.length;
-    for (; count > MAX_STORED_SCRIPTS || bytes > MAX_STORED_BYTES; count--) {
+    for (; isLimited && (count > MAX_STORED_SCRIPTS || bytes > MAX_STORED_BYTES); count--) {
       const [first] = key.range({ from: `o${owner}\0`, to: `o${owner}\x01`, limit: 1 });
       const oldest = must(first, 'oldest script');
       key.deleteElement(oldest.name);

@@ -1,4 +1,4 @@
-/** The text of a script: its digest, size limit and shebang line. */
+/** The text of a script or a function library: its digest, size limit and shebang line. */
 import { createHash } from 'node:crypto';
 import { toByteKey } from '../../common/bytes.js';
 import { CommandError } from '../txn/errors.js';
@@ -6,7 +6,17 @@ import { CommandError } from '../txn/errors.js';
 export const MAX_SCRIPT_BYTES = 1024 * 1024;
 
 export const SHA_LENGTH = 40;
-const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
+const LINE_FEED = 10;
+export const FLAGS = [
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+];
+
+export const INVALID_NAME =
+  'Library names can only contain letters, numbers, or underscores(_) and must be at least one character long';
 
 export const sha1Hex = (bytes: Uint8Array): string =>
   createHash('sha1').update(bytes).digest('hex');
@@ -17,6 +27,35 @@ export const parseSha = (text: Uint8Array): string =>
 
 export const invalidScript = (message: string): CommandError =>
   new CommandError(`ERR ${message.slice(0, 1024).replace(/[\r\n]/g, ' ')}`, 'BAD_SCRIPT');
+
+/**
+ * Reads the `#!lua name=...` line of a function library.
+ *
+ * @throws {CommandError} `BAD_SCRIPT` if the library is too long or the line is invalid.
+ */
+export function parseLibraryName(source: Uint8Array): string {
+  if (source.length > MAX_SCRIPT_BYTES)
+    throw invalidScript(`library exceeds the limit of ${MAX_SCRIPT_BYTES} bytes`);
+  if (toByteKey(source.subarray(0, 2)) !== '#!') throw invalidScript('Missing library metadata');
+  const lineEnd = source.indexOf(LINE_FEED);
+  const line = toByteKey(source.subarray(2, lineEnd)).replace(/(["'])([^"']*)\1(?!\S)/g, '$2');
+  if (lineEnd < 0 || /["']/.test(line)) throw invalidScript('Invalid library metadata');
+  const [engine = '', ...options] = line.trimEnd().split(/\s+/);
+  for (const [i, option] of options.entries()) {
+    if (!/^name=/i.test(option)) throw invalidScript(`Invalid metadata value given: ${option}`);
+    if (i > 0)
+      throw invalidScript('Invalid metadata value, name argument was given multiple times');
+  }
+  const name = options[0]?.slice('name='.length);
+  if (name === undefined) throw invalidScript('Library name was not given');
+  if (!/^\w+$/.test(name)) throw invalidScript(INVALID_NAME);
+  if (engine.toLowerCase() !== 'lua') throw invalidScript(`Engine '${engine}' not found`);
+  return name;
+}
+
+/** The code after a library's first line, with its line numbers preserved. */
+export const libraryCode = (source: Uint8Array): string =>
+  toByteKey(source.subarray(source.indexOf(LINE_FEED)));
 
 /**
  * Separates the optional `#!lua flags=...` line from the code, preserving line numbers.

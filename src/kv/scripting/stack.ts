@@ -14,6 +14,9 @@ const TYPES = [
 ] as const;
 const NO_VALUE = -1;
 const SLOT_BYTES = 16;
+/** The offsets of `lua_State.ci` and `CallInfo.nresults` in the pinned build. */
+const CALL_INFO_OFFSET = 20;
+const RESULTS_OFFSET = 16;
 
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
@@ -277,9 +280,17 @@ export class LuaStack {
     return status === 0;
   }
 
-  /** Calls the function on top. Returns false, with the error on the stack, if it fails. */
-  protectedCall(results: number, handlerIndex = 0): boolean {
-    return this.#api.lua_pcall(this.#state, 0, results, handlerIndex) === 0;
+  /** Calls the function below its arguments. Returns false, with the error on the stack, if it fails. */
+  protectedCall(args: number, results: number, handlerIndex = 0): boolean {
+    return this.#api.lua_pcall(this.#state, args, results, handlerIndex) === 0;
+  }
+
+  /** Whether the running host function was called as a statement. Lua's API does not tell. */
+  get isResultUnused(): boolean {
+    const { heap } = this.#instance;
+    return (
+      heap.readInt32LE(heap.readUInt32LE(this.#state + CALL_INFO_OFFSET) + RESULTS_OFFSET) === 0
+    );
   }
 
   /** Raises the value on top as a Lua error. */

@@ -34,7 +34,7 @@ import { KeyListing } from './key-listing.js';
 import { KeyReporter } from './key-report.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
+import type { FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
 import { UndoLog } from './undo-log.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
@@ -53,6 +53,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly notifier: Notifier | null;
   database = 0;
   scriptIdentity: ScriptIdentity | undefined;
+  library: FunctionLibrary | null | undefined;
   undoLog: UndoLog | null = null;
   /** Execution budget used so far. */
   steps = 0;
@@ -127,9 +128,9 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #runMember(request: BatchMember): Reply {
-    return request.kind === 'once'
-      ? runOnce(this, request.idempotencyKey, request.command)
-      : this.#runHandler(request.spec, request);
+    if (request.kind === 'once') return runOnce(this, request.idempotencyKey, request.command);
+    this.library = request.library;
+    return this.#runHandler(request.spec, request);
   }
 
   call(command: Command): Reply {
@@ -192,6 +193,10 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.#messages ??= [];
     this.#messages.push(message);
     this.undoLog?.push(() => this.#messages?.pop());
+  }
+
+  countReceivers([kind, channel]: ChannelMessage): number {
+    return this.source.countReceivers(`${kind}:${toByteKey(channel)}`);
   }
 
   scanKeys(

@@ -12,6 +12,7 @@ import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
 import {
   type Absence,
+  type ChannelId,
   type KeyQuery,
   type KeyQueryResult,
   type Mutation,
@@ -203,6 +204,10 @@ class GroupOverlay implements TxnSource {
   scanKeys(query: KeyQuery): KeyQueryResult {
     if (this.writes.length > 0) throw OVER_BUDGET;
     return this.#source.scanKeys(query);
+  }
+
+  countReceivers(channel: ChannelId): number {
+    return this.#source.countReceivers(channel);
   }
 
   #written(ref: KeyRef): WrittenKey | null | undefined {

@@ -3,6 +3,7 @@
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
+import type { ChannelMessage } from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
@@ -57,7 +58,11 @@ export interface TxnSource extends TreeSource {
   absence(ref: KeyRef): Absence;
   /** The same query yields the same result throughout an attempt. */
   scanKeys(query: KeyQuery): KeyQueryResult;
+  /** See `Txn.countReceivers`. Yields the same count throughout an attempt. */
+  countReceivers(channel: ChannelId): number;
 }
+
+export type ChannelId = `${ChannelMessage[0]}:${ByteKey}`;
 
 /** Asks for the live keys of a non-empty range. Queries and results must suit `writeValue`. */
 export interface KeyQuery extends NameRange {

@@ -45,6 +45,12 @@ export interface ScriptIdentity {
   readonly permissions: Uint8Array | null;
 }
 
+export interface FunctionLibrary {
+  /** The SHA-1 digest of the source, in hexadecimal. */
+  readonly sha: string;
+  readonly source: Uint8Array;
+}
+
 export interface KeyPage {
   /** 0 at the end of the walk. */
   readonly cursor: number;
@@ -63,6 +69,8 @@ export interface Txn {
   readonly random: Prng;
   /** Undefined for the default user with all permissions. */
   readonly scriptIdentity: ScriptIdentity | undefined;
+  /** For a running FCALL: see `CommandRequest.library`. */
+  readonly library: FunctionLibrary | null | undefined;
 
   /** Opens a key, which need not exist. Opening it again returns the same object. */
   key(name: Uint8Array, database?: number): Key;
@@ -103,6 +111,9 @@ export interface Txn {
 
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
+
+  /** Counts the subscriptions in the cluster that would receive a message now. Needs a coordinator. */
+  countReceivers(message: ChannelMessage): number;
 
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;

@@ -4,6 +4,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
+import type { Routed } from '../../cluster/router/types.js';
 import { type CommandRuleCheck, isAdministrator } from '../../common/acl-rules.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
@@ -175,10 +176,8 @@ export class AccessControl {
 
   /** Logs an attempt to use the admin right. `action` must contain no secrets. */
   audit(caller: Caller, address: string, action: string, denial: RkvError | null): void {
-    if (!this.isEnabled || !caller.isAuthenticated) return;
-    const fields = { audit: true, user: caller.user, client: address, action };
-    if (denial === null) this.#deps.logger.info(fields, 'admin action');
-    else this.#warnings.warn(address, fields, 'admin action denied');
+    if (this.isEnabled && caller.isAuthenticated)
+      this.#log(caller.user, address, action, denial !== null);
   }
 
   /** Like `audit`, for each admin command that a data command is or contains. */
@@ -186,6 +185,19 @@ export class AccessControl {
     if (!this.isEnabled || (request.kind === 'command' && !ADMIN_COMMANDS.has(request.name)))
       return;
     for (const name of adminCommandsIn(request)) this.audit(caller, address, name, denial);
+  }
+
+  /** Returns the `onAudit` of a client's request, which logs the admin commands of its scripts. */
+  scriptAuditor({ user }: Caller, address: string): Routed['onAudit'] {
+    if (!this.isEnabled) return undefined;
+    // Unlike `audit`, it also logs for a user that has been changed while the script ran.
+    return (action, wasDenied) => this.#log(user, address, action, wasDenied);
+  }
+
+  #log(user: string, client: string, action: string, wasDenied: boolean): void {
+    const fields = { audit: true, user, client, action };
+    if (wasDenied) this.#warnings.warn(client, fields, 'admin action denied');
+    else this.#deps.logger.info(fields, 'admin action');
   }
 
   async close(): Promise<void> {

@@ -115,7 +115,7 @@ export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   FETCH_SCRIPTS,
 ]);
 
-/** The admin commands that a request would run. Those that its scripts call are not known here. */
+/** The admin commands that a request would run. Those that its scripts call arrive through `onAudit`. */
 export function adminCommandsIn(request: Request): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { name } of commandsOf(request)) if (ADMIN_COMMANDS.has(name)) names.add(name);

@@ -221,8 +221,9 @@ export class SessionStream {
       release(frame);
       this.#maybeResume();
     };
-    const { router, scheduler } = this.#options;
-    const { caller } = this.#client;
+    const { router, scheduler, auth } = this.#options;
+    const { caller, address } = this.#client;
+    const onAudit = auth.scriptAuditor(caller, address);
     const start = (work: Request | RkvError): void => {
       if (this.#draining) done(new RkvError('NOT_READY', 'this node is stopping'));
       else if (work instanceof RkvError) done(work);
@@ -230,7 +231,8 @@ export class SessionStream {
         isWrite = work.isWrite;
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
-        else router.execute(caller.scope({ work, requestId, read, deadline, onLong }), done);
+        else
+          router.execute(caller.scope({ work, requestId, read, deadline, onLong, onAudit }), done);
       }
     };
     const tooLarge = checkRequestSize(bytes);

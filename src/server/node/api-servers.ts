@@ -192,7 +192,7 @@ function createNodeView(
     },
     hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
-    killScripts: (owner, timeoutMs) => admin.longCommands.killScripts(owner, timeoutMs),
+    longCommands: admin.longCommands,
     localStats: () => ({
       shards: [...raftStore.replicas.values()]
         .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)

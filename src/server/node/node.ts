@@ -20,6 +20,7 @@ import { definePeerMethods, type PeerClient } from '../../cluster/peers/peer-rpc
 import { keyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import { PubSub } from '../../cluster/pubsub/pubsub.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
+import { clusterInvalidation } from '../../cluster/router/function-cache.js';
 import { ShardRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
 import { ScriptCache } from '../../cluster/router/script-cache.js';
@@ -211,7 +212,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     raftStore.scheduler.runCommand,
     longCommands,
   );
-  const router = new ScriptCache(shardRouter, routing);
+  const router = new ScriptCache(shardRouter, routing, clusterInvalidation(cluster, messenger));
   const { operations } = shardRouter;
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({

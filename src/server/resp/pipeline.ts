@@ -18,6 +18,7 @@ import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Steps } from '../../common/steps.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
+import { acceptRepeatedChange } from '../../kv/commands/functions.js';
 import type { Args } from '../../kv/commands/spec.js';
 import {
   type CommandRequest,
@@ -446,8 +447,12 @@ export class Pipeline {
   /** Runs a command that is in no lane. */
   #execute(pending: PendingCommand): void {
     const read = selectReadMode(this.#client, this.#context.limits);
+    const isCluster = this.#client.mode !== 'standalone';
     this.#route(pending.request as Request, read, [pending], (result) =>
-      this.#onResult(pending, result),
+      this.#onResult(
+        pending,
+        isCluster ? acceptRepeatedChange(pending.entry.fullName, result) : result,
+      ),
     );
   }
 
@@ -471,10 +476,12 @@ export class Pipeline {
       done(SKIPPED);
       return;
     }
-    const { router, clock, limits } = this.#context;
+    const { router, clock, limits, auth } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-    const routed = this.#client.caller.scope({ work, requestId: null, read, deadline });
+    const { caller, address } = this.#client;
+    const onAudit = auth.scriptAuditor(caller, address);
+    const routed = caller.scope({ work, requestId: null, read, deadline, onAudit });
     router.execute(this.#client.tracker === null ? routed : withKeyReports(routed, commands), done);
   }
 

@@ -95,7 +95,7 @@ export interface RespNodeView {
   /** Whether this node hosts a voter of the bucket's shard. */
   hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
-  readonly killScripts: LongCommandService['killScripts'];
+  readonly longCommands: Pick<LongCommandService, 'killScripts' | 'list'>;
   localStats(): LocalStats;
   /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;

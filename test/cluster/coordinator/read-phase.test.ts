@@ -44,6 +44,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   const findPage: LocalShard['findPage'] | null =
     local && ((tree, page) => local.state.findPage(tree, page));
   const deps: ReadPhaseDeps = {
+    pubsub: { countReceivers: async () => [] },
     routing: {
       clock: systemClock,
       clusterNow: () => at(leader.time),

@@ -73,11 +73,12 @@ it('kills running and queued scripts on every node, but no other commands', asyn
   expect(scripts[3]!.phase).toBe('queued');
   const committing = Object.assign(cluster.start(script(), { node: 3 }), { phase: 'committing' });
   const copy = cluster.start(COPY);
-  expect(await cluster.service.killScripts(null, TIMEOUT_MS)).toEqual({
+  const call = cluster.start(request('fcall', 'f', '0'));
+  expect(await cluster.service.killScripts('script', null, TIMEOUT_MS)).toEqual({
     killed: 4,
     unkillable: 1,
     unreachable: [],
   });
   for (const { stoppedBy } of scripts) expect(stoppedBy).toBe(KILLED);
-  expect([committing.stoppedBy, copy.stoppedBy]).toEqual([null, null]);
+  expect([committing.stoppedBy, copy.stoppedBy, call.stoppedBy]).toEqual([null, null, null]);
 });

@@ -89,6 +89,47 @@ function serve(body: Uint8Array, reply: Reply) {
   return results;
 }
 
+it("sends a function's library to a node once, and again if the node has lost it", () => {
+  const library = { sha: 'digest', source: new Uint8Array(10_000) };
+  const call = commandRequest({
+    name: 'fcall',
+    database: 0,
+    args: [Buffer.from('f'), Buffer.from('0')],
+  });
+  const start = () => {
+    const write = ({ work, done }: { work: typeof call; done(result: RouteResult): void }) =>
+      done({ kind: 'reply', reply: work.library?.source.length ?? null });
+    const raftStore = { replicas: new Map([[group, { write }]]), leaders: new Map() };
+    const messenger = new Messenger(nodeId(1), { call: vi.fn() });
+    serveForwards(messenger, raftStore as unknown as RaftStore, clock, {} as StepRunner, vi.fn());
+    return messenger;
+  };
+  let peer = start();
+  const log: unknown[] = [];
+  const forward = forwardOver({
+    request(_to, method, body, _timeoutMs, done) {
+      log.push(body.length > library.source.length ? 'source' : 'digest');
+      peer.serve(method, body, (response) => done(null, Buffer.from(response)));
+    },
+  });
+  for (let i = 0; i < 4; i++) {
+    if (i === 2) peer = start();
+    forward(nodeId(1), { ...WRITE, work: { ...call, library } }, 1000, (result) =>
+      log.push(result.kind === 'reply' ? result.reply : result.kind),
+    );
+  }
+  expect(log).toEqual([
+    'source',
+    10_000,
+    'digest',
+    10_000,
+    'digest',
+    'unreachable',
+    'source',
+    10_000,
+  ]);
+});
+
 describe('the response to a forwarded request', () => {
   const large = Buffer.alloc(MAX_VALUE_BYTES);
   const values = (count: number): Reply => Array(count).fill(large);

@@ -1,4 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest';
+import type { DefineInvalidation } from '../../../src/cluster/router/function-cache.js';
 import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -7,6 +8,8 @@ import type { MonoMs } from '../../../src/common/ids.js';
 import { PROBE_DATABASE } from '../../../src/common/limits.js';
 import { bulk } from '../../../src/common/reply.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
+import { ALL_GRANTS } from '../../../src/common/users.js';
+import { Permissions } from '../../../src/kv/access/permissions.js';
 import { FETCH_SCRIPTS } from '../../../src/kv/commands/scripting.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { type Request, toRequest } from '../../../src/kv/request.js';
@@ -53,21 +56,31 @@ const router: Router = {
 
 type Client = (name: string, ...args: Token[]) => unknown;
 
+/** Reaches no other node. */
+const isolated: DefineInvalidation = (invalidate) => async (cache) => invalidate(cache);
+
 const newCache = (): ScriptCache =>
-  new ScriptCache(router, {
-    clock: { ...systemClock, monotonic: () => Number(keyspace.now) as MonoMs },
-    clusterNow: () => keyspace.now,
-  });
+  new ScriptCache(
+    router,
+    {
+      clock: { ...systemClock, monotonic: () => Number(keyspace.now) as MonoMs },
+      clusterNow: () => keyspace.now,
+    },
+    isolated,
+  );
 
 const startNode = (): Client => connect(newCache());
 
-function connect(cache: ScriptCache, user?: string): Client {
+const READER = new Permissions({ ...ALL_GRANTS, rights: ['read'] }).encoded;
+
+function connect(cache: ScriptCache, user?: string, scriptPermissions?: Uint8Array): Client {
   return (name, ...args) => {
     let result: unknown;
     cache.execute(
       {
         work: toRequest(command(name, ...args)),
         ...(user && { user }),
+        ...(scriptPermissions && { scriptPermissions }),
         requestId: null,
         read: LINEARIZABLE,
         deadline: Infinity as MonoMs,
@@ -98,7 +111,7 @@ it('keeps a script sent with EVAL, unless it does not compile', () => {
   expect(node('script|exists', SHA, sha1Hex(bulk('(')), 'short')).toEqual([1, 0, 0]);
 });
 
-it('applies a flush on every node', () => {
+it('applies a flush on the nodes that it does not reach', () => {
   const [a, b, c] = [startNode(), startNode(), startNode()];
   a('script|load', SCRIPT);
   b('evalsha', SHA, 0);
@@ -130,8 +143,14 @@ it('sends a script only once per transaction', () => {
   expect(routed.at(-1)?.bytes).toBeLessThan(2 * MAX_SCRIPT_BYTES);
 });
 
-it('evicts the oldest scripts from the store and from the node', () => {
+it('never evicts the stored scripts of a user that may write', () => {
   const node = startNode();
+  const shas = Array.from({ length: 14 }, (_, i) => node('script|load', largeScript(i)) as string);
+  expect(startNode()('script|exists', ...shas)).toEqual(Array(14).fill(1));
+});
+
+it("evicts a reader's oldest scripts from the store and from the node", () => {
+  const node = connect(newCache(), 'reader', READER);
   const shas = Array.from({ length: 40 }, (_, i) => {
     node('script|load', SCRIPT);
     return node('script|load', largeScript(i)) as string;
@@ -148,7 +167,7 @@ it("keeps a user's stored scripts when others, with similar names, load too many
   const node = newCache();
   for (const user of [undefined, 'ap', 'app', 'app2']) connect(node, user)('script|load', SCRIPT);
   for (const user of [undefined, 'ap', 'app2']) {
-    const other = connect(node, user);
+    const other = connect(node, user, READER);
     for (let i = 0; i < 13; i++) other('script|load', largeScript(i));
   }
   const reader = connect(newCache(), 'reader');
@@ -160,6 +179,7 @@ it("keeps a user's cached scripts when others fill the node, and bounds the tota
   const node = new ScriptCache(
     { execute: ({ work }, done) => done(nameOf(work) === FETCH_SCRIPTS ? [0, []] : [0]) },
     { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
+    isolated,
   );
   const isCached = (user: string, script: string) =>
     (connect(node, user)('script|exists', sha1Hex(bulk(script))) as number[])[0];
@@ -177,14 +197,14 @@ it('limits the number of stored scripts per user', () => {
   vi.spyOn(txn, 'charge').mockReturnValue();
   const store = new ScriptStore(txn);
   const sha = (n: number): string => String(n).padStart(40, '0');
-  store.add('app', sha(0), bulk('kept'));
-  for (let n = 1; n <= MAX_STORED_SCRIPTS + 1; n++) store.add('other', sha(n), bulk(''));
+  store.add('app', sha(0), bulk('kept'), true);
+  for (let n = 1; n <= MAX_STORED_SCRIPTS + 1; n++) store.add('other', sha(n), bulk(''), true);
   expect([0, 1, 2].map((n) => store.get(sha(n)) !== null)).toEqual([true, false, true]);
 });
 
 it('tells a restore the owner of each stored script', () => {
   const txn = new BufferedTxn(keyspace, 0, keyspace.budget);
-  for (const owner of ['', 'app']) new ScriptStore(txn).add(owner, SHA, bulk(SCRIPT));
+  for (const owner of ['', 'app']) new ScriptStore(txn).add(owner, SHA, bulk(SCRIPT), false);
   const elements = txn.key(bulk('{06S}scripts'), PROBE_DATABASE).range({ from: '', to: null });
   expect(storedScripts([...elements])).toEqual(
     ['', 'app'].map((owner) => ({ owner, source: bulk(SCRIPT) })),

@@ -113,7 +113,7 @@ export function setup() {
   };
   const router = new ShardRouter(
     deps,
-    { publish: async () => 0 },
+    { publish: async () => 0, countReceivers: async () => [] },
     new RequestScheduler(systemClock),
     async (work) => work(),
     new LongCommands(clock, defaultOptions(), () => new InlineWorker()),

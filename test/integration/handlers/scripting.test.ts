@@ -24,6 +24,7 @@ const COMMANDS = [
   ['EVAL', '', '0'],
   ['EVAL', '#!lua', '0'],
   ['EVAL_RO', WRITE, '0'],
+  ['EVAL_RO', "return redis.call('publish', 'c', 'm')", '0'],
   ['EVALSHA', 'f'.repeat(40), '0'],
   ['SCRIPT', 'LOAD', WRITE],
   ...[
@@ -33,6 +34,7 @@ const COMMANDS = [
     'SCRIPT FLUSH x',
     'SCRIPT FLUSH async',
     'SCRIPT DEBUG no',
+    'SCRIPT DEBUG x',
   ].map((line) => line.split(' ')),
 ];
 

@@ -78,9 +78,19 @@ it.each([
   expect(execute('bob', name, args, grants)).toMatch(error);
 });
 
+it('counts the receivers of a message only if the script uses the reply', () => {
+  const script = `redis.call('publish', 'a', '') redis.pcall('spublish', 'a', '')
+    local count = redis.call('publish', 'b', '')
+    local _, protected = pcall(redis.call, 'spublish', 'c', '')
+    local function send() return redis.call('publish', 'dd', '') end
+    return {count, protected, send()}`;
+  expect(keyspace.run('eval', script, 0)).toEqual([9, 7, 10]);
+  expect(keyspace.countedChannels).toEqual(['channel:b', 'shard:c', 'channel:dd']);
+});
+
 it('allows no calls until the script has started', () => {
   const invocation = new Invocation(new BufferedTxn(keyspace, 0), findSpec);
-  expect(plain(invocation.call(command('', 'get', 'k').args))).toMatch(/not allowed/);
+  expect(plain(invocation.call(command('', 'get', 'k').args, false))).toMatch(/not allowed/);
 });
 
 it.each([-1, -(2 ** 31), 2 ** 24, 2 ** 31 - 1])(

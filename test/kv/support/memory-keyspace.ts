@@ -17,6 +17,7 @@ import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import { TxnAbortedError } from '../../../src/kv/txn/errors.js';
 import type {
   Absence,
+  ChannelId,
   KeyQuery,
   KeyQueryResult,
   KeyWalk,
@@ -114,6 +115,8 @@ export class MemoryKeyspace implements TxnSource {
   mutations: readonly Mutation[] = [];
   /** The queries for keys that the last command made. */
   queries: KeyQuery[] = [];
+  /** The channels whose receivers were counted. Each has as many as its ID has characters. */
+  readonly countedChannels: ChannelId[] = [];
   readonly #keys = new Map<string, MemoryKey>();
   readonly #deletionRevisions = new Map<string, number>();
   /** By tree ID and page ID. */
@@ -203,6 +206,11 @@ export class MemoryKeyspace implements TxnSource {
     const page = must(this.#trees.get(tree.id)?.get(id), 'page');
     assert(page.version === version, 'a page must have the version that its parent names');
     return page;
+  }
+
+  countReceivers(channel: ChannelId): number {
+    this.countedChannels.push(channel);
+    return channel.length;
   }
 
   scanKeys(query: KeyQuery): KeyQueryResult {

@@ -241,6 +241,7 @@ describe('scope', () => {
   const router = new ScriptCache(
     { execute: ({ work }, done) => done(keyspace.execute(work)) },
     { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
+    () => async () => undefined,
   );
   function run(caller: Caller, ...tokens: [string, ...string[]]) {
     let result: unknown;

@@ -49,7 +49,7 @@ export function redisLibrary(script: () => Invocation): Library {
     (onError: 'raise' | 'return'): HostFunction =>
     (lua) => {
       const invocation = script();
-      const reply = withTokens(lua, (tokens) => invocation.call(tokens));
+      const reply = withTokens(lua, (tokens) => invocation.call(tokens, lua.isResultUnused));
       pushReply(lua, reply, invocation.protocol);
       if (!isErrorReply(reply)) return 1;
       lua.charge(FAILED_CALL_STEPS);

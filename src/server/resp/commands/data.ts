@@ -1,7 +1,7 @@
 /** Exposes the command table over RESP. */
 import { COMMAND_TABLE } from '../../../kv/commands/table.js';
 import type { ContainerSpec, RespSpec } from '../registry.js';
-import { SCRIPT_KILL } from './scripting.js';
+import { localSubcommands } from './scripting.js';
 import type { DataSpec } from './spec.js';
 import { withHelp } from './spec-builders.js';
 
@@ -15,6 +15,10 @@ export const dataSubcommands = (container: string): DataSpec[] =>
   }));
 
 function containerSpec(name: string, { group, since }: DataSpec): ContainerSpec {
+  const locals = localSubcommands(name);
+  const others = dataSubcommands(name).filter(
+    (sub) => !locals.some((own) => own.name === sub.name),
+  );
   const container: ContainerSpec = {
     kind: 'container',
     name,
@@ -24,7 +28,7 @@ function containerSpec(name: string, { group, since }: DataSpec): ContainerSpec 
     since,
     complexity: 'Depends on the subcommand',
     summary: `A container for the ${name.toUpperCase()} subcommands.`,
-    subcommands: [...dataSubcommands(name), ...(name === 'script' ? [SCRIPT_KILL] : [])],
+    subcommands: [...others, ...locals],
   };
   return withHelp(container, since);
 }

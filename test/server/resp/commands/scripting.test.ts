@@ -28,11 +28,10 @@ beforeEach(async () => {
     { ...IMPLICIT_USER, name: 'prometheus', rights: [] },
   ]);
   const options = serverOptions(new FakeRouter(() => 0));
-  const killScripts = cluster.service.killScripts.bind(cluster.service);
   server = await startRespServer({
     ...options,
     auth: access.auth,
-    node: { ...options.node, killScripts },
+    node: { ...options.node, longCommands: cluster.service },
   });
 });
 

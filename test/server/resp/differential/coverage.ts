@@ -39,6 +39,13 @@ const commandsOf = (group: string): string[] =>
 export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   ...testedIn('test/integration/handlers/streams.test.ts', commandsOf('stream')),
   ...testedIn('test/integration/handlers/scripting.test.ts', commandsOf('scripting')),
+  ...testedIn(
+    'test/integration/handlers/functions.test.ts',
+    commandsOf('scripting').filter((name) => name.startsWith('f')),
+  ),
+  'function|kill': ['test/integration/long-command-operations.test.ts', 'kills a runaway function'],
+  'function|help': ['test/integration/scripting.test.ts', 'FUNCTION HELP'],
+  'rkv.functions': ['test/cluster/router/function-cache.test.ts', 'reads the store once'],
   'script|kill': [
     'test/integration/long-command-operations.test.ts',
     'kills running and queued scripts',

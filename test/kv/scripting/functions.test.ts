@@ -1,0 +1,56 @@
+import { beforeEach, expect, it } from 'vitest';
+import { SHORT_STEPS } from '../../../src/kv/txn/budget.js';
+import { longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
+
+let keyspace: MemoryKeyspace;
+const load = (code: string) => keyspace.run('function|load', 'replace', `#!lua name=l\n${code}`);
+
+beforeEach(() => {
+  keyspace = new MemoryKeyspace();
+});
+
+it.each([
+  'count = count + 1',
+  'increment()',
+  'state.count = 1',
+  'state.nested[1] = nil',
+  'state.nested.added = 1',
+  'state = {}',
+  "setmetatable(state.nested, {__index = function() return 'changed' end})",
+  "state.count = 1 error('failed')",
+])('hides from later calls that a function has run %s', (change) => {
+  load(`local count, state = 0, {count = 0, nested = {'first'}}
+    state.cycle = state
+    local function increment() count = count + 1 end
+    redis.register_function('change', function() ${change} end)
+    redis.register_function('read', function()
+      return {count, state.count, state.nested[1], state.nested.added}
+    end)`);
+  for (let i = 0; i < 2; i++) {
+    keyspace.run('fcall', 'change', 0);
+    expect(keyspace.run('fcall', 'read', 0)).toEqual([0, 0, 'first']);
+  }
+});
+
+it('opens a large library on the event loop, and then neither compiles nor runs its code again', () => {
+  const body = 'local t = {} for i = 1, 10 do t[i] = args[i] or i end '.repeat(6);
+  const functions = Array.from(
+    { length: 2000 },
+    (_, i) =>
+      `redis.register_function('f${i}', function(_, args) ${body} calls = calls + 1 return calls end)`,
+  );
+  expect(load(`local calls = 0 ${functions.join('\n')}`)).toBe('l');
+  for (const name of ['f1', 'f1999', 'f1']) {
+    expect(keyspace.run('fcall', name, 0)).toBe(1);
+    // Without a script cache, the handler reads the source and the definitions from the store.
+    expect(keyspace.steps).toBeLessThan(SHORT_STEPS / 10);
+  }
+});
+
+it('rejects names that differ only in case, and a library over the size limit', () => {
+  keyspace.budget = longBudget();
+  const register = (name: string) => `redis.register_function('${name}', function() end)`;
+  expect(load(register('f') + register('F'))).toMatch(/already exists in the library/);
+  expect(load(`${register('f')} --`.padEnd(2 ** 20, 'x'))).toMatch(/exceeds the limit/);
+  expect(keyspace.run('function|list')).toEqual([]);
+});
