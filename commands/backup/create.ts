@@ -11,7 +11,7 @@ import {
 export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
   static override summary = 'Back up a running cluster to a file';
   static override description =
-    'Saves all databases, loaded scripts and users. The keys of all shards are captured at the same ' +
+    'Saves all databases, loaded scripts, functions and users. The keys of all shards are captured at the same ' +
     'moment, which pauses writes briefly. The file appears only when it is complete. Exits with 7 ' +
     'if it already exists.';
   static override examples = ['<%= config.bin %> backup create monday.rkvb'];

@@ -50,11 +50,11 @@ export type ChannelMessage =
   | readonly [kind: 'shard', channel: Uint8Array, command: Uint8Array, wasDenied: boolean];
 
 /** Reports that a script has called an admin command. It goes to the audit log, not to subscribers. */
-export const auditMessage = (command: string, denied: string | null): ChannelMessage => [
+export const auditMessage = (command: string, wasDenied: boolean): ChannelMessage => [
   'shard',
   bulk('__rkv@audit__'),
   bulk(command),
-  denied !== null,
+  wasDenied,
 ];
 
 /** The keys that a request with `reportsKeys` has used. It travels among the result's messages. */

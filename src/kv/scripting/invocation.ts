@@ -124,7 +124,7 @@ export class Invocation {
     if (this.mode === 'read' && (isWrite(spec) || isPublish(spec.name))) return READ_ONLY;
     try {
       const denied = this.#findDenied(() => commandAccesses(spec, args));
-      if (spec.name === 'flushdb' || spec.name === 'flushall') this.#audit(spec.name, denied);
+      if (spec.name === 'flushdb' || spec.name === 'flushall') this.#audit(spec.name, denied !== null);
       if (denied !== null) return this.#noPermission(denied);
       const reply = this.#txn.call({ name: spec.name, database: this.#database, args });
       if (isReplyUnused || !isPublish(spec.name) || isErrorReply(reply)) return reply;
@@ -136,10 +136,10 @@ export class Invocation {
   }
 
   /** Once per command, so that a loop cannot flood the log. */
-  #audit(command: string, denied: string | null): void {
+  #audit(command: string, wasDenied: boolean): void {
     if (this.#audited.includes(command)) return;
     this.#audited.push(command);
-    this.#txn.publish(auditMessage(command, denied));
+    this.#txn.publish(auditMessage(command, wasDenied));
   }
 
   #noPermission(denial: Denial): Reply {
