@@ -10,6 +10,7 @@ import {
 } from '../src/cli/transfer.js';
 import { RkvError } from '../src/common/errors.js';
 import { MAX_USER_DATABASE } from '../src/common/limits.js';
+import { bulk, unwrapReply } from '../src/common/reply.js';
 import { readPem } from '../src/common/tls.js';
 import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
 
@@ -63,22 +64,31 @@ export default class Import extends ClientCommand<typeof Import> {
     const input = await this.#openInput();
     const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
     const { database, from } = this.flags;
-    const pass = (onUnsupported: ReadOptions['onUnsupported']) => ({
+    const pass = (
+      onUnsupported: ReadOptions['onUnsupported'],
+      onLibrary: ReadOptions['onLibrary'],
+    ) => ({
       database,
       hasTargetDatabase: database !== undefined,
       onUnsupported,
-      onLibrary: () => onUnsupported(new RkvError('LIMIT', 'function libraries are not supported')),
+      onLibrary,
     });
     const { keys, bytes } = await this.withClient(async (client) => {
-      const checking = pass(this.#failUnlessSkipping);
+      const checking = pass(this.#failUnlessSkipping, () => undefined);
       if (from === undefined)
         await withTransferProgress('checking', (report) =>
           checkRecords(input(checking), { ...checking, report }),
         );
-      const importing = pass(this.#skip);
-      return withTransferProgress('importing', (report) =>
+      const libraries: Buffer[] = [];
+      const importing = pass(this.#skip, (code) => libraries.push(code));
+      const totals = await withTransferProgress('importing', (report) =>
         importRecords(client, input(importing), { ...importing, report }),
       );
+      for (const code of libraries) {
+        const args = [bulk('REPLACE'), code];
+        unwrapReply(await client.execute({ name: 'function|load', database: 0, args }));
+      }
+      return totals;
     });
     const skipped = this.#skipped;
     await this.print(

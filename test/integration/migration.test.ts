@@ -153,7 +153,12 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
       .rpush('big-list', 'old')
       .set('stream', 'old', 'EX', 999)
       .exec();
+    await redis.function(
+      'LOAD',
+      "#!lua name=l\nredis.register_function('f', function() return 7 end)",
+    );
     expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 15 keys'));
+    expect(await target.fcall('f', 0)).toBe(7);
     expect(await contents(target)).toEqual(expected);
 
     const file = sandbox.path('all.ndjson');

@@ -124,7 +124,7 @@ export interface ReadOptions {
   readonly hasTargetDatabase: boolean;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError) => void;
-  /** Called with the code of each function library in an RDB file. */
+  /** Called with the code of each function library. */
   readonly onLibrary: (code: Buffer) => void;
 }
 

@@ -191,6 +191,24 @@ const isSupported = (probe: Promise<unknown>): Promise<boolean> =>
     (error: RkvError) => error.code !== 'UNKNOWN_COMMAND',
   );
 
+/** Every master of a Redis Cluster has the same libraries. Redis before 7.0 has none. */
+async function readLibraries(
+  { call }: RedisConnection,
+  options: RedisSourceOptions,
+): Promise<void> {
+  const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch(
+    ({ code, message }: RkvError) => {
+      if (code !== 'UNKNOWN_COMMAND')
+        options.onUnsupported(new RkvError(code, `function libraries: ${message}`));
+      return [];
+    },
+  );
+  for (const fields of libraries)
+    options.onLibrary(
+      fields[fields.findLastIndex((field) => String(field) === 'library_code') + 1] as Buffer,
+    );
+}
+
 /** Returns null if the key has disappeared. */
 async function inspectKey(
   call: Call,
@@ -257,7 +275,13 @@ async function* readDatabase(
  */
 export async function* readRedis(options: RedisSourceOptions): AsyncGenerator<SourceRecord> {
   const seed = await RedisConnection.open(options);
-  const masters = await findMasters(seed, options).finally(() => seed.close());
+  let masters: RedisOptions[];
+  try {
+    masters = await findMasters(seed, options);
+    await readLibraries(seed, options);
+  } finally {
+    seed.close();
+  }
   // Connecting twice validates all masters first, without leaving connections to time out as idle.
   let keyCount = 0;
   for (const master of masters) {
