@@ -18,8 +18,8 @@ let first: Redis;
 let second: Redis;
 const connections: Redis[] = [];
 
-function connectRedis(nodeIndex: number): Redis {
-  const redis = new Redis(`redis://${cluster.nodes[nodeIndex]?.addresses.redis}`);
+function connectRedis(nodeIndex: number, api = 'redis'): Redis {
+  const redis = new Redis(`redis://${cluster.nodes[nodeIndex]?.addresses[api]}`);
   // Connection errors are expected while the nodes restart.
   connections.push(redis.on('error', () => undefined));
   return redis;
@@ -157,10 +157,7 @@ it('runs a function across shards, in MULTI, as a long command and through gRPC'
 });
 
 it('lets a cluster client send a change of the libraries to every node', async () => {
-  const nodes = cluster.nodes.map(
-    ({ addresses }) => new Redis(`redis://${addresses.redisCluster}`),
-  );
-  connections.push(...nodes);
+  const nodes = cluster.nodes.map((_, i) => connectRedis(i, 'redisCluster'));
   const code = library('shared', 'return 1');
   for (const redis of nodes) expect(await redis.function('LOAD', code)).toBe('shared');
   await expect(first.function('LOAD', code)).rejects.toThrow('already exists');

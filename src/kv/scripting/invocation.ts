@@ -124,7 +124,8 @@ export class Invocation {
     if (this.mode === 'read' && (isWrite(spec) || isPublish(spec.name))) return READ_ONLY;
     try {
       const denied = this.#findDenied(() => commandAccesses(spec, args));
-      if (spec.name === 'flushdb' || spec.name === 'flushall') this.#audit(spec.name, denied !== null);
+      if (spec.name === 'flushdb' || spec.name === 'flushall')
+        this.#audit(spec.name, denied !== null);
       if (denied !== null) return this.#noPermission(denied);
       const reply = this.#txn.call({ name: spec.name, database: this.#database, args });
       if (isReplyUnused || !isPublish(spec.name) || isErrorReply(reply)) return reply;

@@ -51,7 +51,7 @@ const COMMANDS = [
   ...['FUNCTION LIST libraryname', 'FUNCTION LIST libraryname O*', 'FUNCTION LIST libraryname x'],
   ...['FUNCTION LIST withcode withcode', 'FUNCTION RESTORE x', 'FUNCTION RESTORE x y'],
   'FUNCTION restore x y z',
-].map((line) => line.split(' '));
+];
 
 function payload(body: string): string {
   const bytes = Buffer.from(`${body}\x0a${'\0'.repeat(9)}`, 'latin1');
@@ -75,7 +75,7 @@ describe.skipIf(!REDIS_SERVER)('functions compared with Redis', () => {
     compare(['FUNCTION', 'FLUSH'], ['FUNCTION', 'LOAD', library('old', register('kept'))]),
   );
 
-  it.each(COMMANDS)('%s %s %s %s', (...tokens) => compare(tokens));
+  it.each(COMMANDS)('%s', (line) => compare(line.split(' ')));
 
   it.each(FIRST_LINES)('a library that starts with %j', (line) =>
     compare(['FUNCTION', 'LOAD', line], ['FUNCTION', 'LOAD', `${line}\n${register('f')}`]),
