@@ -39,7 +39,7 @@ export function toPayload(txn: Txn, chunks: Args, version: number): Buffer {
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
   txn.checkSize(length);
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
-  const payload = Buffer.concat(chunks, length);
+  const payload = Buffer.concat([...chunks, Buffer.alloc(FOOTER_BYTES)], length);
   payload.writeUInt16LE(version, length - FOOTER_BYTES);
   payload.writeBigUInt64LE(crc64(payload.subarray(0, -CHECKSUM_BYTES)), length - CHECKSUM_BYTES);
   return payload;

@@ -50,7 +50,7 @@ const COMMANDS = [
   ...['FUNCTION FLUSH x', 'FUNCTION flush x y', 'FUNCTION LIST withcode', 'FUNCTION LIST x'],
   ...['FUNCTION LIST libraryname', 'FUNCTION LIST libraryname O*', 'FUNCTION LIST libraryname x'],
   ...['FUNCTION LIST withcode withcode', 'FUNCTION RESTORE x', 'FUNCTION RESTORE x y'],
-  'FUNCTION restore x y z',
+  ...['FUNCTION restore x y z', 'FUNCTION STATS'],
 ];
 
 function payload(body: string): string {
@@ -123,9 +123,10 @@ describe.skipIf(!REDIS_SERVER)('functions compared with Redis', () => {
   it('accepts the FUNCTION DUMP of Redis, which accepts ours', async () => {
     const compressible = library('new', `${register('f')} -- ${'\xff long'.repeat(5000)}`);
     await compare(['FUNCTION', 'LOAD', compressible]);
-    const dump = ['FUNCTION', 'DUMP'];
+    const dump = 'FUNCTION DUMP'.split(' ');
     const [own, foreign] = [ours(dump), await theirs(dump)].map((reply) => parseTree(reply).text);
     await compare(['FUNCTION', 'FLUSH']);
+    await compare(['FUNCTION', 'RESTORE', parseTree(ours(dump)).text]);
     expect(ours(['FUNCTION', 'RESTORE', foreign!])).toBe('+OK\r\n');
     expect(await theirs(['FUNCTION', 'RESTORE', own!])).toBe('+OK\r\n');
     await compare(['FUNCTION', 'LIST', 'LIBRARYNAME', 'new', 'WITHCODE'], ['FCALL', 'f', '0']);
