@@ -15,6 +15,7 @@ import {
   RECORD_SCHEMAS,
   type ReadOptions,
   type SourceRecord,
+  withContext,
 } from './records.js';
 
 export interface RedisUrl {
@@ -191,22 +192,16 @@ const isSupported = (probe: Promise<unknown>): Promise<boolean> =>
     (error: RkvError) => error.code !== 'UNKNOWN_COMMAND',
   );
 
-/** Every master of a Redis Cluster has the same libraries. Redis before 7.0 has none. */
-async function readLibraries(
-  { call }: RedisConnection,
-  options: RedisSourceOptions,
-): Promise<void> {
-  const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch(
-    ({ code, message }: RkvError) => {
-      if (code !== 'UNKNOWN_COMMAND')
-        options.onUnsupported(new RkvError(code, `function libraries: ${message}`));
-      return [];
-    },
-  );
-  for (const fields of libraries)
-    options.onLibrary(
-      fields[fields.findLastIndex((field) => String(field) === 'library_code') + 1] as Buffer,
-    );
+/** Every master of a Redis Cluster has the same libraries. */
+async function readLibraries({ call }: RedisConnection, options: RedisSourceOptions) {
+  // FUNCTION may be unknown or denied, which matters only if there are libraries.
+  if (!/^number_of_libraries:[1-9]/m.test(String(await call('INFO', 'memory')))) return;
+  const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch((error) => {
+    options.onUnsupported(withContext('function libraries', error) as RkvError);
+    return [];
+  });
+  // The code is the last field.
+  for (const fields of libraries) options.onLibrary(fields.at(-1) as Buffer);
 }
 
 /** Returns null if the key has disappeared. */
