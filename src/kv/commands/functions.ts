@@ -17,7 +17,6 @@ import {
 import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, Invocation } from '../scripting/invocation.js';
 import { invalidScript, parseLibraryName, sha1Hex } from '../scripting/source.js';
-import { BYTES_PER_STEP } from '../txn/budget.js';
 import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { encodeString } from '../values/rdb-strings.js';
@@ -41,6 +40,9 @@ const LIBRARY_OPCODE = 245;
 const PRE_GA_OPCODE = 246;
 /** The code of a failure whose only cause is that the libraries are already as requested. */
 const ALREADY_LOADED = 'CONDITION_FALSE';
+
+/** Sends a large library to a worker. Unlike a call, a load gains nothing from the cache. */
+const COMPILE_STEPS_PER_BYTE = 12;
 
 const NOT_FOUND = new CommandError('ERR Function not found', 'NO_SCRIPT');
 const READ = { ...SCRIPTING, since: '7.0.0', flags: ['noscript'] } as const;
@@ -106,7 +108,7 @@ const fcallCommand = (name: string, summary: string, findSpec: FindSpec): Comman
 
 /** Runs a library's code, to learn its functions. */
 function inspect(txn: Txn, findSpec: FindSpec, source: Uint8Array): StoredLibrary {
-  txn.charge(source.length / BYTES_PER_STEP);
+  txn.charge(source.length * COMPILE_STEPS_PER_BYTE);
   const library = { name: parseLibraryName(source), sha: sha1Hex(source), source };
   const user = scriptUser(txn);
   const invocation = new Invocation(txn, findSpec, user.permissions);

@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
-import { SHORT_STEPS } from '../../../src/kv/txn/budget.js';
-import { longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
+import { toRequest } from '../../../src/kv/request.js';
+import { OVER_BUDGET, SHORT_BUDGET, SHORT_STEPS } from '../../../src/kv/txn/budget.js';
+import { command, longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;
 const load = (code: string) => keyspace.run('function|load', 'replace', `#!lua name=l\n${code}`);
@@ -39,9 +40,18 @@ it('opens a large library on the event loop, and then neither compiles nor runs 
     (_, i) =>
       `redis.register_function('f${i}', function(_, args) ${body} calls = calls + 1 return calls end)`,
   );
-  expect(load(`local calls = 0 ${functions.join('\n')}`)).toBe('l');
+  const code = `local calls = 0 ${functions.join('\n')}`;
+  expect(() => load(code)).toThrow(OVER_BUDGET);
+  keyspace.budget = longBudget();
+  expect(load(code)).toBe('l');
+  keyspace.budget = SHORT_BUDGET;
+  // Another user's interpreter has not seen the library.
+  const scriptIdentity = { user: 'other', permissions: null };
+  const call = (name: string) =>
+    keyspace.execute({ ...toRequest(command('fcall', name, 0)), scriptIdentity });
+  expect(call('f0')).toBe(1);
   for (const name of ['f1', 'f1999', 'f1']) {
-    expect(keyspace.run('fcall', name, 0)).toBe(1);
+    expect(call(name)).toBe(1);
     // Without a script cache, the handler reads the source and the definitions from the store.
     expect(keyspace.steps).toBeLessThan(SHORT_STEPS / 10);
   }
