@@ -198,12 +198,19 @@ it("runs a function with its caller's permissions, and protects libraries", asyn
   const client = await redis('app', 1);
   expect(await client.call('FCALL', 'peek', '1', 'app:s1')).toBe('v');
   for (const denied of [
-    ['FCALL', 'peek', '1', 'secret'],
     ['FUNCTION', 'LOAD', 'REPLACE', code],
     ['FUNCTION', 'DELETE', 'acl'],
     ['FUNCTION', 'FLUSH'],
   ])
     expect(await client.call(...denied)).toMatch(/^-NOPERM/);
+  expect(await client.call('FCALL', 'peek', '1', 'secret')).toEqual(DENIED_IN_SCRIPT);
+  await rkv('user add caller --rights +@all,-get,-fcall_ro,-function|stats --new-password-file -');
+  const ruled = await redis('caller', 2);
+  expect(await ruled.call('FCALL', 'peek', '1', 'app:s1')).toMatch(/ACL failure.*'get' command/);
+  expect(await ruled.call('FCALL_RO', 'peek', '0')).toMatch(/^-NOPERM.*'fcall_ro'/);
+  expect(await ruled.call('FUNCTION', 'STATS')).toMatch(/^-NOPERM.*'function\|stats'/);
+  expect(await ruled.call('FUNCTION', 'DELETE', 'acl')).toBe('+OK');
+  await admin.admin.users.remove('caller');
 });
 
 it("does not replay the replies of another user's session", async () => {

@@ -14,6 +14,7 @@ import { prefixEnd } from '../../common/key-range.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { Grants } from '../../common/users.js';
 import type { Access } from './access.js';
+import { REDIS } from './categories.js';
 
 const SHOWN_NAME_BYTES = 128;
 /** Literal or escaped characters, followed by one star. */
@@ -153,10 +154,6 @@ export function denialText(user: string, { reason, object }: Denial, isVerbose =
 export class Permissions {
   /** Whether every access is allowed, so that callers can skip the check. */
   readonly isUnrestricted: boolean;
-  get mayWrite(): boolean {
-    return this.#rights.includes('write');
-  }
-
   /** The form that travels with a script to the node that runs it. */
   readonly encoded: Buffer;
   readonly #selectors: readonly Selector[];
@@ -166,6 +163,11 @@ export class Permissions {
     this.#selectors = toSelectors(grants).map((selector) => new Selector(selector));
     this.isUnrestricted = this.#selectors.some(({ isUnrestricted }) => isUnrestricted);
     this.encoded = Buffer.from(JSON.stringify({ rights, readKeys, writeKeys, channels }));
+  }
+
+  /** False for a read-only user, which is one that may not run SET. */
+  get mayWrite(): boolean {
+    return this.#selectors.some((selector) => selector.mayRun(REDIS.set, undefined));
   }
 
   /** Returns the first denial, or null if all accesses are allowed. */

@@ -6,7 +6,8 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
 import { bulk, isErrorReply, mapReply, OK, type Reply, setReply } from '../../common/reply.js';
-import { type Access, SCAN_ALL } from '../access/access.js';
+import { type Access, run, SCAN_ALL } from '../access/access.js';
+import { REDIS } from '../access/categories.js';
 import {
   type FunctionDefinition,
   FunctionStore,
@@ -17,9 +18,10 @@ import {
 import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, Invocation } from '../scripting/invocation.js';
 import { invalidScript, parseLibraryName, sha1Hex } from '../scripting/source.js';
-import { CommandError } from '../txn/errors.js';
+import { BAD_FORMAT, CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
-import { encodeString } from '../values/rdb-strings.js';
+import { RDB_VERSIONS } from '../values/rdb-object.js';
+import { encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { arg, optionToken } from './args.js';
 import { openPayload, toPayload } from './dump.js';
 import { filterByGlob } from './scan-options.js';
@@ -50,7 +52,8 @@ const WRITE = {
   ...READ,
   flags: ['write', 'noscript'],
   // A function runs with the permissions of its caller, which its author could otherwise borrow.
-  accesses: (): Access[] => [{ kind: 'write-all' }, SCAN_ALL],
+  // SET excludes a read-only user that has the whole of `@scripting`.
+  accesses: (): Access[] => [run(REDIS.set), { kind: 'write-all' }, SCAN_ALL],
 } as const;
 const LOAD = {
   ...WRITE,
@@ -145,6 +148,14 @@ function load(txn: Txn, findSpec: FindSpec, args: Args): Reply {
   return bulk(name);
 }
 
+function readSource(reader: RdbReader): Uint8Array {
+  try {
+    return reader.string();
+  } catch (error) {
+    throw error === BAD_FORMAT ? invalidScript('Failed loading library payload') : error;
+  }
+}
+
 function restore(txn: Txn, findSpec: FindSpec, args: Args): Reply {
   if (args.length > 2) throw tooManyArguments('restore');
   const policy = args.length === 1 ? 'APPEND' : optionToken(args[1]);
@@ -153,13 +164,11 @@ function restore(txn: Txn, findSpec: FindSpec, args: Args): Reply {
       'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
     );
   const libraries = new Map<string, StoredLibrary>();
-  for (const reader = openPayload(txn, arg(args, 0)); !reader.ended; ) {
-    const opcode = reader.take(1)?.[0];
+  for (const { reader } = openPayload(txn, arg(args, 0)); !reader.ended; ) {
+    const opcode = reader.byte();
     if (opcode === PRE_GA_OPCODE) throw invalidScript('Pre-GA function format not supported');
     if (opcode !== LIBRARY_OPCODE) throw invalidScript('given type is not a function');
-    const source = reader.string();
-    if (source === null) throw invalidScript('Failed loading library payload');
-    const library = inspect(txn, findSpec, source);
+    const library = inspect(txn, findSpec, readSource(reader));
     if (libraries.has(library.name)) throw alreadyExists(`'${library.name}'`, false);
     libraries.set(library.name, library);
   }
@@ -294,6 +303,7 @@ export const functionCommands = (findSpec: FindSpec): readonly CommandSpec[] => 
         new FunctionStore(txn)
           .list()
           .flatMap(({ source }) => [Buffer.of(LIBRARY_OPCODE), ...encodeString(source)]),
+        RDB_VERSIONS['redis-7.0'],
       ),
   },
   FUNCTION_STATS,

@@ -136,7 +136,7 @@ const loadCommand = (findSpec: FindSpec) =>
     summary: 'Stores a script and returns its SHA-1 digest.',
     usage: 'script',
     differs:
-      'Durable and cluster-wide, so a full disk rejects it. A user without the write right keeps only its latest 10,000 scripts or 12 MiB.',
+      'Durable and cluster-wide, so a full disk rejects it. A user that may not run SET keeps only its latest 10,000 scripts or 12 MiB.',
     handler(txn: Txn, args: Args): Reply {
       const user = scriptUser(txn);
       const body = arg(args, 0);

@@ -3,6 +3,7 @@
 import { adminCommand, CLUSTER_ADMIN } from '../../common/acl-rules.js';
 import type { RkvError } from '../../common/errors.js';
 import { run } from '../../kv/access/access.js';
+import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
 import { commandsOf, type Request } from '../../kv/request.js';
 import type { Caller } from './caller.js';
@@ -113,6 +114,7 @@ export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   'flushall',
   'script|flush',
   FETCH_SCRIPTS,
+  FETCH_FUNCTIONS,
 ]);
 
 /** The admin commands that a request would run. Those that its scripts call arrive through `onAudit`. */

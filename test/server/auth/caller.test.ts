@@ -103,6 +103,21 @@ describe('commands', () => {
       expect(reader.checkRequest(parse(line))?.code).toBe('NOT_ALLOWED');
   });
 
+  it.each<[Partial<Grants>, boolean]>([
+    [{ rights: ['read', 'write'] }, true],
+    [{ rights: ['read', 'admin'] }, false],
+    [{ rights: ['write'] }, false],
+    [{ rights: ['-@all', '+@read', '+@scripting'] }, false],
+    [{ rights: ['+@all', '-function'] }, false],
+    [{ rights: ['+@all'], readKeys: ['a*'] }, false],
+    [{ rights: ['+@all'], writeKeys: ['a*'] }, false],
+    [{ rights: ['-@all', '+@scripting', '(~a* +set)'] }, false],
+  ])('decides whether %j may change function libraries', (grants, expected) => {
+    const caller = new Caller('user', { ...ALL_GRANTS, ...grants });
+    for (const name of ['load', 'restore', 'delete', 'flush'])
+      expect(isAllowed(caller, command(`function|${name}`, 'x'))).toBe(expected);
+  });
+
   it('lets a user without rights run nothing that reaches a log', () => {
     const caller = new Caller('idle', { ...ALL_GRANTS, rights: [] });
     const requests = COMMAND_TABLE.filter(isWrite).flatMap(({ name }) =>
