@@ -240,6 +240,30 @@ it.skipIf(!REDIS_SERVER)('copies strings that exceed the size of a value', async
   expect(await digests((await start('redis-server', 'long-copy.rdb')).redis)).toEqual(expected);
 });
 
+it.skipIf(!REDIS_SERVER)('exchanges function libraries in files', async () => {
+  const library = (name: string, result = name) =>
+    `#!lua name=${name}\nredis.register_function('${name}', function() return '${result}' end)`;
+  const names = ['one', 'two'];
+  const results = (redis: Redis) => Promise.all(names.map((name) => redis.fcall(name, 0)));
+  cleanups.push(() => ours.function('FLUSH'));
+  const { redis, file } = await start('redis-server', 'functions.rdb');
+  for (const name of names) await redis.function('LOAD', library(name));
+  await redis.set('key', 'value');
+  await redis.save();
+  await ours.function('LOAD', library('one', 'outdated'));
+  expect(await rkv(['import', file])).toMatchObject({ ...OK, stdout: 'imported 1 key\n' });
+  expect(await results(ours)).toEqual(names);
+
+  const copy = sandbox.path('functions-copy.rdb');
+  expect(await rkv(['export', copy])).toMatchObject(OK);
+  expect((await readFile(copy)).toString('latin1', 0, 9)).toBe('REDIS0010');
+  const loaded = (await start('redis-server', 'functions-copy.rdb')).redis;
+  expect([await results(loaded), await loaded.get('key')]).toEqual([names, 'value']);
+  const forOldRedis = ['export', '--format', 'rdb', '--rdb-target', 'redis-6.2'];
+  expect(await rkv(forOldRedis)).toMatchObject(failed('function libraries need Redis 7.0'));
+  expect(await rkv([...forOldRedis, '--prefix', 'k'])).toMatchObject(OK);
+});
+
 it('writes nothing from a damaged file or one with module types, also in a pipe', async () => {
   const bytes = await readFile(new URL('../tools/migrate/fixtures/redis-8.8.rdb', import.meta.url));
   const file = sandbox.path('truncated.rdb');

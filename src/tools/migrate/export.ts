@@ -45,6 +45,13 @@ async function* readDatabase(
   } while (cursor !== null);
 }
 
+/** Returns the code of each function library. */
+async function readLibraries(client: Client): Promise<Buffer[]> {
+  const libraries = (await client.call('FUNCTION|LIST', ['WITHCODE'])) as [Buffer, Buffer][][];
+  // The code is the last field.
+  return libraries.map((fields) => fields.at(-1)?.[1] as Buffer);
+}
+
 /** The result is not a snapshot: each key, and each part of a large one, is read separately. */
 export async function exportKeys(
   client: Client,
@@ -69,7 +76,9 @@ export async function exportKeys(
       }
     }
   }
-  for await (const chunk of rdb ? writeRdb(records(), totals, rdb) : writeNdjson(records(), totals))
-    await write(chunk);
+  const chunks = rdb
+    ? writeRdb(records(), prefix === '' ? await readLibraries(client) : [], totals, rdb)
+    : writeNdjson(records(), totals);
+  for await (const chunk of chunks) await write(chunk);
   return totals;
 }

@@ -371,14 +371,18 @@ export interface RdbOptions {
   readonly directory?: string | undefined;
 }
 
-/** Writes the keys, and returns the lowest RDB version that can hold them. */
+/** Writes the libraries and the keys, and returns the lowest RDB version that can hold them. */
 async function writeKeys(
   body: SeekableFile,
   records: AsyncIterable<KeyRecord>,
+  libraries: readonly Uint8Array[],
   totals: Totals,
   { target, directory }: RdbOptions,
 ): Promise<number> {
-  let version: number = RDB_VERSIONS['redis-6.2'];
+  let version: number = RDB_VERSIONS[libraries.length > 0 ? 'redis-7.0' : 'redis-6.2'];
+  if (version > target) throw new RkvError('USAGE', 'function libraries need Redis 7.0');
+  for (const code of libraries)
+    for (const chunk of [Buffer.of(FUNCTION), ...encodeString(code)]) body.append(chunk);
   let selected = -1;
   // A value starts with its number of elements, which is known only after its last part.
   let parts: SeekableFile | null = null;
@@ -425,16 +429,18 @@ async function writeKeys(
  * Yields an RDB file of the lowest version that can hold the keys, so that as many servers as possible
  * load it. The version is in the header, so the keys go to a temporary file first.
  *
- * @throws {RkvError} `USAGE` if the target cannot hold a key.
+ * @param libraries - The code of each function library.
+ * @throws {RkvError} `USAGE` if the target cannot hold a key or a library.
  */
 export async function* writeRdb(
   records: AsyncIterable<KeyRecord>,
+  libraries: readonly Uint8Array[],
   totals: Totals,
   options: RdbOptions,
 ): AsyncGenerator<Buffer> {
   const body = SeekableFile.temporary(options.directory);
   try {
-    const version = await writeKeys(body, records, totals, options);
+    const version = await writeKeys(body, records, libraries, totals, options);
     body.append(Buffer.of(END));
     const magic = isValkeyVersion(version) ? 'VALKEY' : 'REDIS';
     const header = Buffer.from(magic + `${version}`.padStart(HEADER_BYTES - magic.length, '0'));
