@@ -10,7 +10,7 @@
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { MAX_BATCH_BYTES } from '../../common/limits.js';
+import { MAX_BATCH_BYTES, PROBE_DATABASE } from '../../common/limits.js';
 import {
   fromRecorded,
   OK,
@@ -31,6 +31,7 @@ import {
   completed,
   isRequest,
   isTransactionStep,
+  type LockItem,
   type Operation,
   type OperationOf,
   type ShardWork,
@@ -375,7 +376,11 @@ export class Evaluator {
     switch (operation.kind) {
       case 'lock': {
         const { items, mode, ranges } = operation;
-        if (items.some(({ bucket }) => this.#locks.isRestoring(bucket)))
+        // A restore loads a large script or library into the hidden database with a long command.
+        const locksUserData = (item: LockItem): boolean =>
+          ranges.length > 0 ||
+          (hasKey(item) && fromKeyId(item.bucket, item.key).database !== PROBE_DATABASE);
+        if (items.some((item) => this.#locks.isRestoring(item.bucket) && locksUserData(item)))
           return refused('RESTORING');
         // Waiting would keep the transaction's other shards from draining, so report a conflict.
         if (this.isPaused && mode !== 'shared' && !operation.isLong)

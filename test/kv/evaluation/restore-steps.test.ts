@@ -2,13 +2,14 @@
 import { beforeEach, expect, it } from 'vitest';
 import { readChunks } from '../../../src/cluster/backup/backup-part.js';
 import { revision } from '../../../src/common/ids.js';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/common/limits.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
+import { toKeyId } from '../../../src/kv/locks/intent.js';
 import type { Operation } from '../../../src/kv/operation.js';
 import { encodeChunk, parseChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { ALL_PREFIXES, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { bytes, command, Driver } from '../driver.js';
+import { bytes, command, Driver, lockOperation } from '../driver.js';
 
 const items = Array.from({ length: 256 }, (_, bucket) => ({ bucket }));
 const start = (restoreId = 1, timeShiftMs = 0): Operation => ({
@@ -154,6 +155,17 @@ it('rejects clients until the end, and then ignores delayed steps', async () => 
   expect(await target.send(load(first!))).toBe('ended');
   await target.send(ABORT);
   expect(await target.read('get', 'a')).toBe('mine');
+});
+
+it('grants locks only in the hidden database, where libraries are loaded', async () => {
+  await target.send(start());
+  const key = toKeyId({ database: PROBE_DATABASE, key: 'a' });
+  const hidden = { bucket: keyBucket(bytes('a')), key, maxValueBytes: 0 };
+  expect(await target.send(lockOperation('user', ['a']))).toBe('RESTORING');
+  const range = lockOperation('range', [], { items, ranges: [['\0', '\x01']] });
+  expect(await target.send(range)).toBe('RESTORING');
+  expect(target.lock('load', [], { items: [hidden, { bucket: 0 }] })).not.toMatch(/refused|denied/);
+  expect(target.lock('second', [], { items: [hidden] })).toBe('blocked');
 });
 
 it('is not affected by the steps of an earlier restore', async () => {
