@@ -68,7 +68,6 @@ export default class Import extends ClientCommand<typeof Import> {
       onUnsupported: ReadOptions['onUnsupported'],
       onLibrary: ReadOptions['onLibrary'],
     ) => ({
-      database,
       hasTargetDatabase: database !== undefined,
       onUnsupported,
       onLibrary,
@@ -77,12 +76,12 @@ export default class Import extends ClientCommand<typeof Import> {
       const checking = pass(this.#failUnlessSkipping, () => undefined);
       if (from === undefined)
         await withTransferProgress('checking', (report) =>
-          checkRecords(input(checking), { ...checking, report }),
+          checkRecords(input(checking), { ...checking, database, report }),
         );
       const libraries: Buffer[] = [];
       const importing = pass(this.#skip, (code) => libraries.push(code));
       const totals = await withTransferProgress('importing', (report) =>
-        importRecords(client, input(importing), { ...importing, report }),
+        importRecords(client, input(importing), { ...importing, database, report }),
       );
       for (const code of libraries) {
         const args = [bulk('REPLACE'), code];
