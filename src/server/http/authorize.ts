@@ -21,6 +21,8 @@ declare module 'fastify' {
     rule?: Rule;
     /** Skips the Host check, for monitoring routes that reveal no keys or values. */
     anyHost?: boolean;
+    /** Skips the Origin check, for static files. A browser sends Origin for a module script. */
+    anyOrigin?: boolean;
   }
 }
 

@@ -54,6 +54,7 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
   app.route({
     method: 'GET',
     url: '/assets/:name',
+    config: { anyOrigin: true },
     schema: { hide: true, params: Type.Object({ name: FileName }) },
     handler: ({ params }, reply) => sendFile(reply, params.name),
   });

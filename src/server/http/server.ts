@@ -35,8 +35,12 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
 
   serializePipelinedRequests(app);
   app.addHook('onRequest', (request, _reply, done) => {
-    const { anyHost } = request.routeOptions.config;
-    checkSameOrigin(request.headers, anyHost ? ['*'] : options.allowedHosts);
+    const { anyHost, anyOrigin } = request.routeOptions.config;
+    const { headers } = request;
+    checkSameOrigin(
+      anyOrigin ? { host: headers.host } : headers,
+      anyHost ? ['*'] : options.allowedHosts,
+    );
     done(stopping ? new RkvError('NOT_READY', 'this node is stopping') : undefined);
   });
   authorizeRequests(app, options.auth);
@@ -47,14 +51,14 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     openapi: {
       openapi: '3.1.0',
       info: { title: 'rkv', version: options.release },
-      servers: [{ url: '.' }],
       components: { securitySchemes: { basic: { type: 'http', scheme: 'basic' } } },
       security: [{}, { basic: [] }],
     },
   });
   let openApi: Buffer | undefined;
   app.get('/openapi.json', { schema: { hide: true } }, async (_request, reply) => {
-    openApi ??= Buffer.from(JSON.stringify(app.swagger()));
+    // A relative server URL holds under a proxy's path prefix. The plugin rejects it as an option.
+    openApi ??= Buffer.from(JSON.stringify({ ...app.swagger(), servers: [{ url: '.' }] }));
     reply.type('application/json; charset=utf-8');
     return openApi;
   });
