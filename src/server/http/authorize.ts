@@ -82,7 +82,9 @@ export function checkSameOrigin(
   const { origin, 'sec-fetch-site': site, 'sec-fetch-dest': destination } = headers;
   // A reverse proxy may rewrite Host, so that it no longer equals Origin. Browsers send a custom
   // header to another origin only after a CORS preflight, which a node never approves.
-  if (site === 'same-origin' || (site === undefined && 'x-requested-with' in headers)) return;
+  // The value matters, because Android's WebView adds this header to the requests of any page.
+  const isDashboard = headers['x-requested-with'] === 'dashboard';
+  if (site === 'same-origin' || (site === undefined && isDashboard)) return;
   const isForeign =
     origin === undefined
       ? // Images, scripts and frames carry no Origin. Following a link is harmless.

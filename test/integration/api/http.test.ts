@@ -163,6 +163,13 @@ describe('bad input', () => {
     [403, 'NOT_ALLOWED', 'PUT /v1/kv/bad', 'v', { host: 'localhost.evil.test' }],
     [403, 'NOT_ALLOWED', 'POST /v1/increment/bad', '', { origin: 'http://127.0.0.1:1' }],
     [403, 'NOT_ALLOWED', 'POST /v1/increment/bad', '', { origin: 'null' }],
+    [
+      403,
+      'NOT_ALLOWED',
+      'POST /v1/increment/bad',
+      '',
+      { origin: 'null', 'x-requested-with': 'app' },
+    ],
     [403, 'NOT_ALLOWED', 'GET /v1/kv/bad', '', { 'sec-fetch-site': 'cross-site' }],
     [403, 'NOT_ALLOWED', 'PUT /v1/kv/bad', 'v', { 'sec-fetch-site': 'same-origin', host: 'evil' }],
     [404, 'NOT_FOUND', 'GET /v1/kv/bad'],
