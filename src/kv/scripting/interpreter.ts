@@ -56,10 +56,11 @@ const MAX_POOL_BYTES = 320 * 1024 * 1024;
 const SCRIPT_STEPS = 200;
 const MAX_OPENED_SOURCE_BYTES = 8 * 1024 * 1024;
 
-/** What FUNCTION LOAD may spend on compiling and running a library: 100 ms, and more for a large one. */
-const maxLoadSteps = (sourceBytes: number): number => 10_000_000 + 50 * sourceBytes;
+/** About 100 ms. It ignores the library's size, since any call may run the code on the event loop. */
+const MAX_RUN_STEPS = 10_000_000;
+const MAX_COMPILE_STEPS_PER_BYTE = 50;
 /** The cost varies with garbage collection, and a stored library must not fail to open. */
-const maxReopenSteps = (sourceBytes: number): number => 2 * maxLoadSteps(sourceBytes);
+const REOPEN_MARGIN = 2;
 const LOAD_TIMEOUT = invalidScript('Error registering functions: ERR FUNCTION LOAD timeout');
 
 export class Interpreter {
@@ -159,10 +160,12 @@ export class Interpreter {
   openLibrary({ sha, source }: FunctionLibrary, purpose: 'load' | 'call'): OpenedLibrary {
     const lua = this.#lua;
     const sourceBytes = source.length;
-    const maxSteps = (purpose === 'load' ? maxLoadSteps : maxReopenSteps)(sourceBytes);
-    const open = (): OpenedLibrary => {
+    const margin = purpose === 'load' ? 1 : REOPEN_MARGIN;
+    const maxSteps = margin * (MAX_RUN_STEPS + MAX_COMPILE_STEPS_PER_BYTE * sourceBytes);
+    const open = (limitRest: (steps: number) => void): OpenedLibrary => {
       lua.pushCopy(OPEN_LIBRARY);
       if (!lua.compile(libraryCode(source), '@user_function')) this.#fail('compiling function');
+      limitRest(margin * MAX_RUN_STEPS);
       if (!lua.protectedCall(1, 2)) this.#fail('registering functions');
       const definitions = readReply(lua, RESULT + 1, 2) as FunctionDefinition[];
       lua.pop();
@@ -177,7 +180,7 @@ export class Interpreter {
   /** Like `run`, for a function. */
   call(library: OpenedLibrary, [name]: FunctionDefinition, keys: Args, args: Args): Reply {
     const lua = this.#lua;
-    this.#setUp(maxReopenSteps(library.sourceBytes), () => {
+    this.#setUp(REOPEN_MARGIN * MAX_RUN_STEPS, () => {
       lua.getItem(REGISTRY, library.reference);
       lua.push(functionId(name));
       if (!lua.protectedCall(1, 1)) this.#fail('registering functions');
@@ -197,19 +200,22 @@ export class Interpreter {
    * Prepares a library under a limit of its own, and charges part of the cost afterwards. Exceeding the
    * budget halfway would discard the interpreter, so a large library would never be cached.
    */
-  #setUp<T>(maxSteps: number, prepare: () => T): T {
+  #setUp<T>(maxSteps: number, prepare: (limitRest: (steps: number) => void) => T): T {
     const invocation = must(this.invocation, 'running script');
     let steps = 0;
+    let limit = maxSteps;
     this.#setupMeter = {
       charge(more) {
         steps += more;
-        if (steps > maxSteps) throw LOAD_TIMEOUT;
+        if (steps > limit) throw LOAD_TIMEOUT;
       },
       checkSize: (bytes) => invocation.checkSize(bytes),
     };
     this.isIntact = false;
     try {
-      const result = prepare();
+      const result = prepare((rest) => {
+        limit = steps + rest;
+      });
       this.isIntact = true;
       return result;
     } finally {

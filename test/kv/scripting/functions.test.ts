@@ -64,3 +64,9 @@ it('rejects names that differ only in case, and a library over the size limit', 
   expect(load(`${register('f')} --`.padEnd(2 ** 20, 'x'))).toMatch(/exceeds the limit/);
   expect(keyspace.run('function|list')).toEqual([]);
 });
+
+it('gives the code of a padded library no more time to run', () => {
+  keyspace.budget = longBudget();
+  const code = `for i = 1, 2e7 do end redis.register_function('f', function() end) --`;
+  expect(JSON.stringify(load(code + 'x'.repeat(1e6)))).toMatch(/FUNCTION LOAD timeout/);
+});
