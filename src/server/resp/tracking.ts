@@ -228,6 +228,15 @@ export class Tracking implements KeyChangeListener {
     tracker.backlog = backlog;
   }
 
+  /**
+   * Returns the connection with this ID, if the client may redirect to it. A user could otherwise flood
+   * the connections of others. The answer changes when either connection logs in again.
+   */
+  findTarget({ caller }: Client, id: number): Client | undefined {
+    const target = this.#deps.clients.get(id);
+    return caller.isUnrestricted || target?.caller.user === caller.user ? target : undefined;
+  }
+
   /** Tells a client to empty its cache. */
   flush(tracker: Tracker): void {
     tracker.flushedAt = this.#deps.clock.monotonic();
@@ -398,7 +407,7 @@ export class Tracking implements KeyChangeListener {
     const { clientId, options } = tracker;
     const client = clients.get(clientId);
     if (client?.tracker !== tracker) return;
-    const target = clients.get(options.redirect || clientId);
+    const target = this.findTarget(client, options.redirect || clientId);
     const names = keys?.map(bulk) ?? null;
     if (target === undefined) {
       tracker.isRedirectBroken = true;

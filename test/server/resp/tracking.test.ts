@@ -130,3 +130,18 @@ it('stops following changes after the last tracker has gone', async () => {
   clock.advance(10_000);
   expect(isFollowing).toBe(false);
 });
+
+it('finds overlapping prefixes without comparing every pair', async () => {
+  const prefixes = Array.from({ length: 200 }, (_, i) => `PREFIX p${1000 + i}`).join(' ');
+  const comparisons = vi.spyOn(String.prototype, 'startsWith');
+  const client = await tracker(`BCAST ${prefixes}`).finally(() => {
+    const { length } = comparisons.mock.calls;
+    comparisons.mockRestore();
+    expect(length).toBeLessThan(10_000);
+  });
+  const add = (...added: string[]) =>
+    run(client, `CLIENT TRACKING ON BCAST PREFIX ${added.join(' PREFIX ')}`);
+  expect(await add('z', 'p11')).toMatch(/'p11' overlaps with an existing prefix 'p1100'/);
+  expect(await add('z', 'ac', 'ab', 'a')).toMatch(/'ac' overlaps with another provided prefix 'a'/);
+  expect(await add('y', 'z', 'z')).toMatch(/'z' overlaps with another provided prefix 'z'/);
+});

@@ -10,7 +10,7 @@ import type { LocalCall } from '../registry.js';
 import type { Tracker } from '../tracker.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './parse.js';
 
-/** Per connection. Every pair of prefixes is compared. */
+/** Per connection. */
 const MAX_PREFIXES = 1024;
 const MAX_PREFIX_BYTES = 1024;
 export const PREFIX_LIMIT = `can track at most ${MAX_PREFIXES} prefixes of ${MAX_PREFIX_BYTES} bytes`;
@@ -36,10 +36,7 @@ function parseOptions({ args, client, context }: LocalCall) {
       const id = parseInteger(value);
       if (id === null) throw new CommandError(NOT_AN_INTEGER);
       redirect = Number(id);
-      const { caller } = client;
-      const user = context.clients.get(redirect)?.caller.user;
-      // A user could otherwise flood the connections of others until they are closed.
-      if (user === undefined || (user !== caller.user && !caller.isUnrestricted))
+      if (context.tracking.findTarget(client, redirect) === undefined)
         throw new CommandError('ERR The client ID you want redirect to does not exist');
     }
   }
@@ -62,14 +59,21 @@ function checkPrefixes(added: readonly ByteKey[], existing: readonly ByteKey[]):
   const isTooLong = added.some(({ length }) => length > MAX_PREFIX_BYTES);
   if (isTooLong || added.length + existing.length > MAX_PREFIXES)
     return `ERR a connection ${PREFIX_LIMIT}`;
-  for (const [i, prefix] of added.entries()) {
-    const overlaps = (other: ByteKey) => other.startsWith(prefix) || prefix.startsWith(other);
-    const old = existing.find(overlaps);
-    const other = old ?? added.slice(i + 1).find(overlaps);
-    if (other !== undefined)
-      return `ERR Prefix '${prefix}' overlaps with ${old === undefined ? 'another provided' : 'an existing'} prefix '${other}'. Prefixes for a single client must not overlap.`;
+  // In sorted order, the prefixes that extend another one directly follow it.
+  const overlapping = new Set<ByteKey>();
+  let shortest: ByteKey | undefined;
+  for (const prefix of [...existing, ...added].sort()) {
+    if (shortest !== undefined && prefix.startsWith(shortest))
+      overlapping.add(shortest).add(prefix);
+    else shortest = prefix;
   }
-  return null;
+  const index = added.findIndex((prefix) => overlapping.has(prefix));
+  const prefix = added[index];
+  if (prefix === undefined) return null;
+  const overlaps = (other: ByteKey) => other.startsWith(prefix) || prefix.startsWith(other);
+  const old = existing.find(overlaps);
+  const other = old ?? added.slice(index + 1).find(overlaps);
+  return `ERR Prefix '${prefix}' overlaps with ${old === undefined ? 'another provided' : 'an existing'} prefix '${other}'. Prefixes for a single client must not overlap.`;
 }
 
 export async function tracking(call: LocalCall): Promise<void> {
