@@ -130,11 +130,12 @@ export function applyRule(grants: Grants, rule: string, check: CommandRuleCheck)
  */
 export function toSelectors({ rights, readKeys, writeKeys, channels }: Grants): Grants[] {
   const rules = [...presetRules(rights), ...rights.filter((right) => /^[+-]/.test(right))];
-  // Otherwise GETDEL or SET ... GET would reveal values to a write-only user.
-  const isWriteOnly = rights.includes('write') && !rights.includes('read');
+  // Otherwise GETDEL would reveal values to a write-only user, and CLIENT TRACKING names to any.
+  const lacksRead =
+    !rights.includes('read') && (rights.includes('write') || rights.every(isPreset));
   const root = {
     rights: rules.slice(rules.findLastIndex((rule) => rule.slice(1) === '@all')),
-    readKeys: isWriteOnly ? [] : readKeys,
+    readKeys: lacksRead ? [] : readKeys,
     writeKeys,
     channels,
   };

@@ -5,8 +5,6 @@ import type { BaseSpec } from '../commands/spec.js';
 /** Any other group is a category of the same name, or none. */
 const GROUP_CATEGORIES: Readonly<Record<string, string>> = {
   generic: 'keyspace',
-  // Clients need discovery in order to connect. The subcommands that change anything are `admin`.
-  sentinel: 'connection',
   'sorted-set': 'sortedset',
   transactions: 'transaction',
 };
@@ -32,7 +30,9 @@ export function toAclCommand(name: string, spec: BaseSpec): AclCommand {
   if ('subcommands' in spec && !('bare' in spec)) return { name, categories: ['slow'] };
   const { group, flags } = spec;
   const own = EXCEPTIONS.get(name) ?? EXCEPTIONS.get(name.split('|')[0] as string);
-  const found = [...(own ?? [GROUP_CATEGORIES[group] ?? group])];
+  // Clients need discovery in order to connect, but `+@connection` must not allow a failover.
+  const isDiscovery = group === 'sentinel' && !flags.includes('admin');
+  const found = [...(own ?? [isDiscovery ? 'connection' : (GROUP_CATEGORIES[group] ?? group)])];
   // A script's flags only route it. Its calls are checked one by one.
   if (group !== 'scripting' && flags.includes('write')) found.push('write');
   if (group !== 'scripting' && flags.includes('readonly')) found.push('read');

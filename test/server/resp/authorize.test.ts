@@ -61,6 +61,29 @@ it('broadcasts only the names of keys that a user may read', async () => {
   await app.whenClosed();
 });
 
+it('broadcasts nothing to a user that has patterns but not the read right', async () => {
+  await node.auth.users.update('test', 'app', { ...ALL_GRANTS, rights: [] });
+  expect(await run(app, 'CLIENT TRACKING ON BCAST')).toMatch(/^-NOPERM/);
+});
+
+it('stops redirecting to a connection that logs in as another user', async () => {
+  const target = await open('app');
+  await run(target, 'HELLO 3');
+  await run(app, `CLIENT TRACKING ON REDIRECT ${await run(target, 'CLIENT ID')}`);
+  await run(target, 'AUTH admin any');
+  await run(admin, 'ACL SETUSER app ~*');
+  await run(app, 'GET app:1');
+  await run(app, 'FLUSHALL');
+  expect(await run(app, 'CLIENT TRACKINGINFO')).toContainEqual(['on', 'broken_redirect']);
+  expect(await run(target, 'PING')).toBe('+PONG');
+});
+
+it('grants Sentinel discovery, but no failover, with @connection', async () => {
+  await run(admin, 'ACL SETUSER app -@all +@connection');
+  expect(await run(admin, 'ACL DRYRUN app SENTINEL MASTERS')).toBe('+OK');
+  expect(await run(admin, 'ACL DRYRUN app SENTINEL FAILOVER m')).toMatch(/no permissions/);
+});
+
 describe('before login', () => {
   it('rejects every command except AUTH, HELLO, QUIT and RESET', async () => {
     const client = await open();
