@@ -94,8 +94,9 @@ it('does not hold invalidations for long behind a slow write', async () => {
   const meanwhile = async () => {
     await change('a');
     clock.advance(2000);
+    expect(plain(await client.next())).toEqual(invalidation('a'));
   };
-  expect(await request(client, ['SET', 'b', '1'], meanwhile)).toEqual([invalidation('a'), '+OK']);
+  expect(await request(client, ['SET', 'b', '1'], meanwhile)).toEqual(['+OK']);
 });
 
 it('invalidates the oldest keys when the table is full', async () => {
