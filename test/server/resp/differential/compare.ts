@@ -1,16 +1,17 @@
 /** Compares rkv's and Redis's replies, allowing for nondeterminism. */
 import { DIFFERENCES } from '../../../../scripts/redis/differences.js';
+import { toPairs } from '../../../../src/common/reply.js';
 import type { Tokens } from './raw-client.js';
 import { isNear, parseTree, replyShape, sorted, withSortedSets } from './reply.js';
 
 /**
  * - `set`: items in any order.
- * - `page`: items in any order, after a scan cursor.
+ * - `page`, `pages`: items or scored members in any order, after a scan cursor.
  * - `near`, `near-seconds`: integers may differ by the delay between the two servers.
  * - `shape`: only the types must match.
  * - `random`: the server picks the items.
  */
-type Rule = 'random' | 'exact' | 'set' | 'page' | 'near' | 'near-seconds' | 'shape';
+type Rule = 'random' | 'exact' | 'set' | 'page' | 'pages' | 'near' | 'near-seconds' | 'shape';
 
 const RULES: Readonly<Record<string, Rule>> = {
   keys: 'set',
@@ -21,6 +22,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   sinter: 'set',
   sdiff: 'set',
   sscan: 'page',
+  zscan: 'pages',
   spop: 'random',
   srandmember: 'random',
   zrandmember: 'random',
@@ -55,6 +57,8 @@ function equal(rule: Rule, { ours, theirs, tookMs, tokens, protocol }: Exchange)
       return sorted(ours, 1) === sorted(theirs, 1);
     case 'page':
       return page(ours) === page(theirs);
+    case 'pages':
+      return scoredPage(ours) === scoredPage(theirs);
     case 'near':
       return isNear(ours, theirs, CLOCK_TOLERANCE_MS + tookMs);
     case 'near-seconds':
@@ -80,6 +84,17 @@ function page(reply: string): string {
   const head = /^\*2\r\n\$\d+\r\n(\d+)\r\n/.exec(reply);
   if (head === null) return reply;
   return `${head[1]} ${sorted(reply.slice(head[0].length), 1)}`;
+}
+
+/** Normalizes a ZSCAN page. Redis prints a skiplist's scores with 17 digits, such as 0.10000000000000001. */
+function scoredPage(reply: string): string {
+  const [cursor, items] = parseTree(reply).items;
+  if (cursor === undefined || items === undefined) return reply;
+  const pairs = toPairs(items.items.map(({ text }) => text));
+  const members = pairs.map(
+    ([member, score]) => `${member} ${score.endsWith('inf') ? score : Number(score)}`,
+  );
+  return JSON.stringify([cursor.text, members.sort()]);
 }
 
 /**
