@@ -48,6 +48,10 @@ export class Sentinel {
   #lastView: SentinelView | null = null;
   #failedProbes = 0;
   #isProposing = false;
+  /** In monotonic milliseconds, as is `#lastOutageAt`. */
+  #lastPollAt = -Infinity;
+  /** When this node last had no quorum, or resumed after a stall. */
+  #lastOutageAt = -Infinity;
 
   constructor(cluster: ClusterContext) {
     this.#cluster = cluster;
@@ -133,7 +137,10 @@ export class Sentinel {
   }
 
   #poll(): void {
-    const { meta, raftStore } = this.#cluster;
+    const { clock, meta, options, raftStore } = this.#cluster;
+    const now = clock.monotonic();
+    if (!this.#hasQuorum || now - this.#lastPollAt > options.electionMs) this.#lastOutageAt = now;
+    this.#lastPollAt = now;
     const before = this.#lastView;
     const after = this.#view(meta.metadata.sentinelMaster);
     // A linearizable read may have seen a master that the local replica has not applied yet.
@@ -142,6 +149,8 @@ export class Sentinel {
     for (const listener of this.#listeners) listener(before, after);
     // Nodes that disagree about each other's health would otherwise take turns.
     if (this.#isProposing || raftStore.replicas.get(META_GROUP)?.isLeader !== true) return;
+    // Around this node's own outage, a healthy master looks down or impaired until its next heartbeat.
+    if (now - this.#lastOutageAt < options.electionMs) return;
     void this.#replace(after.master, this.#health(findNode(meta.metadata, after.master.node)) + 1);
   }
 

@@ -53,7 +53,7 @@ function setup() {
     }
   };
   const discover = async () => (await Promise.all([sentinel.discover(), run(1500)]))[0];
-  return { clock, meta, world, propose, sentinel, views, run, discover };
+  return { clock, meta, raftStore, world, propose, sentinel, views, run, discover };
 }
 
 it('does nothing until the first query, and after it is closed', async () => {
@@ -96,6 +96,26 @@ it('replaces a master only with a healthier node', async () => {
   world.impaired = [1];
   await run();
   expect((await discover())?.master.node).toBe(3);
+});
+
+it.each(['partition', 'stall'])('keeps the master after its own %s', async (outage) => {
+  const { clock, raftStore, world, run, discover } = setup();
+  await discover();
+  if (outage === 'stall') {
+    clock.advance(3000);
+    // The master reported this while it had no quorum.
+    world.impaired = [2];
+  } else {
+    raftStore.heartbeats.majorityAlive = false;
+    world.down = [2, 3];
+    await run(3000);
+    raftStore.heartbeats.majorityAlive = true;
+    world.down = [2];
+  }
+  await run();
+  Object.assign(world, { down: [], impaired: [] });
+  await run(1500);
+  expect((await discover())?.master).toEqual({ node: 2, epoch: 1 });
 });
 
 it('leaves the decision to the metadata leader', async () => {
