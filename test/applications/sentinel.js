@@ -9,12 +9,12 @@ import { Redis } from 'ioredis';
 const [client, ...ports] = process.argv.slice(2);
 const name = 'mymaster';
 const sentinels = ports.map((port) => ({ host: '127.0.0.1', port: Number(port) }));
-const connection = { name, sentinels, failoverDetector: true, sentinelCommandTimeout: 2000 };
+const options = { name, sentinels, socketTimeout: 2000, sentinelCommandTimeout: 2000 };
 const report = (error) => console.error(String(error));
 
 const writers = {
   ioredis() {
-    const redis = new Redis(connection).on('error', report);
+    const redis = new Redis(options).on('error', report);
     return (n) => redis.sadd(`written:${client}`, n);
   },
   async 'node-redis'() {
@@ -30,6 +30,8 @@ const writers = {
   },
   async bullmq() {
     const { Queue, Worker } = await import('bullmq');
+    // A worker blocks for up to 10 s.
+    const connection = { ...options, socketTimeout: 15_000 };
     const redis = new Redis({ ...connection, maxRetriesPerRequest: null }).on('error', report);
     // A job whose reply was lost with its connection stalls, by default for a minute.
     const stalls = { lockDuration: 4000, stalledInterval: 1000, maxStalledCount: 100 };
