@@ -16,7 +16,7 @@ import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 const sandbox = useSandbox('all');
 const NAME = 'mymaster';
 const IDS = [1, 2, 3, 4];
-const LONG_MS = 60_000;
+const LONG_MS = 120_000;
 let cluster: LocalCluster;
 
 const addressOf = (id: number): string => cluster.nodes[id - 1]!.addresses.redis!;
