@@ -335,6 +335,7 @@ async function serverDeps({ router }: FakeServer) {
     clock: systemClock,
     logger: quiet,
     node: { sentinel: { onChange: () => undefined } } as never,
+    keyChanges: { unfollow: () => undefined } as never,
     debugCommand: false,
   };
 }
