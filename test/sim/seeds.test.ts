@@ -26,6 +26,7 @@ const REGRESSION_SEEDS = [
   86_005_415, // A split child created during node startup was opened twice.
   87_000_749, // A leader with a new disk was rejected by a peer unaware of the replacement.
   93_001_149, // A split child was never opened because its parent had left the node.
+  198_257_565, // The watch model ignored the leaves that COPY appends whole.
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
 ];
 const COMMIT_SEED_COUNT = 50;

@@ -15,6 +15,7 @@ import type {
 } from '../../../src/common/watch.js';
 import type { DatabaseClear, KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
 import { NONE, STRING, TYPE_NAMES } from '../../../src/kv/txn/txn.js';
+import { CellCursor } from '../../../src/storage/tree/cells.js';
 import { toSegment } from '../../../src/storage/tree/chunks.js';
 import type { Element } from '../../../src/storage/tree/page.js';
 import type { Applied } from '../node/observer.js';
@@ -216,8 +217,11 @@ export class Watches implements Invariant {
     const model =
       base.kind === 'key' ? this.#keys.get(`${base.ref.database}/${base.ref.key}`) : undefined;
     const chunks = [...((model?.partial ?? model?.changes.at(-1))?.chunks ?? [])];
-    for (const { index, deleteCount, element } of edits)
+    for (const { index, deleteCount, element, cells = '' } of edits) {
       chunks.splice(index, deleteCount, ...(element === null ? [] : [element]));
+      for (const cell = new CellCursor(cells); cell.next(); )
+        chunks.push({ name: cell.name, value: fromByteKey(cell.inlineValue) });
+    }
     return chunks;
   }
 
