@@ -149,7 +149,7 @@ it('shows and kills a runaway function through another node', async () => {
 
 it('audits the FLUSHDB of a script, and its denial', async () => {
   const script = "redis.call('set', KEYS[1], 1) return redis.call('flushdb')";
-  await expect(redis(2, 'bob').eval(script, 1, 'k')).rejects.toThrow('NOPERM');
+  await expect(redis(2, 'bob').eval(script, 1, 'k')).rejects.toThrow('ACL failure in script');
   expect(await redis(2, 'admin').eval(script, 1, 'k')).toBe('OK');
   await waitFor('the audit log entries', async () => {
     const log = await readFile(cluster.nodes[1]!.log, 'utf8');

@@ -40,7 +40,7 @@ export const CONVERSATIONS: Readonly<Record<string, string>> = {
   'invalid CLIENT commands': `
     A: client pause 0 all x; client unblock 1 error x; client kill type foo id; client list id 0 -1`,
   'push messages while replies are off': `
-    A: client reply skip; subscribe a b; client reply skip; psubscribe p*; client reply skip; unsubscribe
+    A: client reply skip; subscribe a b; client reply skip; psubscribe p*; client reply skip; unsubscribe a b
     B: client reply off; get k; multi; get k; psubscribe s; punsubscribe s; exec; sunsubscribe; subscribe; client reply on`,
   'keyspace-wide commands in MULTI and scripts': `
     A: multi; dbsize; keys *; scan 0; randomkey; flushdb; exec
