@@ -145,7 +145,7 @@ export const selectReadMode = (
     ? { kind: 'stale', maxStalenessMs: staleReadMs }
     : LINEARIZABLE;
 
-/** Each node has its own range of IDs, so that an ID sent to another node cannot name a stranger. */
+/** Each node has its own range of IDs, so that an ID from one node matches no client of another. */
 export const IDS_PER_NODE = 1e11;
 
 /** The clients of both listeners, indexed by ID. */
