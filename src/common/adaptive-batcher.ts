@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from './clock.js';
 
-const MIN_IN_FLIGHT_TO_DELAY = 8;
+export const MIN_IN_FLIGHT_TO_DELAY = 8;
 const MAX_DELAY_MS = 5;
 
 /** Whether to send `queued` requests now, given the number already in flight. */
@@ -42,5 +42,35 @@ export class AdaptiveBatcher {
     this.#overdue = false;
     this.#timer?.cancel();
     this.#timer = null;
+  }
+}
+
+const PIPELINE_INTERVAL_MS = 4;
+const MAX_PIPELINE_DEPTH = 32;
+/** Weight of a slower sample in the estimate of the round trip. */
+const SMOOTHING_FACTOR = 1 / 8;
+
+/**
+ * How many batches may be in flight. A small window makes batches grow under load, but on a long
+ * path it would also make a request wait for earlier replies. The window therefore has room for one
+ * batch per `PIPELINE_INTERVAL_MS` of the round trip without queueing (like BBR's minimum RTT).
+ */
+export class PipelineWindow {
+  #roundTripMs: number | null = null;
+
+  /** @param minDepth - The size of the window on a short path. */
+  hasRoom(inFlight: number, minDepth: number): boolean {
+    const depth = Math.floor((this.#roundTripMs ?? 0) / PIPELINE_INTERVAL_MS);
+    return inFlight < Math.max(minDepth, Math.min(depth, MAX_PIPELINE_DEPTH));
+  }
+
+  /**
+   * @param isLoaded - Whether the sample may include queueing. It then cannot widen the window,
+   *   because smaller batches would slow a saturated node further.
+   */
+  onRoundTrip(elapsedMs: number, isLoaded: boolean): void {
+    const knownMs = this.#roundTripMs ?? elapsedMs;
+    const riseMs = isLoaded ? 0 : (elapsedMs - knownMs) * SMOOTHING_FACTOR;
+    this.#roundTripMs = Math.min(elapsedMs, knownMs + riseMs);
   }
 }

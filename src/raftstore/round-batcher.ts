@@ -4,7 +4,11 @@
  * carries. While many requests are in flight, new ones therefore wait until they form a batch of
  * similar size (see `AdaptiveBatcher`).
  */
-import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
+import {
+  AdaptiveBatcher,
+  MIN_IN_FLIGHT_TO_DELAY,
+  PipelineWindow,
+} from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
 import type { GroupId } from '../common/ids.js';
 
@@ -23,6 +27,8 @@ export class RoundBatcher {
   #isOpen = false;
   /** Whether the waiting groups should start their rounds. */
   isDue = false;
+  /** Limits the rounds that each group has in flight. */
+  readonly window = new PipelineWindow();
 
   /** @param schedule - Called when a batch is due. Must lead to a call of `startIfDue`. */
   constructor(clock: Clock, schedule: () => void) {
@@ -66,8 +72,14 @@ export class RoundBatcher {
     this.#inFlight += requests;
   }
 
-  /** Must follow every `onStarted`, also if the round was lost. */
-  onEnded(requests: number): void {
+  /**
+   * Must follow every `onStarted`, also if the round was lost.
+   *
+   * @param elapsedMs - The duration of a round that a quorum has answered.
+   */
+  onEnded(requests: number, elapsedMs?: number): void {
+    if (elapsedMs !== undefined)
+      this.window.onRoundTrip(elapsedMs, this.#inFlight >= MIN_IN_FLIGHT_TO_DELAY);
     this.#inFlight -= requests;
     if (this.#joinTimer !== null && requests > 0 && this.#inFlight === 0) this.#restartJoinTimer();
     this.#check();

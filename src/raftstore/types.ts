@@ -14,7 +14,7 @@ export interface ReplicaLimits {
   readonly budget?: Budget;
   readonly maxBatchCommands: number;
   readonly maxBatchBytes: number;
-  /** Uncommitted entries per group above which writes queue for the next batch. */
+  /** Uncommitted entries per group above which writes queue, if the quorum is near; see `PipelineWindow`. */
   readonly maxEntriesInFlight: number;
   readonly maxWaitingRequests: number;
   readonly maxWaitingBytes: number;

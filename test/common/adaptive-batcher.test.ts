@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { AdaptiveBatcher, isBatchLargeEnough } from '../../src/common/adaptive-batcher.js';
+import {
+  AdaptiveBatcher,
+  isBatchLargeEnough,
+  PipelineWindow,
+} from '../../src/common/adaptive-batcher.js';
 import { manualClock } from '../support/manual-clock.js';
 
 describe('AdaptiveBatcher', () => {
@@ -41,5 +45,31 @@ describe('AdaptiveBatcher', () => {
     expect(batcher.shouldFlush(1, 20)).toBe(false);
     batcher.stop();
     clock.advance(100);
+  });
+});
+
+describe('PipelineWindow', () => {
+  function depth(window: PipelineWindow): number {
+    let inFlight = 0;
+    while (window.hasRoom(inFlight, 2)) inFlight++;
+    return inFlight;
+  }
+
+  it('widens when the path gets longer, but not under load, and narrows at once', () => {
+    const window = new PipelineWindow();
+    expect(depth(window)).toBe(2);
+    window.onRoundTrip(1, false);
+    for (let i = 0; i < 50; i++) window.onRoundTrip(200, true);
+    expect(depth(window)).toBe(2);
+    for (let i = 0; i < 50; i++) window.onRoundTrip(42, false);
+    expect(depth(window)).toBe(10);
+    window.onRoundTrip(1, true);
+    expect(depth(window)).toBe(2);
+  });
+
+  it('is bounded', () => {
+    const window = new PipelineWindow();
+    window.onRoundTrip(60_000, false);
+    expect(depth(window)).toBe(32);
   });
 });

@@ -71,9 +71,13 @@ export class ReadQueue {
 
   /** Whether `submit` would start a round now. If it is too early, the group joins the next batch. */
   get hasWork(): boolean {
-    if (this.#waiting.length === 0 || this.#rounds.size >= this.#context.limits.maxReadRounds)
-      return false;
-    return this.#context.scheduler.readBatcher.mayStart(this.#replica.group, this.#waiting.length);
+    if (this.#waiting.length === 0) return false;
+    const {
+      limits,
+      scheduler: { readBatcher },
+    } = this.#context;
+    if (!readBatcher.window.hasRoom(this.#rounds.size, limits.maxReadRounds)) return false;
+    return readBatcher.mayStart(this.#replica.group, this.#waiting.length);
   }
 
   /** Whether any read is waiting for an intent. */
@@ -152,8 +156,10 @@ export class ReadQueue {
     const round = this.#rounds.get(state.context);
     if (round === undefined) return;
     this.#rounds.delete(state.context);
-    this.#context.scheduler.readBatcher.onEnded(round.size);
-    const { reads, startedAt } = round;
+    const { reads, startedAt, size } = round;
+    const { clock, scheduler } = this.#context;
+    const isRoundTrip = state.outcome === 'ok' && reads[0]?.mode.kind !== 'lease';
+    scheduler.readBatcher.onEnded(size, isRoundTrip ? clock.monotonic() - startedAt : undefined);
     if (state.outcome === 'lost') {
       for (const read of reads) read.done({ kind: 'not-leader' });
       return;

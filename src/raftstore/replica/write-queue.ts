@@ -82,6 +82,8 @@ interface WriteEntry {
   memory: number;
   encoded: Uint8Array | null;
   id: EntryId | null;
+  /** Monotonic time. 0 while `id` is null. */
+  proposedAt: number;
 }
 
 interface QueuedWrite extends PendingWrite {
@@ -175,7 +177,8 @@ export class WriteQueue {
       bytes += entry.bytes;
     }
     if (bytes >= limits.maxBatchBytes) return true;
-    if (this.#inFlight.length >= limits.maxEntriesInFlight) return false;
+    if (!scheduler.writeBatcher.window.hasRoom(this.#inFlight.length, limits.maxEntriesInFlight))
+      return false;
     const { group } = this.#replica;
     return queued === 0
       ? scheduler.writeBatcher.mayJoin(group)
@@ -318,6 +321,7 @@ export class WriteQueue {
       const proposal = propose(payload, entry.encoded);
       if (!proposal.ok) return false;
       entry.id = proposal;
+      entry.proposedAt = this.#context.clock.monotonic();
       this.#unproposed.shift();
       this.#inFlight.push(entry);
       this.#context.scheduler.writeBatcher.onStarted(entry.urgentCount);
@@ -331,7 +335,8 @@ export class WriteQueue {
     if (entry?.id?.index !== index) return;
     assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
     this.#inFlight.shift();
-    this.#context.scheduler.writeBatcher.onEnded(entry.urgentCount);
+    const { clock, scheduler } = this.#context;
+    scheduler.writeBatcher.onEnded(entry.urgentCount, clock.monotonic() - entry.proposedAt);
     this.#proposedBytes -= entry.memory;
     for (const batch of entry.batches) this.#evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
@@ -461,6 +466,7 @@ export class WriteQueue {
         memory: 0,
         encoded: null,
         id: null,
+        proposedAt: 0,
       };
       this.#unproposed.push(entry);
     }

@@ -56,7 +56,7 @@ export class PeerQueues {
     this.#options = options;
     this.#events = events;
     this.#control = new ControlQueue(options.limits.controlQueueMessages);
-    this.#append = new AppendQueue(options.limits);
+    this.#append = new AppendQueue(options.limits, options.clock);
     this.#calls = new CallQueue(options.limits);
   }
 

@@ -1,4 +1,6 @@
 /** The send queues of one peer, one per stream. They do no I/O: the caller writes what `next` returns. */
+import { PipelineWindow } from '../../common/adaptive-batcher.js';
+import type { Clock } from '../../common/clock.js';
 import type { GroupId, MonoMs } from '../../common/ids.js';
 import type {
   AppendFrame,
@@ -96,20 +98,22 @@ interface QueuedAppend {
 /**
  * Send queue and flow control for the appends and append replies to one peer.
  *
- * With the default limits, two envelopes of appends may be unacknowledged. Further appends are
- * batched until an ack arrives or 256 KiB accumulate (up to 8 MiB in flight), so batch size adapts
- * to load. Replies are never delayed.
+ * With the default limits, two envelopes of appends may be unacknowledged, or more if the peer is
+ * distant. Further appends are batched until an ack arrives or 256 KiB accumulate (up to 8 MiB in
+ * flight), so batch size adapts to load. Replies are never delayed.
  *
  * Acks are at the transport level: each envelope carries the number of append-bearing ("counted")
  * envelopes received so far.
  */
 export class AppendQueue {
   readonly #limits: TransportLimits;
+  readonly #clock: Pick<Clock, 'monotonic'>;
+  readonly #window = new PipelineWindow();
   #appends: QueuedAppend[] = [];
   #appendBytes = 0;
   #replies: PeerMessage[] = [];
-  /** Sizes of unacknowledged envelopes, oldest first. */
-  #unacked: number[] = [];
+  /** Unacknowledged envelopes, oldest first. */
+  #unacked: { readonly bytes: number; readonly sentAt: MonoMs }[] = [];
   #unackedBytes = 0;
   /** Totals of counted envelopes on this connection. */
   #sent = 0;
@@ -117,7 +121,8 @@ export class AppendQueue {
   #lastAckSent = 0;
   #dropped: Set<GroupId> | null = null;
 
-  constructor(limits: TransportLimits) {
+  constructor(limits: TransportLimits, clock: Pick<Clock, 'monotonic'>) {
+    this.#clock = clock;
     this.#limits = limits;
   }
 
@@ -158,7 +163,12 @@ export class AppendQueue {
   onAck(total: number): boolean {
     const outstanding = this.#sent - total;
     if (outstanding < 0) return false;
-    while (this.#unacked.length > outstanding) this.#unackedBytes -= this.#unacked.shift() ?? 0;
+    const isLoaded = this.#unacked.length > 1;
+    while (this.#unacked.length > outstanding) {
+      const { bytes, sentAt } = this.#unacked.shift()!;
+      this.#unackedBytes -= bytes;
+      this.#window.onRoundTrip(this.#clock.monotonic() - sentAt, isLoaded);
+    }
     return true;
   }
 
@@ -196,7 +206,8 @@ export class AppendQueue {
     const { appendWindowEnvelopes, appendWindowBytes, appendBatchBytes } = this.#limits;
     if (this.#appends.length === 0) return false;
     if (this.#unacked.length < appendWindowEnvelopes) return true;
-    return this.#appendBytes >= appendBatchBytes && this.#unackedBytes < appendWindowBytes;
+    if (this.#unackedBytes >= appendWindowBytes) return false;
+    return this.#appendBytes >= appendBatchBytes || this.#window.hasRoom(this.#unacked.length, 0);
   }
 
   /** Dequeues as many appends as fit in one fragment, and at least one. */
@@ -211,7 +222,7 @@ export class AppendQueue {
     }
     this.#appends = count === this.#appends.length ? [] : this.#appends.slice(count);
     this.#appendBytes -= bytes;
-    this.#unacked.push(bytes);
+    this.#unacked.push({ bytes, sentAt: this.#clock.monotonic() });
     this.#unackedBytes += bytes;
     this.#sent += 1;
   }

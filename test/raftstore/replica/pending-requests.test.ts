@@ -1,7 +1,7 @@
 /** A leader's write path on a real state machine, with a Raft log that the test controls. */
 
 import { describe, expect, it } from 'vitest';
-import { isBatchLargeEnough } from '../../../src/common/adaptive-batcher.js';
+import { isBatchLargeEnough, PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import { groupId, logIndex, type MonoMs } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
@@ -30,6 +30,7 @@ async function openLeader(maxEntriesInFlight = 100) {
   const health = { diskSpaceLow: false };
   const writeBatcher = {
     inFlight: 0,
+    window: new PipelineWindow(),
     mayStart: (_group: number, queued: number): boolean =>
       isBatchLargeEnough(queued, writeBatcher.inFlight),
     onStarted: (writes: number) => (writeBatcher.inFlight += writes),

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { type LogIndex, logIndex, type MonoMs, shardId, term } from '../../../src/common/ids.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../../src/common/request.js';
@@ -51,6 +52,7 @@ function setup() {
       chargeCommand: () => undefined,
       runCommand: async <T>(work: () => T) => work(),
       readBatcher: {
+        window: new PipelineWindow(),
         mayStart: () => state.canStartRound,
         onStarted: (reads: number) => state.rounds.push(`begins ${reads}`),
         onEnded: (reads: number) => state.rounds.push(`ends ${reads}`),

@@ -1,6 +1,7 @@
 /** Tests how a leader and a follower read the keys that writes replace in a large store. */
 
 import { describe, expect, it } from 'vitest';
+import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import type { Command } from '../../../src/common/request.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
 import type { ProposalResult } from '../../../src/raft/types.js';
@@ -45,7 +46,11 @@ async function openReplica(largeStoreKeys: number) {
 async function lead(driver: Driver, commands: readonly Command[]): Promise<EntryPayload[]> {
   const unlimited = new Proxy({}, { get: () => Infinity });
   const clock = { monotonic: () => 0 };
-  const writeBatcher = { mayStart: () => true, onStarted: () => undefined };
+  const writeBatcher = {
+    window: new PipelineWindow(),
+    mayStart: () => true,
+    onStarted: () => undefined,
+  };
   const context = {
     clock,
     scheduler: { writeBatcher },

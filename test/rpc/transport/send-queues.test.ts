@@ -12,7 +12,7 @@ import { append, appendReply, heartbeat, prevIndexes } from './harness.js';
 
 const KIB = 1024;
 const createQueue = (over = {}): AppendQueue =>
-  new AppendQueue({ ...DEFAULT_TRANSPORT_LIMITS, ...over });
+  new AppendQueue({ ...DEFAULT_TRANSPORT_LIMITS, ...over }, { monotonic: () => monoMs(0) });
 
 describe('flow control', () => {
   test('sends two envelopes immediately, then batches until an ack', () => {

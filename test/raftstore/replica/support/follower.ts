@@ -1,4 +1,5 @@
 /** A follower (replica 2) with a real Raft core and a fake WAL, store and node. */
+import { PipelineWindow } from '../../../../src/common/adaptive-batcher.js';
 import {
   type EpochMs,
   groupId,
@@ -151,7 +152,12 @@ export class Follower {
     const now = () => 0 as EpochMs;
     const mayLead = () => !this.diskStalled;
     const saturated = () => this.saturated;
-    const batcher = { mayStart: () => true, onStarted: noop, onEnded: noop };
+    const batcher = {
+      window: new PipelineWindow(),
+      mayStart: () => true,
+      onStarted: noop,
+      onEnded: noop,
+    };
     const observer: Partial<ReplicaObserver> = {
       onSoftState: noop,
       isMergeBlocked: () => this.mergeBlocked,
