@@ -25,6 +25,7 @@ import type { Execution } from '../../kv/txn/execute.js';
 import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import type { OperationClient } from '../router/operation-client.js';
+import { UNCONFIRMED } from '../router/shard-request.js';
 import type { LocalShard, Routing } from '../router/types.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import type { RemoteKey } from './remote-key.js';
@@ -65,7 +66,7 @@ export interface ReadPhaseOptions {
   readonly deadline: MonoMs;
   /** Null to read without locks. */
   readonly locking: Pick<OperationOf<'lock'>, 'id' | 'leaseMs' | 'mode' | 'waits'> | null;
-  /** Without locks: reads local replicas at once, however stale. Only `validate` makes that safe. */
+  /** Without locks: reads local replicas, or else leaders, however stale. Only `validate` makes that safe. */
   readonly readsLocally?: boolean;
 }
 
@@ -179,7 +180,13 @@ export class ReadPhase {
         onLocked: 'wait',
         items: keys,
       };
-      return operations.send(operation, { deadline, read, tryLocally, onResult: this.#onRead });
+      const mode = readsLocally && read.kind === 'linearizable' ? UNCONFIRMED : read;
+      return operations.send(operation, {
+        deadline,
+        read: mode,
+        tryLocally,
+        onResult: this.#onRead,
+      });
     }
     const isFirst = this.lockedBuckets.size === 0;
     const items: LockItem[] = [...keys];

@@ -6,7 +6,7 @@
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
-import { LINEARIZABLE, type RequestId } from '../../common/request.js';
+import { LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
 import {
   BUSY_AFTER_MS,
@@ -34,6 +34,9 @@ export const BUSY = new RkvError(
   'TIMEOUT',
   'a long command held the keys for too long (--long-command-timeout-ms)',
 );
+
+/** For a read that is validated later. It is routed like a linearizable one, but waits for no quorum. */
+export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 1 };
 
 /** What a node's shard requests share. */
 export class RoutingContext {
@@ -304,7 +307,7 @@ export class ShardRequest {
     }
     if (this.#routed.read.kind === 'lease') return leader ?? localNode;
     // Stale reads need no leader. Alternate between the local replica and each remote one.
-    if (this.#routed.read.kind === 'stale') {
+    if (this.#routed.read.kind === 'stale' && this.#routed.read !== UNCONFIRMED) {
       if (localNode !== null && this.#attempts % 2 === 1) return localNode;
       const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
       return others[(this.#attempts >> 1) % Math.max(1, others.length)] ?? localNode;
