@@ -30,9 +30,10 @@ export function appendEntry(core: Core, leader: Leader, kind: EntryKind, size: n
 /** Queues the heartbeats and appends for the next Ready. */
 export function broadcast(core: Core, leader: Leader): void {
   const readsNeedHeartbeat = beginRound(core, leader);
-  const shouldHeartbeat = leader.shouldSendHeartbeat || readsNeedHeartbeat;
+  const isHeartbeatDue = leader.shouldSendHeartbeat;
+  const shouldHeartbeat = isHeartbeatDue || readsNeedHeartbeat;
   const needsNewRound = leasesEnabled(core) || leader.removal !== null;
-  if (leader.shouldSendHeartbeat && needsNewRound && !readsNeedHeartbeat) leader.round++;
+  if (isHeartbeatDue && needsNewRound && !readsNeedHeartbeat) leader.round++;
   leader.shouldSendHeartbeat = false;
   if (shouldHeartbeat) {
     recordRoundSent(core, leader);
@@ -44,7 +45,9 @@ export function broadcast(core: Core, leader: Leader): void {
   if (!shouldHeartbeat && !shouldAppend) return;
   for (const progress of leader.progress.values()) {
     if (progress.replica === core.self) continue;
-    if (shouldHeartbeat) sendHeartbeat(core, leader, progress);
+    // A learner cannot confirm a read. If each of n learners read, a broadcast would cost n² messages.
+    if (isHeartbeatDue || (readsNeedHeartbeat && !core.members.learners.includes(progress.replica)))
+      sendHeartbeat(core, leader, progress);
     if (shouldAppend) sendAppends(core, leader, progress);
   }
 }

@@ -125,7 +125,8 @@ describe('read index', () => {
     net.raft(4).readIndex(8, 'confirmed');
     net.stabilize();
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
-    expect(net.sent.filter((text) => text.startsWith('heartbeat '))).toHaveLength(3);
+    // Only the other two voters are asked.
+    expect(net.sent.filter((text) => text.startsWith('heartbeat '))).toHaveLength(2);
     net.isolate(2).isolate(3);
     net.raft(4).readIndex(9, 'confirmed');
     net.stabilize();
