@@ -60,12 +60,17 @@ export async function findUpToDateNode(
   group: GroupId,
   deadline: MonoMs,
 ): Promise<NodeId | null> {
-  const local = await new Promise<RouteResult>((done) => {
+  // A new leader fails the pending reads of all nodes at once. Without a second try, each of them
+  // would fetch the whole metadata from it.
+  for (let tries = 0; tries < 2; tries++) {
     const replica = raftStore.replicas.get(group);
-    if (replica === undefined) done({ kind: 'not-leader' });
-    else replica.read({ ...BARRIER_READ, deadline, done });
-  });
-  if (local.kind === 'reply') return raftStore.node;
+    if (replica === undefined) break;
+    const { kind } = await new Promise<RouteResult>((done) =>
+      replica.read({ ...BARRIER_READ, deadline, done }),
+    );
+    if (kind === 'reply') return raftStore.node;
+    if (kind !== 'not-leader') break;
+  }
   // The local replica is missing or does not know its leader yet.
   const leader = raftStore.leaders.get(group);
   if (leader === null || leader === raftStore.node) return null;
