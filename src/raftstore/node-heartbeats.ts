@@ -122,7 +122,7 @@ export class NodeHeartbeats {
     this.#sendScheduled = true;
     this.#context.clock.defer(() => {
       this.#sendScheduled = false;
-      this.#send();
+      this.#broadcast();
     });
   }
 
@@ -179,7 +179,8 @@ export class NodeHeartbeats {
 
   onPeerUp(peer: NodeId): void {
     this.#connected.add(peer);
-    this.onLeadershipChanged();
+    // Not a broadcast, which would cost a starting node a message for every pair of peers.
+    this.#context.clock.defer(() => this.#send([peer], true));
     for (const replica of this.#replicas.values()) {
       if (replica.stopped) continue;
       if (!replica.isLeader) {
@@ -254,7 +255,7 @@ export class NodeHeartbeats {
     this.#adjustClock();
     this.#expireSilentPeers();
     if (this.majorityAlive) this.#majorityAliveAt = this.#listeningTime();
-    this.#send();
+    this.#broadcast();
     this.#arm();
   }
 
@@ -292,12 +293,17 @@ export class NodeHeartbeats {
     }
   }
 
-  #send(): void {
+  #broadcast(): void {
     if (this.#timer === null) return;
     const includeLeadership =
       this.#leadershipChanged || this.#count % LEADERSHIP_RESEND_HEARTBEATS === 0;
     this.#count++;
     this.#leadershipChanged = false;
+    this.#send(new Set([...this.#peers, ...this.#connected]), includeLeadership);
+  }
+
+  #send(peers: Iterable<NodeId>, includeLeadership: boolean): void {
+    if (this.#timer === null) return;
     const { clusterClock } = this.#context;
     const heartbeat: NodeHeartbeat = {
       node: this.#context.node,
@@ -306,9 +312,7 @@ export class NodeHeartbeats {
       ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
     };
-    for (const peer of new Set([...this.#peers, ...this.#connected])) {
-      this.#context.transport.heartbeat(peer, heartbeat);
-    }
+    for (const peer of peers) this.#context.transport.heartbeat(peer, heartbeat);
     this.#context.transport.flush();
   }
 

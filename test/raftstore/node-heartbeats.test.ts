@@ -212,3 +212,12 @@ it.each(['go silent', 'disconnect'])(
     expect(view().leader).toBeNull();
   },
 );
+
+it('sends its leaderships to a peer that connects, and nothing to the others', () => {
+  const { clock, heartbeats, sent } = setup(50);
+  clock.runDeferred();
+  sent.length = 0;
+  heartbeats.onPeerUp(nodeId(2));
+  clock.runDeferred();
+  expect(sent).toMatchObject([{ ledGroups: [] }]);
+});
