@@ -2,6 +2,7 @@
  * Liveness: within ten election timeouts of healing, every shard has a leader, every request
  * completes and all replicas converge. Source: TigerBeetle's VOPR.
  */
+import { groupId } from '../../../src/common/ids.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { assertInvariant } from './invariant.js';
 
@@ -27,9 +28,7 @@ export function convergenceProblem(
   }
   for (let group = 0; group < groups; group++) {
     const replicas = nodes.flatMap(({ id, raftStore }) => {
-      const replica = [...(raftStore?.replicas.values() ?? [])].find(
-        (candidate) => candidate.group === group,
-      );
+      const replica = raftStore?.replicas.get(groupId(group));
       return replica === undefined ? [] : [{ id, replica }];
     });
     if (merged.has(group)) {

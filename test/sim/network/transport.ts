@@ -46,6 +46,8 @@ export class SimTransport implements GrpcTransport {
   readonly network: Network;
   readonly process: Process;
   readonly options: GrpcTransportOptions;
+  /** Totals over all peers, without snapshots. */
+  readonly sent = { messages: 0, bytes: 0 };
   readonly #peers = new Map<NodeId, PeerState>();
   #listed: ReadonlySet<NodeId> = new Set();
   #flushScheduled = false;
@@ -358,6 +360,7 @@ export class Link {
   }
 
   control(from: SimTransport, frame: ControlFrame): void {
+    from.sent.messages += frame.messages.length + Number(frame.heartbeat !== null);
     const deliver = (lanes: Lanes, received: ControlFrame): void => lanes.onControl(received);
     this.#transmit(from, 'control', encodeControl(frame), decodeControl, (to, lanes, received) =>
       deliver(lanes, this.#applyFaults(from, to, received)),
@@ -365,12 +368,14 @@ export class Link {
   }
 
   appends(from: SimTransport, frame: AppendFrame): void {
+    from.sent.messages += frame.messages.length;
     this.#transmit(from, 'append', encodeAppends(frame), decodeAppends, (to, lanes, received) =>
       lanes.onAppend(this.#applyFaults(from, to, received)),
     );
   }
 
   calls(from: SimTransport, frame: CallFrame): void {
+    from.sent.messages += frame.requests.length + frame.responses.length;
     const encoded = encodeCalls(frame);
     if (encoded.includes(PAGE_REQUEST)) from.network.coverage.hit('tree: pages fetched');
     this.#transmit(from, 'call', encoded, decodeCalls, (to, lanes, received) => {
@@ -392,6 +397,7 @@ export class Link {
   ): void {
     if (!from.process.alive) return;
     const to = this.otherEnd(from);
+    from.sent.bytes += bytes.length;
     from.network.timeline.trace.bytes(bytes);
     from.network.transmit(from.self, to.self, stream, () => {
       to.process.receive(stream, () => {
