@@ -23,6 +23,7 @@ import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { TRANSACTION_SCENARIO } from './bench/transactions.js';
 import { WATCH_SCENARIO } from './bench/watch.js';
+import { ZONE_SCENARIO } from './bench/zones.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
@@ -33,6 +34,7 @@ const SCENARIOS = [
   ...BULLMQ_SCENARIOS,
   TRANSACTION_SCENARIO,
   WATCH_SCENARIO,
+  ZONE_SCENARIO,
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,

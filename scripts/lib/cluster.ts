@@ -23,6 +23,8 @@ export interface ClusterOptions {
   /** The built source tree to run. Defaults to this repository. */
   readonly root?: string;
   readonly nodes?: number;
+  /** A cluster file, instead of `nodes`. */
+  readonly spec?: string;
   /** Extra arguments for `rkv cluster up`. */
   readonly args?: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
@@ -53,11 +55,17 @@ export class TempCluster {
 
   /** Starts a cluster that runs until `scope` closes. */
   static async start(scope: Scope, options: ClusterOptions): Promise<TempCluster> {
-    const { nodes = 3, args = [] } = options;
+    const { nodes = 3, spec, args = [] } = options;
     const cluster = new TempCluster(scope, options);
     scope.defer(() => cluster.manage('down'));
-    await cluster.manage('up', '-d', '-n', String(nodes), ...args);
+    const layout = spec === undefined ? ['-n', String(nodes)] : ['-f', spec];
+    await cluster.manage('up', '-d', ...layout, ...args);
     return cluster;
+  }
+
+  /** Identifies the cluster to the launcher, for faults that the CLI cannot inject. */
+  get ref() {
+    return { home: this.home, name: CLUSTER_NAME };
   }
 
   /** Runs the CLI and returns its standard output. Rejects on a non-zero exit code. */
