@@ -36,14 +36,16 @@ async function findKeys(cluster: TempCluster): Promise<string[]> {
   return [...ledBy(1).slice(0, 2), ...ledBy(4).slice(0, 1)];
 }
 
-async function medianMs(redis: RespClient, commands: CommandArgs[], samples: number) {
+/** On a busy machine, the minimum shows the number of round trips better than the median. */
+async function latencyMs(redis: RespClient, commands: CommandArgs[], samples: number) {
   const send = async (): Promise<void> => {
     const error = (await redis.pipeline(commands)).find(isError);
     if (error !== undefined) throw new Error(`The request failed: ${error}`);
   };
   const times: number[] = [];
   while (times.length < samples) times.push(await timeMs(send));
-  return times.sort((a, b) => a - b)[samples >> 1]!;
+  times.sort((a, b) => a - b);
+  return { min: times[0]!, median: times[samples >> 1]! };
 }
 
 async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
@@ -63,13 +65,13 @@ async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample
   }).flatMap(([placement, key]) =>
     Object.entries(WORKLOADS).map(([name, workload]) => ({
       workload: `${name}, ${placement}`,
-      measure: () => medianMs(redis, workload(first, key), quick ? 11 : 101),
+      measure: () => latencyMs(redis, workload(first, key), quick ? 15 : 101),
     })),
   );
   // Warm up every code path.
   for (const { measure } of cases) await measure();
   const undelayedMs: number[] = [];
-  for (const { measure } of cases) undelayedMs.push(await measure());
+  for (const { measure } of cases) undelayedMs.push((await measure()).median);
 
   const links = NODES.flatMap((from) =>
     NODES.filter((to) => to.labels.zone !== from.labels.zone).map((to) => ({
@@ -79,14 +81,11 @@ async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample
   );
   const fault = { kind: 'delay', links, delayMs: ROUND_TRIP_MS / 2, forMs: 600_000 } as const;
   const delay = injectFault(cluster.ref, fault);
-  await waitFor('the delay', async () => (await cases[0]!.measure()) >= ROUND_TRIP_MS);
+  await waitFor('the delay', async () => (await cases[0]!.measure()).min >= ROUND_TRIP_MS);
   for (const [i, { workload, measure }] of cases.entries()) {
-    const [before, after] = [undelayedMs[i]!, await measure()];
-    const added = (after - before) / ROUND_TRIP_MS;
-    yield {
-      workload,
-      metrics: { 'p50 ms, no delay': before, 'p50 ms': after, 'added round trips': added },
-    };
+    const { min, median } = await measure();
+    const metrics = { 'p50 ms without delay': undelayedMs[i]!, 'p50 ms': median, 'min ms': min };
+    yield { workload, metrics };
   }
   await healFaults(cluster.ref);
   await delay;
