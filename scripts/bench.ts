@@ -4,21 +4,24 @@
  *
  * Absolute results on a shared machine vary several-fold, so compare ratios from a single run.
  * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
- * scenarios that have reference systems (Redis, etcd) alternate with those. `--chart FILE` always
+ * scenarios that have reference systems (etcd, Redis, Kvrocks) alternate with those. `--chart FILE` always
  * runs the reference systems, and draws the throughput of one scenario as SVG.
  */
 
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
+import { APPLICATION_SCENARIO } from './bench/applications.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
+import { GROWTH_SCENARIOS } from './bench/growth.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
+import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { TRANSACTION_SCENARIO } from './bench/transactions.js';
@@ -31,7 +34,9 @@ import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
+  APPLICATION_SCENARIO,
   ...BULLMQ_SCENARIOS,
+  ...GROWTH_SCENARIOS,
   TRANSACTION_SCENARIO,
   WATCH_SCENARIO,
   ZONE_SCENARIO,
@@ -40,6 +45,7 @@ const SCENARIOS = [
   ...RESHARDING_SCENARIOS,
   BACKUP_SCENARIO,
   STALL_SCENARIO,
+  SOAK_SCENARIO,
 ];
 const USAGE =
   'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--quick] [--list]';

@@ -1,9 +1,8 @@
 /** BullMQ's throughput with all keys in one shard (a hash tag), and spread over four. */
 import { execa } from 'execa';
-import { TempCluster } from '../lib/cluster.js';
 import { installSubproject } from '../lib/subproject.js';
+import { onRespServers, type RespServer, startRkv } from './resp-servers.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
-import { startDurableRedis } from './throughput.js';
 
 const WORKLOADS = [
   { workload: 'hash tag, cold start', prefix: '{bull}', jobs: 5000 },
@@ -28,37 +27,20 @@ async function runJobs(
   return JSON.parse(stdout);
 }
 
-async function* runWorkloads(port: number, quick: boolean): AsyncGenerator<Sample> {
+async function* runWorkloads({ port, settle }: RespServer, quick: boolean): AsyncGenerator<Sample> {
   for (const { workload, prefix, jobs } of WORKLOADS) {
-    yield { workload, metrics: await runJobs(port, prefix, quick ? jobs / 10 : jobs) };
+    const metrics = await runJobs(port, prefix, quick ? jobs / 10 : jobs);
+    await settle();
+    yield { workload, metrics };
   }
-}
-
-async function startCluster({ scope, root }: BenchContext) {
-  const cluster = await TempCluster.start(scope, { root });
-  await cluster.waitForBalancedLeaders();
-  const [node] = await cluster.runningNodes();
-  return { cluster, port: Number(node?.addresses.redis?.split(':')[1]) };
-}
-
-async function* rkv(context: BenchContext): AsyncGenerator<Sample> {
-  const { cluster, port } = await startCluster(context);
-  for await (const sample of runWorkloads(port, context.quick)) {
-    await cluster.waitUntilIdle();
-    yield sample;
-  }
-}
-
-async function* redis(context: BenchContext): AsyncGenerator<Sample> {
-  yield* runWorkloads((await startDurableRedis(context)).port, context.quick);
 }
 
 async function* withRetainedJobs(context: BenchContext): AsyncGenerator<Sample> {
-  const { cluster, port } = await startCluster(context);
+  const { port, settle } = await startRkv(context);
   const scale = context.quick ? 1 / 50 : 1;
   async function run(jobs: number, queue?: string) {
     const metrics = await runJobs(port, '{bull}', jobs * scale, queue);
-    await cluster.waitUntilIdle();
+    await settle();
     return metrics;
   }
   // A cold start would lower the first rate, and so inflate the share that is kept.
@@ -81,9 +63,7 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
   {
     name: 'bullmq',
     description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
-    requires: ['redis-server', 'redis-cli'],
-    run: rkv,
-    references: [{ name: 'Redis', run: redis }],
+    ...onRespServers(runWorkloads),
   },
   {
     name: 'bullmq-retained',

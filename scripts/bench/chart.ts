@@ -10,7 +10,7 @@ const MARGIN = 16;
 const ROW_HEIGHT = 20;
 const BAR_X = 76;
 const MAX_BAR_WIDTH = 560;
-const COLORS = ['#2563eb', '#64748b', '#cbd5e1'];
+const COLORS = ['#2563eb', '#475569', '#94a3b8', '#cbd5e1'];
 
 const text = (x: number, y: number, content: string, weight = 'normal') =>
   `<text x="${x}" y="${y}" font-weight="${weight}">${content}</text>`;

@@ -8,6 +8,8 @@ import type { ClusterView } from '../../src/launcher/view.js';
 import { TempCluster } from '../lib/cluster.js';
 import { cpuTimeMs, freePort, waitFor } from '../lib/process.js';
 import { startBareCluster } from './bare/start.js';
+import { redisBenchmark } from './redis-benchmark.js';
+import { startKvrocks, startRedis } from './resp-servers.js';
 import {
   type BenchContext,
   bundleProgram,
@@ -85,36 +87,6 @@ async function* rkvOverGrpc({ scope, root, quick }: BenchContext): AsyncGenerato
     const { result } = await cluster.bench(`${flags} ${size}`);
     await cluster.waitUntilIdle();
     yield { workload, metrics: loadMetrics(result) };
-  }
-}
-
-async function* redisBenchmark(
-  { port, pids, args = [] }: { port: number; pids: number[]; args?: string[] },
-  quick: boolean,
-  workloads = RESP_WORKLOADS,
-): AsyncGenerator<Sample> {
-  for (const { workload, flags, requests } of workloads) {
-    const count = quick ? requests / 50 : requests;
-    const cpuBefore = cpuTimeMs(pids);
-    const { stdout } =
-      await execa`redis-benchmark -p ${port} ${args} -d 256 -r 100000 -n ${count} --csv ${flags.split(' ')}`;
-    const [header = [], values = []] = stdout
-      .replaceAll('"', '')
-      .split('\n')
-      .slice(-2)
-      .map((line) => line.split(','));
-    const column = (name: string) => {
-      const value = Number(values[header.indexOf(name)]);
-      assert(Number.isFinite(value), `redis-benchmark did not report ${name}: ${stdout}`);
-      return value;
-    };
-    const metrics = {
-      'ops/s': column('rps'),
-      'p50 ms': column('p50_latency_ms'),
-      'p99 ms': column('p99_latency_ms'),
-      'server CPU µs/op': ((cpuTimeMs(pids) - cpuBefore) * 1000) / count,
-    };
-    yield { workload, metrics };
   }
 }
 
@@ -234,24 +206,13 @@ async function* rkvOverHttp({ scope, root, quick }: BenchContext): AsyncGenerato
   }
 }
 
-/** One unreplicated Redis process that syncs every write. */
-export async function startDurableRedis({
-  scope,
-}: BenchContext): Promise<{ port: number; pids: number[] }> {
-  const port = await freePort();
-  const durability = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
-  const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', scope.tempDir('redis')];
-  const server = scope.adopt(spawn('redis-server', [...args, ...durability], { stdio: 'ignore' }));
-  await waitFor('redis-server to start', () => execa`redis-cli -p ${port} ping`);
-  return { port, pids: [server.pid!] };
-}
-
-async function* redis(context: BenchContext, workloads = RESP_WORKLOADS): AsyncGenerator<Sample> {
-  yield* redisBenchmark(await startDurableRedis(context), context.quick, workloads);
-}
+const referenceServer = (start: typeof startRedis, workloads = RESP_WORKLOADS) =>
+  async function* (context: BenchContext): AsyncGenerator<Sample> {
+    yield* redisBenchmark(await start(context), context.quick, workloads);
+  };
 
 async function* bare({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
-  yield* redisBenchmark(await startBareCluster(scope), quick);
+  yield* redisBenchmark(await startBareCluster(scope), quick, RESP_WORKLOADS);
 }
 
 async function* etcd({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
@@ -323,7 +284,7 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
     requires: ['redis-benchmark', 'redis-server', 'redis-cli'],
     run: rkvOverResp,
     references: [
-      { name: 'Redis', run: redis },
+      { name: 'Redis', run: referenceServer(startRedis) },
       { name: 'bare', run: bare },
     ],
   },
@@ -349,12 +310,22 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
   { name: 'grpc', description: '`rkv bench` through the TypeScript client', run: rkvOverGrpc },
   {
     name: 'compare',
-    description: 'three rkv nodes, three etcd members and one durable Redis process',
-    requires: ['etcd', 'etcdctl', 'etcd-benchmark', 'redis-benchmark', 'redis-server', 'redis-cli'],
+    description:
+      'three rkv nodes, three etcd members, and one durable process each of Redis and Kvrocks',
+    requires: [
+      'etcd',
+      'etcdctl',
+      'etcd-benchmark',
+      'redis-benchmark',
+      'redis-server',
+      'redis-cli',
+      'kvrocks',
+    ],
     run: (context) => rkvOverResp(context, COMPARED_WORKLOADS),
     references: [
       { name: 'etcd', run: etcd },
-      { name: 'Redis', run: (context) => redis(context, COMPARED_WORKLOADS) },
+      { name: 'Redis', run: referenceServer(startRedis, COMPARED_WORKLOADS) },
+      { name: 'Kvrocks', run: referenceServer(startKvrocks, COMPARED_WORKLOADS) },
     ],
   },
   { name: 'codec', description: 'the RESP codec alone, on one core', run: respCodec },

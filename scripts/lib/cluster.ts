@@ -1,17 +1,15 @@
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type * as Rkv from '../../src/index.js';
 import type { ClusterView } from '../../src/launcher/view.js';
 import type { BenchReport } from '../../src/tools/bench/run.js';
 import { ROOT } from './paths.js';
-import { cpuTimeMs, waitFor } from './process.js';
+import { waitFor, waitUntilIdle } from './process.js';
 import type { Scope } from './scope.js';
 
 const CLUSTER_NAME = 'script';
-const COMMAND_TIMEOUT_MS = 600_000;
-const IDLE_CPU_MS_PER_SECOND = 200;
+const COMMAND_TIMEOUT_MS = 3_600_000;
 
 /** Node environment that effectively disables the rate limits on replica moves. */
 export const UNTHROTTLED = {
@@ -108,6 +106,12 @@ export class TempCluster {
     return (await this.runningNodes()).map(({ pid }) => pid);
   }
 
+  /** The standard Redis port of node 1. */
+  async redisPort(): Promise<number> {
+    const [node] = await this.runningNodes();
+    return Number(node!.addresses.redis!.split(':')[1]);
+  }
+
   /** Opens a client that is closed with the cluster's scope. */
   async connect(options: Omit<Rkv.ConnectOptions, 'endpoints'> = {}): Promise<Rkv.Client> {
     const rkv: typeof Rkv = await import(pathToFileURL(join(this.#root, 'dist/src/index.js')).href);
@@ -132,13 +136,7 @@ export class TempCluster {
 
   /** Waits for flushes and compactions, which would distort the next measurement. */
   async waitUntilIdle(): Promise<void> {
-    const pids = await this.pids();
-    const isIdle = async () => {
-      const before = cpuTimeMs(pids);
-      await sleep(1_000);
-      return cpuTimeMs(pids) - before <= IDLE_CPU_MS_PER_SECOND;
-    };
-    await waitFor('the nodes to become idle', isIdle, { timeoutMs: 120_000 });
+    await waitUntilIdle(await this.pids());
   }
 
   /** Writes `keys` keys, using the preload phase of a read benchmark. */

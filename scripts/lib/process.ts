@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 /** The unit of CPU time in /proc (1 / USER_HZ). */
 const CLOCK_TICK_MS = 10;
+const IDLE_CPU_MS_PER_SECOND = 200;
 
 export function isInstalled(program: string): boolean {
   return (process.env.PATH ?? '').split(delimiter).some((dir) => existsSync(join(dir, program)));
@@ -73,8 +74,11 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** Resident memory in MB (10^6 bytes). `VmHWM` is the peak, and `RssFile` the reclaimable part. Linux only. */
-export function residentMb(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssFile' = 'VmRSS'): number {
+/** Resident memory in MB (10^6 bytes). `VmHWM` is the peak, `RssFile` the reclaimable part and `RssAnon` the rest. Linux only. */
+export function residentMb(
+  pid: number,
+  field: 'VmRSS' | 'VmHWM' | 'RssFile' | 'RssAnon' = 'VmRSS',
+): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return (Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024) / 1e6;
 }
@@ -89,4 +93,14 @@ export function cpuTimeMs(pids: readonly number[]): number {
       .slice(11);
     return total + (Number(userTicks) + Number(systemTicks)) * CLOCK_TICK_MS;
   }, 0);
+}
+
+/** Waits until the processes together use almost no CPU time. Linux only. */
+export async function waitUntilIdle(pids: readonly number[]): Promise<void> {
+  const isIdle = async () => {
+    const before = cpuTimeMs(pids);
+    await sleep(1_000);
+    return cpuTimeMs(pids) - before <= IDLE_CPU_MS_PER_SECOND;
+  };
+  await waitFor('the servers to become idle', isIdle, { timeoutMs: 600_000 });
 }

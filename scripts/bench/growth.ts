@@ -1,0 +1,159 @@
+/** How throughput changes with the amount of data, and how long operations take on a large cluster. */
+import assert from 'node:assert/strict';
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { TempCluster } from '../lib/cluster.js';
+import { residentMb, timeMs, waitFor } from '../lib/process.js';
+import { median } from './compare.js';
+import { countStrings, loadKeys, VALUE_BYTES } from './dataset.js';
+import { runWorkload } from './redis-benchmark.js';
+import { onRespServers, type RespServer } from './resp-servers.js';
+import type { BenchContext, Sample, Scenario } from './scenario.js';
+
+const SMALL_KEYS = 100_000;
+const REQUESTS = { set: 25_000, get: 75_000 };
+const AFTER_RESTART_MS = 60_000;
+const OPERATION_TIMEOUT_MS = 3_600_000;
+
+type Command = keyof typeof REQUESTS;
+
+/** Operations per second of 64 clients on random strings among the first `keys` keys. */
+async function rate(port: number, keys: number, command: Command): Promise<number> {
+  const flags = `-t ${command} -c 64 -d ${VALUE_BYTES} -r ${countStrings(keys)}`;
+  const workload = { workload: command, flags, requests: REQUESTS[command] };
+  return (await runWorkload({ port, pids: [] }, workload)).metrics['ops/s']!;
+}
+
+async function* growth(server: RespServer, quick: boolean): AsyncGenerator<Sample> {
+  let loaded = 0;
+  for (const keys of quick ? [1_000, 10_000] : [SMALL_KEYS, 1_000_000, 2_000_000]) {
+    const ms = await timeMs(() => loadKeys(`127.0.0.1:${server.port}`, loaded, keys));
+    const loadRate = (1000 * (keys - loaded)) / ms;
+    if (loaded === 0) await rate(server.port, keys, 'set');
+    loaded = keys;
+    await server.settle();
+    yield { workload: `Load up to ${keys} keys`, metrics: { 'ops/s': loadRate } };
+    for (const command of ['set', 'get'] as const) {
+      const metrics = { 'ops/s': await rate(server.port, keys, command) };
+      await server.settle();
+      yield { workload: `${command.toUpperCase()}, ${keys} keys`, metrics };
+    }
+  }
+}
+
+/** A cluster and the number of keys in it. */
+export interface Loaded {
+  readonly cluster: TempCluster;
+  readonly keys: number;
+}
+
+async function measure({ cluster, keys }: Loaded, command: Command): Promise<number> {
+  return rate(await cluster.redisPort(), keys, command);
+}
+
+/** Compares the clusters in alternating runs, and then in the first minute after a restart. */
+export async function* compareRates(small: Loaded, large: Loaded): AsyncGenerator<Sample> {
+  const baseline = { set: 0, get: 0 };
+  const sample = (workload: string, command: Command, perSecond: number): Sample => ({
+    workload: `${command.toUpperCase()}${workload}`,
+    metrics: { 'ops/s': perSecond, '% of small': (100 * perSecond) / baseline[command] },
+  });
+  for (const command of ['set', 'get'] as const) {
+    const rates: [number[], number[]] = [[], []];
+    // The first round warms up.
+    for (let round = 0; round <= 3; round++) {
+      for (const [i, loaded] of [small, large].entries()) {
+        const perSecond = await measure(loaded, command);
+        if (round > 0) rates[i]!.push(perSecond);
+        await loaded.cluster.waitUntilIdle();
+      }
+    }
+    baseline[command] = median(rates[0]);
+    yield sample('', command, median(rates[1]));
+  }
+  for (const command of ['set', 'get'] as const) {
+    await large.cluster.manage('down');
+    const ms = await timeMs(() => large.cluster.manage('up', '-d', '--wait-timeout', '5m'));
+    yield { workload: 'Restart of all nodes', metrics: { seconds: ms / 1000 } };
+    const port = await large.cluster.redisPort();
+    const startedAt = performance.now();
+    let requests = 0;
+    for (; performance.now() - startedAt < AFTER_RESTART_MS; requests += REQUESTS[command])
+      await rate(port, large.keys, command);
+    const perSecond = (1000 * requests) / (performance.now() - startedAt);
+    yield sample(', first minute after a restart', command, perSecond);
+  }
+}
+
+/** Times `action`, and samples the nodes' memory meanwhile. */
+async function operation(
+  workload: string,
+  cluster: TempCluster,
+  action: () => Promise<unknown>,
+): Promise<Sample> {
+  const pids = await cluster.pids();
+  let peakMb = 0;
+  const timer = setInterval(() => {
+    peakMb = Math.max(peakMb, ...pids.map((pid) => residentMb(pid, 'RssAnon')));
+  }, 100);
+  const ms = await timeMs(action).finally(() => clearInterval(timer));
+  return { workload, metrics: { seconds: ms / 1000, 'peak node memory MB': peakMb } };
+}
+
+const countKeys = async (cluster: TempCluster): Promise<number> =>
+  (await cluster.status()).shards.reduce((sum, { keys }) => sum + keys, 0);
+
+/** Splits a shard, adds a node, and copies the data to a new cluster through a backup. */
+export async function* administer(
+  { scope, root }: BenchContext,
+  cluster: TempCluster,
+): AsyncGenerator<Sample> {
+  const keys = await countKeys(cluster);
+  yield await operation('Split a shard', cluster, () => cluster.rkv('shard', 'split', '4'));
+  yield await operation('Add a fourth node', cluster, async () => {
+    await cluster.rkv('node', 'add');
+    const isEven = async () => {
+      const { nodes, shards } = await cluster.status();
+      const counts = nodes.map(({ replicas }) => replicas);
+      const isMoving = shards.some(({ state }) => state !== 'serving');
+      return !isMoving && Math.max(...counts) - Math.min(...counts) <= 1;
+    };
+    const options = { timeoutMs: OPERATION_TIMEOUT_MS, intervalMs: 5000 };
+    await waitFor('the cluster to rebalance', isEven, options);
+  });
+  const file = join(scope.tempDir('backup'), 'large.rkvb');
+  const backup = await operation('Backup', cluster, () => cluster.rkv('backup', 'create', file));
+  yield { ...backup, metrics: { ...backup.metrics, 'file MB': statSync(file).size / 1e6 } };
+  const copy = await TempCluster.start(scope, { root });
+  yield await operation('Restore', copy, () => copy.rkv('backup', 'restore', file));
+  assert.deepEqual([await countKeys(cluster), await countKeys(copy)], [keys, keys]);
+}
+
+async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
+  const start = async (keys: number) => ({
+    cluster: await TempCluster.start(context.scope, context),
+    keys: context.quick ? keys / 100 : keys,
+  });
+  const [small, large] = [await start(SMALL_KEYS), await start(10_000_000)];
+  for (const { cluster, keys } of [small, large]) {
+    const address = `127.0.0.1:${await cluster.redisPort()}`;
+    yield await operation(`Load ${keys} keys`, cluster, () => loadKeys(address, 0, keys));
+    await cluster.waitUntilIdle();
+  }
+  yield* compareRates(small, large);
+  yield* administer(context, large.cluster);
+}
+
+export const GROWTH_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'growth',
+    description: 'SET and GET with 64 clients, as data of mixed types grows to two million keys',
+    ...onRespServers(growth),
+  },
+  {
+    name: 'ten-million',
+    description: 'ten million keys: rates, restart, split, a new node, backup and restore',
+    requires: ['redis-benchmark'],
+    run: atFullSize,
+  },
+];

@@ -1,0 +1,60 @@
+/** Servers that speak the Redis protocol, each configured to sync a write before it replies. */
+import { spawn } from 'node:child_process';
+import { execa } from 'execa';
+import { TempCluster } from '../lib/cluster.js';
+import { freePort, waitFor, waitUntilIdle } from '../lib/process.js';
+import type { BenchContext, Sample, Scenario } from './scenario.js';
+
+export interface RespServer {
+  readonly port: number;
+  readonly pids: readonly number[];
+  /** Waits for background work, which would distort the next measurement. */
+  settle(): Promise<void>;
+}
+
+/** A default cluster, reached through node 1. */
+export async function startRkv({ scope, root }: BenchContext): Promise<RespServer> {
+  const cluster = await TempCluster.start(scope, { root });
+  await cluster.waitForBalancedLeaders();
+  const pids = await cluster.pids();
+  return { port: await cluster.redisPort(), pids, settle: () => waitUntilIdle(pids) };
+}
+
+async function startProcess(
+  { scope }: BenchContext,
+  program: string,
+  durability: readonly string[],
+): Promise<RespServer> {
+  const port = await freePort();
+  const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', scope.tempDir(program)];
+  const server = scope.adopt(spawn(program, [...args, ...durability], { stdio: 'ignore' }));
+  await waitFor(`${program} to start`, () => execa`redis-cli -p ${port} ping`);
+  const pids = [server.pid!];
+  return { port, pids, settle: () => waitUntilIdle(pids) };
+}
+
+/** One unreplicated Redis process. */
+export const startRedis = (context: BenchContext): Promise<RespServer> =>
+  startProcess(context, 'redis-server', '--appendonly yes --appendfsync always --save '.split(' '));
+
+/** One unreplicated Kvrocks process. */
+export const startKvrocks = (context: BenchContext): Promise<RespServer> =>
+  startProcess(context, 'kvrocks', ['--rocksdb.write_options.sync', 'yes']);
+
+/** The parts of a scenario that runs `measure` on rkv, Redis and Kvrocks. */
+export function onRespServers(
+  measure: (server: RespServer, quick: boolean) => AsyncGenerator<Sample>,
+): Required<Pick<Scenario, 'requires' | 'run' | 'references'>> {
+  const on = (start: typeof startRkv) =>
+    async function* (context: BenchContext) {
+      yield* measure(await start(context), context.quick);
+    };
+  return {
+    requires: ['redis-server', 'redis-cli', 'redis-benchmark', 'kvrocks'],
+    run: on(startRkv),
+    references: [
+      { name: 'Redis', run: on(startRedis) },
+      { name: 'Kvrocks', run: on(startKvrocks) },
+    ],
+  };
+}
