@@ -224,7 +224,7 @@ semiSpaceMb: 16
 # an integer from 4 to 128 · --thread-pool-size · RKV_THREAD_POOL_SIZE
 threadPoolSize: 8
 
-# Memory budget. The caches get what the runtime and the write buffers leave. 0 gives them 46 MiB, or less to stay within 75% of a container's limit.
+# Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers leave. 0 means 312MiB, or less to stay within 75% of a container's limit.
 # a size from 0 to 1024 GiB · --memory · RKV_MEMORY
 memory: 0
 

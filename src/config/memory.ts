@@ -5,14 +5,26 @@ const MIB = 1024 * 1024;
 
 /** Measured memory use of an idle process with gRPC and LevelDB loaded, rounded up. */
 const BASELINE_BYTES = 66 * MIB;
-/** The default leaves the rest of a container to requests in flight, garbage and the page cache. */
+/**
+ * How far V8's heap may grow between full collections, in percent of the live objects. Garbage also
+ * keeps buffers alive: at V8's maximum of 300%, a node under write load holds a third more memory. V8
+ * would also lower the percentage when GC is expensive, and then collect ten times per second while
+ * receiving 1 MiB values.
+ */
+export const HEAP_GROWTH_PERCENT = 120;
+/** Measured on a saturated leader: requests in flight, their garbage, and heap fragmentation. */
+const WORKING_BYTES = 98 * MIB;
+/** The default leaves the rest of a container to long commands and the kernel's page cache. */
 const CONTAINER_SHARE = 0.75;
-const DEFAULT_CACHE_BYTES = 46 * MIB;
+/** Includes the garbage that the page cache leaves. */
+const DEFAULT_CACHE_BYTES = 64 * MIB;
 const MIN_CACHE_BYTES = DEFAULT_CACHE_BYTES / 8;
 
 /** The bytes that each component may use. */
 export interface MemoryPlan {
   readonly runtime: number;
+  /** Requests in flight and uncollected garbage. */
+  readonly working: number;
   readonly writeBuffer: number;
   readonly memtables: number;
   readonly keyCache: number;
@@ -25,6 +37,7 @@ export interface MemoryPlan {
 const fixedParts = (options: Options) => ({
   // V8's young generation is three semi-spaces.
   runtime: BASELINE_BYTES + 3 * options.semiSpaceMb * MIB,
+  working: WORKING_BYTES,
   writeBuffer: options.flushBytes + options.writeStallBytes,
   memtables: 2 * options.levelWriteBufferBytes,
 });
@@ -47,11 +60,13 @@ export function planMemory(options: Options, containerBytes: number | undefined)
   const scale = Math.max(MIN_CACHE_BYTES, budget - fixed) / DEFAULT_CACHE_BYTES;
   const share = (defaultMib: number, maxMib: number): number =>
     Math.floor(Math.min(defaultMib * scale, maxMib) * MIB);
+  // Cached pages are strings and objects, so they count toward V8's heap limit and its growth.
+  const pageCache = share(15, 512);
   return {
     ...fixedParts(options),
+    working: WORKING_BYTES + Math.floor((pageCache * HEAP_GROWTH_PERCENT) / 100),
     keyCache: share(15, 4096),
-    // Cached pages are strings and objects, so they count toward V8's heap limit.
-    pageCache: share(15, 512),
+    pageCache,
     walCache: share(11, 192),
     blockCache: share(2, 1024),
     // Half of the table is cleared at once, which must not stall the event loop.

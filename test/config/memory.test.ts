@@ -9,19 +9,19 @@ function plannedMib(memoryMib: number, containerBytes?: number): number {
   return Object.values(plan).reduce((sum, bytes) => sum + bytes) / MIB;
 }
 
-test.each([156, 200, 777])('the components add up to a budget of %d MiB', (memoryMib) => {
+test.each([256, 400, 777])('the components add up to a budget of %d MiB', (memoryMib) => {
   expect(plannedMib(memoryMib)).toBeLessThanOrEqual(memoryMib);
   expect(plannedMib(memoryMib)).toBeCloseTo(memoryMib);
 });
 
 test.each([undefined, 0, 2 ** 64, 1024 * MIB])('a limit of %s keeps the default', (limit) => {
-  expect(plannedMib(0, limit)).toBe(196);
+  expect(plannedMib(0, limit)).toBe(312);
 });
 
 test('a small container lowers the default, but not an explicit budget', () => {
-  expect(plannedMib(0, 240 * MIB)).toBeCloseTo(180);
-  expect(plannedMib(0, 64 * MIB)).toBe(minMemoryBytes(defaultOptions()) / MIB);
-  expect(plannedMib(220, 240 * MIB)).toBeCloseTo(220);
+  expect(plannedMib(0, 360 * MIB)).toBeCloseTo(270);
+  expect(plannedMib(0, 64 * MIB)).toBeCloseTo(minMemoryBytes(defaultOptions()) / MIB);
+  expect(plannedMib(340, 360 * MIB)).toBeCloseTo(340);
 });
 
 test("a huge budget keeps the page cache within V8's heap", () => {

@@ -100,8 +100,8 @@ export const STORAGE_OPTIONS = {
     max: 1_048_576 * MIB,
     default: 0,
     help:
-      'Memory budget. The caches get what the runtime and the write buffers leave. ' +
-      "0 gives them 46 MiB, or less to stay within 75% of a container's limit.",
+      'Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers ' +
+      "leave. 0 means 312MiB, or less to stay within 75% of a container's limit.",
   },
   diskReserveBytes: {
     type: 'int',

@@ -9,6 +9,7 @@ import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Log } from '../../common/logging/logger.js';
 import { onSignals, signalExitCode } from '../../common/process.js';
 import { type ChildReport, reportToParent, toErrorReport } from '../../config/launcher-ipc.js';
+import { HEAP_GROWTH_PERCENT } from '../../config/memory.js';
 import type { RunningNode } from './types.js';
 
 /** Abandoning a slow shutdown is safe, because every acknowledged write is in the WAL. */
@@ -18,13 +19,6 @@ const ORPHAN_STOP_TIMEOUT_MS = 3000;
 /** A re-executed child gets Ctrl-C twice: from the terminal and forwarded by its parent. */
 const DUPLICATE_SIGNAL_MS = 1000;
 const LOG_FLUSH_MS = 300;
-
-/**
- * Fixes how far the heap grows between full collections. Garbage also keeps buffers alive: at V8's
- * maximum of 300%, a node under write load holds a third more memory. V8 would also lower the percentage
- * when GC is expensive, and then collect ten times per second while receiving 1 MiB values.
- */
-const HEAP_GROWTH = '--heap-growing-percent=120';
 
 type ExitReason =
   | { readonly kind: 'signal'; readonly signal: NodeJS.Signals }
@@ -41,7 +35,7 @@ type ExitReason =
 export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log): Promise<number> {
   // WAL and store files are accessible to the owner only.
   process.umask(0o077);
-  setFlagsFromString(HEAP_GROWTH);
+  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   const exitReason = waitForExitReason();
   let node: RunningNode;
   let starting = true;
