@@ -146,6 +146,7 @@ class StoreBackedState implements OpenedNodeState {
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
   readonly #largeStoreKeys: number;
+  #filterLoads = 0;
 
   constructor(options: NodeStateOptions, opened: OpenedStore) {
     const { clock } = options;
@@ -223,7 +224,7 @@ class StoreBackedState implements OpenedNodeState {
         this.#replicas.register(shard);
       }
     }
-    this.#chooseReadPath();
+    this.#chooseReadPath(this.#countKeys());
   }
 
   get descriptors(): ReadonlyMap<GroupId, Descriptor> {
@@ -323,6 +324,8 @@ class StoreBackedState implements OpenedNodeState {
       this.#replicas.incoming.delete(storagePrefix);
       if (previous) this.#tasks.run(() => this.#spanGc.remove(previous.descriptor.spans));
     }
+    // The key filter may have been reset while the snapshot arrived.
+    this.#tasks.run(() => this.#loadKeyFilter(descriptor.spans));
     return shard;
   }
 
@@ -355,10 +358,9 @@ class StoreBackedState implements OpenedNodeState {
 
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
-    const { keyFilter, store } = this.#context;
     await Promise.all([
       this.#spanGc.sweep().then(() => this.#reclaimer.scheduleBloatCheck(end)),
-      keyFilter.load(store, this.#replicas.liveSpans, () => this.#tasks.stopped),
+      this.#loadKeyFilter(),
     ]);
   }
 
@@ -407,14 +409,36 @@ class StoreBackedState implements OpenedNodeState {
       this.#replicas.flushedPositions.set(group, position);
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
     this.#reclaimer.maybeCompact();
-    this.#chooseReadPath();
+    const keys = this.#countKeys();
+    this.#chooseReadPath(keys);
+    const { keyFilter } = this.#context;
+    if (this.#filterLoads === 0 && !this.#tasks.stopped && keyFilter.isStale(keys))
+      this.#tasks.run(() => this.#loadKeyFilter(undefined, { reset: true }));
   }
 
-  #chooseReadPath(): void {
+  #countKeys(): number {
     let keys = 0;
     for (const shard of this.#replicas.shards.values()) keys += shard.counts().keys;
+    return keys;
+  }
+
+  #chooseReadPath(keys: number): void {
     this.#context.loadsMetaInBackground =
       keys >= this.#largeStoreKeys && this.#context.store.seekMany !== undefined;
+  }
+
+  /** @param spans - Default: those of all replicas. */
+  async #loadKeyFilter(spans?: readonly Span[], { reset = false } = {}): Promise<void> {
+    const { keyFilter } = this.#context;
+    this.#filterLoads++;
+    try {
+      // The writer's queue runs the reset between two batches.
+      if (reset) await this.#writer.write(() => keyFilter.reset(this.#prefixes.next));
+      const stopped = () => this.#tasks.stopped;
+      await keyFilter.load(this.#context, spans ?? this.#replicas.liveSpans, stopped);
+    } finally {
+      this.#filterLoads--;
+    }
   }
 
   /** Loads the state needed before the first write, then registers the replica. */

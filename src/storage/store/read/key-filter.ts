@@ -3,13 +3,14 @@
  * store read, and lets scans skip buckets. A false negative would corrupt counters, digests and
  * scan results.
  *
- * There are no false negatives because the batch writer adds every key before writing it, nothing
- * is ever removed, and the filter is trusted only for:
+ * There are no false negatives because the batch writer adds every key before writing it, keys are
+ * removed only by `reset`, and the filter is trusted only for:
  *
- * 1. storage prefixes allocated by this process, and
- * 2. buckets that `load` has read to the end with one iterator. Any stored key that the iterator
- *   did not see was written later, by this process.
+ * 1. storage prefixes allocated since it was created or reset, and
+ * 2. buckets that `load` has since read to the end with one iterator. Any stored key that the
+ *   iterator did not see was written later, and so was added.
  */
+import { type Clock, sleep } from '../../../common/clock.js';
 import { mix32 } from '../../../common/integers.js';
 import type { Span } from '../../../common/shard/descriptor.js';
 import { BUCKETS } from '../../../common/shard/slot.js';
@@ -34,14 +35,28 @@ const TWO_32 = 2 ** 32;
 /** Adding a page of keys blocks the event loop for about a millisecond. */
 const LOAD_PAGE_KEYS = 1000;
 const LOAD_PAGE_BYTES = 256 * 1024;
+/**
+ * Loading competes with requests, and helps only lookups of absent keys. So after a first burst it
+ * reads one page per pause, and each such lookup pays for more.
+ */
+const LOAD_BURST_KEYS = 250_000;
+const LOAD_PAUSE_MS = 100;
+const LOAD_KEYS_PER_MISS = 100;
+/** Up to this many entries per word, the false positive rate stays near 1%. */
+const ENTRIES_PER_WORD = 2;
 
 export class KeyFilter {
   readonly #words: Uint32Array;
-  readonly #firstNewPrefix: number;
-  /** For storage prefixes that predate this process, one flag per fully scanned bucket. */
+  #firstNewPrefix: number;
+  /** For older storage prefixes, one flag per fully scanned bucket. */
   readonly #scannedBuckets = new Map<number, Uint8Array>();
   /** Set by `hash`: the index of the word that its bit mask applies to. */
   #wordIndex = 0;
+  /** Approximately the distinct keys and prefixes added: now, and when `load` last ended. */
+  #entries = 0;
+  #loadedEntries = 0;
+  /** The number of keys that `load` may read before it pauses. */
+  #loadCredit = LOAD_BURST_KEYS;
 
   /** @param firstNewPrefix - This storage prefix and all higher ones must be empty. */
   constructor(limitBytes: number, firstNewPrefix: number) {
@@ -67,18 +82,50 @@ export class KeyFilter {
     return !this.#covers(storagePrefixOf(key), bucketOfKey(key));
   }
 
+  /** Reports a lookup of an absent key, which speeds up `load`. */
+  onMiss(): void {
+    if (this.#loadCredit < LOAD_BURST_KEYS) this.#loadCredit += LOAD_KEYS_PER_MISS;
+  }
+
   /**
-   * Adds the keys that earlier processes stored in these spans, while the store is in use. Each
-   * bucket is trusted as soon as it has been read. Unreadable buckets are skipped.
+   * Whether the filter is filling up, mostly with deleted keys. The threshold doubles with every load,
+   * which amortizes the loads if keys have many prefixes.
+   */
+  isStale(liveKeys: number): boolean {
+    const capacity = ENTRIES_PER_WORD * this.#words.length;
+    return this.#entries > Math.max(capacity, 2 * liveKeys, 2 * this.#loadedEntries);
+  }
+
+  /**
+   * Forgets all keys. No batch may be in progress: its keys would be missed by both `add` and `load`.
+   *
+   * @param firstNewPrefix - As in the constructor.
+   */
+  reset(firstNewPrefix: number): void {
+    this.#words.fill(0);
+    this.#scannedBuckets.clear();
+    this.#firstNewPrefix = firstNewPrefix;
+    this.#entries = 0;
+    this.#loadCredit = LOAD_BURST_KEYS;
+  }
+
+  /**
+   * Adds the stored keys of those buckets in `spans` that are not trusted yet, while the store is in
+   * use. Each bucket is trusted as soon as it has been read. Unreadable buckets are skipped.
    *
    * @param stopped - Polled before every read. Return true to end early.
    */
-  async load(store: OrderedStore, spans: readonly Span[], stopped: () => boolean): Promise<void> {
+  async load(
+    { store, clock }: { readonly store: OrderedStore; readonly clock: Clock },
+    spans: readonly Span[],
+    stopped: () => boolean,
+  ): Promise<void> {
     for (const { storagePrefix, range } of spans) {
       if (storagePrefix >= this.#firstNewPrefix) continue;
       const scanned = this.#scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
       this.#scannedBuckets.set(storagePrefix, scanned);
       for (let bucket = range.first; bucket <= range.last && !stopped(); bucket++) {
+        if (scanned[bucket] === 1) continue;
         const keys = {
           gte: tableStart(storagePrefix, bucket, TABLE_CODES.keys),
           lt: tableStart(storagePrefix, bucket, TABLE_CODES.keys + 1),
@@ -89,8 +136,10 @@ export class KeyFilter {
           // LevelDB skips an unreadable table and reports it only at the end of the range, so each
           // bucket needs its own iterator.
           for await (const page of readPages(store, keys, LOAD_PAGE_KEYS)) {
-            if (stopped()) return;
             for (const [key] of page) this.add(key);
+            if (this.#loadCredit > 0) this.#loadCredit -= page.length;
+            else await sleep(clock, LOAD_PAUSE_MS);
+            if (stopped()) return;
           }
           scanned[bucket] = 1;
         } catch (error) {
@@ -98,6 +147,7 @@ export class KeyFilter {
           if (!(error instanceof StoreFailed)) throw error;
         }
       }
+      this.#loadedEntries = this.#entries;
     }
   }
 
@@ -110,7 +160,10 @@ export class KeyFilter {
 
   #setBits(key: Uint8Array, length: number): void {
     const bits = this.#hash(key, length);
-    this.#words[this.#wordIndex] = (this.#words[this.#wordIndex] as number) | bits;
+    const word = this.#words[this.#wordIndex] as number;
+    if ((word & bits) === bits) return;
+    this.#words[this.#wordIndex] = word | bits;
+    this.#entries++;
   }
 
   /**

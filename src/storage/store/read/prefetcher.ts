@@ -265,6 +265,7 @@ export class Prefetcher {
     valueBudget: ValueBudget,
   ): KeyMeta | null {
     const shard = this.#shard;
+    if (stored === undefined) shard.context.keyFilter.onMiss();
     const cached = shard.keys.lookup(request);
     const meta = stored === undefined ? null : this.#decodeOrThrow(request, key, stored);
     const isCleared =

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import { replicaId, storagePrefix } from '../../../../src/common/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import {
@@ -89,13 +90,36 @@ describe('KeyFilter', () => {
     const keyIn = (bucket: number) => dataKey(OLD, bucket, 0, 'a');
     expect(filter.mayContain(keyIn(3))).toBe(true);
     const spans = [{ storagePrefix: OLD, range: { first: 2, last: 3 } }];
-    await filter.load(await openMemoryStore(), spans, () => false);
+    await filter.load({ store: await openMemoryStore(), clock: systemClock }, spans, () => false);
     expect([1, 2, 3, 4].map((bucket) => filter.mayContain(keyIn(bucket)))).toEqual([
       true,
       false,
       false,
       true,
     ]);
+  });
+
+  it('loads a large store slowly, unless absent keys are looked up', async () => {
+    const page = Array.from({ length: 1000 }, () => [dataKey(OLD, 0, 0, 'a'), Buffer.alloc(0)]);
+    const spans = [{ storagePrefix: OLD, range: { first: 0, last: 0 } }];
+    async function countPauses(missesPerPage: number): Promise<number> {
+      const filter = new KeyFilter(1000, OWN);
+      let [pages, pauses] = [260, 0];
+      const next = async () => {
+        for (let i = 0; i < missesPerPage; i++) filter.onMiss();
+        return pages-- > 0 ? page : [];
+      };
+      const store = { iterate: () => ({ next, close: async () => undefined }) };
+      const clock: Clock = Object.create(systemClock);
+      clock.after = (_ms, callback) => {
+        pauses++;
+        return systemClock.after(0, callback);
+      };
+      await filter.load({ store: store as unknown as OrderedStore, clock }, spans, () => false);
+      return pauses;
+    }
+    expect(await countPauses(0)).toBe(10);
+    expect(await countPauses(1)).toBe(0);
   });
 
   it('ignores records of other tables', () => {
@@ -116,6 +140,26 @@ describe('a key that is written for the first time', () => {
     for (const key of ['b', 'c', 'd']) await put(shard, key, 'two');
     expect(store.lookups).toBe(0);
     expect(shard.counts().keys).toBe(4);
+    await state.close();
+  });
+
+  it('needs no lookup after many more keys than the filter holds have come and gone', async () => {
+    const store = spyStore(await openMemoryStore());
+    const { state } = await openState({ store, keyCacheBytes: 1024 });
+    const shard = state.create(descriptorAt(state.allocatePrefix()));
+    await put(shard, 'kept', 'one');
+    const names = (round: number) => Array.from({ length: 40 }, (_, i) => `${round}-${i}`);
+    for (let round = 0; round < 50; round++) {
+      for (const key of names(round)) await put(shard, key, 'two');
+      await state.flush();
+      for (const key of names(round)) await del(shard, key);
+      shard.advancePinEpoch();
+    }
+    await state.flush();
+    let round = 50;
+    await expect.poll(() => countLookups(store, shard, names(round++))).toBeLessThan(8);
+    expect(await get(shard, 'kept')).toBe('one');
+    expect(shard.counts().keys).toBe(1);
     await state.close();
   });
 
