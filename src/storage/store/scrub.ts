@@ -15,6 +15,8 @@ import { RecordVerifier } from './verifier.js';
 
 /** Approximate amount of data read under one store snapshot. */
 const STEP_BYTES = 256 * 1024;
+/** Counted toward the rate limit, because small records cost CPU time rather than disk bandwidth. */
+const RECORD_COST_BYTES = 1024;
 /** How often a throttled scrub checks whether it should stop. */
 const STOP_POLL_INTERVAL_MS = 100;
 
@@ -101,7 +103,7 @@ async function scrubStep(
         const problem = verifier.add(key, value);
         if (problem !== null) return finish(problem);
       }
-      await throttle(verifier.bytes - before);
+      await throttle(verifier.bytes - before + page.length * RECORD_COST_BYTES);
       if (stopped?.()) return null;
     }
     return finish(verifier.findMismatch(counts, range));

@@ -7,6 +7,10 @@ import type { StoreIterator } from '../../engine/ordered-store.js';
 
 type KeyValue = readonly [Uint8Array, Uint8Array];
 
+/** In a large replica, the records that follow a prefix belong to another table and are not needed. */
+const FIRST_PAGE_SIZE = 8;
+const PAGE_GROWTH = 8;
+
 export class PrefixReader {
   readonly #iterator: StoreIterator;
   readonly #pageSize: number;
@@ -63,7 +67,8 @@ export class PrefixReader {
   async #hasPrefix(prefix: Buffer): Promise<boolean> {
     if (this.#index === this.#page.length && !this.#ended) {
       const last = this.#page[this.#page.length - 1];
-      const page = await this.#iterator.next(this.#pageSize);
+      const size = Math.max(FIRST_PAGE_SIZE, PAGE_GROWTH * this.#page.length);
+      const page = await this.#iterator.next(Math.min(size, this.#pageSize));
       if (last !== undefined) this.#from = asBuffer(last[0]);
       if (page.length === 0) this.#ended = true;
       else {
