@@ -2,6 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import { readFirstPage } from '../../../src/storage/engine/ordered-store.js';
+import { ALL_PREFIXES } from '../../../src/storage/store/encoding/keys.js';
 import { descriptorAt, GROUP, gated, get, killable, openShard, openState, put } from './helpers.js';
 
 describe('a replica dropped during a flush', () => {
@@ -68,4 +70,23 @@ describe('a replica dropped during a flush', () => {
     expect(() => state.create(descriptorAt(state.allocatePrefix()))).toThrow(/already exists/);
     await state.close();
   });
+});
+
+it('deletes a large bucket without reading from its start for every batch', async () => {
+  const base = await openMemoryStore();
+  const starts: string[] = [];
+  const iterate: typeof base.iterate = (range) => {
+    starts.push(Buffer.from(range.gte).toString('hex'));
+    return base.iterate(range);
+  };
+  const { state, shard } = await openShard({ store: { ...base, iterate } });
+  for (let i = 0; i < 4500; i++) await put(shard, `{a}${i}`, 'v');
+  await state.flush();
+  starts.length = 0;
+  state.drop(GROUP);
+  await expect.poll(() => readFirstPage(base, ALL_PREFIXES, 1), { timeout: 30_000 }).toEqual([]);
+  await state.close();
+  // LevelDB would step over the tombstones of all earlier batches each time.
+  for (const start of starts)
+    expect(starts.filter((other) => other === start).length).toBeLessThanOrEqual(3);
 });

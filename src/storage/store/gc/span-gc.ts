@@ -106,20 +106,23 @@ export class SpanGc {
     const coversBucket = (span: Span): boolean =>
       span.storagePrefix === storagePrefix && contains(span.range, bucket);
     let removed = 0;
-    for (;;) {
+    for (let gte: Uint8Array = range.gte; ; ) {
       if (this.#context.tasks.stopped) return removed;
       if (excluded.some(coversBucket) || this.#context.replicas.liveSpans.some(coversBucket))
         return removed;
-      const bytes = await this.#removeSlice(range);
-      if (bytes === 0) return removed;
+      const { bytes, lastKey } = await this.#removeSlice({ gte, lt: range.lt });
+      if (lastKey === undefined && gte === range.gte) return removed;
       removed += bytes;
+      // A read from the bucket's start steps over every tombstone so far, so only the final check does.
+      gte = lastKey ?? range.gte;
     }
   }
 
-  /** Deletes one batch of records. Returns their size in bytes, or 0 if the range is empty. */
-  async #removeSlice(range: StoreRange): Promise<number> {
+  /** Deletes one batch of records. Returns their size, and their last key unless there were none. */
+  async #removeSlice(range: StoreRange) {
     const { store, writer } = this.#context;
     let bytes = 0;
+    let lastKey: Uint8Array | undefined;
     await writer.write(async (batch) => {
       // Read inside the writer's queue, after any flush that could still write to this range.
       const pairs = await readFirstPage(
@@ -130,9 +133,10 @@ export class SpanGc {
       for (const [key, value] of pairs) {
         batch.del(key);
         bytes += key.length + value.length;
+        lastKey = key;
       }
     });
-    return bytes;
+    return { bytes, lastKey };
   }
 
   async #firstNonEmptyBucket(from: Buffer, to: Buffer) {
