@@ -64,7 +64,13 @@ const READ_AHEAD_BYTES = 16 * 1024;
 export type Maintenance = Pick<
   OrderedStore,
   'makeDurable' | 'size' | 'compact' | 'tableBytesWritten'
->;
+> & {
+  /** Called with the size of a closed iterator's last page, and of a written batch. */
+  readonly onGarbage?: (bytes: number) => void;
+};
+
+/** What classic-level allocates for a pair, besides its bytes. */
+const PAIR_OVERHEAD_BYTES = 96;
 
 export async function wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
   try {
@@ -88,10 +94,20 @@ export function wrapLevelDatabase(
       highWaterMarkBytes: range.readAheadBytes ?? READ_AHEAD_BYTES,
       snapshot,
     });
+    let lastPage: readonly Pair[] = [];
+    const read = async (count: number): Promise<Pair[]> => {
+      const page = await iterator.nextv(count);
+      if (page.length > 0) lastPage = page;
+      return page;
+    };
     return {
-      next: (count) => slots.run(() => wrapErrors('iterate', () => iterator.nextv(count))),
+      next: (count) => slots.run(() => wrapErrors('iterate', () => read(count))),
       seek: (key) => iterator.seek(key),
-      close: () => iterator.close(),
+      close() {
+        for (const [key, value] of lastPage)
+          maintenance.onGarbage?.(key.length + (value?.length ?? 0) + PAIR_OVERHEAD_BYTES);
+        return iterator.close();
+      },
     };
   };
 
@@ -104,7 +120,7 @@ export function wrapLevelDatabase(
       }
     },
     getMany: mergeReads(slots, (keys) => wrapErrors('read', () => db.getMany(keys))),
-    batch: () => new LevelStoreBatch(db.batch()),
+    batch: () => new LevelStoreBatch(db.batch(), maintenance),
     iterate: (range) => iterate(range),
     snapshot(): StoreSnapshot {
       const snapshot = db.snapshot();
@@ -183,9 +199,12 @@ function mergeReads(slots: ReadSlots, getMany: OrderedStore['getMany']): Ordered
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class LevelStoreBatch implements StoreBatch {
   readonly #batch: LevelBatch;
+  readonly #maintenance: Maintenance;
+  #bytes = 0;
 
-  constructor(batch: LevelBatch) {
+  constructor(batch: LevelBatch, maintenance: Maintenance) {
     this.#batch = batch;
+    this.#maintenance = maintenance;
   }
 
   get length(): number {
@@ -193,14 +212,17 @@ class LevelStoreBatch implements StoreBatch {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
+    this.#bytes += key.length + value.length;
     this.#batch.put(key, value);
   }
 
   del(key: Uint8Array): void {
+    this.#bytes += key.length;
     this.#batch.del(key);
   }
 
   write(options = { sync: true }): Promise<void> {
+    this.#maintenance.onGarbage?.(this.#bytes);
     return wrapErrors('write', () => this.#batch.write(options));
   }
 

@@ -1,6 +1,7 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
 import { readdir, statfs } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getHeapStatistics } from 'node:v8';
 import { Level } from 'level';
 import {
   createReadSlots,
@@ -93,6 +94,7 @@ export async function openLevelStore(
     size: ({ gte, lt }) => db.approximateSize(gte, lt),
     compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
     makeDurable: createMemtableFlusher(dir, db),
+    onGarbage: createGarbageCounter(),
     tableBytesWritten() {
       // The report has a row for each level, which ends with the MiB written to it.
       const rows = db.status === 'open' ? db.getProperty('leveldb.stats').match(/\d+$/gm) : null;
@@ -114,6 +116,27 @@ export async function openLevelStore(
       }
       return values;
     },
+  };
+}
+
+/** Native garbage that may accumulate between full collections, unless the heap is large. */
+const MAX_GARBAGE_BYTES = 32 * MIB;
+/** Twice V8's `kExternalAllocationSoftLimit`. */
+const GC_TRIGGER_BYTES = 128 * MIB;
+
+/**
+ * classic-level frees an iterator's last page and a batch's buffer only in a full collection, and
+ * does not report their size to V8. A long scan causes no such collection, and would hold hundreds
+ * of megabytes. Returns a function that counts these bytes and requests a collection.
+ */
+function createGarbageCounter(): (bytes: number) => void {
+  let remaining = MAX_GARBAGE_BYTES;
+  return (bytes) => {
+    remaining -= bytes;
+    if (remaining > 0) return;
+    remaining = Math.max(MAX_GARBAGE_BYTES, getHeapStatistics().used_heap_size / 4);
+    // Unlike `gc()`, this starts an incremental collection. The buffer's pages are never touched.
+    void new ArrayBuffer(GC_TRIGGER_BYTES);
   };
 }
 

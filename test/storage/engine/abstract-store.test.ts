@@ -1,3 +1,4 @@
+import { MemoryLevel } from 'memory-level';
 import { describe, expect, it } from 'vitest';
 import {
   createReadSlots,
@@ -7,12 +8,32 @@ import {
 import { StoreFailed } from '../../../src/storage/engine/ordered-store.js';
 
 const noop = async (): Promise<void> => undefined;
-const wrap = (database: LevelDatabase) =>
+const wrap = (database: LevelDatabase, onGarbage: (bytes: number) => void = noop) =>
   wrapLevelDatabase(database, createReadSlots(2), {
     makeDurable: noop,
     size: async () => 0,
     compact: noop,
+    onGarbage,
   });
+
+it('reports the native memory that batches and closed iterators leave behind', async () => {
+  const database = new MemoryLevel({ keyEncoding: 'buffer', valueEncoding: 'buffer' });
+  await database.open();
+  let garbage = 0;
+  const store = wrap(database as unknown as LevelDatabase, (bytes) => {
+    garbage += bytes;
+  });
+  const batch = store.batch();
+  for (const key of 'abc') batch.put(Buffer.from(key), Buffer.alloc(9999));
+  await batch.write();
+  expect(garbage).toBe(30_000);
+  const iterator = store.iterate({ gte: Buffer.from('a'), lt: Buffer.from('z') });
+  while ((await iterator.next(2)).length > 0);
+  await iterator.close();
+  // Only the last page, with one pair, is still allocated.
+  expect(Math.floor(garbage / 10_000)).toBe(4);
+  await store.close();
+});
 
 it('requests a sync for each batch and waits for it', async () => {
   const writeOptions: unknown[] = [];
