@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -74,6 +75,7 @@ async function runWatchers(client: Client, signal: AbortSignal): Promise<void> {
   const seen = new Array<number>(WATCHERS).fill(0);
   const acknowledged = [...seen];
   const stopWatching = new AbortController();
+  setMaxListeners(WATCHERS, stopWatching.signal);
   const watchers = seen.map(async (_, i) => {
     const options = { prefix: `${run}/${i}/`, initial: true, signal: stopWatching.signal };
     for await (const event of client.watch(options)) {
@@ -129,7 +131,7 @@ export async function* soak(
   const cwd = await installSubproject('test/applications');
   const queue = scope.adopt(execa({ cwd })`${process.execPath} bullmq-soak.js ${ports}`);
   const stop = new AbortController();
-  const watchers = runWatchers(await cluster.connect(), stop.signal);
+  const watchers = runWatchers(await cluster.connect({ timeoutMs: 60_000 }), stop.signal);
 
   for (let period = 0; period < periods; period++) {
     if (period > 0) {
