@@ -20,13 +20,16 @@ export async function debianTree(): Promise<string> {
   const partial = `${tree}.partial`;
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
-  // The namespace takes debootstrap's mounts with it if the test is interrupted.
-  await execa`unshare --mount debootstrap --variant=minbase --include=${PACKAGES} bookworm ${partial}`;
+  // dpkg syncs every file, so it works in memory. The namespace takes all mounts with it.
+  await execa`unshare --mount sh -ec ${`
+    mount -t tmpfs tmpfs /mnt
+    debootstrap --variant=minbase --include=${PACKAGES} bookworm /mnt/tree
+    chroot /mnt/tree apt-get clean
+    cp -ax /mnt/tree/. '${partial}'`}`;
   const npm = dirname(dirname(realpathSync((await execa`which npm`).stdout)));
   await execa`cp ${process.execPath} ${partial}/usr/local/bin/node`;
   await execa`cp -r ${npm} ${partial}/usr/local/lib/npm`;
   await execa`ln -s ../lib/npm/bin/npm-cli.js ${partial}/usr/local/bin/npm`;
-  await execa`chroot ${partial} apt-get clean`;
   renameSync(partial, tree);
   return tree;
 }
