@@ -99,7 +99,7 @@ export class Network {
     await this.workstation.sh('ip link add eth0 address 02:00:00:00:00:01 type bridge');
     await this.workstation.setAddress(WORKSTATION_IP);
     this.publish({ 'dns.test': [WORKSTATION_IP] });
-    void this.#runFixture('dns-server.ts', [this.#zoneFile]);
+    void this.#runFixture('dns-server.ts', [this.#zoneFile, WORKSTATION_IP]);
     await waitFor('the name server', () => this.workstation.sh('getent hosts dns.test'));
   }
 
