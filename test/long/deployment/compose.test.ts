@@ -50,6 +50,7 @@ describe.skipIf(!canRunContainers)('containers', () => {
        runtime = "runc"
        cgroup_manager = "cgroupfs"
        events_logger = "file"
+       lock_type = "file"
        tmp_dir = "${dir}/tmp"
        [network]
        network_backend = "netavark"`,
@@ -117,6 +118,10 @@ describe.skipIf(!canRunContainers)('containers', () => {
       rkv-rkv1 serve --insecure-listen --advertise-host localhost`);
     const cli = (args: string) => sh(`node bin/run.js ${args} --endpoints localhost:7410`);
     await cli('health --wait 60s');
+    const limits =
+      'cat /sys/fs/cgroup/memory.max || cat /sys/fs/cgroup/memory/memory.limit_in_bytes';
+    expect(await sh(`podman exec single sh -c '${limits}'`)).toBe(String(512 * 2 ** 20));
+    await expect(sh('podman exec single touch /tmp/file')).rejects.toThrow('Read-only file system');
     // More data than the container has memory.
     await sh(`node --input-type=module -e "
       import { randomBytes } from 'node:crypto';
