@@ -34,8 +34,6 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
   ]),
   ...rules('user', '/rkv.v1.Admin/', [
     'Status',
-    'ListNodes',
-    'ListShards',
     'WatchTopology',
     'Probe',
     'WatchJob',
@@ -45,11 +43,6 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
   ...rules('admin', '/rkv.v1.Admin/', [
     'TransferLeader',
     'Options',
-    'CreateShard',
-    'SplitShard',
-    'MergeShards',
-    'MoveReplica',
-    'DrainNode',
     'StartJob',
     'CancelJob',
     'CancelLongCommand',

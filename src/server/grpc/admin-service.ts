@@ -4,29 +4,18 @@ import { EventEmitter, once } from 'node:events';
 import { parseBalanceAction } from '../../common/balance.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import {
-  type JobRequest,
-  type JobStatus,
-  parseStartJobRequest,
-  splitRequest,
-} from '../../common/jobs.js';
+import { parseStartJobRequest } from '../../common/jobs.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
-import type { ClusterStatus, Topology } from '../../common/status.js';
+import type { Topology } from '../../common/status.js';
 import { ADMIN_METHODS, adminMethod } from '../../rpc/codec/client/admin.js';
-import type { rkv } from '../../rpc/codec/generated/client.js';
 import { type Admin, commandOwner, type JobsAdmin, visibleStatus } from '../admin.js';
-import type { Caller } from '../auth/caller.js';
 import { type UserService, withoutSecrets } from '../auth/user-service.js';
-import type { MethodRegistry, Timeout } from './methods.js';
+import type { MethodRegistry } from './methods.js';
 
 export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: UserService): void {
-  const status = async ({ timeoutMs }: { timeoutMs: number }, timeout: Timeout, caller: Caller) =>
-    visibleStatus(caller, await admin.status(timeout(timeoutMs)));
-  methods.unary(ADMIN_METHODS.status, status);
-  for (const name of ['ListNodes', 'ListShards']) {
-    // Each reply takes its only field from the status.
-    methods.unary(adminMethod<{ timeoutMs: number }, ClusterStatus>(name), status);
-  }
+  methods.unary(ADMIN_METHODS.status, async ({ timeoutMs }, timeout, caller) =>
+    visibleStatus(caller, await admin.status(timeout(timeoutMs))),
+  );
   methods.serverStream(
     adminMethod<object, Topology>('WatchTopology'),
     (_request, _timeout, ended) => topologyUpdates(admin, ended),
@@ -71,45 +60,11 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: Us
 }
 
 function addJobMethods(methods: MethodRegistry, jobs: JobsAdmin): void {
-  function startJob(call: unknown, timeout: Timeout) {
-    const { request, job, timeoutMs, dryRun } = parseStartJobRequest(call);
+  methods.unary(ADMIN_METHODS.startJob, (call, timeout) => {
+    const keyed = { ...call, request: call.request || randomUUID() };
+    const { request, job, timeoutMs, dryRun } = parseStartJobRequest(keyed);
     return dryRun ? jobs.preview(job) : jobs.start(request, job, timeout(timeoutMs));
-  }
-
-  function addTypedJob<Request extends { options?: rkv.v1.JobOptions.$Properties | null }>(
-    name: string,
-    toJob: (request: Request) => JobRequest,
-  ): void {
-    methods.unary(adminMethod<Request, JobStatus>(name), (call, timeout) => {
-      const { idempotencyKey, dryRun } = call.options ?? {};
-      return startJob(
-        { request: idempotencyKey || randomUUID(), job: toJob(call), timeoutMs: 0, dryRun },
-        timeout,
-      );
-    });
-  }
-
-  addTypedJob<rkv.v1.CreateShardRequest>('CreateShard', ({ firstSlot, lastSlot, nodes }) => ({
-    kind: 'create',
-    slots: [firstSlot, lastSlot],
-    nodes: nodes.length === 0 ? null : nodes,
-  }));
-  addTypedJob<rkv.v1.SplitShardRequest>('SplitShard', ({ shard, at, into }) =>
-    splitRequest(shard, at ?? null, into ?? null),
-  );
-  addTypedJob<rkv.v1.MergeShardsRequest>('MergeShards', ({ target, source }) => ({
-    kind: 'merge',
-    target,
-    source,
-  }));
-  addTypedJob<rkv.v1.MoveReplicaRequest>('MoveReplica', ({ shard, fromNode, toNode }) => ({
-    kind: 'move',
-    shard,
-    from: fromNode,
-    to: toNode,
-  }));
-  addTypedJob<rkv.v1.DrainNodeRequest>('DrainNode', ({ node }) => ({ kind: 'drain', node }));
-  methods.unary(ADMIN_METHODS.startJob, startJob);
+  });
   methods.unary(ADMIN_METHODS.cancelJob, ({ job, timeoutMs }, timeout) =>
     jobs.cancel(job, timeout(timeoutMs)),
   );

@@ -64,7 +64,8 @@ it('moves replicas, then drains and removes a node', async () => {
     expect((await http(1, `GET /v1/jobs/${id}?wait=60s`)).json.job.state).toBe('done');
   await finish((await http(1, 'POST /v1/shards/1/move', { from: 3, to: 4 })).json.job);
   const grpc = grpcClient(address(1, 'grpc'));
-  await finish(await grpc.call('Admin/MoveReplica', { shard: 1, fromNode: 2, toNode: 3 }));
+  const move = { shard: 1, fromNode: 2, toNode: 3 };
+  await finish(await grpc.call('Admin/StartJob', { job: { move } }));
   await finish((await http(1, 'POST /v1/nodes/4/drain')).json.job);
   expect((await http(1, 'DELETE /v1/nodes/4?timeout=30s')).status).toBe(200);
   await waitFor(

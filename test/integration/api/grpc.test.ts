@@ -83,8 +83,8 @@ it.each([
   ['Kv/BatchGet', 'INVALID_ARGUMENT', 'LIMIT', { keys: Array(30_000).fill(bytes('')) }],
   ['Kv/Get', 'INVALID_ARGUMENT', 'USAGE', { read: 9 }],
   ['Kv/Scan', 'INVALID_ARGUMENT', 'USAGE', { database: 255 }],
-  ['Admin/SplitShard', 'INVALID_ARGUMENT', 'USAGE', { shard: 1, into: 1 }],
-  ['Admin/DrainNode', 'NOT_FOUND', 'NOT_FOUND', { node: 9 }],
+  ['Admin/StartJob', 'INVALID_ARGUMENT', 'USAGE', { job: { split: { shard: 1, at: 65 } } }],
+  ['Admin/StartJob', 'NOT_FOUND', 'NOT_FOUND', { job: { drain: { node: 9 } } }],
 ])('%# %s fails with %s and %s, and writes nothing', async (method, expected, code, request) => {
   const key = bytes('bad');
   const error = await grpc.call(method, { key, ...request }).catch((thrown) => thrown);
@@ -93,8 +93,9 @@ it.each([
 });
 
 it('reshards, and streams the topology changes', async () => {
-  const runJob = async (method: string, request: object) => {
-    const job = await grpc.call('Admin/WatchJob', { job: (await grpc.call(method, request)).id });
+  const runJob = async (spec: object) => {
+    const { id } = await grpc.call('Admin/StartJob', { job: spec });
+    const job = await grpc.call('Admin/WatchJob', { job: id });
     expect(job.state).toBe('done');
     return job;
   };
@@ -104,16 +105,17 @@ it('reshards, and streams the topology changes', async () => {
     updates.on('data', ({ shards }) => counts.add(shards.length)),
     'data',
   );
-  const split = await runJob('Admin/SplitShard', { shard: 1 });
+  const split = await runJob({ split: { shard: 1 } });
   await expect.poll(() => [...counts], { timeout: 30_000 }).toEqual([4, 5]);
   updates.cancel();
-  await runJob('Admin/MergeShards', { target: 1, source: split.shards[1] });
-  await runJob('Admin/CreateShard', { firstSlot: 0, lastSlot: 63 });
-  expect((await grpc.call('Admin/ListShards')).shards[0]).toMatchObject({
+  await runJob({ merge: { target: 1, source: split.shards[1] } });
+  await runJob({ create: { firstSlot: 0, lastSlot: 63 } });
+  const { shards, nodes } = await grpc.call('Admin/Status');
+  expect(shards[0]).toMatchObject({
     lastSlot: 63,
     members: [{ node: 1 }],
   });
-  expect((await grpc.call('Admin/ListNodes')).nodes[0].addresses.grpc).toBe(node.grpc);
+  expect(nodes[0].addresses.grpc).toBe(node.grpc);
   expect((await grpc.call('Admin/ListJobs')).jobs).toHaveLength(3);
 });
 

@@ -233,11 +233,11 @@ describe('command rules', () => {
   });
 
   it.each([
-    ['+@all -@dangerous', 'DrainNode', false],
+    ['+@all -@dangerous', 'StartJob', false],
     ['+@all -@dangerous +config|get +acl', 'AddUser', false],
     ['+@all -acl', 'AddUser', false],
-    ['+@all -acl', 'DrainNode', true],
-    ['-@all +rkv.admin', 'DrainNode', true],
+    ['+@all -acl', 'StartJob', true],
+    ['-@all +rkv.admin', 'StartJob', true],
     ['-@all +rkv.admin', 'ExportUsers', false],
     ['admin', 'AddUser', true],
   ])('%s allows the RPC %s: %s', (rules, name, isExpected) => {
