@@ -4,13 +4,13 @@
  */
 import type { NodeId } from './common/ids.js';
 import { resolveEmbeddedOptions } from './config/load.js';
-import type { Options } from './config/options.js';
+import type { ServerOptions } from './config/options.js';
 import type { RunningNode } from './server/node/types.js';
 
 /** Options for {@link startNode}. */
 export interface EmbeddedOptions {
-  /** Configuration overrides (see configs/reference.yaml). `undefined` selects the default. */
-  readonly options?: { readonly [Name in keyof Options]?: Options[Name] | undefined };
+  /** Overrides of the default configuration. */
+  readonly options?: ServerOptions;
   /** The peer address of every initial member, by node ID. Default: a single-node cluster. */
   readonly bootstrap?: ReadonlyMap<NodeId, string>;
   /** Placement labels, such as `{ zone: 'a' }`. */

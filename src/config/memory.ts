@@ -3,6 +3,8 @@ import type { Options } from './options.js';
 
 const MIB = 1024 * 1024;
 
+/** The size of a V8 semi-space, which the launcher sets. */
+export const SEMI_SPACE_MIB = 16;
 /** Measured memory use of an idle process with gRPC and LevelDB loaded, rounded up. */
 const BASELINE_BYTES = 66 * MIB;
 /**
@@ -36,7 +38,7 @@ export interface MemoryPlan {
 
 const fixedParts = (options: Options) => ({
   // V8's young generation is three semi-spaces.
-  runtime: BASELINE_BYTES + 3 * options.semiSpaceMb * MIB,
+  runtime: BASELINE_BYTES + 3 * SEMI_SPACE_MIB * MIB,
   working: WORKING_BYTES,
   writeBuffer: options.flushBytes + options.writeStallBytes,
   memtables: 2 * options.levelWriteBufferBytes,

@@ -10,7 +10,10 @@ interface BaseSpec {
    * Stored when the data directory is created. The node refuses to start with a different value.
    */
   readonly immutable?: true;
-  /** Omitted from `--help` and the reference file. */
+  /**
+   * For tests and the simulator. Omitted from `--help`, the reference file and the public types, and
+   * outside the compatibility policy.
+   */
   readonly hidden?: true;
 }
 

@@ -4,6 +4,13 @@ import { OPTION_NAMES, type OPTION_SPECS, type OptionName, optionSpec } from './
 
 export type Options = { readonly [Name in OptionName]: ValueOf<(typeof OPTION_SPECS)[Name]> };
 
+type PublicOptionName = {
+  [Name in OptionName]: (typeof OPTION_SPECS)[Name] extends { hidden: true } ? never : Name;
+}[OptionName];
+
+/** The options in configs/reference.yaml, in bytes and milliseconds. `undefined` is the default. */
+export type ServerOptions = { readonly [Name in PublicOptionName]?: Options[Name] | undefined };
+
 /** Not configurable: changing these would require rewriting every stored key. */
 const FORMAT_CONSTANTS = { slots: 16_384, buckets: 256, keyFormat: 1 } as const;
 

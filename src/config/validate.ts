@@ -4,7 +4,7 @@
  */
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
-import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../common/limits.js';
+import { MAX_REQUEST_BYTES } from '../common/limits.js';
 import { minMemoryBytes } from './memory.js';
 import { flagName, OFF } from './option-spec.js';
 import type { Options } from './options.js';
@@ -13,8 +13,6 @@ const MIB = 1024 * 1024;
 
 /** Allowance for a request's wire and WAL overhead: headers, request IDs and length prefixes. */
 export const FRAMING_BYTES = 64 * 1024;
-/** libuv threads that reads never use: one for WAL syncs and one for store flushes. */
-export const RESERVED_THREADS = 2;
 /**
  * The store retains the sequence numbers of its most recent write batches, up to this total batch
  * size.
@@ -39,12 +37,12 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
     {
       name: 'heartbeatMs is a multiple of tickMs',
       holds: options.heartbeatMs % options.tickMs === 0,
-      reason: 'the Raft core counts in ticks',
+      reason: `the Raft core counts in ticks of ${options.tickMs} ms`,
     },
     {
       name: 'electionMs is a multiple of tickMs',
       holds: options.electionMs % options.tickMs === 0,
-      reason: 'the Raft core counts in ticks',
+      reason: `the Raft core counts in ticks of ${options.tickMs} ms`,
     },
     {
       name: '5 heartbeats <= electionMs',
@@ -52,19 +50,9 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       reason: 'a few lost heartbeats must not trigger an election',
     },
     {
-      name: '2 elections <= quiesceMs',
-      holds: 2 * options.electionMs <= options.quiesceMs,
-      reason: 'a group must be stable before it quiesces',
-    },
-    {
       name: '2 elections <= requestTimeoutMs',
       holds: 2 * options.electionMs <= options.requestTimeoutMs,
       reason: 'a request should survive one leader change',
-    },
-    {
-      name: 'electionMs <= digestEveryMs',
-      holds: options.electionMs <= options.digestEveryMs,
-      reason: 'digests are only useful once a group is stable',
     },
     {
       name: 'maxBatchBytes <= maxAppendBytes',
@@ -90,16 +78,6 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       name: 'largest request <= maxUncommittedBytes',
       holds: largestEntry <= options.maxUncommittedBytes,
       reason: 'the largest request could never be proposed',
-    },
-    {
-      name: 'largest request <= grpcMessageBytes',
-      holds: largestEntry <= options.grpcMessageBytes,
-      reason: 'gRPC would reject requests that rkv allows',
-    },
-    {
-      name: 'maxAppendBytes <= grpcWindowBytes',
-      holds: options.maxAppendBytes <= options.grpcWindowBytes,
-      reason: 'an append would stall waiting for an HTTP/2 window update',
     },
     {
       name: '2 frames <= segmentBytes',
@@ -138,39 +116,9 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       reason: 'the ballast counts toward the reserve, and cleanup needs the remainder',
     },
     {
-      name: 'reserved threads + 2 <= threadPoolSize',
-      holds: RESERVED_THREADS + 2 <= options.threadPoolSize,
-      reason: 'reads would starve WAL syncs and store flushes of threads',
-    },
-    {
       name: 'runtime + write buffers + smallest caches <= memory',
       holds: options.memory === 0 || minMemoryBytes(options) <= options.memory,
       reason: `--memory must be at least ${Math.ceil(minMemoryBytes(options) / MIB)}MiB`,
-    },
-    {
-      name: 'largest request <= redisPipelineBytes',
-      holds: MAX_REQUEST_BYTES <= options.redisPipelineBytes,
-      reason: 'a maximum-size request would stall its connection forever',
-    },
-    {
-      name: 'largest value <= redisUnsentBytes',
-      holds: MAX_VALUE_BYTES <= options.redisUnsentBytes,
-      reason: 'a single maximum-size reply must not trigger back-pressure',
-    },
-    {
-      name: '2 redisUnsentBytes <= redisOutputBytes',
-      holds: 2 * options.redisUnsentBytes <= options.redisOutputBytes,
-      reason: 'back-pressure must apply before a slow client is disconnected',
-    },
-    {
-      name: '16 largest values <= redisOutputBytes',
-      holds: 16 * MAX_VALUE_BYTES <= options.redisOutputBytes,
-      reason: 'up to 16 replies can be pending before their sizes are known',
-    },
-    {
-      name: 'redisPipelineRequests <= maxWaitingRequests',
-      holds: options.redisPipelineRequests <= options.maxWaitingRequests,
-      reason: 'a single pipeline would overload a shard',
     },
   ];
 }

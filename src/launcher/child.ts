@@ -11,6 +11,7 @@ import type {
   NodeFaults,
 } from '../config/launcher-ipc.js';
 import { toFlags } from '../config/load.js';
+import { SEMI_SPACE_MIB } from '../config/memory.js';
 import { envVarName } from '../config/option-spec.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import { OPTION_NAMES, type OptionName } from '../config/specs/index.js';
@@ -108,13 +109,13 @@ const faultArgs = (dialPeers: ChildSpec['dialPeers']): string[] =>
 /**
  * Builds a node's environment. Option variables are removed, because options are passed as flags.
  */
-export function childEnvironment(options: Options): Record<string, string | undefined> {
+export function childEnvironment(): Record<string, string | undefined> {
   const env: Record<string, string | undefined> = { ...process.env };
   for (const name of [...OPTION_NAMES.map(envVarName), 'RKV_BOOTSTRAP', 'RKV_JOIN'])
     delete env[name];
   env.NODE_OPTIONS = resolveNodeOptions();
-  env.UV_THREADPOOL_SIZE = String(options.threadPoolSize);
-  // Limit glibc's per-thread malloc arenas, as bin/run.js does.
+  // Without these, bin/run.js would start a second process to set them.
+  env.UV_THREADPOOL_SIZE = '8';
   env.MALLOC_ARENA_MAX ??= '2';
   return env;
 }
@@ -148,18 +149,17 @@ export const detachedOptions = (log: 3) =>
  * slip in between the caller's checks and the spawn.
  */
 export function startChild(execa: Spawn, spec: ChildSpec): Child {
-  const options = defaultOptions(spec.options as Partial<Options>);
   const dir = dirname(spec.node.log);
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   // execa's types allow only a few descriptor numbers, but any descriptor works.
   const log = openSync(spec.node.log, 'a', 0o600) as 3;
   const subprocess = execa(
     spec.program.execPath,
-    [`--max-semi-space-size=${options.semiSpaceMb}`, ...spec.program.args, ...serveArgs(spec)],
+    [`--max-semi-space-size=${SEMI_SPACE_MIB}`, ...spec.program.args, ...serveArgs(spec)],
     {
       // The directory in which the user ran `up` may not exist by the next restart.
       cwd: dir,
-      env: childEnvironment(options),
+      env: childEnvironment(),
       extendEnv: false,
       ...detachedOptions(log),
     },

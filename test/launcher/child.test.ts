@@ -2,7 +2,6 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { defaultOptions } from '../../src/config/options.js';
 import {
   childEnvironment,
   loadSpawn,
@@ -17,20 +16,20 @@ afterEach(() => vi.unstubAllEnvs());
 describe('the environment of a node process', () => {
   it('sets the thread pool size and the malloc arena limit', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', undefined);
-    expect(childEnvironment(defaultOptions({ threadPoolSize: 9 }))).toMatchObject({
-      UV_THREADPOOL_SIZE: '9',
+    expect(childEnvironment()).toMatchObject({
+      UV_THREADPOOL_SIZE: '8',
       MALLOC_ARENA_MAX: '2',
     });
   });
 
   it('keeps an existing MALLOC_ARENA_MAX', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', '5');
-    expect(childEnvironment(defaultOptions({})).MALLOC_ARENA_MAX).toBe('5');
+    expect(childEnvironment().MALLOC_ARENA_MAX).toBe('5');
   });
 
   it('omits option variables', () => {
     vi.stubEnv('RKV_FLUSH_BYTES', '1000000');
-    expect(childEnvironment(defaultOptions({}))).not.toHaveProperty('RKV_FLUSH_BYTES');
+    expect(childEnvironment()).not.toHaveProperty('RKV_FLUSH_BYTES');
   });
 });
 

@@ -10,14 +10,6 @@ export const CLIENT_OPTIONS = {
     default: 10_000,
     help: 'Maximum client connections per API, shared fairly among users once reached. Reduced if the open-file limit is too low.',
   },
-  maxWaitingRequests: {
-    type: 'int',
-    unit: 'count',
-    min: 16,
-    max: 10_000_000,
-    default: 65_536,
-    help: 'Maximum queued requests per shard. Further requests are rejected as overloaded.',
-  },
   requestTimeoutMs: {
     type: 'int',
     unit: 'ms',
@@ -82,6 +74,7 @@ export const CLIENT_OPTIONS = {
     min: 100,
     max: 3_600_000,
     default: 30_000,
+    hidden: true,
     help: 'Time allowed for a client to finish sending an HTTP or gRPC request.',
   },
   watchRetentionMs: {

@@ -34,6 +34,7 @@ export const CONSENSUS_OPTIONS = {
     min: 5,
     max: 1000,
     default: 50,
+    hidden: true,
     help: 'Raft tick interval. The heartbeat interval and election timeout must be multiples of it.',
   },
   heartbeatMs: {
@@ -42,7 +43,7 @@ export const CONSENSUS_OPTIONS = {
     min: 5,
     max: 5000,
     default: 100,
-    help: 'Raft heartbeat interval. Should exceed the round-trip time between nodes.',
+    help: 'Raft heartbeat interval, a multiple of 50 ms. Should exceed the round-trip time between nodes.',
   },
   electionMs: {
     type: 'int',
@@ -50,7 +51,7 @@ export const CONSENSUS_OPTIONS = {
     min: 50,
     max: 60_000,
     default: 1000,
-    help: 'Election timeout, randomized up to twice this value. Must be the same on all nodes.',
+    help: 'Election timeout, a multiple of 50 ms, randomized up to twice this value. Must be the same on all nodes.',
   },
   quiesceMs: {
     type: 'int',
@@ -58,15 +59,8 @@ export const CONSENSUS_OPTIONS = {
     min: 100,
     max: 3_600_000,
     default: 5000,
+    hidden: true,
     help: 'Idle time after which a Raft group quiesces and relies on node heartbeats.',
-  },
-  maxBatchCommands: {
-    type: 'int',
-    unit: 'count',
-    min: 1,
-    max: 65_536,
-    default: 256,
-    help: 'Maximum number of commands batched into one Raft entry.',
   },
   maxBatchBytes: {
     type: 'int',
@@ -74,14 +68,17 @@ export const CONSENSUS_OPTIONS = {
     min: 4 * KIB,
     max: 16 * MIB,
     default: 256 * KIB,
+    hidden: true,
     help: 'Maximum size of a batched Raft entry. A larger command gets its own entry.',
   },
   maxAppendBytes: {
     type: 'int',
     unit: 'bytes',
     min: 4 * KIB,
-    max: 16 * MIB,
+    // A larger append would stall waiting for an update of the HTTP/2 flow-control window.
+    max: 8 * MIB,
     default: MIB,
+    hidden: true,
     help: 'Maximum size of the entries in one append message. A larger entry is sent alone.',
   },
   maxInflightMessages: {
@@ -90,6 +87,7 @@ export const CONSENSUS_OPTIONS = {
     min: 1,
     max: 65_536,
     default: 256,
+    hidden: true,
     help: 'Maximum number of unacknowledged append messages per follower.',
   },
   maxInflightBytes: {
@@ -98,6 +96,7 @@ export const CONSENSUS_OPTIONS = {
     min: MIB,
     max: 1024 * MIB,
     default: 8 * MIB,
+    hidden: true,
     help: 'Maximum unacknowledged bytes per peer.',
   },
   maxUncommittedBytes: {
@@ -106,6 +105,7 @@ export const CONSENSUS_OPTIONS = {
     min: MIB,
     max: 4096 * MIB,
     default: 64 * MIB,
+    hidden: true,
     help: 'Maximum uncommitted bytes per Raft group. Further writes are rejected as overloaded.',
   },
   peerQueueBytes: {
@@ -114,6 +114,7 @@ export const CONSENSUS_OPTIONS = {
     min: 64 * KIB,
     max: 1024 * MIB,
     default: 32 * MIB,
+    hidden: true,
     help: 'Size of the send queue per peer. When it is full, new appends are dropped and retried.',
   },
   snapshotBytesPerSecond: {
@@ -132,14 +133,6 @@ export const CONSENSUS_OPTIONS = {
     default: 20 * MIB,
     help: 'Per-node rate limit for copying shards to new replicas. Lagging replicas are exempt.',
   },
-  grpcMessageBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: MIB,
-    max: 256 * MIB,
-    default: 17 * MIB,
-    help: 'Maximum client gRPC message size. Must fit the largest request plus framing.',
-  },
   grpcBufferBytes: {
     type: 'int',
     unit: 'bytes',
@@ -148,20 +141,13 @@ export const CONSENSUS_OPTIONS = {
     default: 512 * MIB,
     help: 'Memory for the requests and unsent replies of all gRPC clients. Above it, the largest connections are closed.',
   },
-  grpcWindowBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: 2 * MIB,
-    max: 256 * MIB,
-    default: 8 * MIB,
-    help: 'HTTP/2 flow-control window between nodes.',
-  },
   keepaliveMs: {
     type: 'int',
     unit: 'ms',
     min: 100,
     max: 3_600_000,
     default: 3000,
+    hidden: true,
     help: 'Keepalive ping interval and timeout for idle connections between nodes.',
   },
 } as const satisfies Record<string, OptionSpec>;

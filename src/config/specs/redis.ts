@@ -1,8 +1,8 @@
 /** Options for the Redis protocol server. */
+import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { OptionSpec } from '../option-spec.js';
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
 export const REDIS_OPTIONS = {
@@ -13,30 +13,6 @@ export const REDIS_OPTIONS = {
     max: 1000 * MIB,
     default: 256 * MIB,
     help: 'Maximum size of a Redis command or MULTI block. It may have one argument per 64 bytes of this.',
-  },
-  redisPipelineRequests: {
-    type: 'int',
-    unit: 'count',
-    min: 1,
-    max: 1_000_000,
-    default: 4096,
-    help: 'Pause reading from a Redis connection that has this many pending commands.',
-  },
-  redisPipelineBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: MIB,
-    max: GIB,
-    default: 32 * MIB,
-    help: 'Pause reading from a Redis connection that has this many bytes of pending commands.',
-  },
-  redisUnsentBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: 64 * KIB,
-    max: GIB,
-    default: 8 * MIB,
-    help: 'Stop running commands of a Redis connection whose output buffer exceeds this size.',
   },
   redisInputBytes: {
     type: 'int',
@@ -49,7 +25,8 @@ export const REDIS_OPTIONS = {
   redisOutputBytes: {
     type: 'int',
     unit: 'bytes',
-    min: MIB,
+    // Up to 16 of the largest values can be pending before their sizes are known.
+    min: 16 * MAX_VALUE_BYTES,
     max: 16 * GIB,
     default: 256 * MIB,
     help: 'Close a Redis connection whose output buffer exceeds this size. A single reply may be larger while the client keeps reading.',

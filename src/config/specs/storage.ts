@@ -11,6 +11,7 @@ export const STORAGE_OPTIONS = {
     min: MIB,
     max: 1024 * MIB,
     default: 16 * MIB,
+    hidden: true,
     help: 'Size of a WAL segment. Segments are preallocated.',
   },
   frameBytes: {
@@ -19,6 +20,7 @@ export const STORAGE_OPTIONS = {
     min: 64 * KIB,
     max: 16 * MIB,
     default: MIB,
+    hidden: true,
     help: "Maximum size of a WAL frame. Bounds how long one shard's writes can delay another's.",
   },
   logBytesPerGroup: {
@@ -27,6 +29,7 @@ export const STORAGE_OPTIONS = {
     min: MIB,
     max: 4096 * MIB,
     default: 16 * MIB,
+    hidden: true,
     help: 'Raft log retained per group. Followers that lag further receive a snapshot.',
   },
   snapshotLogBytes: {
@@ -35,6 +38,7 @@ export const STORAGE_OPTIONS = {
     min: 16 * MIB,
     max: 65_536 * MIB,
     default: 1024 * MIB,
+    hidden: true,
     help: 'Maximum Raft log retained per node for followers that are receiving a snapshot.',
   },
   pageBytes: {
@@ -51,6 +55,7 @@ export const STORAGE_OPTIONS = {
     min: 64 * KIB,
     max: 256 * MIB,
     default: 4 * MIB,
+    hidden: true,
     help: 'Flush applied changes to the store when they reach this size.',
   },
   flushAgeMs: {
@@ -59,6 +64,7 @@ export const STORAGE_OPTIONS = {
     min: 10,
     max: 60_000,
     default: 1000,
+    hidden: true,
     help: 'Flush applied changes to the store when the oldest reaches this age.',
   },
   writeStallBytes: {
@@ -67,6 +73,7 @@ export const STORAGE_OPTIONS = {
     min: 64 * KIB,
     max: 1024 * MIB,
     default: 16 * MIB,
+    hidden: true,
     help: 'Stall writes when this many bytes of changes accumulate during a flush.',
   },
   levelWriteBufferBytes: {
@@ -75,23 +82,8 @@ export const STORAGE_OPTIONS = {
     min: MIB,
     max: 31 * MIB,
     default: 8 * MIB,
+    hidden: true,
     help: 'LevelDB memtable size. Up to two memtables exist at a time.',
-  },
-  semiSpaceMb: {
-    type: 'int',
-    unit: 'MiB',
-    min: 1,
-    max: 256,
-    default: 16,
-    help: 'V8 semi-space size, applied by the launcher. Larger values mean fewer minor GCs.',
-  },
-  threadPoolSize: {
-    type: 'int',
-    unit: 'count',
-    min: 4,
-    max: 128,
-    default: 8,
-    help: 'UV_THREADPOOL_SIZE of the node process. Reads leave at least four threads free.',
   },
   memory: {
     type: 'int',
@@ -125,6 +117,7 @@ export const STORAGE_OPTIONS = {
     min: 100,
     max: 3_600_000,
     default: 10_000,
+    hidden: true,
     help: 'Interval between replica consistency checks of a modified shard.',
   },
   scrubBytesPerSecond: {

@@ -268,8 +268,7 @@ export class CallGuard {
   }
 
   #rejectTooLarge(): void {
-    const option = CARRIES_DATA.test(this.#method.path) ? ' (--grpc-message-bytes)' : '';
-    const text = `a request to ${this.#method.path} may have at most ${this.#maxBytes} bytes${option}`;
+    const text = `a request to ${this.#method.path} may have at most ${this.#maxBytes} bytes`;
     this.#reject(new RkvError('LIMIT', text), status.RESOURCE_EXHAUSTED);
   }
 

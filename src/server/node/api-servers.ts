@@ -127,7 +127,6 @@ const advertised = (configured: string | null, bound: string | null | undefined)
 
 function grpcServerLimits(options: Options): Partial<GrpcServerLimits> {
   return {
-    messageBytes: options.grpcMessageBytes,
     bufferBytes: options.grpcBufferBytes,
     connections: options.maxConnections,
     streams: options.maxConnections,
@@ -142,9 +141,6 @@ function respLimits(options: Options): Partial<RespLimits> {
   return {
     connections: options.maxConnections,
     ...requestSizeLimits(options.redisRequestBytes),
-    inFlight: options.redisPipelineRequests,
-    inFlightBytes: options.redisPipelineBytes,
-    unsentBytes: options.redisUnsentBytes,
     inputBytes: options.redisInputBytes,
     bufferBytes: options.redisBufferBytes,
     outputBytes: options.redisOutputBytes,

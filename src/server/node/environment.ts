@@ -106,7 +106,8 @@ function openStore(dir: string, options: Options): Promise<OrderedStore> {
   return openLevelStore(join(dir, 'db'), {
     blockCacheBytes: systemEnvironment.planMemory(options).blockCache,
     writeBufferBytes: options.levelWriteBufferBytes,
-    readSlots: Math.max(1, options.threadPoolSize - 4),
+    // Half of libuv's eight threads, so that reads cannot starve WAL syncs and store flushes.
+    readSlots: 4,
   });
 }
 

@@ -11,6 +11,10 @@ const ENTRIES_IN_FLIGHT = 2;
 const READ_ROUNDS = 2;
 /** Apply yields after this much work, so that one shard cannot starve the others. */
 const APPLY_SLICE_COMMANDS = 256;
+/** Commands in one Raft entry. */
+const MAX_BATCH_COMMANDS = 256;
+/** Queued requests per shard. Further ones are rejected as overloaded. */
+const MAX_WAITING_REQUESTS = 65_536;
 
 export function raftStoreLimits(options: Options): RaftStoreLimits {
   return {
@@ -18,16 +22,17 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
     heartbeatMs: options.heartbeatMs,
     electionMs: options.electionMs,
     leaseReads: options.leaseReads,
-    quiesceMs: options.quiesceMs,
+    // A group must be stable before it quiesces or compares digests.
+    quiesceMs: Math.max(options.quiesceMs, 2 * options.electionMs),
+    digestIntervalMs: Math.max(options.digestEveryMs, options.electionMs),
     maxAppendBytes: options.maxAppendBytes,
     maxInflightMessages: options.maxInflightMessages,
     maxInflightBytes: options.maxInflightBytes,
     maxUncommittedBytes: options.maxUncommittedBytes,
-    digestIntervalMs: options.digestEveryMs,
     jobBytesPerSecond: options.jobBytesPerSecond,
-    maxBatchCommands: options.maxBatchCommands,
+    maxBatchCommands: MAX_BATCH_COMMANDS,
     maxBatchBytes: options.maxBatchBytes,
-    maxWaitingRequests: options.maxWaitingRequests,
+    maxWaitingRequests: MAX_WAITING_REQUESTS,
     maxWaitingBytes: options.maxUncommittedBytes,
     maxEntriesInFlight: ENTRIES_IN_FLIGHT,
     maxReadRounds: READ_ROUNDS,
@@ -45,7 +50,6 @@ export function transportLimits(options: Options): TransportLimits {
     appendQueueBytes: options.peerQueueBytes,
     appendWindowBytes: options.maxInflightBytes,
     snapshotBytesPerSecond: options.snapshotBytesPerSecond,
-    flowWindowBytes: options.grpcWindowBytes,
     keepaliveMs: options.keepaliveMs,
     keepaliveTimeoutMs: options.keepaliveMs,
   };

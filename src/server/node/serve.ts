@@ -95,7 +95,7 @@ export async function resolveServe(request: ServeRequest): Promise<ResolvedServe
   };
   checkBootstrapOptions(nodeOptions);
   const ignored = recorded !== null && nodeOptions.bootstrap !== null;
-  return { nodeOptions, warn: (logger) => logWarnings(logger, loaded, ignored) };
+  return { nodeOptions, warn: (logger) => logWarnings(logger, loaded.options, ignored) };
 }
 
 const JOIN_TIMEOUT_MS = 30_000;
@@ -175,28 +175,12 @@ function checkBootstrapOptions({ options, bootstrap, join }: NodeOptions): void 
   );
 }
 
-function logWarnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boolean): void {
-  const { options, origins } = loaded;
-  const isExplicit = (name: keyof Options): boolean => origins[name] !== 'default';
+function logWarnings(logger: Logger, options: Options, bootstrapIgnored: boolean): void {
   if (bootstrapIgnored) {
     logger.info(
       {},
       'the data directory is already initialized, so the bootstrap list does not create a new ' +
         'cluster',
-    );
-  }
-  const pool = process.env.UV_THREADPOOL_SIZE;
-  if (isExplicit('threadPoolSize') && pool !== String(options.threadPoolSize)) {
-    logger.warn(
-      { threadPoolSize: options.threadPoolSize, actual: pool ?? '4' },
-      'set UV_THREADPOOL_SIZE in the environment: a running process cannot change it',
-    );
-  }
-  const semiSpaceFlag = `--max-semi-space-size=${options.semiSpaceMb}`;
-  if (isExplicit('semiSpaceMb') && !process.execArgv.includes(semiSpaceFlag)) {
-    logger.warn(
-      { option: 'semiSpaceMb' },
-      `pass ${semiSpaceFlag} to Node.js: only the launcher applies this option automatically`,
     );
   }
   if (options.engine === 'memory') {

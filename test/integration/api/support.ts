@@ -8,7 +8,8 @@ import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/connect.js';
 import { splitAddress } from '../../../src/common/address.js';
-import { type EmbeddedOptions, startNode } from '../../../src/embedded.js';
+import type { Options } from '../../../src/config/options.js';
+import { startNode } from '../../../src/embedded.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
 import { waitFor } from '../support.js';
 
@@ -42,7 +43,7 @@ export const waitUntilReady = (address: string) =>
   );
 
 /** Runs a single node with four shards for a suite. The addresses are filled in once it is ready. */
-export function useNode(options: EmbeddedOptions['options'] = {}) {
+export function useNode(options: Partial<Options> = {}) {
   const addresses = { http: '', grpc: '', redis: '' };
   let dataDir: string;
   let node: RunningNode | undefined;

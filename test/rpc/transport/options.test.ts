@@ -35,7 +35,6 @@ test('every valid configuration gives consistent limits', () => {
       peerQueueBytes: extremes(OPTION_SPECS.peerQueueBytes),
       maxInflightBytes: extremes(OPTION_SPECS.maxInflightBytes),
       snapshotBytesPerSecond: extremes(OPTION_SPECS.snapshotBytesPerSecond),
-      grpcWindowBytes: extremes(OPTION_SPECS.grpcWindowBytes),
       keepaliveMs: extremes(OPTION_SPECS.keepaliveMs),
     })
     .map(defaultOptions)

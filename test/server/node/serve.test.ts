@@ -101,12 +101,10 @@ describe('serve', () => {
     await initializeDataDir(1, 4);
     const logged: string[] = [];
     const write = (_: object, message: string) => void logged.push(message);
-    const flags = { semiSpaceMb: '17' };
-    const { warn } = await resolve({ flags, bootstrap: '1=a:1' });
+    const { warn } = await resolve({ bootstrap: '1=a:1' });
     warn({ ...silentLogger, info: write, warn: write });
     expect(logged).toEqual([
       'the data directory is already initialized, so the bootstrap list does not create a new cluster',
-      'pass --max-semi-space-size=17 to Node.js: only the launcher applies this option automatically',
     ]);
   });
 
