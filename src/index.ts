@@ -1,12 +1,12 @@
 /**
  * The `rkv` package entry point. Every type that appears in a public signature is exported, so that
- * dependent libraries can emit declarations.
+ * dependent libraries can emit declarations. Members tagged as internal are left out of the
+ * published declarations.
  */
 
 export type { AdminClient, AdminOptions } from './client/admin.js';
 export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
-export type { SubmitOptions } from './client/dispatcher.js';
 export type { Lock, LockOptions } from './client/lock.js';
 export type {
   Isolation,
@@ -39,7 +39,6 @@ export type {
   BalanceStep,
   NodeLeadership,
 } from './common/balance.js';
-export type { Clock, Timer } from './common/clock.js';
 export type {
   CompareOperator,
   TxnCompare,
@@ -54,16 +53,7 @@ export {
   type ErrorKind,
   RkvError,
 } from './common/errors.js';
-export {
-  type EpochMs,
-  epochMs,
-  type MonoMs,
-  monoMs,
-  type NodeId,
-  nodeId,
-  type Revision,
-  type Slot,
-} from './common/ids.js';
+export { type NodeId, nodeId, type Revision, type Slot } from './common/ids.js';
 export type { JobRequest, JobStatus } from './common/jobs.js';
 export type { AggregateReply, ErrorReply, Reply, TaggedReply } from './common/reply.js';
 export type { Command, ReadMode } from './common/request.js';
@@ -81,8 +71,8 @@ export type {
   ShardStatus,
   Topology,
 } from './common/status.js';
-export type { Grants, Right, User, UserChange, UserRecord } from './common/users.js';
+export type { Grants, Right, User, UserChange } from './common/users.js';
 export type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from './common/watch.js';
-export type { Options } from './config/options.js';
+export type { ServerOptions } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';
 export type { RunningNode } from './server/node/types.js';

@@ -79,7 +79,7 @@ export class AdminClient {
     export: () => this.#query(ADMIN_METHODS.exportUsers, {}, {}),
     import: (records) => this.#mutate(ADMIN_METHODS.importUsers, records, {}),
   };
-  /** The low-level calls behind `rkv backup`. */
+  /** @internal The low-level calls behind `rkv backup`. */
   readonly backup: BackupClient = createBackupClient((method, request) =>
     this.#query(method, request, {}),
   );
@@ -118,7 +118,7 @@ export class AdminClient {
     await this.#mutate(ADMIN_METHODS.transferLeader, { shard, toNode, timeoutMs }, options);
   }
 
-  /** Performs a write and a linearizable read on every shard, and returns the shard IDs. */
+  /** @internal Performs a write and a linearizable read on every shard, and returns the shard IDs. */
   async probe(options: AdminOptions = {}): Promise<readonly number[]> {
     const timeoutMs = this.#resolveTimeout(options);
     return this.#query(ADMIN_METHODS.probe, { timeoutMs }, options);
@@ -135,6 +135,7 @@ export class AdminClient {
    * Reads a key from one node's local replica, bypassing Raft. The result may be stale.
    *
    * @returns The value, or null if the replica does not have the key.
+   * @internal
    */
   async localRead(
     database: number,
@@ -314,7 +315,7 @@ export class AdminClient {
     return channel;
   }
 
-  /** Rejects pending and future calls. */
+  /** @internal Rejects pending and future calls. */
   close(): void {
     this.#closed = true;
     for (const call of this.#activeCalls) call.cancel();

@@ -145,6 +145,7 @@ export class Client {
    * arguments until `done` runs, and copy any reply bytes you keep.
    *
    * @param done - Called exactly once, asynchronously, with the reply or an error.
+   * @internal
    */
   submit(
     command: Command,

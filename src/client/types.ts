@@ -66,7 +66,7 @@ export interface ConnectOptions {
   readonly maxPendingBytes?: number;
   /** Connect with TLS. `true` uses the default settings. Default: plaintext. */
   readonly tls?: boolean | TlsOptions | undefined;
-  /** Replaces the system clock, for tests. */
+  /** @internal Replaces the system clock, for tests. */
   readonly clock?: Clock;
 }
 

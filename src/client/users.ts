@@ -21,8 +21,8 @@ export interface UserAdmin {
   update(name: string, change: UserChange): Promise<User>;
   /** Deletes a user and closes its connections. Returns whether it existed. */
   remove(name: string): Promise<boolean>;
-  /** Returns the users with their password hashes, for a backup. */
+  /** @internal Returns the users with their password hashes, for a backup. */
   export(): Promise<readonly UserRecord[]>;
-  /** Adds exported users, except those that already exist. */
+  /** @internal Adds exported users, except those that already exist. */
   import(records: readonly UserRecord[]): Promise<void>;
 }

@@ -22,18 +22,10 @@ export {
 } from './confchange.js';
 export type { RaftConfig } from './config.js';
 export {
-  describeConfChange,
-  describeConfState,
-  describeEntries,
-  describeEntry,
-  describeEntryId,
-  describeHardState,
   describeMessage,
   describeProgress,
   describeProposal,
-  describeRead,
   describeReady,
-  describeSoftState,
   describeStatus,
   describeTrace,
 } from './describe.js';

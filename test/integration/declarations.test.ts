@@ -21,11 +21,8 @@ export const everything = ({ admin }: Client) => ({
   status: admin.status,
 });
 export const nextStep = async ({ admin }: Client) => (await admin.balance('plan')).steps[0];
-export const submit = (client: Client) => client.submit;
-export const clock = (options: ConnectOptions) => options.clock;
-export const now = (options: ConnectOptions) => options.clock?.monotonic();
-export const today = (options: ConnectOptions) => options.clock?.wall();
-export const timer = (options: ConnectOptions) => options.clock?.after(1, () => undefined);
+export const connecting = (options: ConnectOptions) => ({ ...options });
+export const configuration = (options: EmbeddedOptions) => options.options;
 export const embedded = (options: EmbeddedOptions) => ({ ...options });
 export const running = (node: RunningNode) => ({ ...node });
 export const shard = (status: ShardStatus) => ({ ...status });
