@@ -24,6 +24,10 @@ dataDir: ./data
 # one of level, memory · --engine · RKV_ENGINE
 engine: level
 
+# Keep the cluster version from rising, so that an upgrade can still be rolled back.
+# true or false · --hold-cluster-version · RKV_HOLD_CLUSTER_VERSION
+holdClusterVersion: false
+
 # Listen address for gRPC (the CLI and the TypeScript client). Port 0 picks a free port.
 # host:port · --listen-grpc · RKV_LISTEN_GRPC
 listenGrpc: '127.0.0.1:7410'
@@ -112,49 +116,13 @@ replicas: 3
 # true or false · immutable · --lease-reads · RKV_LEASE_READS
 leaseReads: false
 
-# Raft tick interval. The heartbeat interval and election timeout must be multiples of it.
-# a duration from 5ms to 1000ms · --tick-ms · RKV_TICK_MS
-tickMs: 50ms
-
-# Raft heartbeat interval. Should exceed the round-trip time between nodes.
+# Raft heartbeat interval, a multiple of 50 ms. Should exceed the round-trip time between nodes.
 # a duration from 5ms to 5000ms · --heartbeat-ms · RKV_HEARTBEAT_MS
 heartbeatMs: 100ms
 
-# Election timeout, randomized up to twice this value. Must be the same on all nodes.
+# Election timeout, a multiple of 50 ms, randomized up to twice this value. Must be the same on all nodes.
 # a duration from 50ms to 60000ms · --election-ms · RKV_ELECTION_MS
 electionMs: 1000ms
-
-# Idle time after which a Raft group quiesces and relies on node heartbeats.
-# a duration from 100ms to 3600000ms · --quiesce-ms · RKV_QUIESCE_MS
-quiesceMs: 5000ms
-
-# Maximum number of commands batched into one Raft entry.
-# an integer from 1 to 65536 · --max-batch-commands · RKV_MAX_BATCH_COMMANDS
-maxBatchCommands: 256
-
-# Maximum size of a batched Raft entry. A larger command gets its own entry.
-# a size from 4 KiB to 16 MiB · --max-batch-bytes · RKV_MAX_BATCH_BYTES
-maxBatchBytes: 256 KiB
-
-# Maximum size of the entries in one append message. A larger entry is sent alone.
-# a size from 4 KiB to 16 MiB · --max-append-bytes · RKV_MAX_APPEND_BYTES
-maxAppendBytes: 1 MiB
-
-# Maximum number of unacknowledged append messages per follower.
-# an integer from 1 to 65536 · --max-inflight-messages · RKV_MAX_INFLIGHT_MESSAGES
-maxInflightMessages: 256
-
-# Maximum unacknowledged bytes per peer.
-# a size from 1 MiB to 1 GiB · --max-inflight-bytes · RKV_MAX_INFLIGHT_BYTES
-maxInflightBytes: 8 MiB
-
-# Maximum uncommitted bytes per Raft group. Further writes are rejected as overloaded.
-# a size from 1 MiB to 4 GiB · --max-uncommitted-bytes · RKV_MAX_UNCOMMITTED_BYTES
-maxUncommittedBytes: 64 MiB
-
-# Size of the send queue per peer. When it is full, new appends are dropped and retried.
-# a size from 64 KiB to 1 GiB · --peer-queue-bytes · RKV_PEER_QUEUE_BYTES
-peerQueueBytes: 32 MiB
 
 # Rate limit for each outgoing snapshot.
 # a size from 64 KiB to 10 GiB · --snapshot-bytes-per-second · RKV_SNAPSHOT_BYTES_PER_SECOND
@@ -164,67 +132,15 @@ snapshotBytesPerSecond: 64 MiB/s
 # a size from 64 KiB to 10 GiB · --job-bytes-per-second · RKV_JOB_BYTES_PER_SECOND
 jobBytesPerSecond: 20 MiB/s
 
-# Maximum client gRPC message size. Must fit the largest request plus framing.
-# a size from 1 MiB to 256 MiB · --grpc-message-bytes · RKV_GRPC_MESSAGE_BYTES
-grpcMessageBytes: 17 MiB
-
 # Memory for the requests and unsent replies of all gRPC clients. Above it, the largest connections are closed.
 # a size from 128 MiB to 64 GiB · --grpc-buffer-bytes · RKV_GRPC_BUFFER_BYTES
 grpcBufferBytes: 512 MiB
-
-# HTTP/2 flow-control window between nodes.
-# a size from 2 MiB to 256 MiB · --grpc-window-bytes · RKV_GRPC_WINDOW_BYTES
-grpcWindowBytes: 8 MiB
-
-# Keepalive ping interval and timeout for idle connections between nodes.
-# a duration from 100ms to 3600000ms · --keepalive-ms · RKV_KEEPALIVE_MS
-keepaliveMs: 3000ms
-
-# Size of a WAL segment. Segments are preallocated.
-# a size from 1 MiB to 1 GiB · --segment-bytes · RKV_SEGMENT_BYTES
-segmentBytes: 16 MiB
-
-# Maximum size of a WAL frame. Bounds how long one shard's writes can delay another's.
-# a size from 64 KiB to 16 MiB · --frame-bytes · RKV_FRAME_BYTES
-frameBytes: 1 MiB
-
-# Raft log retained per group. Followers that lag further receive a snapshot.
-# a size from 1 MiB to 4 GiB · --log-bytes-per-group · RKV_LOG_BYTES_PER_GROUP
-logBytesPerGroup: 16 MiB
-
-# Maximum Raft log retained per node for followers that are receiving a snapshot.
-# a size from 16 MiB to 64 GiB · --snapshot-log-bytes · RKV_SNAPSHOT_LOG_BYTES
-snapshotLogBytes: 1 GiB
 
 # Leaf page size of new hashes, sets and sorted sets. Lists and streams use four times this.
 # a size from 32 to 16 KiB · --page-bytes · RKV_PAGE_BYTES
 pageBytes: 1 KiB
 
-# Flush applied changes to the store when they reach this size.
-# a size from 64 KiB to 256 MiB · --flush-bytes · RKV_FLUSH_BYTES
-flushBytes: 4 MiB
-
-# Flush applied changes to the store when the oldest reaches this age.
-# a duration from 10ms to 60000ms · --flush-age-ms · RKV_FLUSH_AGE_MS
-flushAgeMs: 1000ms
-
-# Stall writes when this many bytes of changes accumulate during a flush.
-# a size from 64 KiB to 1 GiB · --write-stall-bytes · RKV_WRITE_STALL_BYTES
-writeStallBytes: 16 MiB
-
-# LevelDB memtable size. Up to two memtables exist at a time.
-# a size from 1 MiB to 31 MiB · --level-write-buffer-bytes · RKV_LEVEL_WRITE_BUFFER_BYTES
-levelWriteBufferBytes: 8 MiB
-
-# V8 semi-space size, applied by the launcher. Larger values mean fewer minor GCs.
-# an integer from 1 to 256 · --semi-space-mb · RKV_SEMI_SPACE_MB
-semiSpaceMb: 16
-
-# UV_THREADPOOL_SIZE of the node process. Reads leave at least four threads free.
-# an integer from 4 to 128 · --thread-pool-size · RKV_THREAD_POOL_SIZE
-threadPoolSize: 8
-
-# Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers leave. 0 means 312MiB, or less to stay within 75% of a container's limit.
+# Memory budget. The caches get what the runtime and the write buffers leave. 0 gives them 46 MiB, or less to stay within 75% of a container's limit.
 # a size from 0 to 1024 GiB · --memory · RKV_MEMORY
 memory: 0
 
@@ -236,10 +152,6 @@ diskReserveBytes: 256 MiB
 # a size from 0 to 64 GiB · --ballast-bytes · RKV_BALLAST_BYTES
 ballastBytes: 32 MiB
 
-# Interval between replica consistency checks of a modified shard.
-# a duration from 100ms to 3600000ms · --digest-every-ms · RKV_DIGEST_EVERY_MS
-digestEveryMs: 10000ms
-
 # Rate limit for the scrubber, which verifies stored records against their digests.
 # a size from 64 KiB to 10 GiB · --scrub-bytes-per-second · RKV_SCRUB_BYTES_PER_SECOND
 scrubBytesPerSecond: 5 MiB/s
@@ -247,10 +159,6 @@ scrubBytesPerSecond: 5 MiB/s
 # Maximum client connections per API, shared fairly among users once reached. Reduced if the open-file limit is too low.
 # an integer from 1 to 1000000 · --max-connections · RKV_MAX_CONNECTIONS
 maxConnections: 10000
-
-# Maximum queued requests per shard. Further requests are rejected as overloaded.
-# an integer from 16 to 10000000 · --max-waiting-requests · RKV_MAX_WAITING_REQUESTS
-maxWaitingRequests: 65536
 
 # Timeout for requests that do not specify one.
 # a duration from 10ms to 3600000ms · --request-timeout-ms · RKV_REQUEST_TIMEOUT_MS
@@ -271,10 +179,6 @@ longCommandMemoryBytes: 1 GiB
 # Maximum worker threads for long commands. One user may occupy all but one, and one script half of them.
 # an integer from 2 to 64 · --long-command-workers · RKV_LONG_COMMAND_WORKERS
 longCommandWorkers: 4
-
-# Time allowed for a client to finish sending an HTTP or gRPC request.
-# a duration from 100ms to 3600000ms · --receive-timeout-ms · RKV_RECEIVE_TIMEOUT_MS
-receiveTimeoutMs: 30000ms
 
 # How long after disconnecting a watcher can resume. Use the same value on all nodes.
 # a duration from 30000ms to 604800000ms · --watch-retention-ms · RKV_WATCH_RETENTION_MS
@@ -308,24 +212,12 @@ resetAdminPassword: false
 # a size from 16 MiB to 1000 MiB · --redis-request-bytes · RKV_REDIS_REQUEST_BYTES
 redisRequestBytes: 256 MiB
 
-# Pause reading from a Redis connection that has this many pending commands.
-# an integer from 1 to 1000000 · --redis-pipeline-requests · RKV_REDIS_PIPELINE_REQUESTS
-redisPipelineRequests: 4096
-
-# Pause reading from a Redis connection that has this many bytes of pending commands.
-# a size from 1 MiB to 1 GiB · --redis-pipeline-bytes · RKV_REDIS_PIPELINE_BYTES
-redisPipelineBytes: 32 MiB
-
-# Stop running commands of a Redis connection whose output buffer exceeds this size.
-# a size from 64 KiB to 1 GiB · --redis-unsent-bytes · RKV_REDIS_UNSENT_BYTES
-redisUnsentBytes: 8 MiB
-
 # Buffer this many bytes of requests from a Redis client that is not reading replies.
 # a size from 1 MiB to 1 GiB · --redis-input-bytes · RKV_REDIS_INPUT_BYTES
 redisInputBytes: 64 MiB
 
 # Close a Redis connection whose output buffer exceeds this size. A single reply may be larger while the client keeps reading.
-# a size from 1 MiB to 16 GiB · --redis-output-bytes · RKV_REDIS_OUTPUT_BYTES
+# a size from 128 MiB to 16 GiB · --redis-output-bytes · RKV_REDIS_OUTPUT_BYTES
 redisOutputBytes: 256 MiB
 
 # Memory for the requests and replies of all Redis connections. Above it, the largest connections of the user that holds the most are closed.

@@ -1,7 +1,7 @@
 /**
  * Simulates the next release: a patched copy of the build that supports one more cluster version
- * and reads one more entry version. With RKV_RAISED_ENTRIES it also writes such entries,
- * deliberately before all nodes can read them.
+ * and one more entry version, which it writes once the cluster version has risen. With
+ * RKV_RAISED_ENTRIES it writes such entries deliberately before all nodes can read them.
  */
 import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,6 +16,7 @@ const PATCHES: readonly (readonly [from: string, occurrences: number, to: string
     1,
     '.byte(process.env.RKV_RAISED_ENTRIES ? ENTRY_VERSION + 1 : entryVersion(payload))',
   ],
+  ['clusterVersion(), ENTRY_VERSION)', 1, 'clusterVersion(), ENTRY_VERSION + 1)'],
   ['version > ENTRY_VERSION', 1, 'version > ENTRY_VERSION + 1'],
 ];
 

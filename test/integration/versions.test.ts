@@ -1,6 +1,5 @@
-/** Mixed-version clusters and rolling upgrades. */
+/** Mixed-version clusters and rolling upgrades and rollbacks. */
 
-import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
@@ -9,8 +8,9 @@ import { connect } from '../../src/client/connect.js';
 import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { ENTRY_VERSION } from '../../src/kv/entry/types.js';
 import { raisedBuild } from './raised-build.js';
+import { type Running, waitUntilReady } from './serve.js';
 import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
-import { isCaughtUp } from './writers.js';
+import { findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 
 const CURRENT = SUPPORTED_VERSIONS.max;
 
@@ -22,30 +22,6 @@ async function freePorts(count: number): Promise<number[]> {
   const ports = servers.map((server) => (server.address() as { port: number }).port);
   await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
   return ports;
-}
-
-interface Running {
-  readonly child: ChildProcess;
-  readonly grpc: string;
-  readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
-}
-
-async function waitUntilReady(child: ChildProcess): Promise<Running> {
-  const output: Buffer[] = [];
-  for (const stream of [child.stdout, child.stderr]) {
-    stream?.on('data', (bytes: Buffer) => output.push(bytes));
-  }
-  const ended = once(child, 'close').then(([code]) => ({
-    code: code as number | null,
-    stderr: Buffer.concat(output).toString(),
-  }));
-  const grpc = await new Promise<string>((resolve, reject) => {
-    child.on('message', (message: { addresses?: { grpc: string } }) => {
-      if (message.addresses) resolve(message.addresses.grpc);
-    });
-    ended.then(({ code, stderr }) => reject(new Error(`serve ended with ${code}: ${stderr}`)));
-  });
-  return { child, grpc, ended };
 }
 
 /** The node that is called may have just stopped. */
@@ -67,12 +43,13 @@ async function transferAllLeaders(
 
 /** Returns a function that starts one of three bootstrap nodes with either build. */
 async function threeNodes(raised: string) {
-  const peers = await freePorts(3);
+  const ports = await freePorts(6);
+  const peers = ports.slice(3);
   const bootstrap = peers.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
   return (id: number, build: 'this' | 'raised', env = {}): Promise<Running> => {
     const listen = [
       '--listen-grpc',
-      '127.0.0.1:0',
+      `127.0.0.1:${ports[id - 1]}`,
       '--listen-peer',
       `127.0.0.1:${peers[id - 1]}`,
       ...GRPC_ONLY,
@@ -127,34 +104,51 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   await transferring;
 });
 
-it('the cluster version rises after the last upgrade, and old builds are then rejected', async () => {
+it('rolls back a held upgrade under writes, but not a finished one', async () => {
   const serve = await threeNodes(await raisedBuild(sandbox.path('raised')));
   const nodes = await Promise.all([1, 2, 3].map((id) => serve(id, 'this')));
-  const version = async (): Promise<number> => {
-    const client = await open(nodes);
-    try {
-      const { cluster, nodes: seen } = await client.admin.status();
-      return seen.every(({ state }) => state === 'up') ? cluster.version : 0;
-    } finally {
-      await client.close();
+  const client = await open(nodes);
+  const writers = startWriters(client, 2, { pauseMs: 20 });
+  const version = async () => (await client.admin.status()).cluster.version;
+  const stop = async (id: number): Promise<void> => {
+    nodes[id - 1]!.child.kill('SIGTERM');
+    expect((await nodes[id - 1]!.ended).code).toBe(0);
+  };
+  /** Each restarted node leads for a while, so that the others apply what its build writes. */
+  const restart = async (ids: number[], build: 'this' | 'raised', env = {}): Promise<void> => {
+    for (const id of ids) {
+      await stop(id);
+      nodes[id - 1] = await serve(id, build, env);
+      await transferAllLeaders(client, id);
+      const written = writers.acknowledged.size;
+      await waitFor('further writes', () => writers.acknowledged.size > written + 20);
     }
   };
-  const stop = async (id: number): Promise<void> => {
-    const old = nodes[id - 1];
-    old?.child.kill('SIGTERM');
-    expect((await old?.ended)?.code).toBe(0);
-  };
-  for (const id of [1, 2, 3]) {
-    await waitFor('all nodes to be up', async () => (await version()) === CURRENT);
-    await stop(id);
-    nodes[id - 1] = await serve(id, 'raised');
+  try {
+    await restart([1], 'raised', { RKV_HOLD_CLUSTER_VERSION: 'true' });
+    await restart([2, 3], 'raised');
+    // Nodes check the versions once a second. Without the hold, they would mark their directories.
+    await pause(2_500);
+    await restart([3, 2, 1], 'this');
+    expect(await version()).toBe(CURRENT);
+
+    await restart([1, 2], 'raised');
+    expect(await version()).toBe(CURRENT);
+    await restart([3], 'raised');
+    await waitFor('the cluster version to rise', async () => (await version()) === CURRENT + 1);
+    await stop(3);
+    // The data directory alone causes the rejection, before any peer is contacted.
+    await expect(serve(3, 'this')).rejects.toThrow(
+      new RegExp(
+        `^serve ended with 7: .* a cluster at version ${CURRENT + 1}, but this rkv supports versions up to ${CURRENT}`,
+      ),
+    );
+    nodes[2] = await serve(3, 'raised');
+    await transferAllLeaders(client, 3);
+    await writers.stop();
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
+  } finally {
+    await writers.stop();
+    await client.close();
   }
-  await waitFor('the cluster version to rise', async () => (await version()) === CURRENT + 1);
-  await stop(3);
-  // The data directory alone causes the rejection, before any peer is contacted.
-  await expect(serve(3, 'this')).rejects.toThrow(
-    new RegExp(
-      `^serve ended with 7: .* a cluster at version ${CURRENT + 1}, but this rkv supports versions up to ${CURRENT}`,
-    ),
-  );
 });

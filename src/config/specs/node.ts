@@ -31,6 +31,11 @@ export const NODE_OPTIONS = {
       'Storage engine. With `memory`, a restarted node is empty and must rejoin as a new ' +
       'member.',
   },
+  holdClusterVersion: {
+    type: 'bool',
+    default: false,
+    help: 'Keep the cluster version from rising, so that an upgrade can still be rolled back.',
+  },
   listenGrpc: {
     type: 'address',
     default: '127.0.0.1:7410',

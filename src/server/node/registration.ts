@@ -58,13 +58,14 @@ export class Registration {
 
   #nodeInfo(): NodeInfo {
     const { self, dataDir, nodeOptions, addresses } = this.#context;
+    const min = this.#persistedVersion;
     return {
       id: self,
       diskId: dataDir.identity.diskId,
       addresses,
       labels: nodeOptions.labels,
       release: RELEASE,
-      versions: { min: this.#persistedVersion, max: SUPPORTED_VERSIONS.max },
+      versions: { min, max: nodeOptions.options.holdClusterVersion ? min : SUPPORTED_VERSIONS.max },
       ...(this.#cluster.raftStore.health.diskSpaceLow ? { nearlyFull: true } : {}),
     };
   }
