@@ -95,7 +95,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: rkv }
       containers:
         - name: rkv
-          image: rkv:0.1.0
+          image: rkv:1.0.0-rc.1
           command: [sh, -ec]
           args:
             - |

@@ -121,7 +121,7 @@ export const ERRORS = {
     'refused',
     false,
     7,
-    'the data directory belongs to another cluster or node',
+    'the data directory belongs to another cluster, node or version',
   ),
   CORRUPT: spec('fatal', false, 8, 'stored data is corrupt'),
   STORAGE_FAILED: spec('fatal', false, 8, 'a write or sync to the WAL or the store failed'),

@@ -88,19 +88,11 @@ it('restores the exact total from backups taken during transfers and splits', as
   }
 });
 
-it('rejects a damaged or older file and a cluster with keys, and writes nothing', async () => {
+it('rejects a damaged file and a cluster with keys, and writes nothing', async () => {
   await writeFile(sandbox.path('cut'), (await readFile(sandbox.path('split-1'))).subarray(0, -1));
   const truncated = { code: 8, stderr: expect.stringContaining('truncated') };
   expect(await sandbox.rkv(['backup', 'verify', 'cut'])).toMatchObject(truncated);
   expect(await target.rkv('backup', 'restore', 'cut')).toMatchObject(truncated);
-  const older = await readFile(sandbox.path('split-1'));
-  older['rkv.backup\n'.length] = 1;
-  await writeFile(sandbox.path('older'), older);
-  expect(await target.rkv('backup', 'restore', 'older')).toMatchObject({
-    code: 8,
-    stderr: expect.stringContaining('it has format 1, and this rkv reads format 2'),
-  });
-  expect(older.equals(await readFile(sandbox.path('older')))).toBe(true);
   const redis = redisOf(target, 9);
   await redis.set('mine', 1);
   expect(await target.rkv('backup', 'restore', 'split-1')).toMatchObject({

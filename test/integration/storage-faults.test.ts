@@ -351,7 +351,7 @@ describe('a data directory', () => {
     };
     const before = await checksums();
     const output = await node.expectStartupFailure(7);
-    expect(output).toContain('has data format 5, but this rkv only reads format 7');
+    expect(output).toContain('has data format 5, but this rkv only reads format 8');
     expect(await checksums()).toEqual(before);
     await undo();
     await node.start();

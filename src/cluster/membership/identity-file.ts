@@ -8,8 +8,8 @@ import { type GroupId, groupId, type NodeId, nodeId, type ReplicaId } from '../.
 import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 
-/** Format of the data directory. Unreleased builds wrote 1 to 5, which cannot be migrated. */
-const FORMAT = 7;
+/** Format of the data directory. Builds before 1.0.0-rc.1 wrote 1 to 7, which are refused. */
+const FORMAT = 8;
 
 export interface Identity {
   /**
@@ -74,23 +74,23 @@ function decodeWithCrc(text: string, path: string): Fields {
   }
   const { crc, ...fields } = parsed as Record<string, unknown>;
   if (crc !== crc32(Buffer.from(JSON.stringify(fields)))) {
-    throw new RkvError('CORRUPT', `${path} is corrupt: checksum mismatch`);
+    const detail = fields.format === FORMAT ? '' : `; it ${describeFormat(fields.format)}`;
+    throw new RkvError('CORRUPT', `${path} is corrupt: checksum mismatch${detail}`);
   }
+  if (fields.format !== FORMAT)
+    throw unsupported(`${path} ${describeFormat(fields.format)}`, Number(fields.format) > FORMAT);
   return fields;
 }
 
 function unsupported(message: string, isNewer: boolean): RkvError {
   const hint = isNewer
-    ? 'start the newer rkv that wrote this data directory'
+    ? 'start the newer rkv that wrote this data directory; to go back, restore a backup from before the upgrade'
     : 'this directory is from an older rkv and cannot be migrated: use that build, or an empty data directory';
   return new RkvError('WRONG_IDENTITY', message, { hint });
 }
 
-function checkFormat(format: unknown, path: string): void {
-  if (format === FORMAT) return;
-  const message = `${path} has data format ${String(format)}, but this rkv only reads format ${FORMAT}`;
-  throw unsupported(message, Number(format) > FORMAT);
-}
+const describeFormat = (format: unknown): string =>
+  `has data format ${String(format)}, but this rkv only reads format ${FORMAT}`;
 
 function checkClusterVersion(version: unknown, path: string): number {
   const { min, max } = SUPPORTED_VERSIONS;
@@ -111,7 +111,6 @@ export const encodeIdentity = (identity: Identity): string =>
  */
 export function decodeIdentity(text: string, path: string): Identity {
   const fields = decodeWithCrc(text, path);
-  checkFormat(fields.format, path);
   const clusterVersion = checkClusterVersion(fields.clusterVersion, path);
   const { clusterId, diskId, bootCount, bootstrapped, immutableOptions, seeds, former } = fields;
   const { boots, removed, bootRejected, peerAddresses, storeDamage } = fields;
@@ -148,9 +147,7 @@ export const encodePendingJoin = (diskId: string): string =>
   encodeWithCrc({ format: FORMAT, diskId });
 
 export function decodePendingJoin(text: string, path: string): string {
-  const fields = decodeWithCrc(text, path);
-  checkFormat(fields.format, path);
-  return String(fields.diskId);
+  return String(decodeWithCrc(text, path).diskId);
 }
 
 /** A peer's latest boot. The ID distinguishes it from a copied directory with the same count. */
@@ -168,7 +165,6 @@ export function encodePeerBoots(boots: ReadonlyMap<NodeId, PeerBoot>): string {
 
 export function decodePeerBoots(text: string, path: string): Map<NodeId, PeerBoot> {
   const fields = decodeWithCrc(text, path);
-  checkFormat(fields.format, path);
   const boots = fields.boots as readonly (readonly [number, number, string, string])[];
   return new Map(
     boots.map(([id, count, bootId, diskId]) => [nodeId(id), { count, bootId, diskId }]),

@@ -9,7 +9,7 @@ import type { BucketRange, MemberRole, MergeState } from '../../common/shard/des
 import type { Addresses } from '../../common/status.js';
 import type { UserRecord } from '../../common/users.js';
 
-export const METADATA_VERSION = 7;
+export const METADATA_VERSION = 8;
 
 export interface NodeRecord {
   readonly id: number;
@@ -20,7 +20,8 @@ export interface NodeRecord {
   readonly release: string | null;
   /**
    * Cluster versions that the node can run at. `min` is recorded in its data directory, which makes
-   * older builds refuse to open it. `max` is the highest version that its build supports.
+   * older builds refuse to open it. `max` is the highest version that its build supports, or
+   * `min` while `holdClusterVersion` is set.
    */
   readonly versions: { readonly min: number; readonly max: number };
   /** Free disk space is below the reserve, so other nodes are preferred for new replicas. */
@@ -321,7 +322,7 @@ export const changed = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaRe
  * at this version, so that different builds can bootstrap together. The version is raised once all
  * nodes support a higher one.
  */
-export const MIN_CLUSTER_VERSION = 7;
-const MAX_CLUSTER_VERSION = 7;
+export const MIN_CLUSTER_VERSION = 8;
+const MAX_CLUSTER_VERSION = 8;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };

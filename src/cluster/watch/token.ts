@@ -59,13 +59,15 @@ export class TokenCodec {
     if (token.length > MAX_TOKEN_LENGTH) throw malformedToken();
     const bytes = Buffer.from(token, 'base64url');
     const end = bytes.length - CHECKSUM_BYTES;
-    if (
-      end < 1 ||
-      bytes[0] !== VERSION ||
-      bytes.toString('base64url') !== token ||
-      bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))
-    )
-      throw malformedToken();
+    if (end < 1 || bytes.toString('base64url') !== token) throw malformedToken();
+    if (bytes[0] !== VERSION) {
+      throw new RkvError(
+        'WATCH_TOKEN_INVALID',
+        'the resume token is malformed or from another release: ' +
+          `it has format ${bytes[0]}, but this rkv only reads format ${VERSION}`,
+      );
+    }
+    if (bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))) throw malformedToken();
     try {
       return this.#read(new ByteReader(bytes.subarray(1, end)));
     } catch (error) {

@@ -13,7 +13,7 @@ import { createOutputFile, fileError } from '../output-file.js';
 
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
-const FORMAT_VERSION = 2;
+const FORMAT_VERSION = 3;
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
 const MAX_FRAME_BYTES = 2 * MAX_CHUNK_BYTES;
@@ -90,7 +90,7 @@ export class BackupReader {
     this.size = size;
   }
 
-  /** @throws {RkvError} `USAGE` if the file cannot be read. */
+  /** @throws {RkvError} `USAGE` if the file cannot be read; `CONFLICT` for an unknown format. */
   static async open<T>(
     path: string,
     use: (reader: BackupReader, manifest: BackupManifest) => Promise<T>,
@@ -127,8 +127,13 @@ export class BackupReader {
     if (this.size < MAGIC.length || !MAGIC.equals(await this.#read(MAGIC.length)))
       throw this.invalid("it was not written by 'rkv backup create'");
     const [version] = await this.#read(1);
-    if (version !== FORMAT_VERSION)
-      throw this.invalid(`it has format ${version}, and this rkv reads format ${FORMAT_VERSION}`);
+    if (version !== FORMAT_VERSION) {
+      throw new RkvError(
+        'CONFLICT',
+        `${this.#path} has backup format ${version}, but this rkv only reads format ${FORMAT_VERSION}`,
+        { hint: 'use the rkv release that wrote it' },
+      );
+    }
     const json = (await this.#readFrame())?.toString() ?? '';
     try {
       return JSON.parse(json);

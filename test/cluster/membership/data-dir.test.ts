@@ -231,12 +231,8 @@ describe('openDataDir rejects', () => {
 
   it.each([
     [{ format: 1 }, 'has data format 1'],
-    [{ format: 2 }, 'has data format 2'],
-    [{ format: 3 }, 'has data format 3'],
-    [{ format: 4 }, 'has data format 4'],
-    [{ format: 5 }, 'has data format 5'],
-    [{ format: 6 }, 'has data format 6'],
-    [{ format: 7, clusterVersion: 6 }, 'a cluster at version 6'],
+    [{ format: 7 }, 'has data format 7, but this rkv only reads format 8'],
+    [{ format: 8, clusterVersion: 7 }, 'at version 7, but this rkv supports versions from 8'],
   ])('an older directory (%j) and leaves it untouched', async (fields, message) => {
     const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
     await mkdir(dir, { mode: 0o755 });
