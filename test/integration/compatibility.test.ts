@@ -1,0 +1,171 @@
+/**
+ * This build reads what every earlier release wrote, and refuses formats that it does not know. See
+ * docs/compatibility.md. If a test fails, fix the reader: the fixtures of a release never change.
+ */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { connect } from '../../src/client/connect.js';
+import { crc32 } from '../../src/common/checksum.js';
+import { RELEASE } from '../../src/server/node/release.js';
+import {
+  ADMIN,
+  type Expected,
+  FIXTURES,
+  openClient,
+  openRedis,
+  query,
+  serveAt,
+  WATCHED_PREFIX,
+} from './fixture.js';
+import { type Running, waitUntilReady } from './serve.js';
+import { useSandbox } from './support.js';
+
+const PHASES = ['stored', 'logged'];
+
+const sandbox = useSandbox('each');
+
+const expectedOf = (release: string): Expected =>
+  JSON.parse(readFileSync(join(FIXTURES, release, 'expected.json'), 'utf8'));
+
+function unpack(release: string): string {
+  execFileSync('tar', ['-xzf', join(FIXTURES, release, 'data.tar.gz'), '-C', sandbox.path()]);
+  return sandbox.path('data');
+}
+
+function serve(dataDir: string, now = Date.now()): Promise<Running> {
+  const { args, env } = serveAt(dataDir, now);
+  return waitUntilReady(sandbox.start(args, { env }));
+}
+
+async function adminClient({ grpc }: Running) {
+  const client = await openClient(grpc);
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function expectContents(node: Running, { replies }: Expected): Promise<void> {
+  const login = (credentials = ADMIN) => {
+    const redis = openRedis(node.redis, credentials);
+    onTestFinished(() => redis.disconnect());
+    return redis;
+  };
+  const client = await adminClient(node);
+  // Waits until every shard has replayed its log.
+  await client.admin.probe();
+  const admin = login();
+  const actual: Record<string, string> = {};
+  for (const command of Object.keys(replies)) actual[command] = await query(admin, command);
+  expect(actual).toEqual(replies);
+  for (const p of PHASES) {
+    const binary = await client.get(`${p}:other-database`, { database: 9 });
+    expect(binary?.value).toEqual(Buffer.of(0, 255));
+    const user = login({ user: p, password: `${p}-password` });
+    expect(await user.get(`${p}:string`)).toBe(`${p}-value`);
+    expect(await user.set('own:key', p)).toBe('OK');
+    for (const command of [`HGETALL ${p}:small`, `SET ${p}:string x`, 'GET own:key'])
+      await expect(query(user, command)).rejects.toThrow('NOPERM');
+    expect(await query(admin, `XREADGROUP GROUP workers bob COUNT 1 STREAMS ${p}:stream >`)).toBe(
+      JSON.stringify([[`${p}:stream`, [['4-0', ['number-of-it', '3']]]]]),
+    );
+  }
+}
+
+/** Groups `TYPE KEY VALUE` lines by key, because a watch orders events only within a key. */
+const byKey = (events: readonly string[]): string[] =>
+  events.toSorted((a, b) => a.split(' ')[1]!.localeCompare(b.split(' ')[1]!));
+
+describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
+  const expected = expectedOf(release);
+
+  it('a data directory starts, and a watch token resumes', async () => {
+    const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+    await expectContents(node, expected);
+    const client = await adminClient(node);
+    expect((await client.admin.status()).shards).toHaveLength(3);
+    for (const p of PHASES)
+      expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
+
+    await client.set(`${WATCHED_PREFIX}a`, 'new');
+    const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
+    const events: string[] = [];
+    const resumeToken = expected.watchToken;
+    for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
+      if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
+      if (events.length === wanted.length) break;
+    }
+    expect(byKey(events)).toEqual(byKey(wanted));
+  });
+
+  it('a backup is restored', async () => {
+    const node = await serve(sandbox.path('empty'));
+    const file = join(FIXTURES, release, 'backup.rkvb');
+    await sandbox.json(['backup', 'restore', file, '--endpoints', node.grpc]);
+    await expectContents(node, expected);
+  });
+});
+
+describe('an unknown format is refused, naming both versions', () => {
+  /** The mode, modification time and checksum of `dir` and everything in it. */
+  const fingerprint = (dir: string) =>
+    ['.', ...readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()].map((name) => {
+      const stats = statSync(join(dir, name));
+      const crc = stats.isFile() ? crc32(readFileSync(join(dir, name))) : null;
+      return [name, stats.mode, stats.mtimeMs, crc];
+    });
+
+  const refusal = (code: number, found: number, known: number) => ({
+    code,
+    stderr: expect.stringContaining(`format ${found}, but this rkv only reads format ${known}`),
+  });
+
+  it('in a data directory, which is left untouched', async () => {
+    const dir = unpack(RELEASE);
+    const { crc, ...identity } = JSON.parse(readFileSync(join(dir, 'node.json'), 'utf8'));
+    const known: number = identity.format;
+    const expectRefused = async (args: string[], format: number, isIntact = true) => {
+      const fields = { ...identity, format };
+      const checksum = isIntact ? crc32(Buffer.from(JSON.stringify(fields))) : crc;
+      writeFileSync(join(dir, 'node.json'), JSON.stringify({ ...fields, crc: checksum }));
+      const before = fingerprint(dir);
+      expect(await sandbox.rkv(args)).toMatchObject(refusal(isIntact ? 7 : 8, format, known));
+      expect(fingerprint(dir)).toEqual(before);
+    };
+    const { args } = serveAt(dir, 0);
+    await expectRefused(args, known - 1);
+    await expectRefused(args, known + 1);
+    await expectRefused(args, known + 1, false);
+    await expectRefused(['recover', 'plan', dir], known + 1);
+  });
+
+  it('in a backup or a watch token, and nothing is written', async () => {
+    const node = await serve(sandbox.path('empty'));
+    const client = await connect({ endpoints: [node.grpc], timeoutMs: 60_000, waitForReady: true });
+    onTestFinished(() => client.close());
+    const backup = readFileSync(join(FIXTURES, RELEASE, 'backup.rkvb'));
+    const at = 'rkv.backup\n'.length;
+    const known = backup[at]!;
+    for (const format of [known - 1, known + 1]) {
+      backup[at] = format;
+      writeFileSync(sandbox.path('backup'), backup);
+      const result = await sandbox.rkv(['backup', 'restore', 'backup', '--endpoints', node.grpc]);
+      expect(result).toMatchObject(refusal(7, format, known));
+      expect(readFileSync(sandbox.path('backup')).equals(backup)).toBe(true);
+    }
+    expect(await client.count()).toBe(0);
+
+    const token = Buffer.from(expectedOf(RELEASE).watchToken, 'base64url');
+    const current = token[0]!;
+    for (const format of [current - 1, current + 1]) {
+      token[0] = format;
+      const resumeToken = token.toString('base64url');
+      await expect(
+        client.watch({ prefix: WATCHED_PREFIX, resumeToken }).next(),
+      ).rejects.toMatchObject({
+        code: 'WATCH_TOKEN_INVALID',
+        message: refusal(2, format, current).stderr,
+      });
+    }
+  });
+});
