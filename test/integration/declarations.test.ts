@@ -5,8 +5,9 @@
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { OPTION_NAMES, optionSpec } from '../../src/config/specs/index.js';
 import { PROJECT } from './support.js';
 
 const ON_RKV = `
@@ -92,4 +93,38 @@ it.each([
   const declared = await readFile(join(library, 'index.d.ts'), 'utf8');
   const modules = [...declared.matchAll(/(?:from |import\()["']([^"']+)/g)].map(([, of]) => of);
   expect(new Set(modules)).toEqual(new Set([name]));
+});
+
+async function findAll(file: string, pattern: RegExp): Promise<string[]> {
+  const text = (await readFile(join(PROJECT, file), 'utf8')).replace(/\/\*\*.*?\*\//gs, '');
+  return [...text.matchAll(pattern)].map(([, found]) => found!);
+}
+
+async function exportedNames(file: string): Promise<string[]> {
+  const lists = await findAll(file, /^export (?:type )?\{(.*?)\}/gms);
+  const names = lists.flatMap((list) => list.replaceAll('type ', '').match(/\w+/g) ?? []);
+  names.push(...(await findAll(file, /^export (?:declare )?[a-z]+ (\w+)/gm)));
+  for (const from of await findAll(file, /^export (?:type )?\* from '(.*)\.js'/gm))
+    names.push(...(await exportedNames(join(dirname(file), `${from}.d.ts`))));
+  return names;
+}
+
+// A line may be added (`vitest -u`), but not removed before 2.0. See docs/compatibility.md.
+it('the public names are those in public-api.txt', async () => {
+  const groups: Record<string, string[]> = {
+    option: OPTION_NAMES.filter((name) => optionSpec(name).hidden !== true),
+    Kv: await findAll('proto/kv.proto', /^ {2}rpc (\w+)/gm),
+    Admin: await findAll('proto/admin.proto', /^ {2}rpc (\w+)/gm),
+  };
+  const { exports } = JSON.parse(await readFile(join(PROJECT, 'package.json'), 'utf8'));
+  for (const [path, { types }] of Object.entries<{ types?: string }>(exports))
+    if (types !== undefined) groups[join('rkv', path)] = await exportedNames(types);
+  for (const [owner, file] of Object.entries({ client: 'client', 'client.admin': 'admin' })) {
+    const [body = ''] = await findAll(`dist/src/client/${file}.d.ts`, /declare class (.*?)^\}/gms);
+    groups[owner] = body.match(/(?<=^ {4}(?:readonly |get )?)(?!constructor)\w+(?=[(<:])/gm) ?? [];
+  }
+  const lines = Object.entries(groups).flatMap(([group, names]) =>
+    [...new Set(names)].sort().map((name) => `${group} ${name}\n`),
+  );
+  await expect(lines.join('')).toMatchFileSnapshot('./public-api.txt');
 });
