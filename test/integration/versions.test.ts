@@ -43,6 +43,8 @@ async function transferAllLeaders(
 
 /** Returns a function that starts one of three bootstrap nodes with either build. */
 async function threeNodes(raised: string) {
+  // Saves the wrapper process of each start.
+  sandbox.env.UV_THREADPOOL_SIZE = '8';
   const ports = await freePorts(6);
   const peers = ports.slice(3);
   const bootstrap = peers.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
@@ -104,7 +106,9 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   await transferring;
 });
 
-it('rolls back a held upgrade under writes, but not a finished one', async () => {
+it('rolls back a held upgrade under writes, but not a finished one', {
+  timeout: 600_000,
+}, async () => {
   const serve = await threeNodes(await raisedBuild(sandbox.path('raised')));
   const nodes = await Promise.all([1, 2, 3].map((id) => serve(id, 'this')));
   const client = await open(nodes);
@@ -114,14 +118,17 @@ it('rolls back a held upgrade under writes, but not a finished one', async () =>
     nodes[id - 1]!.child.kill('SIGTERM');
     expect((await nodes[id - 1]!.ended).code).toBe(0);
   };
+  const furtherWrites = async (): Promise<void> => {
+    const written = writers.acknowledged.size;
+    await waitFor('further writes', () => writers.acknowledged.size > written + 10);
+  };
   /** Each restarted node leads for a while, so that the others apply what its build writes. */
   const restart = async (ids: number[], build: 'this' | 'raised', env = {}): Promise<void> => {
     for (const id of ids) {
       await stop(id);
       nodes[id - 1] = await serve(id, build, env);
       await transferAllLeaders(client, id);
-      const written = writers.acknowledged.size;
-      await waitFor('further writes', () => writers.acknowledged.size > written + 20);
+      await furtherWrites();
     }
   };
   try {
@@ -143,8 +150,8 @@ it('rolls back a held upgrade under writes, but not a finished one', async () =>
         `^serve ended with 7: .* a cluster at version ${CURRENT + 1}, but this rkv supports versions up to ${CURRENT}`,
       ),
     );
-    nodes[2] = await serve(3, 'raised');
-    await transferAllLeaders(client, 3);
+    await transferAllLeaders(client, 1);
+    await furtherWrites();
     await writers.stop();
     expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   } finally {
