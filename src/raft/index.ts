@@ -22,6 +22,7 @@ export {
 } from './confchange.js';
 export type { RaftConfig } from './config.js';
 export {
+  describeConfChange,
   describeMessage,
   describeProgress,
   describeProposal,
