@@ -140,7 +140,7 @@ grpcBufferBytes: 512 MiB
 # a size from 32 to 16 KiB · --page-bytes · RKV_PAGE_BYTES
 pageBytes: 1 KiB
 
-# Memory budget. The caches get what the runtime and the write buffers leave. 0 gives them 46 MiB, or less to stay within 75% of a container's limit.
+# Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers leave. 0 means 312MiB, or less to stay within 75% of a container's limit.
 # a size from 0 to 1024 GiB · --memory · RKV_MEMORY
 memory: 0
 
@@ -152,7 +152,7 @@ diskReserveBytes: 256 MiB
 # a size from 0 to 64 GiB · --ballast-bytes · RKV_BALLAST_BYTES
 ballastBytes: 32 MiB
 
-# Rate limit for the scrubber, which verifies stored records against their digests.
+# Rate limit for the scrubber, which verifies stored records against their digests. Each record counts 1 KiB extra.
 # a size from 64 KiB to 10 GiB · --scrub-bytes-per-second · RKV_SCRUB_BYTES_PER_SECOND
 scrubBytesPerSecond: 5 MiB/s
 
