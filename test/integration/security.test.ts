@@ -94,7 +94,8 @@ it('rejects a peer with the wrong cluster, version, node or disk', async () => {
   const tryHello = (change: Partial<typeof hello>) =>
     handshake(encodeHello({ ...hello, ...change }));
   expect(await tryHello({ clusterId: 'another' })).toBe('wrong-cluster');
-  expect(await tryHello({ versions: { min: 8, max: 9 } })).toBe('no-common-version');
+  const newer = SUPPORTED_VERSIONS.max + 1;
+  expect(await tryHello({ versions: { min: newer, max: newer } })).toBe('no-common-version');
   expect(await tryHello({ to: nodeId(3) })).toBe('wrong-node');
   expect(await tryHello({ node: nodeId(9) })).toBe('unknown-node');
   expect(await tryHello({})).toBe('wrong-disk');

@@ -86,7 +86,7 @@ describe('a lagging node', () => {
     expect(none.events).toEqual(['node 1 confirms', 'node 1 sends metadata']);
     const lost = laggingNode([], after, 1);
     expect(await lost.jobs.list()).toMatchObject([{ id: 1 }]);
-    expect(lost.events).toEqual(['here: not-leader', 'node 1 confirms', 'node 1 sends metadata']);
+    expect(lost.events).toEqual(['here: not-leader', 'here: not-leader', ...none.events]);
   });
 
   it('previews a job without starting it', async () => {

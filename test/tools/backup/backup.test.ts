@@ -43,9 +43,13 @@ it('detects every truncation, every changed byte and an appended one', async () 
   const good = await readFile(path);
   expect(await verifyBackup(path)).toEqual({ path, manifest, bytes: good.length });
   const damaged = [...good].flatMap((byte, i) => [good.subarray(0, i), good.with(i, byte ^ 1)]);
+  const versionAt = good.indexOf('\n') + 1;
   for (const contents of [...damaged, Buffer.from([...good, 0])]) {
     await writeFile(path, contents);
-    await expect(verifyBackup(path)).rejects.toMatchObject({ exitCode: 8 });
+    // A changed version byte looks like a backup of another release.
+    const isOtherVersion = contents.length > versionAt && contents[versionAt] !== good[versionAt];
+    const code = isOtherVersion ? 'CONFLICT' : 'CORRUPT';
+    await expect(verifyBackup(path)).rejects.toMatchObject({ code });
   }
 });
 
