@@ -21,7 +21,7 @@ import {
 import type { RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../common/watch.js';
-import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
+import type { KeyRef, PrefetchRequest, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
@@ -107,6 +107,7 @@ const SMALL_RECORD_BYTES = 1024;
 const LONG_SCRIPT_MS = 2000;
 /** Bounds the work of one `prefetch`. */
 const MAX_PREFETCH_ARGUMENTS = 4000;
+const MAX_PREFETCH_VALUE_BYTES = 4 * 1024 * 1024;
 
 const withoutBatch = (outcome: Outcome): Evaluated => ({
   kind: 'evaluated',
@@ -218,14 +219,14 @@ export class Evaluator {
   }
 
   /**
-   * Loads the keys that upcoming writes overwrite or delete, all together. Only a hint: `evaluate`
+   * Loads the keys that upcoming writes overwrite, delete or lock, all together. Only a hint: `evaluate`
    * reads whatever is still missing.
    *
    * @returns The number of leading writes covered, which is at least one, and the load if it is
    *   still running. The load rejects as `ShardState.load` does.
    */
   prefetch(writes: readonly WriteRequest[]): { count: number; loaded: Promise<void> | undefined } {
-    const refs: KeyRef[] = [];
+    const refs: PrefetchRequest[] = [];
     let count = 0;
     let remaining = MAX_PREFETCH_ARGUMENTS;
     for (const { work } of writes) {
@@ -237,13 +238,13 @@ export class Evaluator {
       if (remaining < 0) break;
       count++;
       if (work.kind === 'lock')
-        for (const { bucket, key } of work.items.filter(hasKey).filter(this.#owns))
-          refs.push(fromKeyId(bucket, key));
+        for (const { bucket, key, maxValueBytes } of work.items.filter(hasKey).filter(this.#owns))
+          refs.push({ ...fromKeyId(bucket, key), maxValueBytes });
       if (!isRequest(work)) continue;
       for (const command of commandsOf(work))
         if (isBlindWrite(command)) refs.push(...declaredKeys(command));
     }
-    return { count: Math.max(1, count), loaded: this.#state.load(refs) };
+    return { count: Math.max(1, count), loaded: this.#state.load(refs, MAX_PREFETCH_VALUE_BYTES) };
   }
 
   /**

@@ -80,6 +80,8 @@ export interface KeyRef {
 export interface PrefetchRequest extends KeyRef {
   /** The default, `meta`, is enough to overwrite or delete the key. */
   readonly need?: 'meta' | 'value';
+  /** With `meta`: a value of up to this many bytes stays cached if it was read with the metadata. */
+  readonly maxValueBytes?: number;
   /** The key's current metadata, if the caller knows it and is about to overwrite the key. */
   readonly previous?: Cached<KeyMeta>;
 }

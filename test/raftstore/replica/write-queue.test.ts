@@ -4,6 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import type { Command } from '../../../src/common/request.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
+import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
+import { toKeyId } from '../../../src/kv/locks/intent.js';
+import { toKeyRef } from '../../../src/kv/request.js';
 import type { ProposalResult } from '../../../src/raft/types.js';
 import type {
   PendingWrite,
@@ -130,4 +133,21 @@ describe('blind writes', () => {
     await lead(driver, [command('incr', 'a'), command('set', 'b', 2, 'get')]);
     expect(reads).toEqual({ points: 2, seeks: 0 });
   });
+});
+
+it('a lock in a large store gets the values that were read with the metadata', async () => {
+  const { driver, reads } = await openReplica(1);
+  const items = KEYS.map((name) => {
+    const ref = toKeyRef({ database: 0, key: Buffer.from(name) });
+    return { bucket: ref.bucket, key: toKeyId(ref), maxValueBytes: 100 };
+  });
+  const lock = { kind: 'lock', id: 'txn', leaseMs: 1000, mode: 'exclusive', waits: false } as const;
+  const write = { work: { ...lock, growsData: true, ranges: [], items }, requestId: null };
+  const evaluator = new Evaluator(driver.machine, 'leader');
+  await evaluator.prefetch([write]).loaded;
+  const results = KEYS.map(() => ({ snapshot: { value: Buffer.from('1') } }));
+  expect(evaluator.evaluate(write, { now: at(driver.time), wallOffsetMs: 0 })).toMatchObject({
+    result: { grant: { results } },
+  });
+  expect(reads).toEqual({ points: 0, seeks: 1 });
 });

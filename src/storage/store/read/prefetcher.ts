@@ -281,8 +281,8 @@ export class Prefetcher {
     }
     this.#shard.pins.pin(cachedKey);
     const size = cachedKey.meta?.size ?? 0;
-    if (request.need !== 'value' || isCleared || size > valueBudget.remaining)
-      cachedKey.value = null;
+    const isWanted = request.need === 'value' || size <= (request.maxValueBytes ?? -1);
+    if (!isWanted || isCleared || size > valueBudget.remaining) cachedKey.value = null;
     else valueBudget.remaining -= size;
     return cachedKey.meta;
   }
