@@ -32,16 +32,16 @@ import { KeyMetaCache } from './key-meta-cache.js';
 const FILTER_SHARE = 3 / 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
 const TWO_32 = 2 ** 32;
-/** Adding a page of keys blocks the event loop for about a millisecond. */
-const LOAD_PAGE_KEYS = 1000;
+/** Reading and adding a page of keys blocks the event loop for about a millisecond. */
+const LOAD_PAGE_KEYS = 250;
 const LOAD_PAGE_BYTES = 256 * 1024;
 /**
  * Loading competes with requests, and helps only lookups of absent keys. So after a first burst it
- * reads one page per pause, and each such lookup pays for more.
+ * reads one page per pause, and each such lookup pays for as many keys as it costs to read.
  */
 const LOAD_BURST_KEYS = 250_000;
-const LOAD_PAUSE_MS = 100;
-const LOAD_KEYS_PER_MISS = 100;
+const LOAD_PAUSE_MS = 25;
+const LOAD_KEYS_PER_MISS = 25;
 /** Up to this many entries per word, the false positive rate stays near 1%. */
 const ENTRIES_PER_WORD = 2;
 
