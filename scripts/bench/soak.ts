@@ -138,7 +138,7 @@ export async function* soak(
       const victim = String(nodes[(period - 1) % (nodes.length - 1)]!.id);
       await cluster.manage('kill', victim);
       await sleep(periodMs / 10);
-      await cluster.manage('restart', victim);
+      await cluster.manage('restart', victim, '--timeout', '2m');
     }
     const peaks = await peakMemory(await cluster.pids(), period > 0 ? periodMs * 0.9 : periodMs);
     const dirs = join(cluster.home, 'clusters');
