@@ -2,8 +2,9 @@
 // Entry point of the built package.
 //
 // `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
-// module runs. The same applies to MALLOC_ARENA_MAX: with one glibc arena per thread, memory freed
-// by one thread cannot be reused by another.
+// module runs. It then also sets two limits that the memory budget relies on. With one glibc arena
+// per thread, memory freed by one thread cannot be reused by another. And in Node 24, a V8
+// semi-space may grow to four times `SEMI_SPACE_MIB`.
 //
 // grpc-js logging is disabled because it duplicates errors that rkv already reports.
 import { createRequire } from 'node:module';
@@ -27,7 +28,11 @@ const fastCommand = require('../dist/find-command.cjs').findFastCommand(process.
 
 if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   const { respawn } = await import('./respawn.js');
-  respawn({ UV_THREADPOOL_SIZE: '8', MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2' });
+  respawn({
+    UV_THREADPOOL_SIZE: '8',
+    MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2',
+    NODE_OPTIONS: `--max-semi-space-size=16 ${process.env.NODE_OPTIONS ?? ''}`,
+  });
 } else if (fastCommand !== null) {
   const { XDG_CACHE_HOME } = process.env;
   const cacheHome = XDG_CACHE_HOME?.startsWith('/') ? XDG_CACHE_HOME : `${homedir()}/.cache`;

@@ -3,7 +3,7 @@ import type { Options } from './options.js';
 
 const MIB = 1024 * 1024;
 
-/** The size of a V8 semi-space, which the launcher sets. */
+/** The size of a V8 semi-space, which every way of starting a node sets. */
 export const SEMI_SPACE_MIB = 16;
 /** Measured memory use of an idle process with gRPC and LevelDB loaded, rounded up. */
 const BASELINE_BYTES = 66 * MIB;

@@ -1,5 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { minMemoryBytes, planMemory } from '../../src/config/memory.js';
+import { minMemoryBytes, planMemory, SEMI_SPACE_MIB } from '../../src/config/memory.js';
 import { defaultOptions } from '../../src/config/options.js';
 
 const MIB = 1024 * 1024;
@@ -27,3 +28,11 @@ test('a small container lowers the default, but not an explicit budget', () => {
 test("a huge budget keeps the page cache within V8's heap", () => {
   expect(planMemory(defaultOptions({ memory: 2 ** 40 }), 0).pageCache).toBe(512 * MIB);
 });
+
+test.each(['bin/run.js', 'configs/systemd/rkv.service', 'Dockerfile'])(
+  '%s sets the semi-space size that the budget assumes',
+  (path) => {
+    const text = readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+    expect(/--max-semi-space-size=(\d+)/.exec(text)?.[1]).toBe(String(SEMI_SPACE_MIB));
+  },
+);
