@@ -4,8 +4,8 @@ import { BaseCommand } from '../../src/cli/base-command.js';
 export default class WalVerify extends BaseCommand<typeof WalVerify> {
   static override summary = 'Check the write-ahead log of a stopped node for corruption';
   static override description =
-    'Does not modify the log. Exits with 8 and reports the file and offset if the node would ' +
-    'refuse to start. A torn tail is not an error, because it holds no acknowledged writes.';
+    'Does not modify the log. Exits with 8 and reports the file and offset if the log is ' +
+    'damaged. A torn tail is not an error, because it holds no acknowledged writes.';
   static override examples = ['<%= config.bin %> wal verify ./data'];
 
   static override args = {

@@ -35,12 +35,12 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       reason: 'an even count adds a replica without adding fault tolerance',
     },
     {
-      name: 'heartbeatMs is a multiple of tickMs',
+      name: `heartbeatMs is a multiple of ${options.tickMs}`,
       holds: options.heartbeatMs % options.tickMs === 0,
       reason: `the Raft core counts in ticks of ${options.tickMs} ms`,
     },
     {
-      name: 'electionMs is a multiple of tickMs',
+      name: `electionMs is a multiple of ${options.tickMs}`,
       holds: options.electionMs % options.tickMs === 0,
       reason: `the Raft core counts in ticks of ${options.tickMs} ms`,
     },

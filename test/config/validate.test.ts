@@ -20,8 +20,8 @@ const MIB = 1024 * 1024;
 
 const VIOLATIONS: readonly (readonly [string, Partial<Options>])[] = [
   ['replicas is odd', { replicas: 2 }],
-  ['heartbeatMs is a multiple of tickMs', { heartbeatMs: 110 }],
-  ['electionMs is a multiple of tickMs', { electionMs: 1010 }],
+  ['heartbeatMs is a multiple of 50', { heartbeatMs: 110 }],
+  ['electionMs is a multiple of 50', { electionMs: 1010 }],
   ['5 heartbeats <= electionMs', { electionMs: 400 }],
   ['2 elections <= requestTimeoutMs', { requestTimeoutMs: 1900 }],
   ['maxBatchBytes <= maxAppendBytes', { maxBatchBytes: 2 * MIB }],
