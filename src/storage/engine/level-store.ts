@@ -3,6 +3,7 @@ import { readdir, statfs } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
 import { Level } from 'level';
+import { requestCollection } from '../../common/gc.js';
 import {
   createReadSlots,
   type LevelDatabase,
@@ -121,8 +122,6 @@ export async function openLevelStore(
 
 /** Native garbage that may accumulate between full collections, unless the heap is large. */
 const MAX_GARBAGE_BYTES = 32 * MIB;
-/** Twice V8's `kExternalAllocationSoftLimit`. */
-const GC_TRIGGER_BYTES = 128 * MIB;
 
 /**
  * classic-level frees an iterator's last page and a batch's buffer only in a full collection, and
@@ -135,8 +134,7 @@ function createGarbageCounter(): (bytes: number) => void {
     remaining -= bytes;
     if (remaining > 0) return;
     remaining = Math.max(MAX_GARBAGE_BYTES, getHeapStatistics().used_heap_size / 4);
-    // Unlike `gc()`, this starts an incremental collection. The buffer's pages are never touched.
-    void new ArrayBuffer(GC_TRIGGER_BYTES);
+    requestCollection();
   };
 }
 
