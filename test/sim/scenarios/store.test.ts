@@ -1,5 +1,6 @@
 /** Store faults: corrupt records, lost batches and interrupted flushes. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Quarantine } from '../../../src/raftstore/quarantine.js';
 import { command } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
@@ -51,6 +52,9 @@ describe('a node killed right after a store batch', () => {
         scenario.kill(2);
       };
       await scenario.until('the deletion is written', () => !scenario.node(2).up);
+      // A failed replay would be hidden by a repair from the leader.
+      const quarantine = vi.spyOn(Quarantine.prototype, 'add');
+      onTestFinished(() => quarantine.mockRestore());
       await scenario.start(2);
       await scenario.execute(
         command('incrby', 'n', '1'),
@@ -59,6 +63,7 @@ describe('a node killed right after a store batch', () => {
       );
       await scenario.converge();
       expect(await scenario.get('n', scenario.node(2))).toBe('6');
+      expect(quarantine).not.toHaveBeenCalled();
     }));
 });
 
