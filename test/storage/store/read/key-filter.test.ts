@@ -119,7 +119,7 @@ describe('KeyFilter', () => {
       return pauses;
     }
     expect(await countPauses(0)).toBe(10);
-    expect(await countPauses(1)).toBe(0);
+    expect(await countPauses(2)).toBe(0);
   });
 
   it('ignores records of other tables', () => {
