@@ -1,10 +1,11 @@
 /** Requests garbage collections that V8 would start too late for a node's memory budget. */
-import { readFileSync } from 'node:fs';
+import { existsSync, openSync, readSync } from 'node:fs';
 import { getHeapSpaceStatistics } from 'node:v8';
 
 const MIB = 1024 * 1024;
 /** Twice V8's `kExternalAllocationSoftLimit`. */
 const GC_TRIGGER_BYTES = 128 * MIB;
+const STATUS_PATH = '/proc/self/status';
 const SAMPLE_INTERVAL_MS = 250;
 /** Memory keeps growing while an incremental collection runs. */
 const HEADROOM_BYTES = 32 * MIB;
@@ -39,6 +40,8 @@ export function createCollectionPolicy(
  * its heap in proportion to the live objects, whatever memory is left. Does nothing outside Linux.
  */
 export function collectNearBudget(budgetBytes: number): void {
+  if (!existsSync(STATUS_PATH)) return;
+  const anonymousBytes = openMemoryStatus();
   const shouldCollect = createCollectionPolicy(budgetBytes);
   const timer = setInterval(() => {
     if (shouldCollect(anonymousBytes(), oldGenerationBytes())) requestCollection();
@@ -46,14 +49,19 @@ export function collectNearBudget(budgetBytes: number): void {
   timer.unref();
 }
 
-/** Resident memory without mapped files, or 0 if it is unknown. */
-function anonymousBytes(): number {
-  try {
-    const status = readFileSync('/proc/self/status', 'latin1');
+/**
+ * Returns a function that reads the resident memory without mapped files, or 0 if it is unknown.
+ *
+ * It avoids `readFileSync`, which calls `fstat`. Node's `realpathSync` depends on the result of the
+ * last such call, so one during an import can resolve a symlinked module to two different paths.
+ */
+function openMemoryStatus(): () => number {
+  const fd = openSync(STATUS_PATH, 'r');
+  const buffer = Buffer.alloc(4096);
+  return () => {
+    const status = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0));
     return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0);
-  } catch {
-    return 0;
-  }
+  };
 }
 
 const oldGenerationBytes = (): number =>
