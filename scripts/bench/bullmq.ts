@@ -63,7 +63,8 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
   {
     name: 'bullmq',
     description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
-    ...onRespServers(runWorkloads),
+    // Kvrocks 2.14 cannot run BullMQ: it rejects `XADD ... MAXLEN ~`.
+    ...onRespServers(runWorkloads, ['Redis']),
   },
   {
     name: 'bullmq-retained',

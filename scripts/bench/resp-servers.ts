@@ -41,20 +41,23 @@ export const startRedis = (context: BenchContext): Promise<RespServer> =>
 export const startKvrocks = (context: BenchContext): Promise<RespServer> =>
   startProcess(context, 'kvrocks', ['--rocksdb.write_options.sync', 'yes']);
 
-/** The parts of a scenario that runs `measure` on rkv, Redis and Kvrocks. */
+const REFERENCES = {
+  Redis: { program: 'redis-server', start: startRedis },
+  Kvrocks: { program: 'kvrocks', start: startKvrocks },
+};
+
+/** The parts of a scenario that runs `measure` on rkv and on the reference servers in `names`. */
 export function onRespServers(
   measure: (server: RespServer, quick: boolean) => AsyncGenerator<Sample>,
+  names: readonly (keyof typeof REFERENCES)[] = ['Redis', 'Kvrocks'],
 ): Required<Pick<Scenario, 'requires' | 'run' | 'references'>> {
   const on = (start: typeof startRkv) =>
     async function* (context: BenchContext) {
       yield* measure(await start(context), context.quick);
     };
   return {
-    requires: ['redis-server', 'redis-cli', 'redis-benchmark', 'kvrocks'],
+    requires: ['redis-cli', 'redis-benchmark', ...names.map((name) => REFERENCES[name].program)],
     run: on(startRkv),
-    references: [
-      { name: 'Redis', run: on(startRedis) },
-      { name: 'Kvrocks', run: on(startKvrocks) },
-    ],
+    references: names.map((name) => ({ name, run: on(REFERENCES[name].start) })),
   };
 }
