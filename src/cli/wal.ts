@@ -1,6 +1,7 @@
 /** Helpers shared by the `wal` commands. */
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { readIdentity } from '../cluster/membership/data-dir.js';
 import { RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { containsWal } from '../tools/wal-verify.js';
@@ -13,7 +14,8 @@ const listDir = (dir: string): Promise<string[]> =>
 /**
  * Resolves a data directory or WAL directory to the WAL directory.
  *
- * @throws {RkvError} `USAGE` if there is no WAL, `IN_USE` if the node is running.
+ * @throws {RkvError} `USAGE` if there is no WAL, `WRONG_IDENTITY` if the data directory is from
+ *   an unsupported version, `IN_USE` if the node is running.
  */
 export async function resolveWalDir(path: string): Promise<string> {
   const dir = resolve(path);
@@ -26,7 +28,12 @@ export async function resolveWalDir(path: string): Promise<string> {
       hint: "a node's data directory or its wal subdirectory",
     });
   }
-  const holder = await lockHolder(join(isDataDir ? dir : dirname(dir), 'LOCK'));
+  const dataDir = dirname(wal);
+  await readIdentity(dataDir).catch((error) => {
+    // A damaged identity file must not prevent an inspection of the log.
+    if (error instanceof RkvError && error.code === 'WRONG_IDENTITY') throw error;
+  });
+  const holder = await lockHolder(join(dataDir, 'LOCK'));
   if (holder === null) return wal;
   throw new RkvError(
     'IN_USE',
