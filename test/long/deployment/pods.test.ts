@@ -27,7 +27,7 @@ const instruction = (name: string): string =>
 const IMAGE_ENV = Object.fromEntries(
   instruction('ENV')
     .split(/ +/)
-    .map((pair) => pair.split('=')),
+    .map((pair) => pair.split(/=(.*)/, 2)),
 );
 const [USER = ''] = instruction('USER').split(':');
 const ENTRYPOINT: string[] = JSON.parse(instruction('ENTRYPOINT'));
