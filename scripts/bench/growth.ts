@@ -26,7 +26,7 @@ async function rate(port: number, keys: number, command: Command): Promise<numbe
 
 async function* growth(server: RespServer, quick: boolean): AsyncGenerator<Sample> {
   let loaded = 0;
-  for (const keys of quick ? [1_000, 10_000] : [SMALL_KEYS, 1_000_000, 2_000_000]) {
+  for (const keys of quick ? [1_000, 10_000] : [10_000, SMALL_KEYS, 1_000_000]) {
     const ms = await timeMs(() => loadKeys(`127.0.0.1:${server.port}`, loaded, keys));
     const loadRate = (1000 * (keys - loaded)) / ms;
     if (loaded === 0) await rate(server.port, keys, 'set');
@@ -147,7 +147,7 @@ async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
 export const GROWTH_SCENARIOS: readonly Scenario[] = [
   {
     name: 'growth',
-    description: 'SET and GET with 64 clients, as data of mixed types grows to two million keys',
+    description: 'SET and GET with 64 clients, as data of mixed types grows to a million keys',
     ...onRespServers(growth),
   },
   {
