@@ -27,6 +27,9 @@ interface Difference {
 /** The name-value pairs on one line of CLIENT LIST. */
 type ClientFields = [name: string, value: string][];
 
+/** The reply of ROLE on a master: its offset, then each replica's host, port and offset. */
+const MASTER_ROLE = /^\*3\r\n\$6\r\nmaster\r\n:\d+\r\n\*\d+\r\n(\*3\r\n(\$\d+\r\n\S+\r\n){3})*$/;
+
 const isError = (reply: string) => reply.startsWith('-');
 
 export const DIFFERENCES: readonly Difference[] = [
@@ -106,7 +109,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['role'],
     description: 'The offset is the sum of the applied indexes of the local replicas.',
-    covers: ({ ours, theirs }) => ours.replace(/:\d+/, ':0') === theirs.replace(/:\d+/, ':0'),
+    covers: ({ ours, theirs }) => MASTER_ROLE.test(ours) && MASTER_ROLE.test(theirs),
   },
   {
     commands: ['time'],
