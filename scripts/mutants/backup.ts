@@ -38,6 +38,10 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     name: 'backup: it does not wait for the chunks of a long command',
     edits: [
       ...NO_DRAINING,
+      // The confirmation alone would reject the view: its read waits for the chunks, and each
+      // chunk raises the revision.
+      { file: 'src/kv/reader.ts', find: '.concat(table.chunkedIntents())', replace: '' },
+      NO_CONFIRMATION,
       { file: PART, find: '?.locks.chunkedIntents().length', replace: ' === undefined' },
     ],
     caughtBy: [scenario('waits for a long command')],

@@ -1,8 +1,9 @@
 /** Shard splits while nodes crash, lag and rejoin. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { type GroupId, groupId, nodeId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
+import { Quarantine } from '../../../src/raftstore/quarantine.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import { command } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
@@ -202,7 +203,8 @@ it(
   async () => {
     const scenario = await openWithData({ nodes: 4, replicas: 3, options: { flushAgeMs: 10_000 } });
     const [deleted, ...others] = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
-    await scenario.set(deleted as string, 'v'.repeat(20_000));
+    // Long enough to be patched, and too short to be stored in chunks.
+    await scenario.set(deleted as string, 'v'.repeat(2_000));
     await scenario.advance(11_000);
     await scenario.makeLeader(1);
     // A patch can be replayed only if the old value is still on disk.
@@ -219,12 +221,16 @@ it(
     await scenario.until('the child has left', () => replicaOn(scenario, 3, CHILD) === undefined);
     await scenario.advance(100);
     scenario.cutPower(3);
+    // A failed replay would be hidden by a repair from the leader.
+    const quarantine = vi.spyOn(Quarantine.prototype, 'add');
+    onTestFinished(() => quarantine.mockRestore());
     await scenario.start(3);
     // Write enough entries to trigger a digest comparison.
     const [key] = KEYS.filter((candidate) => keyBucket(Buffer.from(candidate)) < 128);
     for (let i = 0; i < 32; i++) await scenario.set(key as string, `of ${key}`);
     await scenario.converge();
     for (const candidate of others) expect(await scenario.get(candidate)).toBe(`of ${candidate}`);
+    expect(quarantine).not.toHaveBeenCalled();
   },
   SCENARIO_TIMEOUT_MS,
 );
