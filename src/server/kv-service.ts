@@ -84,6 +84,7 @@ interface ContentsPage {
   readonly cursor: string | null;
 }
 
+const INSPECT_ATTEMPTS = 3;
 const ELEMENTS_PER_PAGE = 100;
 const STRING_PREVIEW_BYTES = 128 * 1024;
 
@@ -216,19 +217,34 @@ export class KvService {
   }
 
   /**
-   * Returns the metadata of a key of any type, and one page of its contents. The contents are at
-   * least as recent as the revision.
+   * Returns the metadata of a key of any type, and one page of its contents. They belong to the
+   * returned revision, unless the key changes during every attempt to read it. The revision is then
+   * older than the contents, so a write that is conditional on it fails.
    *
    * @param cursor - '0' for the first page.
    * @throws {RkvError} `NOT_FOUND`.
    */
   async inspect(context: CallContext, key: Uint8Array, cursor: string) {
-    const [revision] = await this.#call<[number]>(context, 'rkv.revision', [key]);
+    const readRevision = async () =>
+      (await this.#call<[number]>(context, 'rkv.revision', [key]))[0];
+    // A batch would be atomic, but it counts as a write, and the dashboard polls.
+    for (let attempt = 1; ; attempt++) {
+      const revision = await readRevision();
+      if (revision <= 0) throw new RkvError('NOT_FOUND', 'the key does not exist');
+      const details = this.#readDetails(context, key, cursor);
+      // A concurrent write can also make a read fail, by changing the type.
+      await details.catch(() => undefined);
+      if (attempt === INSPECT_ATTEMPTS || (await readRevision()) === revision)
+        return { revision, ...(await details) };
+    }
+  }
+
+  async #readDetails(context: CallContext, key: Uint8Array, cursor: string) {
     const type = await this.#call<string>(context, 'type', [key]);
-    if (revision <= 0 || type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
+    if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
     const contents = await this.#readContents(context, key, type, cursor);
     const ttlMs = Number(await this.#call(context, 'pttl', [key]));
-    return { type, revision, ttlMs: ttlMs < 0 ? null : ttlMs, contents };
+    return { type, ttlMs: ttlMs < 0 ? null : ttlMs, contents };
   }
 
   async #readContents(
