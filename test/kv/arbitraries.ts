@@ -4,6 +4,13 @@ import { encodeExec } from '../../src/kv/commands/transaction.js';
 import { type Arg, at, command, session, type WriteStep } from './driver.js';
 
 export const KEYS = ['a', 'b', 'c', '{a}1', '{a}2', '__proto__', '\x00\xff'];
+export const SESSIONS = [
+  session('one'),
+  session('two'),
+  session('three'),
+  session('one', 'b'),
+  session('two', 'b'),
+];
 
 const key = fc.oneof(fc.constantFrom(...KEYS), fc.constantFrom('a', '{a}1'));
 const value = fc.constantFrom('', '1', 'x', 'y'.repeat(300));
@@ -65,26 +72,29 @@ export const writeCommand = fc.oneof(
 /** Two clusters of timestamps, far enough apart to cross the session window. */
 const time = fc.oneof(fc.nat(3_000), fc.integer({ min: 590_000, max: 1_300_000 }));
 
+/**
+ * By sequence number. Like a real client's, they never decrease and are the same on a retry.
+ * Otherwise a reply could depend on expired records, which each replica drops at its own pace.
+ */
+const FIRST_ATTEMPTS = [
+  0, 500, 1_500, 3_000, 590_000, 600_500, 601_500, 700_000, 850_000, 1_000_000, 1_200_000,
+  1_250_000, 1_300_000,
+];
+
+const requestId = fc
+  .record({
+    session: fc.constantFrom(...SESSIONS),
+    sequence: fc.nat(FIRST_ATTEMPTS.length - 1),
+    ackWatermark: fc.nat(6),
+  })
+  .map((id) => ({ ...id, firstAttemptAt: at(FIRST_ATTEMPTS[id.sequence]!) }));
+
 export const writeStep: fc.Arbitrary<WriteStep> = fc.record({
   time,
   writes: fc.array(
     fc.record({
       command: fc.oneof({ weight: 20, arbitrary: writeCommand }, make('flushdb')),
-      requestId: fc.option(
-        fc.record({
-          session: fc.constantFrom(
-            session('one'),
-            session('two'),
-            session('three'),
-            session('one', 'b'),
-            session('two', 'b'),
-          ),
-          sequence: fc.nat(12),
-          ackWatermark: fc.nat(6),
-          firstAttemptAt: time.map(at),
-        }),
-        { freq: 3 },
-      ),
+      requestId: fc.option(requestId, { freq: 3 }),
     }),
     { maxLength: 5 },
   ),

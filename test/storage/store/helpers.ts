@@ -1,6 +1,6 @@
 /** Shared fixtures and fault injection for store tests. */
 import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
-import { systemClock } from '../../../src/common/clock.js';
+import { type Clock, systemClock } from '../../../src/common/clock.js';
 import {
   type EpochMs,
   type GroupId,
@@ -82,13 +82,21 @@ export function recordingHooks(): RecordingHooks {
   return hooks;
 }
 
+const NEVER_MS = 1_000_000;
+
+/** Drops the flush timer, which would keep every unclosed state and its caches in memory. */
+const testClock: Clock = {
+  ...systemClock,
+  after: (ms, callback) => (ms === NEVER_MS ? { cancel() {} } : systemClock.after(ms, callback)),
+};
+
 /** Opens a node state that, by default, does not flush on a timer. */
 export async function openState(options: Partial<NodeStateOptions> = {}) {
   const store = options.store ?? (await openMemoryStore());
   const hooks = (options.hooks as RecordingHooks | undefined) ?? recordingHooks();
   const state = await openNodeState({
-    clock: systemClock,
-    flushAgeMs: 1_000_000,
+    clock: testClock,
+    flushAgeMs: NEVER_MS,
     hashSeed: 1,
     ...options,
     store,

@@ -2,7 +2,13 @@
  * A harness for shards that split and merge, each with its own log. After a crash it replays
  * unflushed entries in a valid order.
  */
-import { type GroupId, groupId, type LogIndex, type Term } from '../../../src/common/ids.js';
+import {
+  type EpochMs,
+  type GroupId,
+  groupId,
+  type LogIndex,
+  type Term,
+} from '../../../src/common/ids.js';
 import {
   canCommitMerge,
   createCommitMergeRequest,
@@ -17,15 +23,44 @@ import { createStateMachine, type ShardStateMachine } from '../../../src/kv/stat
 import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { SESSIONS } from '../../kv/arbitraries.js';
 import { evaluateStep, type WriteStep } from '../../kv/driver.js';
 import { descriptorAt, killable, openState } from './helpers.js';
 
 export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
 const INITIAL_INDEX = 10;
 /** Kept small because the tests reopen nodes often. */
-const CACHE_BYTES = 64 * 1024;
+export const CACHE_BYTES = 64 * 1024;
 
 export type Logs = Map<GroupId, EntryPayload[]>;
+
+/** Leaves out dead records and sessions, which each replica drops at its own pace. */
+function liveSession({ sessions, clusterTime }: ShardStateMachine, name: string): unknown {
+  const session = sessions.get(name);
+  if (session === undefined) return null;
+  const isLive = (firstAttemptAt: EpochMs) =>
+    !sessions.isOutsideWindow(
+      { session: name, sequence: 0, ackWatermark: 0, firstAttemptAt },
+      clusterTime,
+    );
+  const records = new Map<string, unknown>();
+  for (const [sequence, first] of [...session.stored, ...session.unsaved]) {
+    for (let record: typeof first | null = first; record !== null; record = record.next) {
+      const { bucket, firstAttemptAt, reply } = record;
+      if (isLive(firstAttemptAt)) records.set(`${sequence} ${bucket}`, { firstAttemptAt, reply });
+    }
+  }
+  const { watermark, watermarkTime } = session;
+  return records.size > 0 || isLive(watermarkTime) ? { watermark, records } : null;
+}
+
+/** What all replicas must agree on after applying the same entries. */
+export const replicatedState = (machine: ShardStateMachine): unknown => ({
+  digest: machine.state.digest(),
+  descriptor: { ...machine.state.descriptor, spans: null },
+  sessions: SESSIONS.map((name) => liveSession(machine, name)),
+  expiring: machine.state.expiringKeyCount(0),
+});
 
 /** Delays each write by the given number of event-loop iterations. */
 function lagging(store: OrderedStore, turns: () => number): OrderedStore {
@@ -139,15 +174,7 @@ export class ReshardedNode {
   }
 
   summary(): unknown {
-    return this.groups.map((group) => {
-      const { state, sessions } = this.machine(group);
-      return {
-        digest: state.digest(),
-        descriptor: { ...state.descriptor, spans: null },
-        sessions: sessions.counts,
-        expiring: state.expiringKeyCount(0),
-      };
-    });
+    return this.groups.map((group) => replicatedState(this.machine(group)));
   }
 
   private async openMachines(): Promise<void> {

@@ -24,9 +24,9 @@ import {
   refFor,
   scanAll,
 } from './helpers.js';
+import { CACHE_BYTES, FEW_SESSIONS, replicatedState } from './resharding-harness.js';
 
 const CHILD = groupId(9);
-const LIMITS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
 type OpenState = Awaited<ReturnType<typeof openState>>['state'];
 
 /** A replica and its child, driven by one list of entries; the child has a log of its own. */
@@ -49,11 +49,11 @@ class Pair {
   static async open(): Promise<Pair> {
     const store = await openMemoryStore();
     const instance = killable(store);
-    const { state } = await openState({ store: instance.store });
+    const { state } = await openState({ store: instance.store, keyCacheBytes: CACHE_BYTES });
     const records = state.create(descriptorAt(state.allocatePrefix()));
     await state.flush();
     const pair = new Pair(store, instance, state);
-    pair.parent = await createStateMachine({ state: records, sessions: LIMITS });
+    pair.parent = await createStateMachine({ state: records, sessions: FEW_SESSIONS });
     return pair;
   }
 
@@ -88,15 +88,21 @@ class Pair {
   /** Reopens the child from its stored state. */
   async openChild(): Promise<void> {
     if (!this.node.descriptors.has(CHILD)) return;
-    this.child = await createStateMachine({ state: this.node.shard(CHILD), sessions: LIMITS });
+    this.child = await createStateMachine({
+      state: this.node.shard(CHILD),
+      sessions: FEW_SESSIONS,
+    });
   }
 
   /** Crashes and restarts the node. */
   async restart(): Promise<void> {
     await this.instance.kill();
     this.instance = killable(this.store);
-    this.node = (await openState({ store: this.instance.store })).state;
-    this.parent = await createStateMachine({ state: this.node.shard(GROUP), sessions: LIMITS });
+    this.node = (await openState({ store: this.instance.store, keyCacheBytes: CACHE_BYTES })).state;
+    this.parent = await createStateMachine({
+      state: this.node.shard(GROUP),
+      sessions: FEW_SESSIONS,
+    });
     this.child = null;
     await this.openChild();
   }
@@ -106,12 +112,7 @@ class Pair {
   }
 
   summary(): unknown {
-    return this.all.map(({ state, sessions }) => ({
-      digest: state.digest(),
-      descriptor: { ...state.descriptor, spans: null },
-      sessions: sessions.counts,
-      expiring: state.expiringKeyCount(0),
-    }));
+    return this.all.map(replicatedState);
   }
 }
 
