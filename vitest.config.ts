@@ -49,6 +49,7 @@ const PROJECTS = [
       '**/node_modules/**',
     ],
     testTimeout: 120_000,
+    setupFiles: ['test/support/property-time-limit.ts'],
   },
   { name: 'smoke', include: SMOKE },
   { name: 'slow', include: SLOW },
