@@ -20,6 +20,7 @@ RUN ln -sf /opt/rkv/bin/run.js /usr/local/bin/rkv \
 # The data directory is below the mount point, which the node may not own.
 ENV UV_THREADPOOL_SIZE=8 \
   MALLOC_ARENA_MAX=2 \
+  MALLOC_MMAP_THRESHOLD_=131072 \
   NODE_OPTIONS=--max-semi-space-size=16 \
   RKV_DATA_DIR=/var/lib/rkv/data \
   RKV_LISTEN_GRPC=0.0.0.0:7410 \

@@ -31,6 +31,7 @@ if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   respawn({
     UV_THREADPOOL_SIZE: '8',
     MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2',
+    MALLOC_MMAP_THRESHOLD_: process.env.MALLOC_MMAP_THRESHOLD_ ?? '131072',
     NODE_OPTIONS: `--max-semi-space-size=16 ${process.env.NODE_OPTIONS ?? ''}`,
   });
 } else if (fastCommand !== null) {

@@ -117,6 +117,9 @@ export function childEnvironment(): Record<string, string | undefined> {
   // Without these, bin/run.js would start a second process to set them.
   env.UV_THREADPOOL_SIZE = '8';
   env.MALLOC_ARENA_MAX ??= '2';
+  // Left to itself, glibc raises this threshold once a large buffer is freed. Later ones fragment
+  // its heap, which then holds on to about 50 MB more on a busy node. See mallopt(3).
+  env.MALLOC_MMAP_THRESHOLD_ ??= '131072';
   return env;
 }
 

@@ -14,11 +14,13 @@ import { consecutivePorts } from '../../src/launcher/ports.js';
 afterEach(() => vi.unstubAllEnvs());
 
 describe('the environment of a node process', () => {
-  it('sets the thread pool size and the malloc arena limit', () => {
+  it('sets the thread pool size and the malloc options', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', undefined);
+    vi.stubEnv('MALLOC_MMAP_THRESHOLD_', undefined);
     expect(childEnvironment()).toMatchObject({
       UV_THREADPOOL_SIZE: '8',
       MALLOC_ARENA_MAX: '2',
+      MALLOC_MMAP_THRESHOLD_: '131072',
     });
   });
 
