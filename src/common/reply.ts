@@ -167,6 +167,8 @@ const isInt64 = (value: number | bigint): boolean =>
   (typeof value === 'bigint' || Number.isInteger(value)) && value >= -(2 ** 63) && value < 2 ** 63;
 
 export const MAX_REPLY_DEPTH = 128;
+/** Only a script can nest its reply at will. This leaves room for a batch and a group around it. */
+export const MAX_SCRIPT_REPLY_DEPTH = MAX_REPLY_DEPTH - 8;
 
 /**
  * Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. A reply

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
 import { groupRequest, toRequest } from '../../../src/kv/request.js';
 import { KEYS, readCommand, writeCommand } from '../arbitraries.js';
 import { command, Driver, show } from '../driver.js';
@@ -88,4 +89,13 @@ it('does not try a script again for a while once it has exceeded its budget twic
   expect(outcomes.join()).toBe('over-budget,1,over-budget,over-budget,over-budget');
   driver.time += 2000;
   expect(await spin(1)).toBe('1');
+});
+
+it('logs an entry that can be decoded if a reply is nested as deeply as possible', async () => {
+  const driver = await Driver.open();
+  const cyclic = command('eval', 'local t = {} t[1] = t return t', '1', 'k');
+  const request = group(cyclic, command('eval', 'return 1', '1', 'k'));
+  const { reply, payload } = await driver.propose(request);
+  expect(reply).toMatch(/reached lua stack limit.*, 1\]/);
+  expect(() => decodeEntry(encodeEntry(payload))).not.toThrow();
 });
