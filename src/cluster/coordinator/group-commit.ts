@@ -41,7 +41,10 @@ interface Member extends Pick<Routed, 'work' | 'requestId'> {
 }
 
 /** A request with an ID needs a key in its primary bucket, and a single result to store there. */
-export function isGroupable({ work, requestId }: Routed): boolean {
+export function isGroupable(request: Routed & { readonly mayBeApplied?: boolean }): boolean {
+  const { work, requestId, mayBeApplied } = request;
+  // A group has its own ID, under which the earlier attempt's reply would not be found.
+  if (mayBeApplied) return false;
   if (work.bytes > MAX_BYTES / 2 || work.argumentCount > MAX_ARGUMENTS / 2) return false;
   return requestId === null || (work.kind !== 'group' && !namedKeys(work).next().done);
 }

@@ -233,6 +233,31 @@ it('applies a request once if recovery commits it while the coordinator sends th
   expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
 });
 
+it('applies a request once if its retry waits for a long command next to other requests', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  let loseResponse: (() => void) | undefined;
+  const stop = intercept(scenario, 2, 4, 'prepare', (pending, write) => {
+    stop();
+    loseResponse = () => pending.done({ kind: 'outcome-unknown' });
+    write({ ...pending, done: () => undefined });
+  });
+  const attempt = scenario.send(INCR_ALL, scenario.node(1));
+  await scenario.until('it is prepared', () => hasIntents(scenario));
+  await scenario.until('it is forgotten', () => !hasIntents(scenario));
+  await deliver(scenario, 1, { ...lockOperation('long', ['b']), isLong: true });
+  scenario.node(2).running!.process.receive('request', loseResponse!);
+  // These keep the queue for one of its other keys occupied, so that there is a group to join.
+  const other = () => scenario.send(command('msetnx', 'c', '0', 'd', '0'), scenario.node(1));
+  let others = [1, 2, 3, 4].map(other);
+  await scenario.until('it replies', () => {
+    others = others.map((each) => (each.reply === undefined ? each : other()));
+    return attempt.reply !== undefined;
+  });
+  expect(await scenario.awaitReply(attempt)).toBe('2,2,2,2');
+  expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
+});
+
 it('shows an acknowledged transaction to a read that arrives before its writes', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
