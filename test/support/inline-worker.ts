@@ -9,16 +9,24 @@ import {
   type Job,
 } from '../../src/cluster/long/protocol.js';
 
-const copy = <Message extends Job | Call | Answer>(message: Message): Message =>
-  decodeMessage(encodeMessage(message));
+/** A job and its answered calls, encoded as they are between threads. */
+interface Transcript {
+  readonly job: Uint8Array;
+  readonly exchanges: { readonly call: Uint8Array; readonly answer: Uint8Array }[];
+}
 
 /**
- * Runs jobs on the calling thread, in no time. It cannot block, so a handler that needs data is run
- * again once that has arrived. It cannot stop a script that never ends.
+ * Runs jobs on the calling thread, through the same blocking calls as `worker-main.ts`.
+ *
+ * The calling thread cannot block, so a job is resumed by deterministic replay: a new runner gets
+ * the recorded answers, and is discarded at its first unanswered call. Every call, including the
+ * result, therefore comes from a runner that has had each earlier call answered in place.
+ * A script that never ends cannot be stopped.
  */
 export class InlineWorker implements CommandWorker {
   isUsable = true;
-  readonly #runner = new JobRunner({ exceedsMemory: () => false });
+  /** All jobs of the current request, because a runner remembers the keys of earlier attempts. */
+  #transcripts: Transcript[] = [];
   #onTerminated: (() => void) | null = null;
 
   run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
@@ -34,12 +42,38 @@ export class InlineWorker implements CommandWorker {
   }
 
   async #run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
-    const calls = this.#runner.run(copy(job));
-    for (let answer: Answer = null; this.isUsable; ) {
-      const next = calls.next(answer);
-      if (next.done) return true;
-      answer = copy(await serve(copy(next.value)));
+    const transcript: Transcript = { job: encodeMessage(job), exchanges: [] };
+    if (job.request !== null) this.#transcripts = [];
+    this.#transcripts.push(transcript);
+    while (this.isUsable) {
+      const call = replay(this.#transcripts);
+      if (call === null) return true;
+      const answer = encodeMessage(await serve(decodeMessage(call.slice())));
+      transcript.exchanges.push({ call, answer });
     }
     return false;
   }
+}
+
+/** Returns the first unanswered call, or null if the last job has ended. */
+function replay(transcripts: readonly Transcript[]): Uint8Array | null {
+  const recorded = transcripts.flatMap(({ exchanges }) => exchanges).values();
+  let unanswered: Uint8Array | null = null;
+  let hasDiverged = false;
+  const callNow = (call: Call): Answer => {
+    const exchange = recorded.next().value;
+    if (exchange === undefined) {
+      unanswered ??= encodeMessage(call);
+      return null;
+    }
+    hasDiverged ||= Buffer.compare(exchange.call, encodeMessage(call)) !== 0;
+    return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
+  };
+  const runner = new JobRunner({ callNow, exceedsMemory: () => false });
+  for (const { job } of transcripts) {
+    const calls = runner.run(decodeMessage(job.slice()));
+    for (let next = calls.next(); !next.done; ) next = calls.next(callNow(next.value));
+  }
+  if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
+  return unanswered;
 }
