@@ -57,37 +57,49 @@ export const auditMessage = (command: string, wasDenied: boolean): ChannelMessag
   wasDenied,
 ];
 
-/** The keys that a request with `reportsKeys` has used. It travels among the result's messages. */
-export type KeyReport = readonly [
-  kind: 'keys',
+/** The keys that a request with `reportsKeys` has used. */
+export interface KeyReport {
   /** What the request's scripts have read. Null if there are too many keys. */
-  scriptReads: readonly Uint8Array[] | null,
+  readonly scriptReads: readonly Uint8Array[] | null;
   /** Incomplete if there are too many keys. */
-  writes: readonly (readonly [key: Uint8Array, database: number])[],
+  readonly writes: readonly (readonly [key: Uint8Array, database: number])[];
   /** The new revision of the written keys. */
-  revision: number,
-];
-
-export const isChannelMessage = (message: ChannelMessage | KeyReport): message is ChannelMessage =>
-  message[0] !== 'keys';
-
-/** What a request yields. The node that received it sends the messages, and only after the commit. */
-export interface Result {
-  readonly reply: Reply;
-  /** Published messages and keyspace events. Undefined if there are none. */
-  readonly messages?: readonly (ChannelMessage | KeyReport)[] | undefined;
+  readonly revision: number;
 }
 
-/** A result as it is kept for retries. Most have no messages, and the bare reply saves an object. */
-export type RecordedResult = Reply | Result;
+/** What one request yields. The node that received it sends the messages, and only after the commit. */
+export interface SingleResult {
+  readonly reply: Reply;
+  /** Published messages and keyspace events. Undefined if there are none. */
+  readonly messages?: readonly ChannelMessage[] | undefined;
+  readonly keyReport?: KeyReport | undefined;
+}
 
-export const toRecorded = ({ reply, messages }: Result): RecordedResult =>
-  messages === undefined ? reply : { reply, messages };
+/** The results of a prefix of a group's members. If none has run, a group has a `SingleResult` with an error. */
+export interface GroupResult {
+  readonly memberResults: readonly Recorded<SingleResult>[];
+}
+
+export type Result = SingleResult | GroupResult;
+
+/** A result as it is kept for retries. Most are only a reply, and the bare reply saves an object. */
+export type Recorded<Kind extends Result> = Reply | Kind;
+export type RecordedResult = Recorded<Result>;
+
+export const isGroupResult = (result: Result): result is GroupResult => 'memberResults' in result;
+
+/** The reply to a request that is known not to be a group. */
+export const replyOf = (result: Result): Reply => (result as SingleResult).reply;
 
 export const isResult = (recorded: RecordedResult): recorded is Result =>
-  typeof recorded === 'object' && recorded !== null && 'reply' in recorded;
+  typeof recorded === 'object' &&
+  recorded !== null &&
+  ('reply' in recorded || 'memberResults' in recorded);
 
-export const fromRecorded = (recorded: RecordedResult): Result =>
+export const toRecorded = <Kind extends Result>(result: Kind): Recorded<Kind> =>
+  isGroupResult(result) || result.messages || result.keyReport ? result : result.reply;
+
+export const fromRecorded = <Kind extends Result>(recorded: Recorded<Kind>): Kind | SingleResult =>
   isResult(recorded) ? recorded : { reply: recorded };
 
 /** The reply of RKV.GET for an existing key. `expiresAt` is a Unix time in milliseconds. */
@@ -132,7 +144,7 @@ export const errorReply = (code: ErrorCode, text: string): ErrorReply => ({
   text,
 });
 
-export const isArrayReply = (reply: Reply | undefined): reply is readonly Reply[] =>
+export const isArrayReply = (reply: RecordedResult | undefined): reply is readonly Reply[] =>
   Array.isArray(reply);
 
 export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
@@ -184,7 +196,7 @@ export function replyBytes(
   if (typeof reply === 'number' || typeof reply === 'bigint') return isInt64(reply) ? 0 : Infinity;
   if (typeof reply !== 'object' || reply === null) return 0;
   if (reply instanceof Uint8Array) return reply.length;
-  if (isResult(reply)) return replyBytes([reply.reply, reply.messages ?? []], itemBytes, depth);
+  if (isResult(reply)) return resultBytes(reply, itemBytes);
   if (isArrayReply(reply)) {
     let bytes = 0;
     for (const item of reply) bytes += itemBytes + replyBytes(item, itemBytes, depth + 1);
@@ -192,6 +204,17 @@ export function replyBytes(
   }
   if (reply.kind === 'error') return reply.code.length + reply.text.length;
   return 'items' in reply ? replyBytes(reply.items, itemBytes, depth) : 0;
+}
+
+/** A result adds no depth, so a reply that is valid alone is also valid in a group. */
+function resultBytes(result: Result, itemBytes: number): number {
+  const parts = isGroupResult(result)
+    ? result.memberResults
+    : [result.reply, result.messages, result.keyReport?.scriptReads, result.keyReport?.writes];
+  let bytes = 0;
+  for (const part of parts)
+    if (part !== undefined) bytes += itemBytes + replyBytes(part, itemBytes);
+  return bytes;
 }
 
 /**

@@ -10,7 +10,7 @@ import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js'
 import type { MonoMs } from '../common/ids.js';
 import { maxKey, prefixEnd } from '../common/key-range.js';
 import type { Prng } from '../common/prng.js';
-import type { WalkReply } from '../common/reply.js';
+import { replyOf, type WalkReply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, keyBucket, keySlot } from '../common/shard/slot.js';
@@ -167,7 +167,7 @@ export class TransactionWalks {
     const position = { bucket, after: after ?? null };
     const result = await scanBuckets(state, { ...request, position }, time);
     if (result.kind !== 'reply') return result;
-    const [previous, last] = (result.reply as WalkReply)[1].slice(-2);
+    const [previous, last] = (replyOf(result) as WalkReply)[1].slice(-2);
     if (previous !== undefined && last !== undefined && keyBucket(previous) === keyBucket(last)) {
       const id = cursorId(keyBucket(last), complementHash(keyHash(last)));
       this.#resumeAfter.set(id, copyBytes(previous));

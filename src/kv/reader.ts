@@ -5,7 +5,7 @@
 
 import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
-import { replyError, type ScanReply, type WalkReply } from '../common/reply.js';
+import { replyError, replyOf, type ScanReply, type WalkReply } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import {
@@ -28,6 +28,7 @@ import {
   type ShardWork,
 } from './operation.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
+import { replied } from './routing.js';
 import { type ScanLimits, scan, toScanRange } from './scan.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
 import { RESTORING } from './txn/errors.js';
@@ -91,7 +92,7 @@ export class Reader {
     if (attempt.kind === 'loading') return attempt;
     if (source.hasPinnedKeys) this.#unpinKeys();
     if (attempt.kind !== 'ran') return attempt;
-    return { kind: 'reply', reply: attempt.result.reply, messages: attempt.result.messages };
+    return replied(attempt.result);
   }
 
   #readKeys(source: ShardSource, read: OperationOf<'read-keys'>): ReadResult | Interruption {
@@ -141,7 +142,7 @@ export class Reader {
     if (read.kind === 'scan-keys') {
       const range = toScanRange(read.database, read.options, buckets, this.#limits, time.deadline);
       return scan(state, range, time, read.includesExpired).then((result) =>
-        result.kind === 'reply' ? completed(read, result.reply as ScanReply) : result,
+        result.kind === 'reply' ? completed(read, replyOf(result) as ScanReply) : result,
       );
     }
     if (read.kind === 'count-keys')
@@ -153,7 +154,7 @@ export class Reader {
       return this.#walks
         .read(state, { ...read.options, count, database: read.database, limits }, time)
         .then((result) =>
-          result.kind === 'reply' ? completed(read, result.reply as WalkReply) : result,
+          result.kind === 'reply' ? completed(read, replyOf(result) as WalkReply) : result,
         );
     }
     const { query } = read;

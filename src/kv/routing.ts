@@ -2,7 +2,7 @@
 
 import type { ErrorCode } from '../common/errors.js';
 import type { Epoch, GroupId } from '../common/ids.js';
-import type { Result } from '../common/reply.js';
+import { isGroupResult, type Result } from '../common/reply.js';
 import type { ReadConsistency, RequestId } from '../common/request.js';
 import type { ShardWork } from './operation.js';
 
@@ -27,9 +27,18 @@ export type ForwardRequest =
     };
 
 /** A request has run. */
-export interface Replied extends Result {
-  readonly kind: 'reply';
-}
+export type Replied<Kind extends Result = Result> = Kind & { readonly kind: 'reply' };
+
+/** Names each field, because a spread is several times slower. */
+export const replied = (result: Result): Replied =>
+  isGroupResult(result)
+    ? { kind: 'reply', memberResults: result.memberResults }
+    : {
+        kind: 'reply',
+        reply: result.reply,
+        messages: result.messages,
+        keyReport: result.keyReport,
+      };
 
 /** An operation has run. See `OperationResults`. */
 export interface Completed {

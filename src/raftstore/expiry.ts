@@ -6,7 +6,7 @@
 import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
-import { type ChannelMessage, isChannelMessage } from '../common/reply.js';
+import { type ChannelMessage, isGroupResult } from '../common/reply.js';
 import { PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
 import type { ExpiredKey } from '../storage/store/types.js';
@@ -57,10 +57,8 @@ export class ExpiryScheduler {
     };
     const done = (result: ShardResult): void => {
       // Waiting for delivery bounds the number of queued messages.
-      if (result.kind === 'reply' && result.messages !== undefined) {
-        void Promise.all(result.messages.filter(isChannelMessage).map(this.#publish)).then(
-          onFinished,
-        );
+      if (result.kind === 'reply' && !isGroupResult(result) && result.messages !== undefined) {
+        void Promise.all(result.messages.map(this.#publish)).then(onFinished);
       } else onFinished();
     };
     for (const { ref } of expired) {

@@ -6,7 +6,7 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { fromByteKey } from '../../src/common/bytes.js';
-import type { WalkReply } from '../../src/common/reply.js';
+import { replyOf, type WalkReply } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import { parseWalk } from '../../src/kv/commands/keyspace.js';
 import { toRequest } from '../../src/kv/request.js';
@@ -36,7 +36,7 @@ async function page(machine: ShardStateMachine, ...args: Arg[]): Promise<Page | 
   });
   if (result.kind === 'moved') return 'moved';
   if (result.kind !== 'reply') throw new Error('no page');
-  const [next, items] = result.reply as [Page['next'], Page['items']];
+  const [next, items] = replyOf(result) as [Page['next'], Page['items']];
   return { next, items };
 }
 

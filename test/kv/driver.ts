@@ -1,7 +1,7 @@
 /** Drives a shard on the real store as its leader would, and formats replies as strings. */
 
 import type { EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import { isErrorReply, type Reply } from '../../src/common/reply.js';
+import { fromRecorded, isErrorReply, isGroupResult, type Reply } from '../../src/common/reply.js';
 import type { Command, RequestId } from '../../src/common/request.js';
 import type { Descriptor } from '../../src/common/shard/descriptor.js';
 import { keyBucket } from '../../src/common/shard/slot.js';
@@ -65,7 +65,9 @@ export const toWork = (work: Command | ShardWork): ShardWork =>
 export function outcome(result: RouteResult | ReadResult): string {
   if (result.kind === 'refused') return result.code;
   if (result.kind === 'completed') return showResult(result.result);
-  return result.kind === 'reply' ? show(result.reply) : result.kind;
+  if (result.kind !== 'reply') return result.kind;
+  if (!isGroupResult(result)) return show(result.reply);
+  return show(result.memberResults.map((own) => fromRecorded(own).reply));
 }
 
 export const bucketOf = (key: string): number => keyBucket(bytes(key));

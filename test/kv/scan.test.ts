@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../src/common/bytes.js';
 import { prefixEnd } from '../../src/common/key-range.js';
-import type { ScanReply } from '../../src/common/reply.js';
+import { replyOf, type ScanReply } from '../../src/common/reply.js';
 import { bytes, command, Driver } from './driver.js';
 
 const key = fc.oneof(
@@ -66,7 +66,7 @@ describe('scan', () => {
             const scan = command('rkv.scan', from, to, 'LIMIT', limit, ...tokens, ...after);
             const result = await driver.readRaw(scan);
             if (result.kind !== 'reply') throw new Error(result.kind);
-            const [next, items] = result.reply as ScanReply;
+            const [next, items] = replyOf(result) as ScanReply;
             expect(items.length).toBeLessThanOrEqual(limit);
             seen.push(...items.map(([name]) => asBuffer(name).toString('hex')));
             cursor = next;

@@ -16,10 +16,12 @@ import { createPrng } from '../../common/prng.js';
 import {
   type ErrorReply,
   errorReply,
-  isArrayReply,
+  fromRecorded,
   isErrorReply,
+  isGroupResult,
   type Result,
   replyBytes,
+  type SingleResult,
   toRecorded,
 } from '../../common/reply.js';
 import { LINEARIZABLE, type RequestId } from '../../common/request.js';
@@ -31,7 +33,7 @@ import type { PrepareItem } from '../../kv/operation.js';
 import { type GroupMember, namedKeys, toKeyRef } from '../../kv/request.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
-import { type Execution, joinResults, splitResults } from '../../kv/txn/execute.js';
+import type { Execution } from '../../kv/txn/execute.js';
 import { mutationBytes } from '../../kv/txn/source.js';
 import { LONG_LEASE_MS, LongAttempt } from '../long/long-attempt.js';
 import type { LongCommand, LongCommands } from '../long/long-commands.js';
@@ -435,7 +437,7 @@ export class Coordinator {
       timeoutMs: this.#stepTimeoutMs(txn.seed),
       checkHeap: (bytes) => this.#long.checkHeap(bytes),
     });
-    let own: Result;
+    let own: SingleResult;
     try {
       command.onStop = () => worker.terminate();
       const hasCompleted = await worker.run(job, attempt.serve);
@@ -461,7 +463,7 @@ export class Coordinator {
     }
     command.phase = 'committing';
     const { bytes, hasWrites } = must(attempt.output, 'the output of the handler');
-    const result = work.kind === 'group' ? joinResults([own]) : own;
+    const result = work.kind === 'group' ? { memberResults: [toRecorded(own)] } : own;
     let stored = result;
     if (job.isWrite && !hasClientId && bytes > MAX_STORED_REPLY_BYTES) {
       const placeholder = errorReply(
@@ -500,7 +502,7 @@ export class Coordinator {
   async #fail(txn: CoordinatedRequest, reply: ErrorReply, isFirstMember = false): Promise<Result> {
     const { clock } = this.#deps.routing;
     const { work, seed, leaseMs, deadline } = txn;
-    const result = isFirstMember ? joinResults([{ reply }]) : { reply };
+    const result = isFirstMember ? { memberResults: [reply] } : { reply };
     if (!mayHaveOtherTries(txn)) return result;
     while (clock.monotonic() < deadline) {
       const id = this.#newAttemptId();
@@ -581,11 +583,10 @@ export class Coordinator {
     }
     const requestId = txn.requestId ?? (txn.nodeId?.requestId as RequestId);
     const replies = [{ requestId, bucket, result }];
-    if (!memberIds?.length || !isArrayReply(result.reply)) return replies;
-    const results = splitResults(result);
+    if (!memberIds?.length || !isGroupResult(result)) return replies;
     for (const { index, requestId, bucket } of memberIds) {
-      const own = results[index];
-      if (own !== undefined) replies.push({ requestId, bucket, result: own });
+      const own = result.memberResults[index];
+      if (own !== undefined) replies.push({ requestId, bucket, result: fromRecorded(own) });
     }
     return replies;
   }
@@ -642,6 +643,7 @@ function onRefused(
     if (refusal.outcome !== 'duplicate') continue;
     const { session, sequence } = refusal.requestId;
     if (session === ownId?.session && sequence === ownId.sequence) {
+      if (isGroupResult(refusal.result)) return refusal.result;
       const { reply } = refusal.result;
       return (isErrorReply(reply) && txn.unstored?.get(reply.text)) || refusal.result;
     }

@@ -5,7 +5,7 @@
 
 import { RkvError } from '../../common/errors.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
-import { isArrayReply, type Result } from '../../common/reply.js';
+import { fromRecorded, type GroupResult, isGroupResult, type Result } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
 import type { KeyId } from '../../kv/locks/intent.js';
 import {
@@ -15,7 +15,6 @@ import {
   namedKeys,
   type Request,
 } from '../../kv/request.js';
-import { joinResults, splitResults } from '../../kv/txn/execute.js';
 import type { Routed } from '../router/types.js';
 
 /** Generous, because every call of a script counts its source. */
@@ -104,8 +103,8 @@ export class Group {
     }
     try {
       const result = await execute(groupRequest(all), memberIds);
-      if (!isArrayReply(result.reply)) for (const { resolve } of members) resolve('aborted');
-      else this.#distribute(splitResults(result));
+      if (!isGroupResult(result)) for (const { resolve } of members) resolve('aborted');
+      else this.#distribute(result);
     } catch (error) {
       const isRefused = error instanceof RkvError && error.kind === 'refused';
       for (const { resolve, reject } of members) {
@@ -116,14 +115,14 @@ export class Group {
     return this.#firstOutcome;
   }
 
-  #distribute(results: readonly Result[]): void {
+  #distribute({ memberResults }: GroupResult): void {
     let end = 0;
     for (const { work, resolve } of this.#members) {
       const start = end;
       end += membersOf(work).length;
-      const own = results.slice(start, end);
+      const own = memberResults.slice(start, end);
       if (own[0] === undefined) resolve('not-reached');
-      else resolve(work.kind === 'group' ? joinResults(own) : own[0]);
+      else resolve(work.kind === 'group' ? { memberResults: own } : fromRecorded(own[0]));
     }
   }
 }

@@ -9,13 +9,13 @@ import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { NameMap } from '../../common/map-key.js';
-import { ITEM_OVERHEAD_BYTES, isArrayReply } from '../../common/reply.js';
+import { ITEM_OVERHEAD_BYTES, isGroupResult } from '../../common/reply.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import { type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
-import { type Execution, execute, failedExecution, splitResults } from '../../kv/txn/execute.js';
+import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
 import {
   type Absence,
   type ChannelId,
@@ -129,8 +129,8 @@ export class RemoteSource implements TxnSource {
     if (this.#isRevisionStale || this.now !== now) return null;
     if (this.#missedBytes === 0) return execution;
     const { result } = execution;
-    const isPrefix = acceptsPrefix && request.kind === 'group' && isArrayReply(result.reply);
-    return isPrefix && splitResults(result).length > 0 ? execution : null;
+    const isPrefix = acceptsPrefix && isGroupResult(result);
+    return isPrefix && result.memberResults.length > 0 ? execution : null;
   }
 
   addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): RemoteKey {

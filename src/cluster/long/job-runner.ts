@@ -7,10 +7,11 @@ import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
   replyBytes,
+  type SingleResult,
   toRecorded,
 } from '../../common/reply.js';
 import { runToEnd } from '../../common/steps.js';
-import { writeReply } from '../../kv/entry/reply.js';
+import { writeResult } from '../../kv/entry/reply.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT, toKeyId } from '../../kv/locks/intent.js';
 import { declaredKeys, type GroupMember } from '../../kv/request.js';
 import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
@@ -59,8 +60,7 @@ export class JobRunner {
     const { result } = execution;
     const [mutations = []] = execution.writes;
     const out = new ByteWriter();
-    writeReply(out, result.reply);
-    writeReply(out, result.messages ?? []);
+    writeResult(out, result as SingleResult);
     const encoded = out.buffer.subarray(0, out.offset);
     const bytes = replyBytes(toRecorded(result));
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;

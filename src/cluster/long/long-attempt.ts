@@ -9,9 +9,9 @@ import { ByteReader } from '../../common/byte-codec.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
-import type { ChannelMessage, ErrorReply, Result } from '../../common/reply.js';
+import type { ErrorReply, SingleResult } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { readReplyInSteps } from '../../kv/entry/reply.js';
+import { readResultInSteps } from '../../kv/entry/reply.js';
 import { encodeWrites, type KeyIdRange } from '../../kv/locks/intent.js';
 import type { KeySnapshot, LockItem, ReadItem, ReadItemResult } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
@@ -129,15 +129,9 @@ export class LongAttempt {
   }
 
   /** Decodes `output` in time slices. */
-  decodeResult(): Promise<Result> {
+  decodeResult(): Promise<SingleResult> {
     const reader = new ByteReader(must(this.output, 'the output of the handler').encoded);
-    return this.#deps.scheduler.runSteps(
-      (function* () {
-        const reply = yield* readReplyInSteps(reader);
-        const messages = (yield* readReplyInSteps(reader)) as readonly ChannelMessage[];
-        return { reply, messages: messages.length === 0 ? undefined : messages };
-      })(),
-    );
+    return this.#deps.scheduler.runSteps(readResultInSteps(reader));
   }
 
   readonly #onFailure = (thrown: unknown): undefined => {

@@ -38,7 +38,7 @@ export type Call =
   | { readonly kind: 'count-receivers'; readonly channel: ChannelId }
   /** The keys that are known in advance have been locked. */
   | { readonly kind: 'start' }
-  /** The handler has completed. `encoded` has the reply and then the messages, as by `writeReply`. */
+  /** The handler has completed. `encoded` is written by `writeResult`. */
   | {
       readonly kind: 'result';
       readonly encoded: Uint8Array;

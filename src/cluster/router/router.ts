@@ -13,11 +13,14 @@ import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
 import {
   type ChannelMessage,
+  fromRecorded,
   isArrayReply,
-  isChannelMessage,
   isErrorReply,
+  isGroupResult,
+  isResult,
   type Reply,
   type Result,
+  type SingleResult,
 } from '../../common/reply.js';
 import { Semaphore } from '../../common/semaphore.js';
 import { contains } from '../../common/shard/descriptor.js';
@@ -35,12 +38,12 @@ import type { KeyspacePlan } from '../../kv/commands/spec.js';
 import {
   type CommandRequest,
   type GroupMember,
+  type GroupRequest,
   namedKeys,
   type Request,
 } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
 import { CommandError } from '../../kv/txn/errors.js';
-import { splitResults } from '../../kv/txn/execute.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import { MAX_KEYS } from '../coordinator/read-phase.js';
 import { Resolver } from '../coordinator/resolver.js';
@@ -126,26 +129,17 @@ export class ShardRouter implements Router {
   }
 
   #finish(routed: Routed, result: Result | RkvError, done: Done): void {
-    const { work: request, onAudit } = routed;
     if (result instanceof RkvError) done(result);
-    else if (request.kind === 'group' && isArrayReply(result.reply)) {
-      const results = splitResults(result);
-      if (result.messages === undefined) done(results.map(({ reply }) => reply));
-      else {
-        const replies = results.map(({ reply, messages = [] }, i) =>
-          this.#publishCommitted(
-            request.members[i] as Request,
-            reply,
-            takeKeyReport(routed, messages, i),
-            onAudit,
-          ),
-        );
-        void Promise.all(replies).then(done);
-      }
-    } else if (result.messages === undefined) done(result.reply);
+    else if (!isGroupResult(result)) {
+      if (result.messages === undefined && result.keyReport === undefined) done(result.reply);
+      else void this.#publishCommitted(routed, routed.work, 0, result).then(done);
+    } else if (!result.memberResults.some(isResult)) done(result.memberResults as readonly Reply[]);
     else {
-      const messages = takeKeyReport(routed, result.messages, 0);
-      void this.#publishCommitted(request, result.reply, messages, onAudit).then(done);
+      const { members } = routed.work as GroupRequest;
+      const replies = result.memberResults.map((own, i) =>
+        this.#publishCommitted(routed, members[i] as Request, i, fromRecorded(own)),
+      );
+      void Promise.all(replies).then(done);
     }
   }
 
@@ -168,7 +162,11 @@ export class ShardRouter implements Router {
     const { isScan, merge } = plan;
     const work = { ...command, buckets };
     scatterGather(this.#context, { ...routed, work }, isScan ? this.#scans : null, (all) =>
-      done(all instanceof RkvError ? all : merge((all as Replied[]).map(({ reply }) => reply))),
+      done(
+        all instanceof RkvError
+          ? all
+          : merge((all as Replied<SingleResult>[]).map(({ reply }) => reply)),
+      ),
     );
   }
 
@@ -181,13 +179,14 @@ export class ShardRouter implements Router {
     }
   }
 
-  /** Returns the reply. For a batch, fills in the result of each PUBLISH. */
+  /** Passes on the key report and messages, and returns the reply. For a batch, fills in the result of each PUBLISH. */
   async #publishCommitted(
+    { onAudit, onKeyReport }: Routed,
     request: Request,
-    reply: Reply,
-    messages: readonly ChannelMessage[],
-    onAudit: Routed['onAudit'],
+    indexInGroup: number,
+    { reply, messages = [], keyReport }: SingleResult,
   ): Promise<Reply> {
+    if (keyReport !== undefined) onKeyReport?.(keyReport, indexInGroup);
     const counts = await Promise.all(
       messages.map((message) => {
         const [, , payload, wasDenied] = message;
@@ -219,16 +218,6 @@ const withKeyReports = ({ work, ...routed }: Routed): Routed => ({
       ? { ...work, members: work.members.map(withKeyReport) }
       : withKeyReport(work),
 });
-
-/** Passes on the key report, if any, and returns the messages to publish. */
-function takeKeyReport(
-  { onKeyReport }: Routed,
-  messages: NonNullable<Result['messages']>,
-  member: number,
-): ChannelMessage[] {
-  for (const message of messages) if (!isChannelMessage(message)) onKeyReport?.(message, member);
-  return messages.filter(isChannelMessage);
-}
 
 const isTooLargeToForward = ({ argumentCount, bytes }: Request): boolean =>
   argumentCount > MAX_KEYS || bytes > MAX_REQUEST_BYTES;

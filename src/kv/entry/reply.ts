@@ -11,14 +11,18 @@ import {
   errorReply,
   fixedDoubleReply,
   isArrayReply,
+  isGroupResult,
   isResult,
+  type KeyReport,
   MAX_REPLY_DEPTH,
   mapReply,
   NULL_ARRAY,
   OK,
   pairsReply,
+  type Recorded,
   type RecordedResult,
   type Reply,
+  type SingleResult,
   setReply,
   type TaggedReply,
 } from '../../common/reply.js';
@@ -47,7 +51,8 @@ const TAG = {
   pairs: 15,
   'nested-map': 16,
   fixedDouble: 17,
-  result: 20,
+  result: 21,
+  group: 22,
 } as const;
 
 export function writeReply(out: ByteWriter, reply: RecordedResult): void {
@@ -56,13 +61,34 @@ export function writeReply(out: ByteWriter, reply: RecordedResult): void {
   else if (reply instanceof Uint8Array) {
     out.byte(TAG.bulk);
     out.bytes(reply);
-  } else if (isResult(reply)) {
-    out.byte(TAG.result);
-    writeItems(out, [reply.reply, reply.messages ?? []]);
   } else if (isArrayReply(reply)) {
     out.byte(TAG.array);
     writeItems(out, reply);
-  } else writeTagged(out, reply);
+  } else if (!isResult(reply)) writeTagged(out, reply);
+  else if (isGroupResult(reply)) {
+    out.byte(TAG.group);
+    writeItems(out, reply.memberResults);
+  } else {
+    out.byte(TAG.result);
+    writeResult(out, reply);
+  }
+}
+
+/** Writes a result without a tag. */
+export function writeResult(out: ByteWriter, { reply, messages, keyReport }: SingleResult): void {
+  writeReply(out, reply);
+  writeReply(out, messages ?? null);
+  writeReply(out, keyReport ? [keyReport.scriptReads, keyReport.writes, keyReport.revision] : null);
+}
+
+/** Builds a result from the three values that `writeResult` writes. */
+function toResult(reply: Reply, messages: Reply, report: Reply): SingleResult {
+  const [scriptReads, writes, revision] = (report ?? []) as readonly Reply[];
+  return {
+    reply,
+    messages: (messages as readonly ChannelMessage[] | null) ?? undefined,
+    keyReport: report === null ? undefined : ({ scriptReads, writes, revision } as KeyReport),
+  };
 }
 
 function writeScalar(out: ByteWriter, reply: string | boolean | number | bigint): void {
@@ -80,7 +106,7 @@ function writeScalar(out: ByteWriter, reply: string | boolean | number | bigint)
   }
 }
 
-function writeItems(out: ByteWriter, items: readonly Reply[]): void {
+function writeItems(out: ByteWriter, items: readonly RecordedResult[]): void {
   out.varint(items.length);
   for (const item of items) writeReply(out, item);
 }
@@ -117,10 +143,14 @@ const readItems = (reader: ByteReader, depth: number): Reply[] =>
  * @param tag - The first byte, if the caller has already read it.
  */
 export function readRecorded(reader: ByteReader, tag = reader.byte()): RecordedResult {
-  if (tag !== TAG.result) return readReply(reader, 0, tag);
-  const [reply, messages] = readItems(reader, -1) as unknown as [Reply, ChannelMessage[]];
-  return messages.length === 0 ? { reply } : { reply, messages };
+  if (tag !== TAG.group) return readSingle(reader, tag);
+  return { memberResults: reader.list(() => readSingle(reader, reader.byte())) };
 }
+
+const readSingle = (reader: ByteReader, tag: number): Recorded<SingleResult> =>
+  tag === TAG.result
+    ? toResult(readReply(reader), readReply(reader), readReply(reader))
+    : readReply(reader, 0, tag);
 
 export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): Reply {
   if (depth > MAX_REPLY_DEPTH) throw new MalformedRecord('reply nested too deep');
@@ -177,7 +207,7 @@ const AGGREGATE_KINDS = new Map(
 );
 
 /** Like `readReply`, for a trusted reply of any size. */
-export function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): Steps<Reply> {
+function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): Steps<Reply> {
   const tag = reader.byte();
   const kind = AGGREGATE_KINDS.get(tag);
   if (kind === undefined) return readReply(reader, 0, tag);
@@ -188,6 +218,12 @@ export function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): S
     if (++counted.items % ITEMS_PER_STEP === 0) yield;
   }
   return kind === 'array' ? items : { kind, items };
+}
+
+/** Reverses `writeResult`, for a trusted result of any size. */
+export function* readResultInSteps(reader: ByteReader): Steps<SingleResult> {
+  const read = () => readReplyInSteps(reader);
+  return toResult(yield* read(), yield* read(), yield* read());
 }
 
 const writer = new ByteWriter();

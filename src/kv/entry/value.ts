@@ -3,7 +3,7 @@
  * bigints and non-finite numbers. Strings are latin1, and undefined fields are omitted. An object's field
  * names are written once per message, so a list of objects is about as small as a list of tuples.
  *
- * An object with a `reply` field is taken for a request's `Result`, and keeps only its reply and messages.
+ * An object with a `reply` or `memberResults` field is taken for a `Result`, and loses any other fields.
  */
 import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { isResult, type RecordedResult } from '../../common/reply.js';

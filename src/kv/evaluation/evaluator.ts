@@ -44,7 +44,7 @@ import {
   isBlindWrite,
   type Request,
 } from '../request.js';
-import type { Completed, RouteResult } from '../routing.js';
+import { type Completed, type RouteResult, replied } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
@@ -116,7 +116,6 @@ const withoutBatch = (outcome: Outcome): Evaluated => ({
   bytes: 0,
 });
 const refused = (code: ErrorCode): Evaluated => withoutBatch({ kind: 'refused', code });
-const replied = ({ reply, messages }: Result): Outcome => ({ kind: 'reply', reply, messages });
 const FLUSHED: Result = { reply: OK };
 
 /** Omits `KeyWrite.previous` from an oversized batch, so that it does not count against the limit. */

@@ -9,8 +9,8 @@ import {
   type ChannelMessage,
   NULL_ARRAY,
   type Reply,
-  type Result,
   replyBytes,
+  type SingleResult,
   toRecorded,
 } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
@@ -99,7 +99,7 @@ export class BufferedTxn implements Txn, KeyOwner {
    * @returns A result whose reply is an error if the command failed or exceeded a limit.
    * @throws Whatever the source throws, and `OVER_BUDGET`.
    */
-  run(request: GroupMember): Result {
+  run(request: GroupMember): SingleResult {
     this.scriptIdentity = request.scriptIdentity;
     if (request.reportsKeys) this.#reporter = new KeyReporter();
     try {
@@ -110,7 +110,7 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.checkSize(bytes);
       this.mutations = this.#collectMutations();
       const report = this.#reporter?.finish(request.isWrite ? this.mutations : [], this.source);
-      return report ? { reply, messages: [...(result.messages ?? []), report] } : result;
+      return report ? { ...result, keyReport: report } : result;
     } catch (error) {
       if (error instanceof CommandError || error instanceof TxnAbortedError)
         return { reply: error.reply };

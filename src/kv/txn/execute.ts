@@ -2,7 +2,14 @@
 
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
-import { errorReply, type Reply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
+import {
+  errorReply,
+  type Recorded,
+  type Result,
+  replyBytes,
+  type SingleResult,
+  toRecorded,
+} from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import { toKeyId } from '../locks/intent.js';
@@ -37,7 +44,6 @@ const NO_WRITES: Execution['writes'] = [];
 /**
  * @param seed - Must be the same for every attempt, so that a rerun reads what was loaded.
  * @param shouldEnd - Called after each member of a group. True ends the group before that member.
- * @returns For a group, a result to pass to `splitResults`.
  * @throws Whatever the source throws, and `OVER_BUDGET` if the request or a group's first member is long.
  */
 export function execute(
@@ -68,21 +74,21 @@ function executeGroup(
   shouldEnd?: () => boolean,
 ): Execution {
   const overlay = new GroupOverlay(source);
-  const results: Result[] = [];
+  const results: Recorded<SingleResult>[] = [];
   let bytes = 0;
   let steps = 0;
   for (const member of members) {
     const txn = new BufferedTxn(overlay, seed + results.length, budget);
-    let result: Result;
+    let result: Recorded<SingleResult>;
     try {
-      result = txn.run(member);
+      result = toRecorded(txn.run(member));
     } catch (thrown) {
       // A long member leaves the group.
       if (thrown === OVER_BUDGET && results.length > 0) break;
       throw thrown;
     }
     if (shouldEnd?.()) break;
-    bytes += replyBytes(toRecorded(result));
+    bytes += replyBytes(result);
     for (const mutation of txn.mutations) bytes += mutationBytes(mutation);
     if (bytes > MAX_GROUP_OUTPUT_BYTES && results.length > 0) break;
     results.push(result);
@@ -90,31 +96,7 @@ function executeGroup(
     steps += txn.steps;
     if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
   }
-  return { kind: 'ran', result: joinResults(results), writes: overlay.writes };
-}
-
-/** The members' replies, and if there are any messages, how many each has. */
-type GroupReply = readonly [replies: readonly Reply[], messageCounts: readonly number[]];
-
-/** Combines the results of a group's members into one, which can be sent and stored like any other. */
-export function joinResults(results: readonly Result[]): Result {
-  const replies = results.map(({ reply }) => reply);
-  if (results.every(({ messages }) => messages === undefined)) return { reply: [replies, []] };
-  return {
-    reply: [replies, results.map(({ messages }) => messages?.length ?? 0)],
-    messages: results.flatMap(({ messages }) => messages ?? []),
-  };
-}
-
-/** Reverses `joinResults`. */
-export function splitResults({ reply, messages }: Result): Result[] {
-  const [replies, counts] = reply as GroupReply;
-  let end = 0;
-  return replies.map((own, i) => {
-    const start = end;
-    end += counts[i] ?? 0;
-    return { reply: own, messages: end > start ? messages?.slice(start, end) : undefined };
-  });
+  return { kind: 'ran', result: { memberResults: results }, writes: overlay.writes };
 }
 
 /** A key that an earlier member has written. */

@@ -23,7 +23,7 @@ export class KeyReporter {
     const writes = mutations
       .filter(({ ref }) => this.#fits(ref.key, 3))
       .map(({ ref }) => [bulk(ref.key), ref.database] as const);
-    return ['keys', reads, writes, writes.length === 0 ? 0 : source.revision];
+    return { scriptReads: reads, writes, revision: writes.length === 0 ? 0 : source.revision };
   }
 
   #fits(key: string, items: number): boolean {

@@ -18,7 +18,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
-import { unwrapReply } from '../../common/reply.js';
+import { replyOf, unwrapReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { keyBucket } from '../../common/shard/slot.js';
@@ -205,7 +205,8 @@ async function localRead(
     deadline: undefined,
   });
   if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has moved to another shard');
-  return result.reply instanceof Uint8Array ? result.reply : null;
+  const reply = replyOf(result);
+  return reply instanceof Uint8Array ? reply : null;
 }
 
 const shardAt = (metadata: ClusterMetadata, bucket: number) =>

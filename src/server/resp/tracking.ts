@@ -216,7 +216,8 @@ export class Tracking implements KeyChangeListener {
   onReplied(command: TrackedCommand): void {
     const { tracker, request, report } = command;
     const steps = this.#complete(command);
-    const keys = request.argumentCount + (report?.[1]?.length ?? 0) + (report?.[2].length ?? 0);
+    const keys =
+      request.argumentCount + (report?.scriptReads?.length ?? 0) + (report?.writes.length ?? 0);
     if (tracker.backlog === null && keys <= ITEMS_PER_STEP) {
       runToEnd(steps);
       return;
@@ -263,7 +264,7 @@ export class Tracking implements KeyChangeListener {
 
   *#complete(command: TrackedCommand): Steps {
     const { tracker, request, report } = command;
-    const [, scriptReads = [], writes = [], revision = 0] = report ?? [];
+    const { scriptReads = [], writes = [], revision = 0 } = report ?? {};
     const written = yield* mapInSteps(writes, ([name, database]) => {
       const key = toByteKey(name);
       this.#writers.set(changeId([key, database, revision]), tracker.id);

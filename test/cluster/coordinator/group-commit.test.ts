@@ -4,7 +4,6 @@ import { RkvError } from '../../../src/common/errors.js';
 import { epochMs, type MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE, type RequestId } from '../../../src/common/request.js';
 import { commandRequest, groupRequest, type Request } from '../../../src/kv/request.js';
-import { joinResults } from '../../../src/kv/txn/execute.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 
 const INCR = commandRequest(command('incr', 'a'));
@@ -21,7 +20,7 @@ it('gives each member its own reply and messages', async () => {
   const group = new Group(routed(INCR));
   const member = group.add(routed(INCR));
   const messages = [['channel', Buffer.from('__keyspace@0__:a'), Buffer.from('incrby')]] as const;
-  const leader = await group.run(async () => joinResults([{ reply: 1 }, { reply: 2, messages }]));
+  const leader = await group.run(async () => ({ memberResults: [1, { reply: 2, messages }] }));
   expect(leader).toEqual({ reply: 1 });
   expect(await member).toEqual({ reply: 2, messages });
 });
@@ -30,8 +29,8 @@ it('tells the members beyond the committed prefix that they have not run', async
   const group = new Group(routed(INCR));
   const pipeline = group.add(routed(groupRequest([INCR, INCR])));
   const last = group.add(routed(INCR));
-  await group.run(async () => joinResults([{ reply: 1 }, { reply: 2 }]));
-  expect(await pipeline).toEqual(joinResults([{ reply: 2 }]));
+  await group.run(async () => ({ memberResults: [1, 2] }));
+  expect(await pipeline).toEqual({ memberResults: [2] });
   expect(await last).toBe('not-reached');
 });
 

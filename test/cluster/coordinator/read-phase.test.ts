@@ -9,6 +9,7 @@ import type { LocalShard, Routing } from '../../../src/cluster/router/types.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { groupId, type MonoMs, revision } from '../../../src/common/ids.js';
+import { replyOf } from '../../../src/common/reply.js';
 import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
 import { toKeyId } from '../../../src/kv/locks/intent.js';
 import type { OperationOf, ReadItemResult } from '../../../src/kv/operation.js';
@@ -67,7 +68,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     deadline: Infinity as MonoMs,
     locking: null,
   }).run();
-  return { reply: show(result.reply), mutations: writes.flat(), ...fetched };
+  return { reply: show(replyOf(result)), mutations: writes.flat(), ...fetched };
 }
 
 /** Locks the written keys, and has the shard repeat the coordinator's edits. */

@@ -109,6 +109,16 @@ describe('forward codec', () => {
   it('round-trips responses', () => {
     const responses: RouteResult[] = [
       { kind: 'reply', reply: Buffer.from('v') },
+      {
+        kind: 'reply',
+        memberResults: [
+          [1],
+          {
+            reply: 2,
+            keyReport: { scriptReads: null, writes: [[Buffer.from('k'), 3]], revision: 4 },
+          },
+        ],
+      },
       { kind: 'reply', reply: 1, messages: [['shard', Buffer.from('c'), Buffer.from('m')]] },
       { kind: 'completed', result: { logTime: 1, grant: null } },
       { kind: 'refused', code: 'OVERLOADED' },

@@ -9,7 +9,7 @@ import { Messenger, methodId } from '../../../src/cluster/peers/messenger.js';
 import type { Clock } from '../../../src/common/clock.js';
 import { type EpochMs, groupId, nodeId } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import type { Reply } from '../../../src/common/reply.js';
+import { type Reply, replyOf } from '../../../src/common/reply.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import type { StepRunner } from '../../../src/common/steps.js';
 import { commandRequest } from '../../../src/kv/request.js';
@@ -115,7 +115,7 @@ it("sends a function's library to a node once, and again if the node has lost it
   for (let i = 0; i < 4; i++) {
     if (i === 2) peer = start();
     forward(nodeId(1), { ...WRITE, work: { ...call, library } }, 1000, (result) =>
-      log.push(result.kind === 'reply' ? result.reply : result.kind),
+      log.push(result.kind === 'reply' ? replyOf(result) : result.kind),
     );
   }
   expect(log).toEqual([

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { replyOf } from '../../../src/common/reply.js';
 import { type Arg, bytes, command, Driver } from '../driver.js';
 import { MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 
@@ -113,7 +114,7 @@ describe('commands behind the typed APIs', () => {
     const page = async (...args: Arg[]): Promise<string> => {
       const result = await driver.readRaw(command('rkv.scan', ...args));
       if (result.kind !== 'reply') return result.kind;
-      const [next, items] = plain(result.reply) as [string | null, string[][]];
+      const [next, items] = plain(replyOf(result)) as [string | null, string[][]];
       return `${items.map(([key, value]) => `${key}=${value}`).join(' ')} > ${next ?? 'end'}`;
     };
     await driver.write('mset', 'a', 1, 'b', 2, 'ba', 3, 'c', 4, 'ÿ', 5, 'ÿÿ', 6);

@@ -11,8 +11,6 @@ import { KEYS, readCommand, writeCommand } from '../arbitraries.js';
 import { command, Driver, show } from '../driver.js';
 
 const group = (...commands: Command[]) => groupRequest(commands.map(toRequest));
-/** The formatted result of a group without messages. */
-const replies = (...each: string[]): string => `[[${each.join(', ')}], []]`;
 
 it('gives the same replies, revisions and stored data as separate requests', async () => {
   const revisions = fc.constantFrom(...KEYS).map((key) => command('rkv.get', key));
@@ -33,7 +31,7 @@ it('gives the same replies, revisions and stored data as separate requests', asy
           await commit();
         }
         const { reply, payload, commit } = await leader.propose(group(first, ...others));
-        expect(reply).toBe(show([expected, []]));
+        expect(reply).toBe(show(expected));
         await Promise.all([commit(), follower.apply(payload)]);
       }
       for (const { state } of [leader, follower]) expect(state.digest()).toBe(model.state.digest());
@@ -50,7 +48,7 @@ it('commits a prefix if it grows too large, and repeats that reply for a retry',
   const request = group(command('incr', 'n'), copy('a'), copy('b'), command('incr', 'n'));
   const requestId = driver.nextRequestId();
   for (const _ of ['first try', 'retry'])
-    expect(await driver.send(request, requestId)).toBe(replies('1', '1'));
+    expect(await driver.send(request, requestId)).toBe('[1, 1]');
   expect([await driver.read('exists', 'a', 'b'), await driver.read('get', 'n')]).toEqual([
     '1',
     '1',
@@ -61,7 +59,7 @@ it('ends before a member that exceeds its budget', async () => {
   const driver = await Driver.open();
   const runaway = command('eval', 'redis.call("incr", "n") while true do end', 0);
   const reply = await driver.send(group(command('incr', 'n'), runaway));
-  expect(reply).toBe('[[1], []]');
+  expect(reply).toBe('[1]');
   expect(await driver.send(group(runaway, command('incr', 'n')))).toBe('over-budget');
   expect(await driver.read('get', 'n')).toBe('1');
 });

@@ -3,7 +3,7 @@
 import { assert, must } from '../../../src/common/assert.js';
 import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
-import { isArrayReply, type Reply, type Result } from '../../../src/common/reply.js';
+import { isArrayReply, type Reply, type SingleResult } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { fitsArity } from '../../../src/kv/commands/spec.js';
@@ -137,7 +137,7 @@ export class MemoryKeyspace implements TxnSource {
   }
 
   /** For a group, returns the members' replies as the router does. */
-  resultOf(request: Command | Request): Result {
+  resultOf(request: Command | Request): SingleResult {
     if ('kind' in request && request.kind === 'group') {
       const results = request.members.map((member) => this.resultOf(member));
       return {

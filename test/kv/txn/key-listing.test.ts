@@ -7,7 +7,7 @@ import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { commandRequest, groupRequest, toRequest } from '../../../src/kv/request.js';
 import { SHORT_BUDGET } from '../../../src/kv/txn/budget.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import { execute, splitResults } from '../../../src/kv/txn/execute.js';
+import { execute } from '../../../src/kv/txn/execute.js';
 import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 
 const exec = (keyspace: MemoryKeyspace, ...commands: Command[]) =>
@@ -153,5 +153,5 @@ it('ends a group before a member that lists keys after a write', () => {
   const count = encodeExec({ watched: [], commands: [command('dbsize')] }, 0);
   const group = groupRequest([count, command('set', 'b', 'v'), count].map(toRequest));
   const { result } = execute(filled(['a']), group, 0, SHORT_BUDGET);
-  expect(splitResults(result).map(({ reply }) => plain(reply))).toEqual([[1], 'OK']);
+  expect(result).toEqual({ memberResults: [[1], 'OK'] });
 });

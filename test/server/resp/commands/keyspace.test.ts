@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../../src/cluster/router/types.js';
 import { RkvError } from '../../../../src/common/errors.js';
+import { replyOf } from '../../../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../../../src/common/shard/slot.js';
 import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { cacheCursor } from '../../../../src/server/resp/commands/keyspace.js';
@@ -21,7 +22,7 @@ afterEach(async () => {
 const routerOver = (driver: Driver): Router => ({
   execute({ work }, done) {
     void driver.readRaw(work).then((result) => {
-      done(result.kind === 'reply' ? result.reply : new RkvError('INTERNAL', result.kind));
+      done(result.kind === 'reply' ? replyOf(result) : new RkvError('INTERNAL', result.kind));
     });
   },
 });
