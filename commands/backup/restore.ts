@@ -24,9 +24,9 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
     abort: Flags.boolean({ description: 'Discard an unfinished restore and the keys it loaded' }),
     'bump-revision': Flags.integer({
       min: 0,
-      default: 1e12,
+      default: 0,
       helpValue: 'N',
-      description: 'Skip this many revisions, so that those issued after the backup are not reused',
+      description: 'Start revisions this far above the current Unix time in microseconds',
     }),
   };
 

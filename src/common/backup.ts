@@ -55,3 +55,21 @@ export interface RestoreState {
 
 export const isUnfinished = ({ phase }: RestoreState): boolean =>
   phase !== 'finished' && phase !== 'aborted';
+
+/** Keeps a revision below 2^52, the limit of a restore, until the year 2112. */
+const REVISIONS_PER_MS = 1000;
+const GAP_WITHOUT_CLOCK = 1e12;
+
+/**
+ * Returns the revision from which a cluster continues after it has gone back to an earlier state: the
+ * Unix time in microseconds. The lost history cannot have reached that revision, even if it began with
+ * another restore, provided that the clocks were right and it averaged under a million writes a second.
+ *
+ * @param known - The highest revision of the surviving state. If it is ahead of the clock, then the
+ *   clock says nothing about the lost history, and a fixed gap is left instead.
+ * @param nowMs - Unix time in milliseconds.
+ */
+export function revisionAfterRollback(known: number, nowMs: number): number {
+  const fromClock = Math.floor(nowMs) * REVISIONS_PER_MS;
+  return fromClock > known ? fromClock : known + GAP_WITHOUT_CLOCK;
+}

@@ -148,6 +148,7 @@ it('restores all types, TTLs, scripts and functions when it is rerun after a cra
   const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
   expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 3);
 
+  const startedAt = Date.now();
   await interruptRestore('all');
   kill(target.nodes[0]!.pid!);
   await sandbox.rkv(['cluster', 'down', '--name', target.name]);
@@ -166,7 +167,12 @@ it('restores all types, TTLs, scripts and functions when it is rerun after a cra
   expect(await to.pexpiretime('bitmap')).toBe(await from.pexpiretime('bitmap'));
   expect(await to.evalsha(String(sha), 0)).toBe(42);
   for (const name of libraries) expect(await to.fcall(name, 0)).toBe(name);
-  expect(((await to.call('rkv.get', 'string')) as number[])[1]).toBeGreaterThan(revision);
+  const [, restored = 0] = (await to.call('rkv.get', 'string')) as number[];
+  expect(restored).toBeGreaterThan(Math.max(revision, 1000 * startedAt));
+  // A revision of this size survives a Lua number.
+  const replace = `local revision = redis.call('rkv.get', KEYS[1])[2]
+    return redis.call('rkv.set', KEYS[1], 'v', 'IFREV', revision)[1]`;
+  expect(await to.eval(replace, 1, 'string')).toBe(1);
   await from.del('list', 'long');
 });
 

@@ -1,6 +1,6 @@
 import type { BackupClient } from '../../client/backup.js';
 import { retryFor } from '../../common/abort.js';
-import type { BackupManifest } from '../../common/backup.js';
+import { type BackupManifest, revisionAfterRollback } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { decodeChunkHeader } from '../../rpc/codec/backup-chunk.js';
 import { BackupReader, BackupWriter } from './file.js';
@@ -121,7 +121,7 @@ async function loadChunks(
 /**
  * Restores a verified backup into an empty cluster, or resumes an unfinished restore of it.
  *
- * @param options - `bumpRevision` is added to the backup's revision.
+ * @param options - `bumpRevision` is added to the result of `revisionAfterRollback`.
  * @throws {RkvError} `CONFLICT` if the cluster has keys or is restoring another backup.
  */
 export function restoreBackup(
@@ -133,7 +133,7 @@ export function restoreBackup(
     if (manifest.id !== verified.manifest.id) throw reader.invalid('it changed while being read');
     const request = {
       backupId: manifest.id,
-      revision: manifest.revision + bumpRevision,
+      revision: revisionAfterRollback(manifest.revision, Date.now()) + bumpRevision,
       wallOffsetMs: manifest.wallOffsetMs,
     };
     const { id, isLoaded } = await retry(timeoutMs, () => cluster.startRestore(request));

@@ -16,7 +16,7 @@ vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 const KEYS = ['b', 'c', 'd', 'a'];
 const INCR_ALL = buildExec(KEYS.map((key) => command('incr', key)));
 const TIMEOUT_MS = 18_000;
-const RESTORE = { backupId: 'ab', revision: 1000, wallOffsetMs: 0 };
+const RESTORE = { backupId: 'ab', revision: 2 ** 52, wallOffsetMs: 0 };
 
 /** Node 2 leads shard 1, and node 3 the others. */
 async function open(): Promise<Scenario> {

@@ -1,13 +1,13 @@
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { BackupClient } from '../../../src/client/backup.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
 
-const OPTIONS = { timeoutMs: 10_000, bumpRevision: 5 };
+const OPTIONS = { timeoutMs: 10_000, bumpRevision: 0 };
 const manifest = {
   id: 'ab',
   clusterName: 'c',
@@ -32,7 +32,7 @@ const fakeCluster = (chunks = 2) => ({
     index < chunks ? encodeChunk({ bucket: 0, sequence: index, keys: [] }) : null,
   ),
   release: vi.fn(async () => undefined),
-  startRestore: vi.fn(async () => ({ id: 1, isLoaded: false })),
+  startRestore: vi.fn<BackupClient['startRestore']>(async () => ({ id: 1, isLoaded: false })),
   restoreChunk: vi.fn<BackupClient['restoreChunk']>(),
   finishRestore: vi.fn(),
   abortRestore: vi.fn(),
@@ -87,7 +87,40 @@ it('retries a chunk before loading the next, and reads only a little ahead', asy
     .mockRejectedValueOnce(new RkvError('NO_LEADER', 'failover'));
   await restoreBackup(cluster, backup, { ...OPTIONS, onProgress });
   expect(loaded).toBe(100);
-  expect(cluster.startRestore).toHaveBeenCalledWith(expect.objectContaining({ revision: 12 }));
+});
+
+describe('the revision after a restore', () => {
+  const NOW = Date.UTC(2030, 0);
+
+  async function restore(revision: number, nowMs: number, bumpRevision = 0): Promise<number> {
+    const cluster = fakeCluster();
+    const opened = { ...(await cluster.open()), manifest: { ...manifest, revision } };
+    await rm(path, { force: true });
+    const backup = await createBackup({ ...cluster, open: async () => opened }, path, OPTIONS);
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(nowMs);
+    await restoreBackup(cluster, backup, { ...OPTIONS, bumpRevision }).finally(() =>
+      clock.mockRestore(),
+    );
+    return cluster.startRestore.mock.lastCall![0].revision;
+  }
+
+  it('exceeds those of all earlier clusters, whichever backup is restored', async () => {
+    const backups = [50, 60];
+    let issued = 1000;
+    // Also an older file, the same file twice, and backups of restored clusters.
+    for (const [second, choice] of [1, 0, 0, 2, 0, 5, 3].entries()) {
+      const start = await restore(backups[choice]!, NOW + 1000 * second);
+      expect(start).toBeGreaterThan(issued);
+      backups.push(start + 10);
+      issued = start + 999_999;
+    }
+  });
+
+  it('leaves a gap after a backup that is ahead of the clock', async () => {
+    const ahead = await restore(7, NOW, 5e9);
+    expect(ahead).toBe((await restore(7, NOW)) + 5e9);
+    expect(await restore(ahead, NOW)).toBe(ahead + 1e12);
+  });
 });
 
 it('does not finish if the file is damaged after it was verified', async () => {
