@@ -87,8 +87,11 @@ export function injectFailure(
     case 'stopped': {
       const process = node.running?.process;
       // Pause after the triggering event has finished.
-      timeline.after(0, null, 'stop', () => process?.pause());
-      return () => process?.resume();
+      const stop = timeline.after(0, null, 'stop', () => process?.pause());
+      return () => {
+        stop.run = null;
+        process?.resume();
+      };
     }
   }
 }
