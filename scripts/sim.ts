@@ -3,8 +3,8 @@
  *
  * - `--seed N` replays one seed and prints its full trace.
  * - `--seeds N` runs N seeds in parallel, starting at `--from` in steps of `--every`.
- * - `--focus transactions` runs the short seeds that have only transactions. `--from` counts from
- *   the first of them.
+ * - `--focus transactions` and `--focus swarm` run the short seeds of that kind. `--from` counts
+ *   from the first of them.
  * - `--seconds N` starts no further seeds after N seconds.
  * - `--pick N` prints the N seeds with the best coverage per CPU time.
  *
@@ -22,7 +22,7 @@ import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from './sim/report.js';
 import { runSeeds, type WorkerResult } from './sim/workers.js';
 
 const USAGE =
-  'npm run sim -- [--focus transactions] [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
+  'npm run sim -- [--focus transactions|swarm] [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
 const flags = parseOptions(USAGE, {
   focus: { type: 'string' },
   seeds: { type: 'string' },
@@ -43,8 +43,9 @@ function integerFlag(
   return text === undefined ? undefined : parseInteger(USAGE, name, text, min);
 }
 
-if (flags.focus !== undefined && flags.focus !== 'transactions')
-  exitWithUsage(USAGE, `--focus must be 'transactions', not '${flags.focus}'.`);
+const focus = (['transactions', 'swarm'] as const).find((kind) => kind === flags.focus);
+if (focus !== flags.focus)
+  exitWithUsage(USAGE, `--focus must be 'transactions' or 'swarm', not '${flags.focus}'.`);
 const replaySeed = integerFlag('seed');
 const seedCount = integerFlag('seeds', 1) ?? 200;
 const firstSeed = integerFlag('from') ?? 1;
@@ -62,12 +63,8 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
 }
 
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
-  const first = firstSeed + (flags.focus === undefined ? 0 : simulator.FIRST_TRANSACTION_SEED);
-  const report = new Report(
-    first < simulator.FIRST_TRANSACTION_SEED
-      ? simulator.REQUIRED_COVERAGE
-      : simulator.TRANSACTION_COVERAGE,
-  );
+  const first = firstSeed + simulator.FIRST_SEED[focus ?? 'ordinary'];
+  const report = new Report(simulator.REQUIRED_COVERAGE[simulator.seedKind(first)]);
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds: Array.from({ length: seedCount }, (_, i) => first + i * step),

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import type { JsonTestResults } from 'vitest/node';
-import { FIRST_TRANSACTION_SEED } from '../../test/sim/plan.js';
+import { FIRST_SEED } from '../../test/sim/plan.js';
 import { bundleSimulator } from '../sim/bundle.js';
 import { runSeeds } from '../sim/workers.js';
 import {
@@ -27,7 +27,7 @@ const PASSED: Verdict = { outcome: 'passed', detail: '' };
 
 export function describeDetector(detector: Detector): string {
   if ('seeds' in detector)
-    return `${detector.seeds} ${detector.focus === undefined ? '' : 'transaction '}seeds: ${detector.invariant ?? 'any invariant'}`;
+    return `${detector.seeds} seeds (${detector.focus ?? 'ordinary'}): ${detector.invariant ?? 'any invariant'}`;
   if ('script' in detector) return `${RAFT_SCRIPTS}/${detector.script}`;
   return `${detector.file} > ${detector.test}`;
 }
@@ -89,7 +89,7 @@ async function runSimulator(
   { seeds, focus, invariant }: SimulatorDetector,
 ): Promise<Verdict> {
   const bundlePath = await bundleSimulator(tree);
-  const first = 1 + (focus === undefined ? 0 : FIRST_TRANSACTION_SEED);
+  const first = 1 + FIRST_SEED[focus ?? 'ordinary'];
   const failures: string[] = [];
   try {
     const crash = await runSeeds(bundlePath, {

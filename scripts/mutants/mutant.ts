@@ -15,8 +15,8 @@ interface ScriptDetector {
 export interface SimulatorDetector {
   /** Runs the seeds from 1 up to this number. */
   readonly seeds: number;
-  /** Counts from the first of the seeds that have only transactions. */
-  readonly focus?: 'transactions';
+  /** Counts from the first of the short seeds of this kind. */
+  readonly focus?: 'transactions' | 'swarm';
   /** The invariant that one of the seeds must violate. Defaults to any invariant. */
   readonly invariant?: string;
 }

@@ -31,6 +31,8 @@ export class Cluster {
   readonly plan: Plan;
   readonly network: Network;
   readonly nodes: readonly SimNode[];
+  /** The nodes that clients connect to. */
+  readonly entryNodes: readonly SimNode[];
   readonly clients: readonly Client[];
   readonly placements = new PlacementOverrides(() => this.nodes);
   readonly steps = new StepInterceptors();
@@ -82,6 +84,7 @@ export class Cluster {
           onBug: (node, error) => this.fail('no unexpected node exits', describe(node, error)),
         }),
     );
+    this.entryNodes = plan.swarm?.has('one entry node') ? [this.rng.pick(this.nodes)] : this.nodes;
     this.clients = Array.from(
       { length: plan.clients },
       (_, at) =>
@@ -90,12 +93,13 @@ export class Cluster {
           timeline,
           coverage,
           network: this.network,
-          nodes: this.nodes,
+          nodes: this.entryNodes,
           rng: this.rng.fork(),
           thinkMs: plan.thinkMs,
           maxBatch: plan.maxBatch,
           idle: plan.idle,
           focus: plan.focus,
+          swarm: plan.swarm,
           leases: plan.options.leaseReads === true,
           onDone: (outcome) => this.guard(() => deps.onOutcome(outcome)),
         }),

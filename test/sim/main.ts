@@ -6,8 +6,8 @@ import { realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { type Result, runSeed } from './run.js';
 
-export { FIRST_TRANSACTION_SEED } from './plan.js';
-export { REQUIRED_COVERAGE, TRANSACTION_COVERAGE } from './required-coverage.js';
+export { FIRST_SEED, seedKind } from './plan.js';
+export { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** The first unhandled rejection, which would have crashed a real node. */
 let unhandled: unknown = null;

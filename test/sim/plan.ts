@@ -6,12 +6,41 @@ import { defaultOptions, type Options } from '../../src/config/options.js';
 import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
 import { Rng } from './world/rng.js';
 
-/** Seeds from here on are short, and run only transactions. */
-export const FIRST_TRANSACTION_SEED = 1_000_000_000;
+/** Where the seeds of each kind start. Transaction and swarm seeds are short. */
+export const FIRST_SEED = { ordinary: 0, transactions: 1_000_000_000, swarm: 2_000_000_000 };
+export type SeedKind = keyof typeof FIRST_SEED;
+
+export function seedKind(seed: number): SeedKind {
+  if (seed >= FIRST_SEED.swarm) return 'swarm';
+  return seed >= FIRST_SEED.transactions ? 'transactions' : 'ordinary';
+}
+
+/** How many swarm seeds in a thousand have each feature. */
+const FEATURE_RATES = {
+  bank: 200,
+  transactions: 200,
+  rewrites: 200,
+  renames: 150,
+  scripts: 300,
+  'long scripts': 300,
+  'long reads': 300,
+  'expiring keys': 300,
+  queues: 400,
+  'blocking pops': 600,
+  'ordered pipelines': 200,
+  watcher: 200,
+  'request IDs': 500,
+  'one entry node': 600,
+  'two hot keys': 500,
+  'tiny limits': 200,
+  nemesis: 400,
+};
+export type Feature = keyof typeof FEATURE_RATES;
+export const FEATURES = Object.keys(FEATURE_RATES) as Feature[];
 
 /** The area that a seed's faults and workload are biased toward. */
 export type Focus =
-  /** That of all seeds from `FIRST_TRANSACTION_SEED` on. */
+  /** That of all transaction and swarm seeds. */
   'commits' | 'reads' | 'clocks' | 'snapshots' | 'triggers' | 'hashes' | 'transactions' | 'moves';
 const FOCUS_AREAS = [
   'reads',
@@ -26,6 +55,8 @@ const FOCUSES = [...FOCUS_AREAS, null, null, null, null, null, null] as const;
 
 export interface Plan {
   readonly focus: Focus | null;
+  /** The features of a swarm seed, or null for another kind. */
+  readonly swarm: ReadonlySet<Feature> | null;
   readonly nodes: number;
   readonly replicas: number;
   readonly clients: number;
@@ -82,6 +113,7 @@ export function randomPlan(rng: Rng): Plan {
   const maxAppendBytes = rng.pick([4 * KIB, 16 * KIB, 256 * KIB]);
   return {
     focus,
+    swarm: null,
     nodes,
     replicas: nodes === 5 && rng.below(2) === 0 && focus !== 'moves' ? 5 : 3,
     clients: 8,
@@ -174,13 +206,51 @@ function transactionPlan(seed: number, rng: Rng): Plan {
   };
 }
 
+/** A random subset of features, on a cluster that is cheap to simulate. */
+function swarmPlan(rng: Rng): Plan {
+  const plan = randomPlan(rng);
+  const swarm = new Set(FEATURES.filter((feature) => rng.permille(FEATURE_RATES[feature])));
+  return {
+    ...plan,
+    focus: 'commits',
+    swarm,
+    nodes: swarm.has('nemesis') ? rng.pick([3, 3, 4]) : 3,
+    replicas: 3,
+    clients: rng.pick([3, 4, 6]),
+    victim: 0,
+    maxBatch: rng.pick([1, 1, 2]),
+    thinkMs: rng.pick([5, 20, 80]),
+    idle: null,
+    faultPhase: { from: 250, to: 12_000 },
+    // Faults may stall one seed throughout. The required coverage rules that out for a batch.
+    minActivity: { operations: 1, faults: 0, kinds: 0 },
+    spreadLeaders: rng.below(2) === 0,
+    pageBytes: randomPageBytes(rng),
+    limits: swarm.has('tiny limits')
+      ? tinyLimits(rng, [
+          [300, 1_500],
+          [1_500, 5_000],
+        ])
+      : [],
+    options: {
+      ...plan.options,
+      shards: rng.pick([2, 2, 3]),
+      tickMs: 100,
+      heartbeatMs: 200,
+      // Lets a script become long without taking much real time.
+      shortCommandSteps: 20_000,
+    },
+  };
+}
+
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected. Leaders start together in those seeds and in another quarter. Another eighth has
  * tiny limits.
  */
 export function planForSeed(seed: number, rng: Rng): Plan {
-  if (seed >= FIRST_TRANSACTION_SEED) return transactionPlan(seed, rng);
+  if (seedKind(seed) === 'swarm') return swarmPlan(rng);
+  if (seedKind(seed) === 'transactions') return transactionPlan(seed, rng);
   const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
   if (seed % 8 === 4) return { ...plan, limits: tinyLimits(rng, [[1_500, 5_000], [5_000]]) };
   if (seed % 4 === 3) return { ...plan, options: { ...plan.options, ...SHORT_WATCH_HISTORY } };

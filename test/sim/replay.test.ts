@@ -1,9 +1,12 @@
 /** Determinism: a seed produces an identical trace in every process. */
 import { execFile } from 'node:child_process';
+import { rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { describe, expect, it } from 'vitest';
-import { FIRST_TRANSACTION_SEED } from './plan.js';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { bundleSimulator } from '../../scripts/sim/bundle.js';
+import { runSeeds } from '../../scripts/sim/workers.js';
+import { FIRST_SEED } from './plan.js';
 
 const run = promisify(execFile);
 const script = fileURLToPath(new URL('../../scripts/sim.ts', import.meta.url));
@@ -28,11 +31,29 @@ describe('a seed', () => {
   }, 170_000);
 
   it('produces the same trace in two processes, with long commands', async () => {
-    const seed = FIRST_TRANSACTION_SEED + 1;
+    const seed = FIRST_SEED.transactions + 1;
     const [first, second] = await Promise.all([runTrace(seed), runTrace(seed)]);
     expect(first).toMatch(/^seed \d+: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
   }, 170_000);
+
+  it('produces the same swarm trace whichever seeds the process has run before', async () => {
+    const bundlePath = await bundleSimulator();
+    onTestFinished(() => rm(bundlePath));
+    const hashes = async (seeds: readonly number[]): Promise<Map<number, string>> => {
+      const bySeed = new Map<number, string>();
+      await runSeeds(bundlePath, {
+        seeds,
+        workers: 1,
+        onResult: ({ seed, hash }) => bySeed.set(seed, hash),
+      });
+      return bySeed;
+    };
+    const seeds = [1, 2, 3, 4].map((n) => FIRST_SEED.swarm + n);
+    const forward = await hashes(seeds);
+    expect(forward.size).toBe(seeds.length);
+    expect(await hashes(seeds.toReversed())).toEqual(forward);
+  });
 });
 
 describe('npm run sim', () => {

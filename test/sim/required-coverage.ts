@@ -3,10 +3,12 @@
  * snapshot step, recovery path and outcome. A counter at zero marks behavior that no seed reached.
  */
 
+import { BUGGIFY_COVERAGE } from './faults/buggify.js';
 import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
 import { RECOVERY_STEPS, STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
 import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
+import { FEATURES, type SeedKind } from './plan.js';
 
 const MESSAGES = [
   'pre-vote',
@@ -146,8 +148,7 @@ const TRANSACTION_OPERATIONS = [
   'read of several rewrites',
 ];
 
-/** For the seeds from `FIRST_TRANSACTION_SEED` on. */
-export const TRANSACTION_COVERAGE: readonly string[] = [
+const TRANSACTION_COVERAGE: readonly string[] = [
   ...COMMIT_FAULTS.map(({ kind }) => `fault: ${kind}`),
   ...INVARIANTS.filter((name) => name !== 'expiry').map((name) => `checked: ${name}`),
   ...RECOVERY_STEPS.map((step) => `at ${step}`),
@@ -173,7 +174,20 @@ export const TRANSACTION_COVERAGE: readonly string[] = [
   'watch: put',
 ];
 
-export const REQUIRED_COVERAGE: readonly string[] = [
+const SWARM_COVERAGE: readonly string[] = [
+  ...FEATURES.map((feature) => `feature: ${feature}`),
+  ...BUGGIFY_COVERAGE,
+  ...[...INVARIANTS, 'delivered once'].map((name) => `checked: ${name}`),
+  ...['LPOP', 'LMPOP', 'BLPOP'].map((name) => `delivered by: ${name}`),
+  'client: sessionless write with unknown outcome',
+  'pipeline: group',
+  'transaction: committed in chunks',
+  'applied: split',
+  'applied: merge',
+  'recovery: restart',
+];
+
+const ORDINARY_COVERAGE: readonly string[] = [
   ...ALL_FAULTS.map(({ kind }) => `fault: ${kind}`),
   ...INVARIANTS.map((name) => `checked: ${name}`),
   'fault: process killed',
@@ -280,3 +294,9 @@ export const REQUIRED_COVERAGE: readonly string[] = [
   'watch: WATCH_LAGGED',
   'watch: WATCH_TOKEN_EXPIRED',
 ];
+
+export const REQUIRED_COVERAGE: Record<SeedKind, readonly string[]> = {
+  ordinary: ORDINARY_COVERAGE,
+  transactions: TRANSACTION_COVERAGE,
+  swarm: SWARM_COVERAGE,
+};

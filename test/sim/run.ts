@@ -4,6 +4,7 @@
  */
 import type { BucketRange } from '../../src/common/shard/descriptor.js';
 import { Cluster } from './cluster.js';
+import { buggify } from './faults/buggify.js';
 import { trackClockLag } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';
 import { Nemesis } from './faults/nemesis.js';
@@ -15,6 +16,7 @@ import { AtomicReads } from './invariants/atomic-reads.js';
 import { assertBalanced, BALANCE_TIMEOUT_MS, findImbalance } from './invariants/balance.js';
 import { CleanStores, GC_TIMEOUT_MS } from './invariants/clean-stores.js';
 import { ConnectionOrder } from './invariants/connection-order.js';
+import { Deliveries } from './invariants/deliveries.js';
 import { ElectionSafety } from './invariants/election-safety.js';
 import { EqualDigests } from './invariants/equal-digests.js';
 import { ExpectedErrors } from './invariants/expected-errors.js';
@@ -37,11 +39,12 @@ import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
 import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
-import { planForSeed } from './plan.js';
+import { type Feature, planForSeed } from './plan.js';
 import { type Backup, BackupWorkload, stringOf } from './workload/backups.js';
 import type { Outcome } from './workload/client.js';
 import { latin1 } from './workload/operation.js';
 import { ORDERED_KEYS, PipelineWorkload } from './workload/pipelines.js';
+import { QueueWorkload } from './workload/queues.js';
 import { WatchWorkload } from './workload/watchers.js';
 import { Rng } from './world/rng.js';
 
@@ -62,6 +65,8 @@ export interface Result {
 
 /** A run that has not reached its minimum activity by this time fails. */
 const MAX_FAULT_PHASE_MS = 150_000;
+/** The faults of a swarm seed end early after this many events, which bounds its CPU time. */
+const SWARM_EVENTS = 4_000;
 const LAST_EVENTS = 60;
 const POLL_MS = 250;
 /** Minimum time the balancer runs without load. */
@@ -79,6 +84,7 @@ export class Run {
   readonly longCommands = new LongCommands();
   readonly rewrites = new Rewrites();
   readonly connectionOrder = new ConnectionOrder();
+  readonly deliveries = new Deliveries();
   readonly watches = new Watches();
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
@@ -95,6 +101,7 @@ export class Run {
   readonly nemesis: Nemesis;
   readonly watchers: WatchWorkload;
   readonly pipelines: PipelineWorkload;
+  readonly queues: QueueWorkload;
   readonly seed: number;
   operations = 0;
 
@@ -122,6 +129,7 @@ export class Run {
       this.rewrites,
       this.longCommands,
       this.connectionOrder,
+      this.deliveries,
       this.watches,
       this.cleanStores,
       this.expectedErrors,
@@ -151,6 +159,12 @@ export class Run {
       this.connectionOrder,
       new Rng(seed + 2).fork(),
     );
+    this.queues = new QueueWorkload(
+      this.cluster,
+      this.pipelines,
+      this.deliveries,
+      new Rng(seed + 4).fork(),
+    );
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -177,9 +191,11 @@ export class Run {
 
   async runFaultPhase(): Promise<void> {
     const { cluster, nemesis } = this;
+    const { swarm } = cluster.plan;
     cluster.start();
-    this.watchers.start();
-    this.pipelines.start();
+    if (swarm?.has('watcher') ?? true) this.watchers.start();
+    if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
+    if (swarm?.has('queues')) this.queues.start();
     trackClockLag(cluster);
     await cluster.run(cluster.plan.faultPhase.from);
     nemesis.start();
@@ -188,10 +204,20 @@ export class Run {
     if (diskLostAt !== null) {
       cluster.timeline.at(diskLostAt, null, 'a disk is lost', () => replaceDisk(cluster, victim));
     }
+    if (swarm !== null) return this.#runSwarm(swarm);
     await cluster.run(cluster.plan.faultPhase.to);
     // Extend the phase if heavy faults left too little activity.
     const enough = (): boolean => this.#activityShortfall() === null;
     await cluster.run(MAX_FAULT_PHASE_MS, enough);
+  }
+
+  async #runSwarm(features: ReadonlySet<Feature>): Promise<void> {
+    const { cluster } = this;
+    cluster.timeline.log(`features: ${[...features].join(', ')}`);
+    for (const feature of features) cluster.coverage.hitKind('feature', feature);
+    const stop = buggify(cluster, cluster.rng.fork());
+    await cluster.run(cluster.plan.faultPhase.to, () => cluster.trace.events >= SWARM_EVENTS);
+    stop();
   }
 
   #activityShortfall(): string | null {
@@ -209,6 +235,7 @@ export class Run {
     nemesis.heal();
     this.watchers.isHealing = true;
     this.pipelines.stop();
+    this.queues.stop();
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
@@ -227,6 +254,7 @@ export class Run {
       const ranges = this.#ranges();
       for (const client of cluster.clients) client.finish(ranges);
       this.pipelines.read();
+      this.queues.finish();
       return false;
     };
     await cluster.run(deadline, converged);
@@ -311,7 +339,7 @@ export class Run {
   #convergenceProblem(): string | null {
     const { cluster } = this;
     const survivors = this.#survivors();
-    const busy = cluster.clients.filter((client) => client.busy).length;
+    const busy = cluster.clients.filter((client) => client.busy).length + this.queues.busyCount;
     return (
       convergenceProblem(cluster.groups, survivors, busy, cluster.merged) ??
       this.nemesis.operator.convergenceProblem() ??
@@ -326,6 +354,7 @@ export class Run {
       this.expiry.check(cluster.clocksLeadMs, cluster.clocksLagMs);
       this.transactions.check();
       this.rewrites.check();
+      this.deliveries.check();
       this.slots.assertCovers(this.#ranges());
     });
     const shortfall = this.#activityShortfall();

@@ -1,6 +1,6 @@
 /**
  * Runs the regression seeds, the fixed seeds, and seeds derived from the commit hash, so that every
- * commit explores new schedules. The short transaction seeds get about a quarter of the time.
+ * commit explores new schedules. The short seeds get about a third of the time.
  */
 import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
 import { runSeeds } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import { FIRST_TRANSACTION_SEED } from './plan.js';
+import { FIRST_SEED, seedKind } from './plan.js';
 import { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** Seeds that once found a bug. Add every new one. */
@@ -31,8 +31,8 @@ const REGRESSION_SEEDS = [
 ];
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
-/** Two transaction seeds take about a third as long as another seed. */
-const TRANSACTION_SEEDS_PER_SEED = 2;
+/** How many transaction seeds, and how many swarm seeds, follow each other seed. */
+const SHORT_SEEDS_PER_SEED = 2;
 /** A slow machine stops after this time, but always runs at least `MIN_SEEDS` ordinary seeds. */
 const BUDGET_MS = 115_000;
 const MIN_SEEDS = 12;
@@ -51,18 +51,21 @@ function commitSeeds(): number[] {
 
 /**
  * Regression seeds first, then one commit seed for every three fixed seeds. Each is followed by
- * transaction seeds, which also depend on the commit.
+ * transaction and swarm seeds, which also depend on the commit.
  */
 function orderedSeeds(): number[] {
   const perCommit = commitSeeds();
-  let next = FIRST_TRANSACTION_SEED + (perCommit[0] ?? 1);
+  let next = perCommit[0] ?? 1;
   const step = Math.floor(FIXED_SEEDS.length / COMMIT_SEED_COUNT);
   const mixed = FIXED_SEEDS.flatMap((seed, at) =>
     at % step === 0 ? [seed, ...perCommit.splice(0, 1)] : [seed],
   );
   return [...new Set([...REGRESSION_SEEDS, ...mixed, ...perCommit])].flatMap((seed) => [
     seed,
-    ...Array.from({ length: TRANSACTION_SEEDS_PER_SEED }, () => next++),
+    ...Array.from({ length: SHORT_SEEDS_PER_SEED }, () => next++).flatMap((n) => [
+      FIRST_SEED.transactions + n,
+      FIRST_SEED.swarm + n,
+    ]),
   ]);
 }
 
@@ -78,14 +81,14 @@ describe('the simulator', () => {
     const seeds = orderedSeeds();
     const failed: string[] = [];
     let ordinarySeeds = 0;
-    const report = new Report(REQUIRED_COVERAGE);
+    const report = new Report(REQUIRED_COVERAGE.ordinary);
     const crash = await runSeeds(file, {
       seeds,
       workers: availableParallelism(),
       shouldStop: () => ordinarySeeds >= MIN_SEEDS && performance.now() - startedAt > BUDGET_MS,
       onResult(result) {
         report.add(result);
-        if (result.seed < FIRST_TRANSACTION_SEED) ordinarySeeds++;
+        if (seedKind(result.seed) === 'ordinary') ordinarySeeds++;
         if (result.violation !== null) failed.push(formatFailure(result));
       },
     });

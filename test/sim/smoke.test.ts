@@ -5,14 +5,14 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure } from '../../scripts/sim/report.js';
 import { runSeeds, type WorkerResult } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import { FIRST_TRANSACTION_SEED } from './plan.js';
+import { FIRST_SEED } from './plan.js';
 
-it('violates no invariant in the first few fixed seeds and transaction seeds', async () => {
+it('violates no invariant in the first few seeds of each kind', async () => {
   const bundlePath = await bundleSimulator();
   onTestFinished(() => rm(bundlePath));
   const seeds = [
     ...FIXED_SEEDS.slice(0, 3),
-    ...[1, 2, 3, 4].map((n) => FIRST_TRANSACTION_SEED + n),
+    ...[1, 2, 3, 4].flatMap((n) => [FIRST_SEED.transactions + n, FIRST_SEED.swarm + n]),
   ];
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {

@@ -28,6 +28,12 @@ export class InlineWorker implements CommandWorker {
   /** All jobs of the current request, because a runner remembers the keys of earlier attempts. */
   #transcripts: Transcript[] = [];
   #onTerminated: (() => void) | null = null;
+  readonly #compute: () => Promise<void> | null;
+
+  /** @param compute - Lets time pass before a call, or returns null. */
+  constructor(compute: () => Promise<void> | null = () => null) {
+    this.#compute = compute;
+  }
 
   run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
     return new Promise((resolve, reject) => {
@@ -48,6 +54,9 @@ export class InlineWorker implements CommandWorker {
     while (this.isUsable) {
       const call = replay(this.#transcripts);
       if (call === null) return true;
+      const computing = this.#compute();
+      if (computing !== null) await computing;
+      if (!this.isUsable) break;
       const answer = encodeMessage(await serve(decodeMessage(call.slice())));
       transcript.exchanges.push({ call, answer });
     }

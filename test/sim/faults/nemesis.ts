@@ -71,8 +71,9 @@ export class Nemesis {
   constructor(cluster: Cluster, rng: Rng, context: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
     this.#rng = rng;
-    const { focus } = cluster.plan;
-    this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
+    const { focus, swarm } = cluster.plan;
+    if (swarm !== null) this.#faults = swarm.has('nemesis') ? rng.subset(COMMIT_FAULTS, 200) : [];
+    else this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
     this.#meanMs = focus === 'commits' ? rng.between(80, 200) : rng.between(500, 2_500);
     this.operator = new Operator(cluster, rng.fork());
     this.#context = { ...context, operator: this.operator };
@@ -88,7 +89,7 @@ export class Nemesis {
   }
 
   start(): void {
-    this.#scheduleNext();
+    if (this.#faults.length > 0) this.#scheduleNext();
   }
 
   #scheduleNext(): void {

@@ -3,6 +3,7 @@
  * run the real node code. Also acts as the process supervisor.
  */
 
+import { sleep } from '../../../src/common/clock.js';
 import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors.js';
 import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
@@ -70,6 +71,8 @@ export class SimNode {
   rebuildsStore = false;
   /** Main-thread time that the node reports for each write it leads. It delays nothing. */
   cpuMsPerWrite: number;
+  /** Returns the simulated time that a worker computes before its next call. */
+  workerDelayMs = (): number => 0;
   readonly labels: Record<string, string> = {};
   #dataDir: SimDataDir;
   #boots = 0;
@@ -282,7 +285,11 @@ export class SimNode {
       // A process that died during this event must not take the store lock.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
       ...(this.rebuildsStore ? { lockDamagedStore: async () => damagedStore } : {}),
-      startCommandWorker: () => new InlineWorker(),
+      startCommandWorker: () =>
+        new InlineWorker(() => {
+          const ms = this.workerDelayMs();
+          return ms === 0 ? null : sleep(process, ms);
+        }),
       planMemory: (options) => ({
         ...planMemory(options, undefined),
         keyCache: this.deps.keyCacheBytes,

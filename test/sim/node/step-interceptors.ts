@@ -40,6 +40,8 @@ function stepName(work: ShardWork, { stateMachine }: Replica): StepName {
 /** Passes the steps that reach any leader through the interceptors of the active faults. */
 export class StepInterceptors {
   readonly active = new Set<Interceptor>();
+  /** If set, takes every write that reaches a leader and that no interceptor has taken. */
+  tamper: ((node: SimNode, pending: PendingWrite, write: Step['write']) => void) | null = null;
 
   /** Covers the replicas that are opened from now on. */
   install(node: SimNode, { replicas }: RaftStore): void {
@@ -59,7 +61,8 @@ export class StepInterceptors {
         const step = { name: stepName(work, replica), id, node, replica, pending, write };
         for (const intercept of this.active) if (intercept(step)) return;
       }
-      write(pending);
+      if (this.tamper !== null && replica.isLeader) this.tamper(node, pending, write);
+      else write(pending);
     };
   }
 }

@@ -20,7 +20,7 @@ import type { Plan } from '../plan.js';
 import type { Rng } from '../world/rng.js';
 import type { SimEvent, Timeline } from '../world/timeline.js';
 import { leadersForKey } from './leaders.js';
-import { finalOperations, mixForFocus } from './mixes.js';
+import { finalOperations, mixForFocus, swarmMix } from './mixes.js';
 import type { Operation } from './operation.js';
 import { type Mix, Workload } from './workload.js';
 
@@ -37,6 +37,7 @@ export interface ClientDeps {
   readonly maxBatch: number;
   readonly idle: Plan['idle'];
   readonly focus: Plan['focus'];
+  readonly swarm: Plan['swarm'];
   /** Whether lease reads are enabled. */
   readonly leases: boolean;
   readonly onDone: (outcome: Outcome) => void;
@@ -99,9 +100,12 @@ export class Client {
     this.id = deps.id;
     this.#deps = deps;
     this.#workload = new Workload(deps.id, deps.rng.fork(), deps.focus);
-    this.#mix = mixForFocus(deps.focus, this.#workload.readOnly);
+    this.#mix = deps.swarm
+      ? swarmMix(deps.swarm)
+      : mixForFocus(deps.focus, this.#workload.readOnly);
     this.#session = deps.rng.bytes(16).toString('latin1');
-    this.#sessionless = deps.rng.below(SESSIONLESS_ONE_IN) === 0;
+    this.#sessionless =
+      deps.rng.below(SESSIONLESS_ONE_IN) === 0 || deps.swarm?.has('request IDs') === false;
     this.#target = deps.rng.pick(deps.nodes);
   }
 
@@ -120,7 +124,7 @@ export class Client {
 
   /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
-    this.#finalOperations = finalOperations(this.id, this.#workload, shards, this.#deps.focus);
+    this.#finalOperations = finalOperations(this.id, this.#workload, shards, this.#deps);
     if (this.#inFlight.size === 0) this.#scheduleBatch();
   }
 

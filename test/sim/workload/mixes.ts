@@ -1,13 +1,23 @@
 /** The operation mix for each seed focus, and the final operations of a run. */
 
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
-import type { Focus } from '../plan.js';
+import type { Feature, Focus, Plan } from '../plan.js';
 import { audit, bank } from './bank.js';
 import { collections, readAllCollections } from './collections.js';
 import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';
 import { hashes, readAllHashes } from './hashes.js';
+import {
+  expiringExec,
+  HOT_KEYS,
+  type HotKeyGenerator,
+  hotExec,
+  longRead,
+  longScript,
+  readAllHotKeys,
+  shortScript,
+} from './hot-keys.js';
 import type { Operation } from './operation.js';
 import { locateAllRenamed, renames } from './renames.js';
 import { readAllRewrites, rewrites } from './rewrites.js';
@@ -131,6 +141,40 @@ export function mixForFocus(focus: Focus | null, readOnly: boolean): Mix {
   }
 }
 
+/** The optional workloads of a swarm seed. `readBack` covers any keys other than the hot ones. */
+const SWARM_WORKLOADS: readonly {
+  readonly feature: Feature;
+  readonly generate: HotKeyGenerator;
+  readonly readBack?: () => Operation[];
+}[] = [
+  { feature: 'bank', generate: bank, readBack: () => [audit()] },
+  {
+    feature: 'transactions',
+    generate: transactions,
+    readBack: () => [...readAllTransactionKeys(), audit()],
+  },
+  { feature: 'rewrites', generate: rewrites, readBack: readAllRewrites },
+  { feature: 'renames', generate: renames, readBack: locateAllRenamed },
+  { feature: 'scripts', generate: shortScript },
+  { feature: 'long scripts', generate: longScript },
+  { feature: 'long reads', generate: longRead },
+  { feature: 'expiring keys', generate: expiringExec },
+];
+
+const swarmWorkloads = (features: ReadonlySet<Feature>) =>
+  SWARM_WORKLOADS.filter(({ feature }) => features.has(feature));
+
+/** EXECs on the hot keys, and each enabled workload half as often. */
+export function swarmMix(features: ReadonlySet<Feature>): Mix {
+  const keys = features.has('two hot keys') ? HOT_KEYS.slice(0, 2) : HOT_KEYS;
+  const generators = [
+    hotExec,
+    hotExec,
+    ...swarmWorkloads(features).map(({ generate }) => generate),
+  ];
+  return [[100, (workload) => workload.pick(generators)(workload, keys)]];
+}
+
 const FULL_READ_BACK_ONE_IN = 4;
 
 /** Every client reads back the strings; some also write to each shard and read all other keys. */
@@ -138,10 +182,14 @@ export function finalOperations(
   client: number,
   workload: Workload,
   shards: readonly BucketRange[],
-  focus: Focus | null,
+  { focus, swarm }: Pick<Plan, 'focus' | 'swarm'>,
 ): Operation[] {
   const strings = focus === 'commits' ? [] : readAllStrings();
   if (client % FULL_READ_BACK_ONE_IN !== 0) return strings;
+  if (swarm !== null) {
+    const reads = swarmWorkloads(swarm).flatMap(({ readBack }) => readBack?.() ?? []);
+    return [writeToEveryShard(workload, shards), ...readAllHotKeys(), ...reads];
+  }
   const transactional = [
     writeToEveryShard(workload, shards),
     ...readAllTransactionKeys(),

@@ -15,7 +15,7 @@ import { openRedisPort, type RedisPort } from '../node/redis-port.js';
 import type { Rng } from '../world/rng.js';
 import { toText } from './operation.js';
 
-type Command = readonly (string | number)[];
+export type Command = readonly (string | number)[];
 
 /** One key in each quarter of the slots. */
 export const ORDERED_KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
@@ -61,7 +61,7 @@ export class PipelineWorkload {
     const count = this.#rng.pick([1, gets.length]);
     const bitmaps: Uint8Array[] = [];
     const readNext = (): void =>
-      this.#send(gets.splice(0, count), (replies) => {
+      this.send(gets.splice(0, count), (replies) => {
         for (const reply of replies) {
           if (reply.kind === 'error') return;
           bitmaps.push(reply.kind === 'bulk' ? reply.bytes : EMPTY_BYTES);
@@ -86,7 +86,7 @@ export class PipelineWorkload {
         [['MULTI'], set, ['PING'], ['EXEC']],
       ]);
     });
-    this.#send(commands, (replies) => this.#onWritten(bit, commands, replies));
+    this.send(commands, (replies) => this.#onWritten(bit, commands, replies));
   }
 
   #onWritten(bit: number, commands: readonly Command[], replies: readonly RespValue[]): void {
@@ -101,9 +101,12 @@ export class PipelineWorkload {
   }
 
   /** Sends a pipeline over a new connection. `done` is not called if the node is down or crashes. */
-  #send(commands: readonly Command[], done: (replies: readonly RespValue[]) => void): void {
-    const { timeline, nodes } = this.#cluster;
-    const node = this.#rng.pick(nodes);
+  send(
+    commands: readonly Command[],
+    done: (replies: readonly RespValue[]) => void,
+    node = this.#rng.pick(this.#cluster.entryNodes),
+  ): void {
+    const { timeline } = this.#cluster;
     const { process, resp } = node.running ?? {};
     if (!node.serving || !process || !resp) return;
     const replies: RespValue[] = [];

@@ -48,12 +48,12 @@ const parseList = (reply: Reply | undefined): readonly string[] | null => {
 };
 
 /** One command of a transaction and its step in the list-append history. */
-interface ListCommand {
+export interface ListCommand {
   readonly command: Command;
   readonly step: (reply: Reply | undefined) => ListStep;
 }
 
-function appendTo(workload: Workload, key: string): ListCommand {
+export function appendTo(workload: Workload, key: string): ListCommand {
   const element = workload.uniqueValue();
   const command = isString(key)
     ? buildCommand('append', [key, element + SEPARATOR])
@@ -61,7 +61,7 @@ function appendTo(workload: Workload, key: string): ListCommand {
   return { command, step: () => ({ kind: 'append', key, element }) };
 }
 
-const readCommand = (key: string): ListCommand => ({
+export const readCommand = (key: string): ListCommand => ({
   command: isString(key) ? buildCommand('get', [key]) : buildCommand('lrange', [key, '0', '-1']),
   step: (reply) => ({ kind: 'read', key, list: parseList(reply) }),
 });
@@ -72,7 +72,7 @@ const randomCommands = (workload: Workload, prefix: string): ListCommand[] =>
     return workload.below(5) < 3 ? appendTo(workload, key) : readCommand(key);
   });
 
-const observeExec =
+export const observeExec =
   (listCommands: readonly ListCommand[], before: readonly ListStep[] = []) =>
   (reply: Reply | undefined): ListObservation => ({
     steps: [...before, ...listCommands.map(({ step }, index) => step(replyAt(reply, index)))],
@@ -97,7 +97,7 @@ const appendAlone: OperationGenerator = (workload) => {
   return write('append to a list', listCommand.command, { lists: observeSingle(listCommand) });
 };
 
-const readList = (key: string): Operation => {
+export const readList = (key: string): Operation => {
   const listCommand = readCommand(key);
   return read('get of a list', listCommand.command, { lists: observeSingle(listCommand) });
 };

@@ -26,6 +26,11 @@ export class Rng implements Prng {
     return list[this.#prng.below(list.length)] as T;
   }
 
+  /** Keeps each item with probability `rate` / 1000. */
+  subset<T>(list: readonly T[], rate: number): T[] {
+    return list.filter(() => this.permille(rate));
+  }
+
   /** Returns an independent stream, whose use does not perturb this one. */
   fork(): Rng {
     return new Rng(this.#prng.below(2 ** 32));
