@@ -1,7 +1,40 @@
 import type { Mutant } from './mutant.js';
 
-/** Real bugs that have been fixed. Each mutant reverts one fix. */
+/** Real bugs that have been fixed. Each mutant reverts one fix, and has a row in docs/internals/safety-bugs.md. */
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'regression: a request that may have committed joins a group',
+    edits: [
+      {
+        file: 'src/cluster/coordinator/group-commit.ts',
+        find: 'if (mayBeApplied) return false;',
+        replace: '',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/transactions.test.ts',
+        test: 'applies a request once if its retry waits for a long command',
+      },
+      { seeds: 200, focus: 'swarm' },
+    ],
+  },
+  {
+    name: 'regression: replicas run before all are open',
+    edits: [
+      {
+        file: 'src/raftstore/scheduler.ts',
+        find: '*/ #scheduled = true;',
+        replace: '*/ #scheduled = false;',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/splits.test.ts',
+        test: 'opens the child once if the parent is woken during startup',
+      },
+    ],
+  },
   {
     name: 'regression: isolated node adjusts the cluster clock',
     edits: [

@@ -5,6 +5,7 @@ import { keyBucket } from '../../../src/common/shard/slot.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
 import { Quarantine } from '../../../src/raftstore/quarantine.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
+import { ReplicaFactory } from '../../../src/raftstore/replica-factory.js';
 import { command } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -231,6 +232,39 @@ it(
     await scenario.converge();
     for (const candidate of others) expect(await scenario.get(candidate)).toBe(`of ${candidate}`);
     expect(quarantine).not.toHaveBeenCalled();
+  },
+  SCENARIO_TIMEOUT_MS,
+);
+
+it(
+  'opens the child once if the parent is woken during startup',
+  async () => {
+    const scenario = await openWithData({ options: { shards: 2, flushAgeMs: 10_000 } });
+    const child = groupId(3);
+    scenario.cluster.placements.requestSplit(PARENT, 64, child);
+    await scenario.until('the child has a leader', () => scenario.leader(child) !== null);
+    // Makes the parent's commit index durable, so that a restart replays the split unprompted.
+    for (const key of KEYS) await scenario.set(key, `of ${key}`);
+    await scenario.converge();
+    scenario.cutPower(3);
+    const { fromStore } = ReplicaFactory.prototype;
+    onTestFinished(() => void vi.restoreAllMocks());
+    const opened = vi.spyOn(ReplicaFactory.prototype, 'fromStateMachine');
+    // The second shard is slow to open, and meanwhile a message wakes the parent.
+    vi.spyOn(ReplicaFactory.prototype, 'fromStore').mockImplementation(async function (
+      this: ReplicaFactory,
+      group,
+      isBootstrap,
+    ) {
+      if (group === 2) {
+        replicaOn(scenario, 3, PARENT)!.wake();
+        await scenario.cluster.timeline.sleep(500, 'slow open');
+      }
+      return fromStore.call(this, group, isBootstrap);
+    });
+    await scenario.start(3);
+    await scenario.converge();
+    expect(opened.mock.calls.filter(([group]) => group === child)).toHaveLength(1);
   },
   SCENARIO_TIMEOUT_MS,
 );

@@ -317,6 +317,21 @@ test('a batch spanning frames stays atomic if an unsynced frame is lost', async 
   }
 });
 
+test('drops an incomplete batch that starts in the frame that ends another', async () => {
+  const files = new CrashFs(false);
+  const options = { maxFrameBytes: 512 };
+  const { log } = await openOn(files, options);
+  let syncs = 0;
+  files.faults = { sync: (path) => (path !== file(1) || ++syncs < 2 ? null : systemError('EIO')) };
+  const entries = (...sizes: number[]) => sizes.map((size, i) => entry(i + 1, 1, 'v'.repeat(size)));
+  // The two small entries share the second frame, and the third frame is never written.
+  log.write([append(1, entries(400, 150))], true, () => undefined);
+  log.write([append(2, entries(150, 400))], true, () => undefined);
+  await until(() => syncs === 2);
+  const { groups } = (await openOn(files.kill(), options)).log.restored;
+  expect([1, 2].map((group) => groups.get(G(group))?.entries.length ?? 0)).toEqual([2, 0]);
+});
+
 test('repeated restarts preserve the contents and old segments are removed', async () => {
   const files = new CrashFs();
   let opened = await openOn(files);
