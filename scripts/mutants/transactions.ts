@@ -11,7 +11,6 @@ const shardTest = (test: string): TestDetector => ({
 
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
-const COORDINATOR = 'src/cluster/coordinator/coordinator.ts';
 const PARTICIPANT = 'src/kv/evaluation/participant.ts';
 
 /** Violations of the invariants in docs/internals/transactions.md. */
@@ -20,8 +19,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: lock-free reads are not validated',
     edits: [
       {
-        file: COORDINATOR,
-        find: 'if (needsSnapshot)',
+        file: 'src/cluster/coordinator/event-loop-runner.ts',
+        find: 'if (txn.needsSnapshot)',
         replace: 'if (false)',
       },
     ],
@@ -106,9 +105,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: a new request ID is used after a lost response',
     edits: [
       {
-        file: COORDINATOR,
-        find: 'txn.requestId === null && !txn.mayBeApplied',
-        replace: 'txn.requestId === null',
+        file: 'src/cluster/coordinator/attempt.ts',
+        find: "if (identity.kind === 'in-doubt') return identity;",
+        replace: '',
       },
     ],
     caughtBy: [scenario('applies a request once if recovery commits it')],

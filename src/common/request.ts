@@ -86,3 +86,7 @@ export type ReadMode =
 export type ReadConsistency = Exclude<ReadMode, { readonly kind: 'follower' }>;
 
 export const LINEARIZABLE = { kind: 'linearizable' } as const satisfies ReadMode;
+
+/** Whether two IDs belong to tries of the same request. */
+export const isSameRequest = (a: RequestId, b: RequestId | null | undefined): boolean =>
+  a.sequence === b?.sequence && a.session === b.session;

@@ -41,8 +41,9 @@ export interface PrepareItem extends WeightedItem {
   readonly replies: readonly IntentReply[];
 }
 
-export interface StageItem
-  extends Pick<Chunk, 'bucket' | 'sequence' | 'weight' | 'keys' | 'writes'> {
+export type NewChunk = Pick<Chunk, 'bucket' | 'weight' | 'keys' | 'writes' | 'firstKeyExpiry'>;
+
+export interface StageItem extends NewChunk, Pick<Chunk, 'sequence'> {
   /** Of the grant under which the bucket was read. */
   readonly token: string;
 }
@@ -61,9 +62,9 @@ export interface ReadItem extends BucketItem {
   /** Pages of the key's tree. None are returned if the key no longer has this revision. */
   readonly pages?: {
     readonly revision: Revision;
-    readonly wanted: readonly PageVersion[] | 'all';
+    readonly wanted: readonly PageVersion[];
     /** If set, each page is followed by its descendants, and the response ends at about this size. */
-    readonly subtreeBytes?: number;
+    readonly subtreeBytes?: number | undefined;
   };
 }
 
@@ -84,14 +85,15 @@ export type Operation =
       /** Identifies one attempt at a transaction. */
       readonly id: string;
       readonly leaseMs: number;
-      /** `staged` locks are exclusive, and logged so that they also block reads. */
-      readonly mode: 'shared' | 'exclusive' | 'staged';
+      readonly mode: 'shared' | 'exclusive';
       /** If false, waits only for intents. */
       readonly waits: boolean;
       readonly ranges: readonly KeyIdRange[];
       /** Of the request that takes the locks. The later steps must succeed even on a full disk. */
       readonly growsData: boolean;
-      readonly isLong?: true;
+      readonly isLong?: true | undefined;
+      /** When a long command started, or when a short transaction first had to wait for one. */
+      readonly waitingSince?: EpochMs | undefined;
       readonly items: readonly LockItem[];
     }
   | {

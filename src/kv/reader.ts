@@ -133,9 +133,10 @@ export class Reader {
       const table = this.#locks();
       // Newer locks belong to transactions that had not committed when the read began.
       const held = time.hasWaitedForLocks ? [] : table.all();
+      const now = Math.max(time.now, state.descriptor.clusterTime);
       const locks = held
         .filter(({ state, keys }) => state !== 'chunk' && keys.length > 0)
-        .concat(table.chunkedIntents());
+        .concat(table.chunkedIntents(), table.locksOnExpiredKeys(now));
       if (locks.length > 0) return { kind: 'locked', locks };
     }
     if (read.kind === 'command') return this.#readKeyspace(read, buckets, time, seed);

@@ -1,7 +1,7 @@
 /** Work addressed to one shard, and how it can end. */
 
 import type { ErrorCode } from '../common/errors.js';
-import type { Epoch, GroupId } from '../common/ids.js';
+import type { Epoch, EpochMs, GroupId } from '../common/ids.js';
 import { isGroupResult, type Result } from '../common/reply.js';
 import type { ReadConsistency, RequestId } from '../common/request.js';
 import type { ShardWork } from './operation.js';
@@ -14,6 +14,8 @@ export type ForwardRequest =
       readonly work: ShardWork;
       /** Null for an operation that is idempotent without one. */
       readonly requestId: RequestId | null;
+      /** Set after `busy`, to the time of the first try. The write keeps that rank among the waiters. */
+      readonly waitingSince?: EpochMs | undefined;
       /** Set if the sender knows no leader. The receiver may forward the write one more hop. */
       readonly relay?: true;
     }

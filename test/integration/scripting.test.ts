@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { MAX_KEYS } from '../../src/cluster/coordinator/read-phase.js';
+import { EVENT_LOOP_LIMITS } from '../../src/cluster/coordinator/limits.js';
 import { command, plain } from '../kv/support/memory-keyspace.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, spreadLeaders } from './writers.js';
@@ -88,7 +88,7 @@ it.each([
   ],
   ['FLUSHDB', "redis.call('flushdb')"],
 ])('empties a database of more keys than a short command can open with %s', async (_, script) => {
-  const size = MAX_KEYS + 1000;
+  const size = EVENT_LOOP_LIMITS.keys + 1000;
   const redis = connectRedis(0);
   await redis.select(1);
   await redis.mset(Array.from({ length: size }, (_, i) => [`k${i}`, 'v']).flat());

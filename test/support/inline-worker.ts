@@ -79,10 +79,7 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
   };
   const runner = new JobRunner({ callNow, exceedsMemory: () => false });
-  for (const { job } of transcripts) {
-    const calls = runner.run(decodeMessage(job.slice()));
-    for (let next = calls.next(); !next.done; ) next = calls.next(callNow(next.value));
-  }
+  for (const { job } of transcripts) runner.run(decodeMessage(job.slice()));
   if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
   return unanswered;
 }

@@ -34,8 +34,8 @@ export const rangeId = ([from, to]: KeyIdRange): string => `${from}\u0100${to}`;
 export interface QueryOptions {
   /** The deadline of the next request to the shards. */
   deadline(): MonoMs;
-  /** Called for each page of the result. May throw to end the query. */
-  onPage(keys: readonly ByteKey[]): void;
+  /** Called for each page of the result. Returns false to abandon the query. */
+  onPage(keys: readonly ByteKey[]): boolean;
 }
 
 /** @throws {RkvError} If a shard is unavailable. */
@@ -69,7 +69,7 @@ async function walkKeys(
     const operation = { kind: 'walk-keys', database, options, buckets } as const;
     const [next, names] = (await operations.broadcast(operation, deadline()))[0] as WalkReply;
     const page = names.map((name) => toByteKey(name));
-    onPage(page);
+    if (!onPage(page)) return { keys };
     keys.push(...page);
     position = next && decodePosition(next);
   }
@@ -103,7 +103,7 @@ async function listKeys(
     const pages = await operations.broadcast(scan, deadline());
     const [cursor, items] = mergePages(options, pages) as ScanReply;
     const page = items.map(([key]) => toByteKey(key));
-    onPage(page);
+    if (!onPage(page)) return { keys };
     keys.push(...page);
     if (cursor === null) return { keys };
     options.cursor = cursor;

@@ -12,11 +12,7 @@ import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operat
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { Routing } from '../router/types.js';
-
-const STEP_TIMEOUT_MS = 2_000;
-/** Markers are deleted in batches, but soon, so that a flush finds few of them. */
-const FORGET_DELAY_MS = 20;
-const SWEEP_INTERVAL_MS = 250;
+import { FORGET_DELAY_MS, RESOLVE_TIMEOUT_MS, SWEEP_INTERVAL_MS } from './limits.js';
 
 /** Returns whether the work succeeded. If a shard is unavailable, recovery repeats it later. */
 const succeeds = (work: Promise<void>): Promise<boolean> =>
@@ -43,17 +39,18 @@ export class Resolver {
   /**
    * Applies the writes of an attempt that every participant has prepared.
    *
-   * @param participants - All of them, or an intent could be left without a marker to vouch for it.
-   * @param onChunks - Receives the number of chunks that each step has applied.
-   * @returns Whether every shard did.
+   * @param participants - Must be complete. The markers are deleted next, and recovery would then
+   *   abort an intent that was left out.
+   * @param progress - Where the applied chunks are counted.
+   * @returns Whether every shard has applied the writes.
    */
   async commit(
     id: string,
     participants: readonly WeightedItem[],
-    onChunks?: (count: number) => void,
+    progress?: { appliedChunks: number },
   ): Promise<boolean> {
     const items = participants.map(({ bucket, weight = 1 }) => ({ bucket, weight }));
-    const buckets = await this.#resolve(id, true, items, onChunks);
+    const buckets = await this.#resolve(id, true, items, progress);
     if (buckets === null) return false;
     if (this.#toForget.length === 0)
       this.#routing.clock.after(FORGET_DELAY_MS, () => this.#forget());
@@ -66,12 +63,12 @@ export class Resolver {
     return (await this.#resolve(id, false, toItems(buckets))) !== null;
   }
 
-  /** Repeats the step until no chunk is left. Returns a bucket of each shard, or null if one failed. */
+  /** Sends resolves until no chunk is left. Returns a bucket of each shard, or null if one failed. */
   async #resolve(
     id: string,
     isCommit: boolean,
     participants: readonly WeightedItem[],
-    onChunks?: (count: number) => void,
+    progress?: { appliedChunks: number },
   ): Promise<number[] | null> {
     const finished: number[] = [];
     for (let items = participants; items.length > 0; ) {
@@ -84,7 +81,7 @@ export class Resolver {
             if (result === null) finished.push((own[0] as BucketItem).bucket);
             else {
               unfinished.push(...own);
-              onChunks?.(result.endedChunks);
+              if (progress) progress.appliedChunks += result.endedChunks;
             }
           },
         },
@@ -157,6 +154,6 @@ export class Resolver {
   }
 
   #deadline(): MonoMs {
-    return (this.#routing.clock.monotonic() + STEP_TIMEOUT_MS) as MonoMs;
+    return (this.#routing.clock.monotonic() + RESOLVE_TIMEOUT_MS) as MonoMs;
   }
 }

@@ -8,10 +8,10 @@ import type { Revision } from '../../common/ids.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { encodeWrites, FULL_CHUNK_WEIGHT, type KeyId, toKeyId } from '../../kv/locks/intent.js';
+import type { NewChunk } from '../../kv/operation.js';
 import type { Mutation } from '../../kv/txn/source.js';
 import { type Page, summarize } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../storage/tree/tree.js';
-import type { NewChunk } from './protocol.js';
 
 type TreeMutation = Extract<Mutation, { kind: 'tree' }>;
 

@@ -1,9 +1,14 @@
-/** A worker's side of an attempt: locks the known keys, runs the handler and hands over its output. */
+/**
+ * A worker's side of an attempt: runs the handler, and hands over its result and its chunks. Data comes
+ * from the main thread in batches, because a round trip can take as long as hundreds of reads.
+ *
+ * @see docs/internals/long-commands.md
+ */
+import { LRUCache } from 'lru-cache';
 import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
-import { toRkvError } from '../../common/errors.js';
+import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import {
-  type ErrorReply,
   errorReply,
   ITEM_OVERHEAD_BYTES,
   replyBytes,
@@ -12,78 +17,186 @@ import {
 } from '../../common/reply.js';
 import { runToEnd } from '../../common/steps.js';
 import { writeResult } from '../../kv/entry/reply.js';
-import { chunkBytes, FULL_CHUNK_WEIGHT, toKeyId } from '../../kv/locks/intent.js';
-import { declaredKeys, type GroupMember } from '../../kv/request.js';
-import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
+import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../kv/locks/intent.js';
+import type { NewChunk } from '../../kv/operation.js';
+import { type GroupMember, namedKeys } from '../../kv/request.js';
+import { type Budget, OVER_BUDGET } from '../../kv/txn/budget.js';
+import type { Execution } from '../../kv/txn/execute.js';
+import { type Page, pageMemory } from '../../storage/tree/page.js';
+import { MAX_CHUNK_BYTES } from '../coordinator/limits.js';
+import {
+  type BucketKey,
+  type Fetch,
+  type Fetched,
+  MAX_READ_AHEAD_KEYS,
+  RemoteSource,
+  toBucketKey,
+} from '../coordinator/remote-source.js';
 import { readWork } from '../peers/forward-codec.js';
 import { toChunks } from './chunks.js';
-import type { Answer, Call, Job, NewChunk } from './protocol.js';
-import { type BucketKey, type Host, WorkerSource } from './worker-source.js';
+import type { Answer, Call, Job } from './protocol.js';
 
-/** Fits in a log entry. Only keys that pass their collections on to each other can exceed it. */
-const MAX_CHUNK_BYTES = 12 * 1024 * 1024;
-const TOO_MANY_RENAMES = errorReply(
-  'TOO_LARGE',
-  'ERR a chain of keys that are renamed to each other is limited to 12 MiB of names; nothing was written',
-);
-
-function* stop(error: ErrorReply): Generator<Call, void, Answer> {
-  yield { kind: 'stop', error };
+/** The thread that runs the jobs. */
+export interface Thread {
+  /** Blocks until the main thread has answered. */
+  callNow(call: Call): Answer;
+  exceedsMemory(limitBytes: number): boolean;
 }
 
-export class JobRunner {
-  readonly #host: Host;
-  /** The last request, with the keys that it has declared or opened. */
-  #last: { readonly request: GroupMember; readonly keys: Iterable<BucketKey> } | null = null;
+const INLINE_VALUE_BYTES = 1024;
+const STEPS_PER_MEMORY_CHECK = 250_000;
+/** A run blocks on new keys, at this cost each, until that has cost as much as repeating the run. */
+const ROUND_TRIP_STEPS = 20_000;
+const MIN_BLOCKING_KEYS = 16;
+/** What a speculative run may spend for each key that it finds. A misled one could loop forever. */
+const STEPS_PER_MISSED_KEY = 100_000;
 
-  constructor(host: Host) {
-    this.#host = host;
+const TOO_MANY_RENAMES = errorReply(
+  'TOO_LARGE',
+  `ERR a chain of keys that are renamed to each other is limited to ${MAX_CHUNK_BYTES / 1024 ** 2} MiB of names; nothing was written`,
+);
+
+export class JobRunner {
+  readonly #thread: Thread;
+  /** The last request, with the keys that it has declared or opened. */
+  #last: { readonly request: GroupMember; readonly keys: readonly BucketKey[] } | null = null;
+
+  constructor(thread: Thread) {
+    this.#thread = thread;
   }
 
-  /** Yields the calls that are made outside of the handler. Send it their answers. */
-  *run(job: Job): Generator<Call, void, Answer> {
-    if (job.request !== null) this.#last = parse(job.request);
+  /** Returns once the job has completed, or the main thread has ended it. */
+  run(job: Job): void {
+    if (job.request !== null) {
+      const request = runToEnd(readWork(new ByteReader(job.request))) as GroupMember;
+      this.#last = { request, keys: Array.from(namedKeys(request), toBucketKey) };
+    }
     const { request, keys } = must(this.#last, 'the request to repeat');
-    const source = new WorkerSource(job, this.#host);
-    this.#last = { request, keys: source.footprint };
-    if (!(yield* source.start(keys))) return;
-    let execution: Execution;
-    do {
-      if (!(yield* source.beginRun())) return;
-      try {
-        execution = execute(source, request, job.seed, source);
-      } catch (thrown) {
-        execution = failedExecution(request, toRkvError(thrown));
+    const running = new RunningJob(job, this.#thread);
+    const fetches = running.source.firstFetches({ keys, queries: [] }, INLINE_VALUE_BYTES);
+    this.#last = { request, keys: running.source.footprint.keys };
+    const execution = running.execute(request, fetches);
+    if (execution !== null) running.sendOutput(execution);
+  }
+}
+
+/** It is also the handler's budget, which limits memory and speculation but not time. */
+class RunningJob implements Budget {
+  readonly steps = STEPS_PER_MEMORY_CHECK;
+  readonly bytes: number;
+  readonly source: RemoteSource;
+  readonly #job: Job;
+  readonly #thread: Thread;
+  #hasEnded = false;
+  /** The steps that the current run took before it became speculative. */
+  #usedSteps = 0;
+  /** The keys on which the current run has blocked one at a time. */
+  #blockingKeys = 0;
+
+  constructor(job: Job, thread: Thread) {
+    this.#job = job;
+    this.#thread = thread;
+    this.bytes = job.memoryBytes;
+    const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
+    this.source = new RemoteSource(job, {
+      pages: new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory }),
+      inlineValueBytes: INLINE_VALUE_BYTES,
+      firstReadAheadBytes: 8 * 1024,
+      minMissedKeys: 16 * 1024,
+      fetchBlocking: (fetch) => this.#fetchDuringRun(fetch),
+    });
+  }
+
+  /** Runs the handler until it has all its data. Returns null if the job has ended. */
+  execute(request: GroupMember, firstFetches: Fetch[]): Execution | null {
+    const { source } = this;
+    for (let fetches = firstFetches; !this.#hasEnded; fetches = source.nextFetches()) {
+      for (const fetch of fetches.flatMap(toBatches)) {
+        const fetched = this.#fetch(fetch);
+        if (fetched === null) return null;
+        source.add(fetch, fetched);
       }
-    } while (!source.isRunValid);
-    if (source.hasHitMemoryLimit) return yield* stop(job.memoryLimit);
-    const { result } = execution;
-    const [mutations = []] = execution.writes;
+      this.#usedSteps = 0;
+      // After a run that missed many keys, the next one probably will too, and does not block on them.
+      this.#blockingKeys = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
+      const run = source.run(request, this.#job.seed, this);
+      if (run.kind === 'ran' && !this.#hasEnded) return run;
+    }
+    return null;
+  }
+
+  sendOutput({ result, writes: [mutations = []] }: Execution): void {
     const out = new ByteWriter();
     writeResult(out, result as SingleResult);
     const encoded = out.buffer.subarray(0, out.offset);
     const bytes = replyBytes(toRecorded(result));
+    // Charging one more byte for each item counts the items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
-    const hasWrites = mutations.length > 0;
-    const accepted = yield { kind: 'result', encoded, bytes, itemCount, hasWrites };
-    if (accepted === null || !job.isWrite) return;
+    this.#call({ kind: 'output', encoded, bytes, itemCount, hasWrites: mutations.length > 0 });
+    const { isWrite, chunkEdits } = this.#job;
+    if (!isWrite) return;
     let chunks: NewChunk[] = [];
     let weight = 0;
-    for (const chunk of toChunks(source.openedKeys(), mutations, source.revision, job.chunkEdits)) {
-      if (chunkBytes({ ...chunk, id: '' }) > MAX_CHUNK_BYTES) return yield* stop(TOO_MANY_RENAMES);
+    const keys = this.source.openedKeys();
+    for (const chunk of toChunks(keys, mutations, this.source.revision, chunkEdits)) {
+      if (chunkBytes({ ...chunk, id: '' }) > MAX_CHUNK_BYTES)
+        this.#call({ kind: 'stop', error: TOO_MANY_RENAMES });
       if (weight + chunk.weight > 2 * FULL_CHUNK_WEIGHT && chunks.length > 0) {
-        if ((yield { kind: 'stage', chunks }) === null) return;
+        this.#call({ kind: 'stage', chunks });
         [chunks, weight] = [[], 0];
       }
+      if (this.#hasEnded) return;
       chunks.push(chunk);
       weight += chunk.weight;
     }
-    if (chunks.length > 0) yield { kind: 'stage', chunks };
+    if (chunks.length > 0) this.#call({ kind: 'stage', chunks });
+  }
+
+  extend(usedSteps: number): number {
+    const missed = this.source.missedKeyCount;
+    if (missed === 0) this.#usedSteps = usedSteps;
+    else if (usedSteps > 2 * this.#usedSteps + (MIN_BLOCKING_KEYS + missed) * STEPS_PER_MISSED_KEY)
+      throw OVER_BUDGET;
+    if (this.#thread.exceedsMemory(this.bytes)) this.onTooManyBytes();
+    return usedSteps + STEPS_PER_MEMORY_CHECK;
+  }
+
+  onTooManyBytes(): never {
+    // A speculative run is repeated instead, since it may need less with the real data.
+    if (this.source.missedKeyCount === 0)
+      this.#call({ kind: 'stop', error: this.#job.memoryLimit });
+    throw OVER_BUDGET;
+  }
+
+  #fetchDuringRun(fetch: Fetch): Fetched | null {
+    const isSingleKey = fetch.kind === 'acquire' && fetch.items.length === 1;
+    const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#usedSteps / ROUND_TRIP_STEPS;
+    if (isSingleKey && this.#blockingKeys++ >= maxBlockingKeys) return null;
+    const fetched = this.#fetch(fetch);
+    if (fetched === null) throw new Error('the job has ended');
+    return fetched;
+  }
+
+  #fetch(fetch: Fetch): Fetched | null {
+    if (this.#thread.exceedsMemory(this.bytes))
+      this.#call({ kind: 'stop', error: this.#job.memoryLimit });
+    return this.#call(fetch) as Fetched | null;
+  }
+
+  #call(call: Call): Answer {
+    const answer = this.#hasEnded ? null : this.#thread.callNow(call);
+    this.#hasEnded = answer === null;
+    return answer;
   }
 }
 
-function parse(encoded: Uint8Array) {
-  const request = runToEnd(readWork(new ByteReader(encoded))) as GroupMember;
-  const keys = declaredKeys(request).map((ref) => ({ id: toKeyId(ref), bucket: ref.bucket }));
-  return { request, keys };
+/** Divides a fetch of many new keys. They are locked in bucket order, which avoids deadlocks. */
+function toBatches(fetch: Fetch): Fetch[] {
+  if (fetch.kind !== 'start' && fetch.kind !== 'acquire') return [fetch];
+  const items = fetch.items.toSorted((a, b) => a.bucket - b.bucket);
+  const batches: Fetch[] = [];
+  let start = 0;
+  for (; start + MAX_READ_AHEAD_KEYS < items.length; start += MAX_READ_AHEAD_KEYS)
+    batches.push({ kind: 'acquire', items: items.slice(start, start + MAX_READ_AHEAD_KEYS) });
+  return [...batches, { ...fetch, items: items.slice(start) }];
 }

@@ -80,7 +80,9 @@ export class LongCommand {
   /** The reply of a command that has been stopped. */
   stoppedBy: ErrorReply | null = null;
   /** Interrupts whatever the command is waiting for. */
-  onStop: (() => void) | null = null;
+  onStop: ((reply: ErrorReply) => void) | null = null;
+  /** Set once its time is up. An attempt that is already staging may finish, but none may follow. */
+  overdueReply: ErrorReply | null = null;
 
   constructor(id: number, request: Request, user: string, now: MonoMs) {
     this.id = id;
@@ -93,22 +95,19 @@ export class LongCommand {
     this.startedAt = now;
   }
 
-  readonly onChunksApplied = (count: number): void => {
-    this.appliedChunks += count;
-  };
-
   /** Call after an attempt has been aborted. */
   restart(): void {
     this.phase = 'running';
     this.lockedKeys = 0;
     this.stagedChunks = 0;
+    if (this.overdueReply !== null) this.stop(this.overdueReply);
   }
 
   /** Ends the command with this reply and without writes. Returns false if it is too late. */
   stop(reply: ErrorReply): boolean {
     if (this.phase === 'committing') return false;
     this.stoppedBy ??= reply;
-    this.onStop?.();
+    this.onStop?.(this.stoppedBy);
     return true;
   }
 }
@@ -137,8 +136,8 @@ export class LongCommands {
   readonly #clock: Clock;
   /** In arrival order. The value admits the command. */
   readonly #queued = new Map<LongCommand, () => void>();
-  /** The commands that have a worker. */
-  readonly #admitted = new Set<LongCommand>();
+  /** The commands that have a worker, with the timers for their time limits. */
+  readonly #admitted = new Map<LongCommand, Timer>();
   /** Most recently used last. */
   readonly #idle = new Map<CommandWorker, Timer>();
   readonly #startWorker: (memoryBytes: number) => CommandWorker;
@@ -189,39 +188,28 @@ export class LongCommands {
   }
 
   /**
-   * Calls `run` once a worker is available. Stops the command when its time is up.
+   * Waits for a worker, and starts the command's time limit. Call `release` whatever the result.
    *
    * @returns Null if the command was stopped while it was queued.
    * @throws {RkvError} `OVERLOADED` if the user's queue is full, or no worker became free in time.
    */
-  async admit<T>(
-    command: LongCommand,
-    run: (worker: CommandWorker) => Promise<T>,
-  ): Promise<T | null> {
-    let ending: Ending = 'failed';
-    let timer: Timer | null = null;
+  async acquire(command: LongCommand): Promise<CommandWorker | null> {
     this.active.set(command.id, command);
-    let worker: CommandWorker | null = null;
-    try {
-      if (this.#isClosed) command.stop(SHUTTING_DOWN);
-      else await this.#waitForTurn(command);
-      const [limitMs, reply] = this.timeLimit(command);
-      timer = this.#clock.after(limitMs, () => {
-        if (command.phase === 'running') command.stop(reply);
-      });
-      if (command.stoppedBy === null) worker = this.#takeWorker();
-      const result = worker && (await run(worker));
-      const code = command.stoppedBy?.code;
-      ending = code === undefined ? 'completed' : code.endsWith('TOO_LARGE') ? 'limit' : 'canceled';
-      return result;
-    } finally {
-      timer?.cancel();
-      if (worker !== null) this.#release(worker);
-      this.ended[ending]++;
-      this.active.delete(command.id);
-      this.#admitted.delete(command);
-      this.#admitNext();
-    }
+    if (this.#isClosed) command.stop(SHUTTING_DOWN);
+    else await this.#waitForTurn(command);
+    return command.stoppedBy === null ? this.#takeWorker() : null;
+  }
+
+  /** Ends a command, and gives its worker to the next one. */
+  release(command: LongCommand, worker: CommandWorker | null, hasFailed: boolean): void {
+    const code = command.stoppedBy?.code;
+    if (code === undefined) this.ended[hasFailed ? 'failed' : 'completed']++;
+    else this.ended[code.endsWith('TOO_LARGE') ? 'limit' : 'canceled']++;
+    if (worker !== null) this.#putIdle(worker);
+    this.active.delete(command.id);
+    this.#admitted.get(command)?.cancel();
+    this.#admitted.delete(command);
+    this.#admitNext();
   }
 
   create(request: Request, user = ''): LongCommand {
@@ -244,7 +232,7 @@ export class LongCommands {
     return this.#startWorker(this.options.longCommandMemoryBytes);
   }
 
-  #release(worker: CommandWorker): void {
+  #putIdle(worker: CommandWorker): void {
     if (this.#isClosed || !worker.isUsable) worker.terminate();
     else
       this.#idle.set(
@@ -290,12 +278,17 @@ export class LongCommands {
   #admitNext(): void {
     const workers = this.options.longCommandWorkers;
     for (const [command, admit] of this.#queued) {
-      const admitted = [...this.#admitted];
+      const admitted = [...this.#admitted.keys()];
       if (admitted.length >= workers) return;
       const own = admitted.filter(({ user }) => user === command.user);
       const same = own.filter(({ script }) => script !== null && script === command.script);
       if (own.length >= workers - 1 || same.length >= Math.floor(workers / 2)) continue;
-      this.#admitted.add(command);
+      const [limitMs, reply] = this.timeLimit(command);
+      const timer = this.#clock.after(limitMs, () => {
+        command.overdueReply = reply;
+        if (command.phase === 'running') command.stop(reply);
+      });
+      this.#admitted.set(command, timer);
       command.phase = 'running';
       admit();
     }

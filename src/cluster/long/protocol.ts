@@ -5,63 +5,44 @@
  * @see docs/internals/long-commands.md
  */
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
-import type { EpochMs, Revision } from '../../common/ids.js';
 import type { ErrorReply } from '../../common/reply.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
-import type { ReadItem, ReadItemResult, StageItem } from '../../kv/operation.js';
-import type { ChannelId, KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
+import type { NewChunk } from '../../kv/operation.js';
+import type { Fetch, Fetched, SourceSettings } from '../coordinator/remote-source.js';
 
 /** One attempt at a request. */
-export interface Job {
+export interface Job extends SourceSettings {
   /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
   readonly request: Uint8Array | null;
   /** Whether the attempt prepares, which even a read does if another try of its group may commit. */
   readonly isWrite: boolean;
   readonly seed: number;
-  readonly wallOffsetMs: number;
-  readonly keyspaceEvents: number;
-  readonly pageBytes: number;
   readonly chunkEdits: number;
   readonly memoryBytes: number;
   /** The reply if the run needs more than `memoryBytes`. */
   readonly memoryLimit: ErrorReply;
 }
 
-export type NewChunk = Omit<StageItem, 'token' | 'sequence'>;
+/** The result of a handler that has completed. */
+export interface Output {
+  readonly kind: 'output';
+  /** Written by `writeResult`. */
+  readonly encoded: Uint8Array;
+  /** As measured by `replyBytes`. */
+  readonly bytes: number;
+  readonly itemCount: number;
+  readonly hasWrites: boolean;
+}
 
 export type Call =
-  /** Locks and reads keys for the first time. */
-  | { readonly kind: 'lock'; readonly items: readonly ReadItem[] }
-  /** Reads values or pages of locked keys. */
-  | { readonly kind: 'read'; readonly items: readonly ReadItem[] }
-  | { readonly kind: 'query'; readonly query: KeyQuery }
-  | { readonly kind: 'count-receivers'; readonly channel: ChannelId }
-  /** The keys that are known in advance have been locked. */
-  | { readonly kind: 'start' }
-  /** The handler has completed. `encoded` is written by `writeResult`. */
-  | {
-      readonly kind: 'result';
-      readonly encoded: Uint8Array;
-      /** As measured by `replyBytes`. */
-      readonly bytes: number;
-      readonly itemCount: number;
-      readonly hasWrites: boolean;
-    }
+  | Fetch
+  | Output
+  | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] }
   /** The command has exceeded a limit, and must end with this reply. */
-  | { readonly kind: 'stop'; readonly error: ErrorReply }
-  | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] };
+  | { readonly kind: 'stop'; readonly error: ErrorReply };
 
-/** Null ends the job. */
-export type Answer = {
-  /** The transaction's time. Fixed from `start` on. */
-  readonly now: EpochMs;
-  /** Above that of every shard when it granted a lock. */
-  readonly revision: Revision;
-  /** By item. */
-  readonly results?: readonly ReadItemResult[];
-  readonly found?: KeyQueryResult;
-  readonly receivers?: number;
-} | null;
+/** The data for a `Fetch`, or true for any other call. Null ends the job. */
+export type Answer = Fetched | true | null;
 
 /** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */
 export interface CommandWorker {

@@ -62,7 +62,6 @@ try {
 
 const runner = new JobRunner({ callNow, exceedsMemory });
 for (;;) {
-  const calls = runner.run(receive<Job>());
-  for (let next = calls.next(); !next.done; ) next = calls.next(callNow(next.value));
+  runner.run(receive<Job>());
   port.postMessage(usedBytes());
 }

@@ -4,7 +4,7 @@ import { unreachable } from '../../common/assert.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { type ErrorCode, isErrorCode, RkvError } from '../../common/errors.js';
-import { epoch, type GroupId, groupId } from '../../common/ids.js';
+import { type EpochMs, epoch, type GroupId, groupId } from '../../common/ids.js';
 import { fromRecorded, toRecorded } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
@@ -294,6 +294,7 @@ export function encodeForward(
   if (forward.kind === 'write') {
     writer.flag(forward.requestId !== null);
     if (forward.requestId !== null) writeRequestId(writer, forward.requestId);
+    writer.varint(forward.waitingSince ?? 0);
   } else {
     if (forward.mode.kind === 'stale') writer.varint(Math.floor(forward.mode.maxStalenessMs));
     writer.varint(forward.rangeEpoch ?? 0);
@@ -322,11 +323,13 @@ export function* decodeForwardInSteps(
     case WRITE:
     case RELAYED_WRITE: {
       const requestId = reader.flag() ? new RequestIdReader(reader).read() : null;
+      const waitingSince = (reader.varint() as EpochMs) || undefined;
       const write = {
         kind: 'write',
         group,
         work: yield* readWork(reader, sent),
         requestId,
+        waitingSince,
       } as const;
       return { forward: kind === WRITE ? write : { ...write, relay: true }, timeoutMs };
     }

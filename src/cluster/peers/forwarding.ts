@@ -148,7 +148,8 @@ export function serveForwards(
     } else if (replica === undefined) {
       done({ kind: 'not-leader' });
     } else if (forward.kind === 'write') {
-      replica.write({ work: forward.work, requestId: forward.requestId, deadline, done });
+      const { work, requestId, waitingSince } = forward;
+      replica.write({ work, requestId, waitingSince, deadline, done });
     } else {
       const { work, mode, rangeEpoch } = forward;
       replica.read({ work, mode, rangeEpoch, deadline, done });

@@ -17,7 +17,7 @@ const MAX_UNSCHEDULED_KEYS = 256;
 /** This many bytes of values are about as much work as a key. */
 export const BYTES_PER_KEY = 128;
 
-type ItemOperation = Extract<Operation, { items: unknown }>;
+export type ItemOperation = Extract<Operation, { items: unknown }>;
 type RangeOperation = Extract<Operation, { buckets: unknown }>;
 type Item = ItemOperation['items'][number];
 
@@ -26,6 +26,8 @@ export interface SendOptions<Op extends ItemOperation> {
   readonly read?: ReadMode;
   /** Visits the shards one at a time, in bucket order, and stops at the first error. */
   readonly isSequential?: boolean;
+  /** Checked between the shards of a sequential operation. */
+  readonly isCanceled?: () => boolean;
   /** Tried before a shard's items are sent. Returns their result, or null to send them. */
   readonly tryLocally?: ((operation: Op) => OperationResults[Op['kind']] | null) | undefined;
   /** Receives each shard's result and the items that it covers. May throw. */
@@ -98,6 +100,7 @@ export class OperationClient {
     const sent: Promise<void>[] = [];
     for (const group of grouping instanceof Promise ? await grouping : grouping) {
       const send = () => this.#sendGroup({ ...operation, items: group }, options);
+      if (options.isSequential && options.isCanceled?.()) return;
       if (options.isSequential) await send();
       else if (isCostly(group)) await this.#scheduler.runTimed(() => sent.push(handled(send())));
       else sent.push(handled(send()));

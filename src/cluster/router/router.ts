@@ -45,7 +45,7 @@ import {
 import type { Replied } from '../../kv/routing.js';
 import { CommandError } from '../../kv/txn/errors.js';
 import { Coordinator } from '../coordinator/coordinator.js';
-import { MAX_KEYS } from '../coordinator/read-phase.js';
+import { EVENT_LOOP_LIMITS } from '../coordinator/limits.js';
 import { Resolver } from '../coordinator/resolver.js';
 import type { LongCommands } from '../long/long-commands.js';
 import type { PubSub } from '../pubsub/pubsub.js';
@@ -82,8 +82,7 @@ export class ShardRouter implements Router {
     const operations = new OperationClient(this.#context, scheduler);
     const resolver = new Resolver(routing, operations);
     this.#coordinator = new Coordinator(
-      { routing, operations, scheduler, runCommand, pubsub },
-      resolver,
+      { routing, operations, resolver, scheduler, runCommand, pubsub },
       longCommands,
     );
     this.operations = operations;
@@ -220,7 +219,7 @@ const withKeyReports = ({ work, ...routed }: Routed): Routed => ({
 });
 
 const isTooLargeToForward = ({ argumentCount, bytes }: Request): boolean =>
-  argumentCount > MAX_KEYS || bytes > MAX_REQUEST_BYTES;
+  argumentCount > EVENT_LOOP_LIMITS.keys || bytes > MAX_REQUEST_BYTES;
 
 const channelId = ([kind, channel]: ChannelMessage): string =>
   mapKey(`${kind}:${toByteKey(channel)}`);

@@ -5,7 +5,7 @@
  */
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
-import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
+import type { EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import { LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
 import {
@@ -86,6 +86,8 @@ export interface Handover {
   readonly mayBeApplied: boolean;
   /** Later than the request's, if it has waited for a long command. */
   readonly deadline: MonoMs;
+  /** See `ForwardRequest.waitingSince`. */
+  readonly waitingSince?: EpochMs | undefined;
   /** The successor must call this when it completes or is abandoned. */
   readonly end: () => void;
 }
@@ -109,6 +111,8 @@ export class ShardRequest {
   /** The time that it has waited for long commands. */
   #busyMs = 0;
   #busyAt: MonoMs | null = null;
+  /** See `ForwardRequest.waitingSince`. */
+  #waitingSince: EpochMs | undefined;
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
   #waitUntil = 0 as MonoMs;
@@ -179,6 +183,7 @@ export class ShardRequest {
       requestId,
       mayBeApplied,
       deadline,
+      waitingSince: this.#waitingSince,
       end: () => this.#end(),
     });
   }
@@ -205,14 +210,15 @@ export class ShardRequest {
     const { routing } = this.#context;
     const { work, deadline } = this.#routed;
     const requestId = this.#requestId(route.group);
+    const waitingSince = this.#waitingSince;
     const local = routing.local(route.group);
     if (local?.isLeader) {
-      local.write({ work, requestId, deadline, done: this.#onResponse });
+      local.write({ work, requestId, waitingSince, deadline, done: this.#onResponse });
       return;
     }
     const node = routing.leader(route.group);
     const timeoutMs = deadline - routing.clock.monotonic();
-    const forward = { kind: 'write', group: route.group, work, requestId } as const;
+    const forward = { kind: 'write', group: route.group, work, requestId, waitingSince } as const;
     if (node === null) this.#relay(route, { ...forward, relay: true });
     else if (node === routing.node) this.#retry();
     else routing.forward(node, forward, timeoutMs, this.#onResponse);
@@ -372,6 +378,9 @@ export class ShardRequest {
       const waitedMs = now - (this.#busyAt ?? now - BUSY_AFTER_MS);
       if (this.#busyAt === null) onLong?.();
       this.#busyAt = now;
+      this.#waitingSince ??= (
+        this.#nodeRequestId?.requestId ?? this.#givenRequestId
+      )?.firstAttemptAt;
       this.#busyMs += waitedMs;
       this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
       if (!this.#mayBeApplied) this.#releaseRequestId();

@@ -27,6 +27,7 @@ import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/
 import { batchBytes } from '../entry/write-batch.js';
 import { fromKeyId, type IntentReply, toKeyId } from '../locks/intent.js';
 import { type Lock, LockTable } from '../locks/lock-table.js';
+import type { Reservations } from '../locks/reservations.js';
 import {
   completed,
   isRequest,
@@ -56,6 +57,7 @@ import {
   effects,
   hasKey,
   Participant,
+  type QueuedWaiter,
   type Refusal,
   type StepEffects,
 } from './participant.js';
@@ -190,11 +192,17 @@ export class Evaluator {
     return !hasLocks && this.#revision <= this.#state.descriptor.revision;
   }
 
-  /** Revokes the grants whose coordinators have not been heard from for a lease. */
+  /** Revokes the grants whose coordinators have not been heard from for a lease, and old reservations. */
   expireGrants(now: EpochMs): void {
     const locks = this.#lockTables?.proposed;
     for (const { id, expiresAt } of locks?.grants.values() ?? NOTHING)
       if (expiresAt <= now) locks?.revoke(id);
+    locks?.reservations.expire(now);
+  }
+
+  /** Undefined before the first evaluation. */
+  get reservations(): Reservations | undefined {
+    return this.#lockTables?.proposed.reservations;
   }
 
   /** Does not copy the applied table, which a new leader may not have brought up to date yet. */
@@ -257,7 +265,7 @@ export class Evaluator {
   evaluate(
     { work, requestId }: WriteRequest,
     time: AttemptTime,
-    waiters: readonly Blocked[] = NOTHING,
+    waiters: readonly QueuedWaiter[] = NOTHING,
     mayLoad = true,
   ): Evaluation {
     const source =
@@ -292,7 +300,7 @@ export class Evaluator {
   #evaluate(
     source: ShardSource,
     requestId: RequestId | null,
-    waiters: readonly Blocked[],
+    waiters: readonly QueuedWaiter[],
   ): Evaluation {
     const { work } = source;
     if (this.#state.descriptor.mergeState.kind === 'frozen') return MOVED;
@@ -370,7 +378,7 @@ export class Evaluator {
     return this.#proposed.replyBytes(owner) <= this.#sessions.freeBytes(owner);
   }
 
-  #step(source: ShardSource, operation: Operation, waiters: readonly Blocked[]): Evaluation {
+  #step(source: ShardSource, operation: Operation, waiters: readonly QueuedWaiter[]): Evaluation {
     const participant = new Participant(source, this.#locks);
     const restore = new RestoreSteps(source, this.#locks, this.#state);
     switch (operation.kind) {
@@ -388,7 +396,7 @@ export class Evaluator {
         const step = participant.lock(operation, waiters, this.#newToken);
         if (step.kind !== 'effects') return step;
         // A range is scanned in the applied state, which must first catch up with the proposed one.
-        const needsLog = step.result.grant !== null && (ranges.length > 0 || mode === 'staged');
+        const needsLog = step.result.grant !== null && ranges.length > 0;
         return needsLog ? this.#acceptStep(source, step) : completed(operation, step.result);
       }
       case 'stage':

@@ -20,12 +20,13 @@ import {
 } from '../locks/intent.js';
 import {
   type Grant,
-  inRanges,
   type Lock,
   type LockTable,
   selectResolved,
   toMarker,
+  writesInRanges,
 } from '../locks/lock-table.js';
+import type { Waiter } from '../locks/reservations.js';
 import type {
   LockItem,
   OperationKind,
@@ -43,8 +44,13 @@ export interface Blocked {
   /** Null if it waits behind an earlier waiter, or for a pause to end. */
   readonly lock: Lock | null;
   /** Lock requests that conflict with this queue behind it. */
-  readonly wants: LockScope | 'everything';
+  readonly wants: Waiter['wants'];
+  /** Whether it is a long command's lock request. */
+  readonly isLong?: true | undefined;
 }
+
+/** A blocked write in the leader's queue. */
+export interface QueuedWaiter extends Blocked, Waiter {}
 
 /** The mutations of one request, which become one write batch. */
 export interface RequestWrites {
@@ -77,18 +83,16 @@ export type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared'
 
 export const hasKey = (item: LockItem): item is ReadItem => 'key' in item;
 
-/** Whether granting `scope` would make any of the waiters wait longer. */
-function delaysAny(scope: LockScope, waiters: readonly Blocked[]): boolean {
-  if (waiters.length === 0) return false;
+/** Returns the waiters that would have to wait longer if `scope` were granted. */
+function delayedBy(scope: LockScope, waiters: readonly Waiter[]): readonly Waiter[] {
+  if (waiters.length === 0) return NONE;
   const keys = new NameSet(scope.keys);
-  return waiters.some(
+  return waiters.filter(
     ({ wants }) =>
       wants === 'everything' ||
       (!(wants.isShared && scope.isShared) && wants.keys.some((key) => keys.has(key))) ||
-      (!wants.isShared && wants.keys.some((key) => inRanges(scope.ranges, key))) ||
-      (!scope.isShared &&
-        wants.ranges.length > 0 &&
-        scope.keys.some((key) => inRanges(wants.ranges, key))),
+      writesInRanges(wants, scope.ranges) ||
+      writesInRanges(scope, wants.ranges),
   );
 }
 
@@ -105,22 +109,24 @@ export class Participant {
 
   /** @param newToken - Never returns a token twice, on any replica of any shard. */
   lock(
-    { id, leaseMs, mode, waits, ranges, isLong, items }: OperationOf<'lock'>,
-    waiters: readonly Blocked[],
+    operation: OperationOf<'lock'>,
+    waiters: readonly QueuedWaiter[],
     newToken: () => string,
   ): StepEffects<'lock'> | Blocked | typeof BUSY {
+    const { id, leaseMs, mode, waits, ranges, isLong, waitingSince, items } = operation;
     const source = this.#source;
     const locks = this.#locks;
     const keyItems = items.filter(hasKey);
     const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
     const held = locks.grants.get(id);
     const lock = locks.findConflict(id, wants) ?? null;
-    // A short transaction would hold its other locks for as long as it waited.
-    if (lock !== null && !isLong && locks.isLong(lock)) return BUSY;
-    const queued = waiters.filter((waiter) => waiter.lock === null || !locks.isLong(waiter.lock));
-    // A holder skips the queue, because the waiters may be waiting for it.
-    if (lock !== null || (held === undefined && delaysAny(wants, queued))) {
-      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
+    // A short transaction would hold its other locks for as long as it waited, so it polls instead.
+    const isBusy = lock !== null && !isLong && locks.isLong(lock);
+    if (isBusy || (!isLong && waitingSince !== undefined))
+      locks.reservations.reserve({ wants, since: waitingSince ?? source.now }, source.now);
+    if (isBusy) return BUSY;
+    if (lock !== null || this.#mustYield(operation, wants, waiters)) {
+      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants, isLong };
       return effects({ logTime: source.now, grant: null });
     }
     source.keysToLoad = keyItems.map(({ bucket, key }) => fromKeyId(bucket, key));
@@ -140,26 +146,12 @@ export class Participant {
     };
     if (held === undefined) locks.addGrant(grant);
     grant.expiresAt = expiresAt;
-    const oldCount = grant.keys.length;
+    if (isLong && waits && waitingSince !== undefined) locks.reservations.release(waitingSince);
     for (const item of items)
       locks.extendGrant(grant, item.bucket, hasKey(item) ? item.key : undefined);
     for (const range of ranges) locks.grantRange(grant, range);
     const revision = (source.revision - 1) as Revision;
-    const result = { logTime: source.now, grant: { token: grant.token, revision, results } };
-    if (mode !== 'staged' || grant.keys.length === oldCount) return effects(result);
-    const intent: Intent = {
-      id,
-      state: 'staged',
-      isShared: false,
-      buckets: [...new Set(items.map(({ bucket }) => bucket))],
-      participants: new Uint8Array(),
-      expiresAt,
-      keys: grant.keys.slice(oldCount),
-      ranges: NONE,
-      writes: NONE,
-      replies: NONE,
-    };
-    return effects(result, [{ kind: 'intent', intent }]);
+    return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
 
   stage({ id, leaseMs, items }: OperationOf<'stage'>): StepEffects<'stage'> {
@@ -259,6 +251,32 @@ export class Participant {
     );
   }
 
+  /**
+   * Whether a request for locks that are free must let an earlier waiter go first.
+   *
+   * @see docs/internals/transactions.md, "Fairness"
+   */
+  #mustYield(
+    { id, isLong, waits, waitingSince = this.#source.now }: OperationOf<'lock'>,
+    wants: LockScope,
+    queued: readonly QueuedWaiter[],
+  ): boolean {
+    const locks = this.#locks;
+    const held = locks.grants.get(id);
+    if (!isLong) {
+      // A holder skips the queue, because the waiters may be waiting for it. The waiters for long
+      // commands are skipped too, so that a long command delays only its own keys.
+      if (held !== undefined) return false;
+      const brief = queued.filter((each) => !(each.lock ? locks.isLong(each.lock) : each.isLong));
+      return delayedBy(wants, brief).length > 0;
+    }
+    // Without `waits`, a long command only renews or reads what it holds.
+    if (!waits) return false;
+    const all = [...queued, ...locks.reservations.current(this.#source.now)];
+    const older = all.filter(({ since }) => since < waitingSince);
+    return delayedBy(wants, older).some((each) => !held || !locks.isBlocking(held, each.wants));
+  }
+
   /** Returns the grant if it is the one under which all the items were read, and none is prepared. */
   #heldGrant(id: string, items: readonly { bucket: number; token: string }[]): Grant | undefined {
     const grant = this.#locks.grants.get(id);
@@ -313,9 +331,7 @@ export class Participant {
     const intents = this.#locks.intents.get(id);
     if (intents === undefined) return 'missing';
     if (intents.some(({ state }) => state === 'committed')) return 'committed';
-    const prepared = new Set(
-      intents.flatMap((intent) => (intent.state === 'prepared' ? intent.buckets : NONE)),
-    );
+    const prepared = new Set(intents.flatMap((intent) => intent.buckets));
     return buckets.every((bucket) => prepared.has(bucket)) ? 'prepared' : 'missing';
   }
 

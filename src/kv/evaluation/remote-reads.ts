@@ -3,12 +3,7 @@
 import type { Revision } from '../../common/ids.js';
 import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import {
-  decodeTreeValue,
-  encodePage,
-  type PageVersion,
-  references,
-} from '../../storage/tree/page.js';
+import { encodePage, type PageVersion, references } from '../../storage/tree/page.js';
 import { fromKeyId } from '../locks/intent.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
 import { NONE } from '../txn/txn.js';
@@ -57,15 +52,13 @@ export class RemoteReads {
       return { snapshot, pages };
     const { wanted, subtreeBytes } = request;
     const tree = { bucket, id: snapshot.tree.id };
-    const isAll = wanted === 'all';
-    const roots = isAll ? references(decodeTreeValue(source.value(ref)).root.page) : wanted;
-    const stack: PageVersion[] = roots.toReversed();
+    const stack: PageVersion[] = wanted.toReversed();
     const minFreeBytes = Math.max(0, this.#freeBytes - (subtreeBytes ?? Infinity));
     for (let next = stack.pop(); next && this.#freeBytes > minFreeBytes; next = stack.pop()) {
       // A wrong reference from another node must not quarantine this replica.
-      const page = isAll ? source.page(tree, next) : source.findPage(tree, next);
+      const page = source.findPage(tree, next);
       if (page === null) continue;
-      if (isAll || subtreeBytes !== undefined) stack.push(...references(page).reverse());
+      if (subtreeBytes !== undefined) stack.push(...references(page).reverse());
       const encoded = encodePage(page);
       this.#freeBytes -= ITEM_OVERHEAD_BYTES + encoded.length;
       pages.push({ id: next.id, encoded });

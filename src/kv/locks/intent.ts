@@ -50,16 +50,16 @@ export interface IntentReply {
   readonly result: Result;
 }
 
-const STATES = ['staged', 'prepared', 'committed'] as const;
+const STATES = ['prepared', 'committed'] as const;
 
 /** One attempt's replicated state in some buckets of a shard. */
 export interface Intent extends LockScope {
   readonly id: string;
-  /** `staged` only locks. `committed` is a commit marker, which has no keys, writes or replies. */
+  /** `committed` is a commit marker, which has no keys, writes or replies. */
   readonly state: (typeof STATES)[number];
   /** Not empty. */
   readonly buckets: readonly number[];
-  /** The buckets of all of the attempt's intents. Empty if staged. */
+  /** The buckets of all of the attempt's intents. */
   readonly participants: Uint8Array;
   /** When recovery may take over, in cluster time. */
   readonly expiresAt: EpochMs;
@@ -68,7 +68,7 @@ export interface Intent extends LockScope {
   readonly replies: readonly IntentReply[];
 }
 
-/** A part of a long command's locks and writes, logged ahead of its intent. */
+/** Locks and writes that are logged ahead of the intent. Only a long command's chunks have writes. */
 export interface Chunk extends LockScope {
   readonly id: string;
   readonly state: 'chunk';
@@ -78,6 +78,8 @@ export interface Chunk extends LockScope {
   /** Estimates the work of applying it. A full chunk weighs `FULL_CHUNK_WEIGHT`. */
   readonly weight: number;
   readonly expiresAt: EpochMs;
+  /** For staged locks: when the first of the keys expires. Scans wait for the chunk from then on. */
+  readonly firstKeyExpiry?: EpochMs | undefined;
   /** See `encodeWrites`. Has one revision, and no key twice. */
   readonly writes: Uint8Array;
 }
@@ -184,7 +186,7 @@ export function readIntent(reader: ByteReader): Intent {
 
 /** Returns an upper bound on the encoded size. */
 export const chunkBytes = ({ id, keys, writes }: Pick<Chunk, 'id' | 'keys' | 'writes'>): number =>
-  keys.reduce((sum, key) => sum + LOCK_OVERHEAD_BYTES + key.length, 48 + id.length + writes.length);
+  keys.reduce((sum, key) => sum + LOCK_OVERHEAD_BYTES + key.length, 56 + id.length + writes.length);
 
 export function writeChunk(out: ByteWriter, chunk: Chunk): void {
   out.text(chunk.id);
@@ -192,6 +194,7 @@ export function writeChunk(out: ByteWriter, chunk: Chunk): void {
   out.varint(chunk.sequence);
   out.varint(chunk.weight);
   out.varint(chunk.expiresAt);
+  out.varint(chunk.firstKeyExpiry ?? 0);
   out.varint(chunk.keys.length);
   for (const key of chunk.keys) out.text(key);
   out.bytes(chunk.writes);
@@ -206,6 +209,7 @@ export const readChunk = (reader: ByteReader): Chunk => ({
   sequence: reader.varint(),
   weight: reader.varint(),
   expiresAt: epochMs(reader.varint()),
+  firstKeyExpiry: epochMs(reader.varint()) || undefined,
   keys: reader.list(readText),
   ranges: [],
   writes: reader.bytes(),

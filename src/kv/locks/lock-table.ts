@@ -25,6 +25,7 @@ import {
   writeChunk,
   writeIntent,
 } from './intent.js';
+import { Reservations } from './reservations.js';
 
 /** The locks that one attempt holds in a leader's memory. */
 export interface Grant extends LockScope {
@@ -49,8 +50,12 @@ const CHUNKS = 'c';
 const RESTORE = 'r';
 const NONE: readonly never[] = [];
 
-export const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
+const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
   ranges.some(([from, to]) => from <= key && key < to);
+
+/** Whether the scope has an exclusive lock on a key in one of the ranges. */
+export const writesInRanges = (scope: LockScope, ranges: readonly KeyIdRange[]): boolean =>
+  ranges.length > 0 && !scope.isShared && scope.keys.some((key) => inRanges(ranges, key));
 
 /** Removes an item from the list that a map has under `key`. */
 function removeFrom<Key, Item>(
@@ -76,6 +81,8 @@ export class LockTable {
   readonly chunks = new Map<string, Chunk[]>();
   /** By bucket. */
   readonly restores = new Map<number, RestoreMarker>();
+  /** Like grants, they exist only in the leader's copy. */
+  readonly reservations = new Reservations();
   readonly #locks = new Set<Lock>();
   readonly #byKey = new NameMap<Lock[]>();
   readonly #withRanges = new Set<Lock>();
@@ -117,10 +124,7 @@ export class LockTable {
       const byBucket = new Map<number, Intent[]>();
       for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE) {
         const bucket = part.buckets[0] as number;
-        const earlier = byBucket.get(bucket) ?? NONE;
-        // An intent has all the keys of the staged locks before it, which could double the record.
-        const isSuperseded = ({ state }: Intent) => state === 'staged' && part.state === 'prepared';
-        byBucket.set(bucket, [...earlier.filter((each) => !isSuperseded(each)), part]);
+        byBucket.get(bucket)?.push(part) ?? byBucket.set(bucket, [part]);
       }
       for (const bucket of new Set(stored))
         if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENTS + id);
@@ -144,8 +148,19 @@ export class LockTable {
   }
 
   /** Whether a long command holds the lock. */
-  isLong(lock: Lock): boolean {
-    return lock.state === 'granted' ? lock.isLong : this.chunks.has(lock.id);
+  isLong({ id }: Lock): boolean {
+    const grant = this.grants.get(id);
+    if (grant !== undefined) return grant.isLong;
+    // A short transaction can have chunks too, but its intent lists its keys.
+    return this.chunks.has(id) && !this.intents.get(id)?.some(({ keys }) => keys.length > 0);
+  }
+
+  /** Whether a request for `wants` would have to wait for this grant. */
+  isBlocking(grant: Grant, wants: LockScope | 'everything'): boolean {
+    if (wants === 'everything') return true;
+    if (wants.isShared && grant.isShared) return false;
+    if (wants.keys.some((key) => this.#byKey.get(key)?.includes(grant))) return true;
+    return writesInRanges(wants, grant.ranges) || writesInRanges(grant, wants.ranges);
   }
 
   /** The grants, the chunks and the unresolved intents. */
@@ -170,7 +185,13 @@ export class LockTable {
   chunkedIntents(): Intent[] {
     return [...this.chunks.keys()]
       .flatMap((id) => this.intents.get(id) ?? [])
-      .filter(({ state }) => state === 'prepared');
+      .filter(({ state, keys }) => state === 'prepared' && keys.length === 0);
+  }
+
+  /** The staged locks on keys that have expired by `now`, but that their holders may still revive. */
+  locksOnExpiredKeys(now: number): Chunk[] {
+    const chunks = [...this.chunks.values()].flat();
+    return chunks.filter(({ firstKeyExpiry = Infinity }) => firstKeyExpiry <= now);
   }
 
   findChunk(id: string, sequence: number): Chunk | undefined {
@@ -201,9 +222,7 @@ export class LockTable {
       if (holder !== undefined) return holder;
     }
     if (ranges.length === 0) return undefined;
-    return this.all().find(
-      (lock) => lock.id !== id && !lock.isShared && lock.keys.some((key) => inRanges(ranges, key)),
-    );
+    return this.all().find((lock) => lock.id !== id && writesInRanges(lock, ranges));
   }
 
   /** Returns the unresolved intent that holds a reply to this request. */
@@ -294,8 +313,7 @@ export class LockTable {
         else this.#unindex(intent);
       }
       for (const part of others) if (!intents.includes(part)) this.#add(part);
-      for (const intent of resolved)
-        if (change.kind === 'commit' && intent.state === 'prepared') this.#list(toMarker(intent));
+      for (const intent of resolved) if (change.kind === 'commit') this.#list(toMarker(intent));
     }
   }
 

@@ -1,6 +1,14 @@
 /** A replica's request types, and what its parts need from the node and from each other. */
 
-import type { Epoch, GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../../common/ids.js';
+import type {
+  Epoch,
+  EpochMs,
+  GroupId,
+  LogIndex,
+  MonoMs,
+  NodeId,
+  ReplicaId,
+} from '../../common/ids.js';
 import type { ReadConsistency } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
@@ -23,6 +31,8 @@ export type ShardResult = Exclude<RouteResult, { readonly kind: 'unreachable' }>
 export type ResultCallback = (result: ShardResult) => void;
 
 export interface PendingWrite extends WriteRequest {
+  /** See `ForwardRequest.waitingSince`. */
+  readonly waitingSince?: EpochMs | undefined;
   readonly deadline: MonoMs;
   readonly done: ResultCallback;
 }

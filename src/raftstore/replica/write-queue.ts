@@ -28,7 +28,7 @@ import {
   Evaluator,
   type Outcome,
 } from '../../kv/evaluation/evaluator.js';
-import type { Blocked } from '../../kv/evaluation/participant.js';
+import type { Blocked, QueuedWaiter } from '../../kv/evaluation/participant.js';
 import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
 import {
   isRequest,
@@ -95,7 +95,7 @@ interface QueuedWrite extends PendingWrite {
   readonly isOvertaking?: true;
 }
 
-interface ParkedWrite extends Blocked {
+interface ParkedWrite extends QueuedWaiter {
   readonly pending: QueuedWrite;
 }
 
@@ -369,7 +369,12 @@ export class WriteQueue {
     }
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
-    this.#evaluator.expireGrants(this.#context.clusterClock.now());
+    const clusterNow = this.#context.clusterClock.now();
+    // These writes will be answered `busy` or time out, and must keep their rank until they return.
+    for (const parked of this.#parked)
+      if (clusterNow - parked.since >= BUSY_AFTER_MS / 2)
+        this.#evaluator.reservations?.reserve(parked, clusterNow);
+    this.#evaluator.expireGrants(clusterNow);
     // A split, a revoked grant or the timeout of an earlier waiter also unblocks writes.
     if (this.#parked.length > 0) {
       this.#unpark();
@@ -415,20 +420,26 @@ export class WriteQueue {
     now: EpochMs,
   ): void {
     if (evaluation.kind === 'evaluated') this.#hold(pending, evaluation, now);
-    else if (evaluation.kind === 'blocked') this.#park(pending, evaluation);
+    else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, now);
     else pending.done(evaluation);
   }
 
   /** Parked writes get half of the queue's capacity, which leaves room for the releases. */
-  #park(pending: QueuedWrite, blocked: Blocked): void {
+  #park(pending: QueuedWrite, blocked: Blocked, now: EpochMs): void {
     const { maxWaitingBytes, maxWaitingRequests } = this.#context.limits;
     if (2 * this.#parked.length >= maxWaitingRequests || 2 * this.#parkedBytes >= maxWaitingBytes) {
       pending.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
     if (pending.blocked === undefined && this.#pauseCount === 0) this.#replica.lockWaits++;
-    const { blockedAt = this.#context.clock.monotonic() } = pending;
-    this.#parked.push({ ...blocked, pending: { ...pending, blockedAt } });
+    const { work, requestId, blockedAt = this.#context.clock.monotonic() } = pending;
+    const firstTryAt = work.kind === 'lock' ? work.waitingSince : requestId?.firstAttemptAt;
+    const since = pending.waitingSince ?? firstTryAt ?? now;
+    this.#parked.push({
+      ...blocked,
+      since,
+      pending: { ...pending, blockedAt, waitingSince: since },
+    });
     this.#parkedBytes += requestBytes(pending);
   }
 
@@ -470,7 +481,8 @@ export class WriteQueue {
       };
       this.#unproposed.push(entry);
     }
-    const { work } = pending;
+    const { work, waitingSince } = pending;
+    if (waitingSince !== undefined) this.#evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
     entry.hasOnlySteps &&= isTransactionStep(work);
     if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount++;

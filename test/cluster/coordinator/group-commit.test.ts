@@ -1,51 +1,74 @@
 import { expect, it } from 'vitest';
-import { Group } from '../../../src/cluster/coordinator/group-commit.js';
+import {
+  type Group,
+  TransactionQueue,
+  type Turn,
+} from '../../../src/cluster/coordinator/group-commit.js';
 import { RkvError } from '../../../src/common/errors.js';
-import { epochMs, type MonoMs } from '../../../src/common/ids.js';
-import { LINEARIZABLE, type RequestId } from '../../../src/common/request.js';
-import { commandRequest, groupRequest, type Request } from '../../../src/kv/request.js';
+import { errorReply, type Result } from '../../../src/common/reply.js';
+import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { command } from '../../kv/support/memory-keyspace.js';
+import { manualClock } from '../../support/manual-clock.js';
+import { inDoubt, MSET, newTransaction, type TransactionOptions, withClientId } from './support.js';
 
-const INCR = commandRequest(command('incr', 'a'));
-const ID: RequestId = { session: 's', sequence: 1, ackWatermark: 1, firstAttemptAt: epochMs(1) };
+/** Queues requests behind a running one. Returns the result or error of each, or `alone`. */
+async function runQueued(requests: TransactionOptions[], response: Result | RkvError) {
+  const clock = manualClock();
+  const groups: Group[] = [];
+  const queue = new TransactionQueue({ clock, route: () => null }, async (group) => {
+    groups.push(group);
+    return response;
+  });
+  const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+  const outcomes = requests.map(async (options) => {
+    const waited = await queue.wait(newTransaction(options, clock));
+    if (waited.kind === 'committed') return waited.result;
+    if (waited.kind === 'failed') return waited.error;
+    (waited as Turn).end();
+    return 'alone';
+  });
+  running.end();
+  return { outcomes: await Promise.all(outcomes), groups };
+}
 
-const routed = (work: Request, requestId: RequestId | null = null) => ({
-  work,
-  requestId,
-  read: LINEARIZABLE,
-  deadline: 0 as MonoMs,
-});
+const TWO_REPLIES = { memberResults: [1, 2] };
 
 it('gives each member its own reply and messages', async () => {
-  const group = new Group(routed(INCR));
-  const member = group.add(routed(INCR));
-  const messages = [['channel', Buffer.from('__keyspace@0__:a'), Buffer.from('incrby')]] as const;
-  const leader = await group.run(async () => ({ memberResults: [1, { reply: 2, messages }] }));
-  expect(leader).toEqual({ reply: 1 });
-  expect(await member).toEqual({ reply: 2, messages });
+  const messages = [['channel', Buffer.from('__keyspace@0__:a'), Buffer.from('set')]] as const;
+  const { outcomes } = await runQueued([{}, {}], { memberResults: [1, { reply: 2, messages }] });
+  expect(outcomes).toEqual([{ reply: 1 }, { reply: 2, messages }]);
 });
 
-it('tells the members beyond the committed prefix that they have not run', async () => {
-  const group = new Group(routed(INCR));
-  const pipeline = group.add(routed(groupRequest([INCR, INCR])));
-  const last = group.add(routed(INCR));
-  await group.run(async () => ({ memberResults: [1, 2] }));
-  expect(await pipeline).toEqual({ memberResults: [2] });
-  expect(await last).toBe('not-reached');
+it('queues the members beyond the committed prefix again', async () => {
+  const pipeline = { work: groupRequest([MSET, MSET]) };
+  const { outcomes } = await runQueued([{}, pipeline, {}], TWO_REPLIES);
+  expect(outcomes).toEqual([{ reply: 1 }, { memberResults: [2] }, 'alone']);
 });
 
-it('does not take two tries of one request', () => {
-  const group = new Group(routed(INCR, ID));
-  expect(group.accepts(routed(INCR, { ...ID }))).toBe(false);
-  expect(group.accepts(routed(INCR, { ...ID, sequence: 2 }))).toBe(true);
+it("lists the members that have a client's ID", async () => {
+  const { groups } = await runQueued([{}, { identity: withClientId(7) }], TWO_REPLIES);
+  expect(groups).toMatchObject([
+    { memberIds: [{ index: 1, requestId: { sequence: 7 }, bucket: MSET.primaryBucket }] },
+  ]);
 });
 
-it('lets its members run alone only if it has not been applied', async () => {
-  const run = (error: RkvError) => {
-    const group = new Group(routed(INCR));
-    group.add(routed(INCR)).catch(() => undefined);
-    return group.run(() => Promise.reject(error));
-  };
-  expect(await run(new RkvError('FULL', 'full'))).toBe('aborted');
-  await expect(run(new RkvError('OUTCOME_UNKNOWN', 'lost'))).rejects.toThrow('lost');
+it.each<[string, TransactionOptions, TransactionOptions]>([
+  ['two tries of one request', { identity: withClientId() }, { identity: withClientId() }],
+  ['a request in doubt with a later one', { identity: inDoubt() }, {}],
+  ['a request in doubt with an earlier one', {}, { identity: inDoubt() }],
+  ['the requests of two users', { user: 'ann' }, { user: 'bob' }],
+])('does not combine %s', async (_, first, second) => {
+  expect((await runQueued([first, second], TWO_REPLIES)).outcomes).toEqual(['alone', 'alone']);
+});
+
+it('lets the members run alone only if the group has not been applied', async () => {
+  for (const refusal of [new RkvError('FULL', 'full'), { reply: errorReply('CANCELLED', 'ERR') }])
+    expect((await runQueued([{}, {}], refusal)).outcomes).toEqual(['alone', 'alone']);
+  const lost = new RkvError('OUTCOME_UNKNOWN', 'lost');
+  expect((await runQueued([{}, {}], lost)).outcomes).toEqual([lost, lost]);
+});
+
+it('does not queue a request behind itself if it names a key twice', async () => {
+  const work = commandRequest(command('del', 'x', 'y', 'x'));
+  expect((await runQueued([{ work }], TWO_REPLIES)).outcomes).toEqual(['alone']);
 });

@@ -73,8 +73,16 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
           finish = () => resolve('ran');
           running.onStop = finish;
         });
-      /** Null if it never ran, or the error of `admit`. */
-      const result = queue.admit(running, run).catch((error: unknown) => error);
+      const runInWorker = async (worker: CommandWorker | null) => {
+        const result = worker && (await run());
+        queue.release(running, worker, false);
+        return result;
+      };
+      /** Null if it never ran, or the error of `acquire`. */
+      const result = queue.acquire(running).then(runInWorker, (error: unknown) => {
+        queue.release(running, null, true);
+        return error;
+      });
       return Object.assign(running, { result, finish: () => finish() });
     },
   };

@@ -45,11 +45,12 @@ describe('admission', () => {
     expect(queue.ended).toEqual({ completed: 2, canceled: 0, limit: 0, failed: 0 });
   });
 
-  it('frees the worker of a command that throws', async () => {
+  it('frees the worker of a command that fails', async () => {
     const { start, queue } = fakeLongCommands({ longCommandWorkers: 2 });
-    const failing = queue.admit(queue.create(COPY), () => Promise.reject(new Error('no leader')));
+    const failing = queue.create(COPY);
+    const worker = await queue.acquire(failing);
     const next = start(COPY);
-    await expect(failing).rejects.toThrow('no leader');
+    queue.release(failing, worker, true);
     expect(next.phase).toBe('running');
     expect(queue.ended.failed).toBe(1);
   });

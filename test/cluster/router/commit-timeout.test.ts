@@ -24,12 +24,13 @@ it.each([
   ['get', 'TIMEOUT'],
   ['incr', 'OUTCOME_UNKNOWN'],
 ])('a cross-shard EXEC of %s whose prepare times out fails with %s', async (name, code) => {
-  const { state, run, responses } = setup();
+  const { clock, state, run, responses } = setup();
   run('rkv.exec', ['0', '0', name, '1', LOCAL, '0', name, '1', REMOTE]);
   await expect.poll(() => state.local.length + state.forwarded.length).toBe(2);
   for (const { done } of [...state.local, ...state.forwarded])
     done({ kind: 'completed', result: LOCKED });
   await expect.poll(() => state.local.length).toBe(2);
+  clock.advance(1000);
   for (const { done } of [state.local[1]!, state.forwarded[1]!]) done({ kind: 'late' });
   await expect.poll(() => responses).toMatchObject([{ code }]);
 });

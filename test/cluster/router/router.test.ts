@@ -370,13 +370,13 @@ describe('several shards', () => {
     expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 51-51']);
   });
 
-  it('takes locks only for a command whose keys span shards', () => {
+  it('takes locks only for a command whose keys span shards', async () => {
     const { state, run } = setup();
     run('rename', [SECOND, `${SECOND}1`]);
     run('rename', [FIRST, SECOND]);
-    expect(state.forwarded).toMatchObject(
-      [{ name: 'rename' }, { kind: 'lock' }].map((work) => ({ forward: { work } })),
-    );
+    await expect
+      .poll(() => state.forwarded)
+      .toMatchObject([{ name: 'rename' }, { kind: 'lock' }].map((work) => ({ forward: { work } })));
   });
 
   it('routes a cursor to the shard that owns its bucket', () => {

@@ -29,6 +29,7 @@ describe('a split during a command', () => {
     run('del', [LOW, HIGH]);
     state.local[0]?.done({ kind: 'outcome-unknown' });
     split(fixture);
+    await expect.poll(() => state.local.length).toBe(2);
     state.local[1]?.done({ kind: 'refused', code: 'OVERLOADED' });
     state.forwarded[0]?.done({ kind: 'refused', code: 'OVERLOADED' });
     await expect.poll(() => responses).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }]);

@@ -3,6 +3,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
+import { encodeWrites } from '../../../src/kv/locks/intent.js';
 import type { Operation, PrepareItem } from '../../../src/kv/operation.js';
 import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
 
@@ -177,8 +178,14 @@ it('refuses a prepare if a reader may have seen a locked key expire', async () =
 });
 
 it('blocks reads with staged locks, which do not count as prepared', async () => {
-  await driver.send(lockOperation('txn', KEYS, { mode: 'staged' }));
+  const token = driver.lock('txn', KEYS);
+  const chunk = { bucket: bucketOf('b'), keys: ['\0b'], writes: encodeWrites([]), weight: 1 };
+  const items = [{ ...chunk, token, sequence: 0, firstKeyExpiry: at(driver.time + 10) }];
+  await driver.send({ kind: 'stage', id: 'txn', leaseMs: 2000, items });
   expect(await driver.read('get', 'b')).toBe('locked');
+  expect(await driver.read('randomkey')).toContain('b');
+  driver.time += 10;
+  expect(await driver.read('randomkey')).toBe('locked');
   expect(await driver.send(INQUIRE)).toBe('missing');
   await driver.send(ABORT);
   expect(await driver.read('get', 'b')).toBe('old');

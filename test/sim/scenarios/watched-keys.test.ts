@@ -1,7 +1,7 @@
 /** WATCH and cross-shard reads of missing keys, while other keys of their bucket are deleted. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ReadPhase } from '../../../src/cluster/coordinator/read-phase.js';
+import { Attempt } from '../../../src/cluster/coordinator/attempt.js';
 import { nodeId, shardId } from '../../../src/common/ids.js';
 import type { Command } from '../../../src/common/request.js';
 import { requestJob, requestMerge } from '../jobs.js';
@@ -154,22 +154,22 @@ it.each([
   ['rejects', QUIET, true],
 ])('%s a lock-free read if %s comes and goes before its validation', async (_, key, isRejected) => {
   const scenario = await open();
-  const { validate } = ReadPhase.prototype;
+  const { validate } = Attempt.prototype;
   let resume: (() => void) | undefined;
-  const spy = vi.spyOn(ReadPhase.prototype, 'validate');
+  const spy = vi.spyOn(Attempt.prototype, 'validate');
   onTestFinished(() => spy.mockRestore());
-  spy.mockImplementationOnce(async function (this: ReadPhase, keys) {
+  spy.mockImplementationOnce(async function (this: Attempt, source) {
     await new Promise<void>((resolve) => {
       resume = resolve;
     });
-    return validate.call(this, keys);
+    return validate.call(this, source);
   });
   const read = scenario.send(command('mget', QUIET, 'a'), scenario.node(2));
   await scenario.until('the keys have been read', () => resume !== undefined);
   await createAndDelete(scenario, key);
   scenario.node(2).running?.process.receive('request', () => resume?.());
   expect(await scenario.awaitReply(read)).toBe(',');
-  expect(spy.mock.settledResults[0]?.type).toBe(isRejected ? 'rejected' : 'fulfilled');
+  expect(spy.mock.contexts[0]).toMatchObject({ failure: isRejected ? { kind: 'conflict' } : null });
 });
 
 it('notices a key that an older transaction creates, even after it has expired', async () => {

@@ -1,8 +1,9 @@
 /** Runs commands on a coordinator, against collections of many pages on a real shard. */
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ReadPhase, type ReadPhaseDeps } from '../../../src/cluster/coordinator/read-phase.js';
-import { Footprint } from '../../../src/cluster/coordinator/remote-source.js';
+import type { AttemptDeps } from '../../../src/cluster/coordinator/attempt.js';
+import { EventLoopRunner } from '../../../src/cluster/coordinator/event-loop-runner.js';
+import { Transaction } from '../../../src/cluster/coordinator/transaction.js';
 import { decodeForward, encodeForward } from '../../../src/cluster/peers/forward-codec.js';
 import type { OperationClient } from '../../../src/cluster/router/operation-client.js';
 import type { LocalShard, Routing } from '../../../src/cluster/router/types.js';
@@ -27,7 +28,7 @@ const member = (i: number): string => `${i}`.padEnd(200, '.');
 const MEMBERS = times(6000, member);
 const SCATTERED = times(1000, (i) => member(7 * i));
 
-/** Runs the read phase, and counts what it fetches from the leader. */
+/** Runs the handler without locks, and counts what it fetches from the leader. */
 async function coordinate(request: Command, leader: Driver, local: Driver | null) {
   const fetched = { roundTrips: 0, pages: 0 };
   const send = async (
@@ -44,7 +45,8 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   };
   const findPage: LocalShard['findPage'] | null =
     local && ((tree, page) => local.state.findPage(tree, page));
-  const deps: ReadPhaseDeps = {
+  const deps: AttemptDeps = {
+    resolver: null as never,
     pubsub: { countReceivers: async () => [] },
     routing: {
       clock: systemClock,
@@ -60,14 +62,11 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     scheduler: new RequestScheduler(systemClock),
     runCommand: async (work) => work(),
   };
-  const { result, writes } = await new ReadPhase(deps, {
-    work: toRequest(request),
-    seed: 1,
-    footprint: new Footprint(),
-    read: LINEARIZABLE,
-    deadline: Infinity as MonoMs,
-    locking: null,
-  }).run();
+  const deadline = Infinity as MonoMs;
+  const routed = { work: toRequest(request), read: LINEARIZABLE, deadline };
+  const txn = new Transaction(deps.routing, routed, { kind: 'not-applied', clientId: null }, 1);
+  txn.mode = { kind: 'read' };
+  const { result, writes } = (await new EventLoopRunner(deps, txn, 'txn', deadline).execute())!;
   return { reply: show(replyOf(result)), mutations: writes.flat(), ...fetched };
 }
 

@@ -1,0 +1,239 @@
+/**
+ * The state of a coordinated request across its attempts, and the transitions between them. It does
+ * no I/O.
+ *
+ * @see docs/internals/transactions.md, "The retry loop"
+ */
+import { unreachable } from '../../common/assert.js';
+import { ERRORS, RkvError } from '../../common/errors.js';
+import type { EpochMs, MonoMs } from '../../common/ids.js';
+import { type ErrorReply, errorReply, type Result } from '../../common/reply.js';
+import type { RequestId } from '../../common/request.js';
+import { BUSY } from '../router/shard-request.js';
+import type { Routed, Routing } from '../router/types.js';
+import {
+  BUSY_BACKOFF,
+  BUSY_POLLS_PER_DOUBLING,
+  CONFLICT_BACKOFF,
+  LARGE_REQUEST_BYTES,
+  LEASE_MS,
+  LONG_LEASE_MS,
+  LONG_OPERATION_TIMEOUT_MS,
+  PREPARE_BY_FRACTION,
+} from './limits.js';
+import type { Footprint } from './remote-source.js';
+
+/** None of this node's tries has committed, so the request may still take part in a group. */
+export interface NotApplied {
+  readonly kind: 'not-applied';
+  /** If null, each prepare gets a new ID, which is not at risk of being evicted as too old. */
+  readonly clientId: RequestId | null;
+}
+
+/** A try with this ID may have committed. Every later one must be deduplicated under it. */
+export interface InDoubt {
+  readonly kind: 'in-doubt';
+  readonly requestId: RequestId;
+  /** Lets the shards drop the ID's deduplication record. Idempotent. */
+  release(): void;
+}
+
+export type Identity = NotApplied | InDoubt;
+
+/** A group's member that has a client's ID, and is also deduplicated in its own primary bucket. */
+export interface MemberId {
+  readonly index: number;
+  readonly requestId: RequestId;
+  readonly bucket: number;
+}
+
+/** How the next attempt runs. */
+export type Mode =
+  | { readonly kind: 'local-read' | 'read' | 'locking' | 'worker' }
+  /** Commits `result`, an error, unless another try of the request has committed. */
+  | { readonly kind: 'rejecting'; readonly result: Result };
+
+/** How an attempt has ended. Only `committed` and `unknown` can have written anything. */
+export type Outcome =
+  /** This attempt, or an earlier try with the same request ID. */
+  | { readonly kind: 'committed'; readonly result: Result }
+  | { readonly kind: 'conflict' | 'key-expired' | 'lease-expired' | 'busy' | 'over-budget' }
+  /** A long command was canceled or exceeded a limit. */
+  | { readonly kind: 'stopped'; readonly reply: ErrorReply }
+  | { readonly kind: 'unknown'; readonly identity: InDoubt }
+  | { readonly kind: 'failed'; readonly error: RkvError };
+
+export type Transition =
+  | { readonly kind: 'retry'; readonly delayMs: number }
+  | { readonly kind: 'done'; readonly response: Result | RkvError };
+
+/** A request's ID is part of its `Identity` instead. */
+export type TransactionRequest = Omit<Routed, 'requestId'>;
+type Environment = Pick<Routing, 'clock' | 'clusterNow' | 'maxBusyMs' | 'metrics'>;
+
+/** Any result without `memberResults` makes a group's members run alone. No client sees it. */
+const DISSOLVED: Result = { reply: errorReply('CANCELLED', 'ERR the group was dissolved') };
+const RETRY_NOW: Transition = { kind: 'retry', delayMs: 0 };
+
+const done = (response: Result | RkvError): Transition => ({ kind: 'done', response });
+
+export const timedOut = (): RkvError =>
+  new RkvError('TIMEOUT', 'the transaction did not finish before its deadline');
+
+export class Transaction {
+  readonly request: TransactionRequest;
+  /** Null unless this is a group that the coordinator has formed from queued requests. */
+  readonly memberIds: readonly MemberId[] | null;
+  /** Seeds the handler's randomness, so that every run opens the same keys. */
+  readonly seed: number;
+  mode: Mode;
+  /** What the next attempt on the event loop locks first. It grows with each attempt. */
+  footprint: Footprint = { keys: [], queries: [] };
+  deadline = 0 as MonoMs;
+  /** No attempt on the event loop prepares after this time. */
+  prepareBy = 0 as MonoMs;
+  leaseMs: number;
+  /** Whether to lock in bucket order and wait, instead of trying all shards in parallel. */
+  isContended = false;
+  /** Whether to stage the locks of keys that are about to expire. */
+  stagesLocks = false;
+  /** When it first waited for a long command, or became one. Leaders rank waiters by this time. */
+  waitingSince: EpochMs | undefined;
+  readonly #environment: Environment;
+  readonly #timeoutMs: number;
+  #identity: Identity;
+  #conflicts = 0;
+  #busyPolls = 0;
+  #busyDeadline: number | undefined;
+
+  constructor(
+    environment: Environment,
+    request: TransactionRequest,
+    identity: Identity,
+    seed: number,
+    memberIds: readonly MemberId[] | null = null,
+  ) {
+    this.#environment = environment;
+    this.request = request;
+    this.#identity = identity;
+    this.seed = seed;
+    this.memberIds = memberIds;
+    this.mode = this.#firstMode();
+    const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
+    this.leaseMs = isLarge ? LONG_LEASE_MS : LEASE_MS;
+    const now = environment.clock.monotonic();
+    this.#timeoutMs = request.deadline - now;
+    this.#startTimeout(now, this.#timeoutMs);
+  }
+
+  /** Changes only from `not-applied` to `in-doubt`. */
+  get identity(): Identity {
+    return this.#identity;
+  }
+
+  /** Whether another try of the request, on this node or another, has committed or still could. */
+  get mayHaveOtherTries(): boolean {
+    return this.#identity.kind === 'in-doubt' || this.#identity.clientId !== null;
+  }
+
+  /** WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one. */
+  get needsSnapshot(): boolean {
+    const { work, read } = this.request;
+    return read.kind !== 'stale' && !(work.kind === 'command' && work.name === 'rkv.revision');
+  }
+
+  /** Ends the request, or sets up its next attempt. */
+  next(outcome: Outcome): Transition {
+    // A problem of one member must not hold up the others, but a group in doubt must stay whole.
+    const mayDissolve = this.memberIds !== null && this.#identity.kind === 'not-applied';
+    switch (outcome.kind) {
+      case 'committed':
+        return done(outcome.result);
+      case 'failed':
+        return this.#fail(outcome.error);
+      case 'conflict':
+        return this.#retryConflict();
+      case 'key-expired':
+        this.stagesLocks = true;
+        return this.#retryConflict();
+      case 'lease-expired':
+        this.leaseMs = LONG_LEASE_MS;
+        return mayDissolve ? done(DISSOLVED) : this.#retryConflict();
+      case 'unknown':
+        if (this.#identity.kind === 'not-applied') this.#identity = outcome.identity;
+        return this.#retryConflict();
+      case 'busy':
+        return mayDissolve ? done(DISSOLVED) : this.#waitForLongCommand();
+      case 'over-budget':
+        if (this.memberIds !== null) return this.#reject(DISSOLVED);
+        this.mode = { kind: 'worker' };
+        this.leaseMs = LONG_LEASE_MS;
+        this.request.onLong?.();
+        return RETRY_NOW;
+      case 'stopped': {
+        const { reply } = outcome;
+        const isGroup = this.request.work.kind === 'group';
+        this.#startTimeout(this.#now, Math.max(this.#timeoutMs, LONG_OPERATION_TIMEOUT_MS));
+        return this.#reject(isGroup ? { memberResults: [reply] } : { reply });
+      }
+      default:
+        return unreachable(outcome);
+    }
+  }
+
+  get #now(): MonoMs {
+    return this.#environment.clock.monotonic();
+  }
+
+  #firstMode(): Mode {
+    if (this.request.work.isWrite || this.memberIds !== null) return { kind: 'locking' };
+    return { kind: this.needsSnapshot ? 'local-read' : 'read' };
+  }
+
+  #startTimeout(from: number, timeoutMs: number): void {
+    this.deadline = (from + timeoutMs) as MonoMs;
+    this.prepareBy = (from + timeoutMs * PREPARE_BY_FRACTION) as MonoMs;
+  }
+
+  #retryConflict(): Transition {
+    if (this.mode.kind === 'local-read') {
+      this.mode = { kind: 'read' };
+      return RETRY_NOW;
+    }
+    this.#environment.metrics.conflicts++;
+    if (this.mode.kind === 'read') this.mode = { kind: 'locking' };
+    if (this.isContended)
+      return { kind: 'retry', delayMs: CONFLICT_BACKOFF.delayMs(this.#conflicts++) };
+    this.isContended = true;
+    return RETRY_NOW;
+  }
+
+  /** The request polls without holding locks. The wait does not count against its timeout. */
+  #waitForLongCommand(): Transition {
+    const now = this.#now;
+    this.#busyDeadline ??= now + this.#environment.maxBusyMs;
+    if (now >= this.#busyDeadline) return this.#fail(BUSY);
+    if (this.#busyPolls === 0) this.request.onLong?.();
+    this.waitingSince ??= this.#environment.clusterNow();
+    if (this.mode.kind === 'locking') this.mode = this.#firstMode();
+    // Locking in parallel renews the reservations in all shards, and not only up to the busy one.
+    this.isContended = false;
+    const delayMs = BUSY_BACKOFF.delayMs(this.#busyPolls++ / BUSY_POLLS_PER_DOUBLING);
+    this.#startTimeout(now + delayMs, this.#timeoutMs);
+    return { kind: 'retry', delayMs };
+  }
+
+  /** An error reply promises that nothing was written, so it must win against any other try. */
+  #reject(result: Result): Transition {
+    if (!this.mayHaveOtherTries) return done(result);
+    this.mode = { kind: 'rejecting', result };
+    return RETRY_NOW;
+  }
+
+  #fail(cause: RkvError): Transition {
+    if (this.#identity.kind === 'in-doubt')
+      return done(new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, { cause }));
+    // A read shares the error of a group that it has joined, but has no outcome to be unsure about.
+    return done(cause.kind === 'unknown' && !this.request.work.isWrite ? timedOut() : cause);
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * Runs a request's attempts in a worker. This is the main thread's side: it passes the worker's calls to
+ * the attempt, and renews the grants meanwhile. The worker's side is `job-runner.ts`.
+ *
+ * @see docs/internals/long-commands.md
+ */
+import { must } from '../../common/assert.js';
+import { ByteReader } from '../../common/byte-codec.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
+import type { MonoMs } from '../../common/ids.js';
+import { MAX_REPLY_BYTES } from '../../common/limits.js';
+import { createPrng, type Prng } from '../../common/prng.js';
+import {
+  errorReply,
+  isErrorReply,
+  isGroupResult,
+  type Result,
+  toRecorded,
+} from '../../common/reply.js';
+import { readResultInSteps } from '../../kv/entry/reply.js';
+import type { GroupMember } from '../../kv/request.js';
+import { Attempt, type AttemptDeps } from '../coordinator/attempt.js';
+import { sourceSettings } from '../coordinator/event-loop-runner.js';
+import {
+  LONG_OPERATION_TIMEOUT_MS,
+  MAX_STORED_REPLY_BYTES,
+  RENEWAL_MS,
+  STAGING_MS,
+} from '../coordinator/limits.js';
+import type { Outcome, Transaction } from '../coordinator/transaction.js';
+import { encodeRequestInSteps } from '../peers/forward-codec.js';
+import type { LongCommand, LongCommands } from './long-commands.js';
+import type { Answer, Call, CommandWorker, Job, Output } from './protocol.js';
+
+/** The memory of a decoded item, apart from its bytes. */
+const ITEM_HEAP_BYTES = 112;
+const REPLY_NOT_STORABLE = errorReply(
+  'REPLY_TOO_LARGE',
+  `ERR the reply of a write that a client can retry is limited to ${MAX_REPLY_BYTES} bytes; nothing was written`,
+);
+
+export class WorkerRunner {
+  readonly #deps: AttemptDeps;
+  readonly #pool: LongCommands;
+  readonly #txn: Transaction;
+  readonly #hasClientId: boolean;
+  /** Of a group, only the first member runs. */
+  readonly #member: GroupMember;
+  readonly #command: LongCommand;
+  readonly #random: Prng;
+  /** The results for which only a placeholder was logged, by the placeholder's text. */
+  readonly #unstored = new Map<string, Result>();
+  #worker: CommandWorker | null = null;
+  /** The heap that the keys of the current query take up. */
+  #listedBytes = 0;
+
+  /** @param hasClientId - Whether a retry can come from outside this node, and needs the reply. */
+  constructor(deps: AttemptDeps, pool: LongCommands, txn: Transaction, hasClientId: boolean) {
+    const { work, user } = txn.request;
+    this.#deps = deps;
+    this.#pool = pool;
+    this.#txn = txn;
+    this.#hasClientId = hasClientId;
+    this.#member = work.kind === 'group' ? (work.members[0] as GroupMember) : work;
+    this.#command = pool.create(this.#member, user);
+    this.#random = createPrng(txn.seed);
+  }
+
+  /**
+   * Makes one attempt. The first waits for a worker, which the request keeps until `finish`.
+   *
+   * @throws {RkvError} `OVERLOADED` if it gets no worker.
+   */
+  async attempt(id: string): Promise<Outcome> {
+    const { routing, scheduler } = this.#deps;
+    const command = this.#command;
+    let request: Uint8Array | null = null;
+    if (this.#worker === null) {
+      this.#worker = await this.#pool.acquire(command);
+      this.#txn.waitingSince ??= routing.clusterNow();
+      if (this.#worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
+    }
+    if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
+    const outcome = await this.#run(id, {
+      ...sourceSettings(routing),
+      request,
+      isWrite: this.#member.isWrite || this.#txn.mayHaveOtherTries,
+      seed: this.#txn.seed,
+      chunkEdits: this.#pool.options.chunkEdits,
+      memoryBytes: this.#pool.options.longCommandMemoryBytes,
+      memoryLimit: this.#pool.memoryLimit,
+    });
+    if (outcome.kind !== 'committed') command.restart();
+    // A lock request times out behind another long command, or in a deadlock with one.
+    const hasTimedOut = outcome.kind === 'failed' && outcome.error.code === 'TIMEOUT';
+    return hasTimedOut ? { kind: 'conflict' } : outcome;
+  }
+
+  /** Releases the worker. Returns the response, or the result for which it is a placeholder. */
+  finish(response: Result | RkvError): Result | RkvError {
+    this.#pool.release(this.#command, this.#worker, response instanceof RkvError);
+    if (response instanceof RkvError || isGroupResult(response)) return response;
+    return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
+  }
+
+  async #run(id: string, job: Job): Promise<Outcome> {
+    const { clock } = this.#deps.routing;
+    const command = this.#command;
+    const worker = must(this.#worker, 'a worker');
+    const minTimeoutMs = Math.max(LONG_OPERATION_TIMEOUT_MS, this.#pool.options.requestTimeoutMs);
+    // The random part keeps two deadlocked commands from both timing out.
+    const timeoutMs = minTimeoutMs + this.#random.below(minTimeoutMs);
+    const deadline = () => (clock.monotonic() + timeoutMs) as MonoMs;
+    const attempt = new Attempt(this.#deps, this.#txn, {
+      id,
+      isWrite: job.isWrite,
+      stagingHorizonMs: this.#pool.timeLimit(command)[0] + STAGING_MS,
+      progress: command,
+      deadline,
+      onListed: (keys) => {
+        for (const { length } of keys) this.#listedBytes += ITEM_HEAP_BYTES + length;
+        this.#checkHeap(this.#listedBytes);
+      },
+    });
+    command.onStop = (reply) => {
+      attempt.fail({ kind: 'stopped', reply });
+      worker.terminate();
+    };
+
+    const inFlight: Partial<Record<'fetch' | 'stage' | 'renew', Promise<unknown>>> = {};
+    let output: Output | undefined;
+    const serve = async (call: Call): Promise<Answer> => {
+      if (call.kind === 'stop') command.stop(call.error);
+      else if (call.kind === 'output') output = this.#onOutput(call, job);
+      else if (call.kind === 'stage') {
+        // The worker encodes the next chunks while these are logged.
+        await inFlight.stage;
+        inFlight.stage = attempt.stage(call.chunks);
+      } else {
+        this.#listedBytes = 0;
+        inFlight.fetch = attempt.fetch(call);
+        return inFlight.fetch as Promise<Answer>;
+      }
+      return attempt.failure === null || null;
+    };
+    const renew = (): void => {
+      timer = clock.after(RENEWAL_MS, renew);
+      inFlight.renew ??= attempt.renew().then(() => delete inFlight.renew);
+    };
+    let timer = clock.after(RENEWAL_MS, renew);
+
+    let result: Result | undefined;
+    try {
+      // A worker that ends without having been stopped has run out of memory.
+      if (!(await worker.run(job, serve))) command.stop(job.memoryLimit);
+      if (attempt.failure === null) {
+        result = await this.#resultToStore(id, must(output, "the handler's output"), job);
+        await inFlight.stage;
+      }
+    } catch (thrown) {
+      attempt.fail({ kind: 'failed', error: toRkvError(thrown) });
+    }
+    timer.cancel();
+    if (attempt.failure === null) await inFlight.renew;
+    command.onStop = null;
+    if (attempt.failure !== null) {
+      await attempt.abort();
+      // A lock request that was still waiting may have been granted after the first abort.
+      void Promise.all(Object.values(inFlight)).then(() => attempt.abort());
+      return attempt.failure;
+    }
+    command.phase = 'committing';
+    const { hasWrites } = output as Output;
+    return attempt.prepare({ result: result as Result, writes: [] }, hasWrites, deadline());
+  }
+
+  #onOutput(output: Output, { isWrite }: Job): Output {
+    this.#checkHeap(output.itemCount * ITEM_HEAP_BYTES);
+    if (isWrite && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
+      this.#command.stop(REPLY_NOT_STORABLE);
+    this.#command.phase = 'staging';
+    return output;
+  }
+
+  /** Only this node can need the reply to a request without a client's ID, so a large one stays here. */
+  async #resultToStore(id: string, { encoded, bytes }: Output, { isWrite }: Job): Promise<Result> {
+    const own = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
+    const isGroup = this.#txn.request.work.kind === 'group';
+    const result = isGroup ? { memberResults: [toRecorded(own)] } : own;
+    if (!isWrite || this.#hasClientId || bytes <= MAX_STORED_REPLY_BYTES) return result;
+    const reply = errorReply('REPLY_TOO_LARGE', `ERR the reply of attempt ${id} was not stored`);
+    this.#unstored.set(reply.text, result);
+    return { reply };
+  }
+
+  /** Stops the command unless the main thread can hold this many more bytes for it. */
+  #checkHeap(bytes: number): void {
+    const error = this.#pool.checkHeap(bytes);
+    if (error !== null) this.#command.stop(error);
+  }
+}

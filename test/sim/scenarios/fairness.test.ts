@@ -1,0 +1,91 @@
+/** Writers next to long readers whose shared locks always overlap. */
+
+import { expect, it, vi } from 'vitest';
+import type { Command } from '../../../src/common/request.js';
+import { type Attempt, command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+const READ_MS = 1500;
+/** Covers the writer's polls and its commit, but not another read. */
+const SLACK_MS = 700;
+const COMPUTE = 'for i = 1, 50000 do end';
+
+const script = (name: string, body: string, ...keys: string[]): Command =>
+  command(name, `${body} ${COMPUTE}`, `${keys.length}`, ...keys);
+const reader = (key: string) => script('eval_ro', "redis.call('get', KEYS[1])", key);
+
+/** Starts six clients, two on each node, that repeat the reads. `a` and `b` are in different shards. */
+async function startReaders(reads: readonly Command[]) {
+  const options = { shards: 4, balanceMs: 0, shortCommandSteps: 20_000, longCommandWorkers: 8 };
+  const scenario = await Scenario.open({ options });
+  await scenario.execute(command('rpush', 'list', ...Array(2000).fill('x')));
+  // A read holds its locks until it is confirmed, so delaying that makes it take `READ_MS`.
+  scenario.cluster.steps.active.add(({ node, pending, write }) => {
+    const isRead = pending.work.kind === 'prepare' && pending.work.participants === null;
+    if (isRead) node.running?.process.schedule(READ_MS, 'request', () => write(pending));
+    return isRead;
+  });
+  const send = (i: number) => scenario.send(reads[i % reads.length]!, scenario.node(1 + (i % 3)));
+  const running: Attempt[] = [];
+  for (let i = 0; i < 6; i++) {
+    running.push(send(i));
+    await scenario.advance(READ_MS / 6);
+  }
+  const completed = running.map(() => 0);
+  const until = (description: string, condition: () => boolean, ms?: number) =>
+    scenario.until(
+      description,
+      () => {
+        for (const [i, { reply }] of running.entries()) {
+          if (reply === undefined) continue;
+          expect(reply).not.toBeInstanceOf(Error);
+          completed[i]!++;
+          running[i] = send(i);
+        }
+        return condition();
+      },
+      ms,
+    );
+  return { scenario, until, completed };
+}
+
+it.each<[string, Command, Command[]]>([
+  ['a SET', command('set', 'a', '1'), [reader('a')]],
+  [
+    'a SET of an undeclared key',
+    command('set', 'b', '1'),
+    [script('eval_ro', "redis.call('get', 'b')")],
+  ],
+  ['a SET in a range', command('set', 'a1', '1'), [script('eval_ro', "redis.call('keys', 'a*')")]],
+  ["a SET of the readers' second key", command('set', 'a', '1'), [script('eval_ro', '', 'a', 'b')]],
+  ['a push to a large list', command('rpush', 'list', 'y'), [command('lrange', 'list', '0', '-1')]],
+  ['a cross-shard write', command('mset', 'a', '1', 'b', '1'), [reader('a'), reader('b')]],
+  ['a long write', script('eval', "redis.call('set', KEYS[1], 1)", 'a'), [reader('a')]],
+  ['FLUSHDB', command('flushdb'), [reader('a'), reader('b')]],
+])('lets %s wait only for the readers ahead of it', async (_, write, reads) => {
+  const { scenario, until, completed } = await startReaders(reads);
+  for (const node of scenario.cluster.nodes) {
+    const startedAt = scenario.cluster.timeline.now;
+    const attempt = scenario.send(write, node);
+    await until('the write completes', () => attempt.reply !== undefined, READ_MS + SLACK_MS);
+    await scenario.awaitReply(attempt);
+    if (node.id === 1)
+      expect(scenario.cluster.timeline.now - startedAt).toBeGreaterThan(READ_MS / 2);
+    completed.fill(0);
+    await until('the readers continue', () => completed.every((count) => count > 0));
+  }
+});
+
+it('does not let writers starve the readers', async () => {
+  const { scenario, until, completed } = await startReaders([reader('a')]);
+  const writes = [command('incr', 'a'), command('mset', 'a', '1', 'b', '1')];
+  const send = (i: number) => scenario.send(writes[i % 2]!, scenario.node(1 + (i % 3)));
+  for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
+  let writers = [0, 1, 2, 3].map(send);
+  await until('every reader has completed three reads', () => {
+    writers = writers.map((each, i) => (each.reply === undefined ? each : send(i)));
+    return completed.every((count) => count >= 3);
+  });
+});
