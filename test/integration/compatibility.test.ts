@@ -24,6 +24,10 @@ import { useSandbox } from './support.js';
 
 const PHASES = ['stored', 'logged'];
 
+/** Only its backups are still read. */
+const FIRST_CANDIDATE = '1.0.0-rc.1';
+const DATA_FORMAT = 9;
+
 const sandbox = useSandbox('each');
 
 const expectedOf = (release: string): Expected =>
@@ -79,24 +83,27 @@ const byKey = (events: readonly string[]): string[] =>
 describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
   const expected = expectedOf(release);
 
-  it('a data directory starts, and a watch token resumes', async () => {
-    const node = await serve(unpack(release), expected.stoppedAt + 10_000);
-    await expectContents(node, expected);
-    const client = await adminClient(node);
-    expect((await client.admin.status()).shards).toHaveLength(3);
-    for (const p of PHASES)
-      expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
+  it.skipIf(release === FIRST_CANDIDATE)(
+    'a data directory starts, and a watch token resumes',
+    async () => {
+      const node = await serve(unpack(release), expected.stoppedAt + 10_000);
+      await expectContents(node, expected);
+      const client = await adminClient(node);
+      expect((await client.admin.status()).shards).toHaveLength(3);
+      for (const p of PHASES)
+        expect(await client.incr(`${p}:counter`, 1, { idempotencyKey: p })).toBe(1n);
 
-    await client.set(`${WATCHED_PREFIX}a`, 'new');
-    const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
-    const events: string[] = [];
-    const resumeToken = expected.watchToken;
-    for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
-      if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
-      if (events.length === wanted.length) break;
-    }
-    expect(byKey(events)).toEqual(byKey(wanted));
-  });
+      await client.set(`${WATCHED_PREFIX}a`, 'new');
+      const wanted = [...expected.events, `put ${WATCHED_PREFIX}a new`];
+      const events: string[] = [];
+      const resumeToken = expected.watchToken;
+      for await (const event of client.watch({ prefix: WATCHED_PREFIX, resumeToken })) {
+        if (event.type !== 'flush') events.push(`${event.type} ${event.key} ${event.value}`);
+        if (events.length === wanted.length) break;
+      }
+      expect(byKey(events)).toEqual(byKey(wanted));
+    },
+  );
 
   it('a backup is restored', async () => {
     const node = await serve(sandbox.path('empty'));
@@ -120,10 +127,19 @@ describe('an unknown format is refused, naming both versions', () => {
     stderr: expect.stringContaining(`format ${found}, but this rkv only reads format ${known}`),
   });
 
+  it(`in a data directory of ${FIRST_CANDIDATE}, with the way to migrate it`, async () => {
+    const dir = unpack(FIRST_CANDIDATE);
+    const before = fingerprint(dir);
+    const result = await sandbox.rkv(serveAt(dir, 0).args);
+    expect(result).toMatchObject(refusal(7, 8, DATA_FORMAT));
+    expect(result.stderr).toMatch(/rkv backup create.*rkv backup restore/s);
+    expect(fingerprint(dir)).toEqual(before);
+  });
+
   it('in a data directory, which is left untouched', async () => {
     const dir = unpack(RELEASE);
     const { crc, ...identity } = JSON.parse(readFileSync(join(dir, 'node.json'), 'utf8'));
-    const known: number = identity.format;
+    const known = DATA_FORMAT;
     const expectRefused = async (args: string[], format: number, isIntact = true) => {
       const fields = { ...identity, format };
       const checksum = isIntact ? crc32(Buffer.from(JSON.stringify(fields))) : crc;
@@ -133,7 +149,6 @@ describe('an unknown format is refused, naming both versions', () => {
       expect(fingerprint(dir)).toEqual(before);
     };
     const { args } = serveAt(dir, 0);
-    await expectRefused(args, known - 1);
     await expectRefused(args, known + 1);
     await expectRefused(args, known + 1, false);
     await expectRefused(['recover', 'plan', dir], known + 1);

@@ -8,8 +8,8 @@ import { type GroupId, groupId, type NodeId, nodeId, type ReplicaId } from '../.
 import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 
-/** Format of the data directory. Builds before 1.0.0-rc.1 wrote 1 to 7, which are refused. */
-const FORMAT = 8;
+/** Format of the data directory. Builds up to 1.0.0-rc.1 wrote 1 to 8, which are refused. */
+const FORMAT = 9;
 
 export interface Identity {
   /**
@@ -85,7 +85,7 @@ function decodeWithCrc(text: string, path: string): Fields {
 function unsupported(message: string, isNewer: boolean): RkvError {
   const hint = isNewer
     ? 'start the newer rkv that wrote this data directory; to go back, restore a backup from before the upgrade'
-    : 'this directory is from an older rkv and cannot be migrated: use that build, or an empty data directory';
+    : "start the older rkv that wrote this directory and run 'rkv backup create', then run 'rkv backup restore' on a new cluster with empty data directories";
   return new RkvError('WRONG_IDENTITY', message, { hint });
 }
 

@@ -322,7 +322,7 @@ export const changed = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaRe
  * at this version, so that different builds can bootstrap together. The version is raised once all
  * nodes support a higher one.
  */
-export const MIN_CLUSTER_VERSION = 8;
-const MAX_CLUSTER_VERSION = 8;
+export const MIN_CLUSTER_VERSION = 9;
+const MAX_CLUSTER_VERSION = 9;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
