@@ -1,6 +1,7 @@
 /** Encoding of a tree's edits. */
 
 import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
+import type { Patch } from '../../common/bytes.js';
 import { insertedBytes, type TreeEdit } from '../../storage/tree/tree.js';
 
 // What an edit inserts.
@@ -14,6 +15,10 @@ export function editBytes(edits: readonly TreeEdit[]): number {
   for (const edit of edits) bytes += 16 + insertedBytes(edit);
   return bytes;
 }
+
+/** The same for the patches of a string. */
+export const patchBytes = (patches: readonly Patch[] | null): number =>
+  patches?.reduce((sum, { bytes }) => sum + 8 + bytes.length, 0) ?? 0;
 
 export function writeEdits(out: ByteWriter, edits: readonly TreeEdit[]): void {
   out.varint(edits.length);

@@ -14,7 +14,7 @@ import {
   writeChunk,
   writeIntent,
 } from '../locks/intent.js';
-import { editBytes, readEdit, writeEdits } from './edits.js';
+import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';
 import { readRecorded, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type {
@@ -57,8 +57,7 @@ export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch)
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
   for (const { key, value, patches, tree, previous, expiredRevision } of writes) {
     bytes += 20 + key.length + (previous ? 48 : 0) + (expiredRevision === undefined ? 0 : 8);
-    if (patches === null) bytes += value.length;
-    else for (const patch of patches) bytes += 8 + patch.bytes.length;
+    bytes += patches === null ? value.length : patchBytes(patches);
     if (tree === null) continue;
     const { base, edits } = tree;
     const isRenamed = base.kind === 'key' && base.ref.key !== key;

@@ -7,7 +7,7 @@ import type { ChannelMessage } from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import { editBytes } from '../entry/edits.js';
+import { editBytes, patchBytes } from '../entry/edits.js';
 
 /** Where trees are read from. */
 export interface TreeSource {
@@ -136,7 +136,9 @@ const TREE_OVERHEAD_BYTES = 64;
 export function mutationBytes(mutation: Mutation): number {
   const bytes = KEY_OVERHEAD_BYTES + mutation.ref.key.length;
   if (mutation.kind === 'delete') return bytes;
-  if (mutation.kind === 'string') return bytes + mutation.value.length;
+  // A forwarded prepare carries both, and the patches can add up to much more than the string.
+  if (mutation.kind === 'string')
+    return bytes + mutation.value.length + patchBytes(mutation.patches);
   const { header, base, edits } = mutation;
   return bytes + TREE_OVERHEAD_BYTES + header.length + (base?.key.length ?? 0) + editBytes(edits);
 }
