@@ -178,9 +178,8 @@ export const ITEM_OVERHEAD_BYTES = 16;
 const isInt64 = (value: number | bigint): boolean =>
   (typeof value === 'bigint' || Number.isInteger(value)) && value >= -(2 ** 63) && value < 2 ** 63;
 
+/** How many aggregates may enclose a value. `replyBytes` enforces it for every decoder. */
 export const MAX_REPLY_DEPTH = 128;
-/** Only a script can nest its reply at will. This leaves room for a batch and a group around it. */
-export const MAX_SCRIPT_REPLY_DEPTH = MAX_REPLY_DEPTH - 8;
 
 /**
  * Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. A reply

@@ -45,6 +45,23 @@ it('finds a script on every shard after one EVAL, in pipelines and in MULTI', as
   expect(replies).toEqual([2, 3, 4].map((value) => [null, value]));
 });
 
+it('answers a pipeline with an endlessly nested reply, through every node', async () => {
+  for (const redis of [first, second, connectRedis(2)]) {
+    const pipeline = redis
+      .pipeline()
+      .eval('local t={} t[1]=t return t', 1, 'k')
+      .eval('return 1', 1, 'k');
+    expect((await pipeline.exec())?.flat(200).map(String)).toEqual([
+      'null',
+      expect.stringContaining('reached lua stack limit'),
+      'null',
+      '1',
+    ]);
+    // A read waits until this node's replica has applied the entry.
+    expect(await redis.get('k')).toBeNull();
+  }
+});
+
 it('deletes by pattern across shards', async () => {
   const keys = Array.from({ length: 500 }, (_, i) => `cache:${i}`);
   await first.mset([...keys, 'cached'].flatMap((key) => [key, 'v']));

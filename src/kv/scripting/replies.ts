@@ -10,7 +10,7 @@ import {
   type ErrorReply,
   errorReply,
   isArrayReply,
-  MAX_SCRIPT_REPLY_DEPTH,
+  MAX_REPLY_DEPTH,
   mapReply,
   type Reply,
   setReply,
@@ -125,7 +125,8 @@ export function readReply(lua: LuaStack, index: number, protocol: Protocol, dept
       if (protocol === 3) return lua.boolean(index);
       return lua.boolean(index) ? 1 : null;
     case 'table':
-      if (depth >= MAX_SCRIPT_REPLY_DEPTH) return TOO_DEEP;
+      // `depth` starts at 1, which leaves a level for the array of an enclosing MULTI.
+      if (depth >= MAX_REPLY_DEPTH) return TOO_DEEP;
       return readTable(lua, index, (item) => readReply(lua, item, protocol, depth + 1));
     default:
       return null;
