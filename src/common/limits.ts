@@ -8,6 +8,11 @@ export const MAX_VALUE_BYTES = 8 * 1024 * 1024;
 export const MAX_PATCHED_STRING_BYTES = 512 * 1024 * 1024;
 /** Maximum length of a collection element's name, such as a hash field. */
 export const MAX_ELEMENT_BYTES = MAX_KEY_BYTES;
+/** Room for the prefix or flags that a type adds to a user's member or value. */
+const ELEMENT_FRAMING_BYTES = 64;
+/** What a command or a restore may store as one element, and a backup must therefore hold. */
+export const MAX_STORED_NAME_BYTES = MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES;
+export const MAX_STORED_VALUE_BYTES = MAX_VALUE_BYTES + ELEMENT_FRAMING_BYTES;
 /** Latest expiry of a hash field, in Unix milliseconds. This is Redis's limit, in the year 4199. */
 export const MAX_FIELD_EXPIRY_MS = 2 ** 46 - 1;
 /** Largest reply forwarded between nodes, as measured by `replyBytes`. Must fit in one envelope. */
@@ -22,6 +27,8 @@ export const MAX_TXN_ITEMS = 10_000;
 export const MAX_REQUEST_BYTES = 16 * 1024 * 1024;
 /** Largest write batch of one command or transaction, including its reply. */
 export const MAX_BATCH_BYTES = MAX_REQUEST_BYTES + MAX_KEY_BYTES;
+/** Limit on the commands in one entry of the metadata group, and thus on each of them. */
+export const MAX_META_ENTRY_BYTES = 1024 * 1024;
 /** Concurrent gRPC calls on one client connection. */
 export const STREAMS_PER_CONNECTION = 100;
 /** Higher database numbers are reserved for internal use. */

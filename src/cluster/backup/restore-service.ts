@@ -7,15 +7,16 @@
 import { isUnfinished, type RestoreState, type StartRestoreRequest } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs, Revision } from '../../common/ids.js';
-import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE } from '../../common/limits.js';
+import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
 import { bulk, type Reply, unwrapReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
+import { clampTime } from '../../kv/commands/expiry.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
 import { STRING } from '../../kv/txn/txn.js';
-import { VALUE_TYPES } from '../../kv/types/registry.js';
+import { VALUE_TYPES, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
@@ -46,6 +47,16 @@ const isSupported = (key: BackupKey): boolean =>
     key.database === IDEMPOTENCY_DATABASE ||
     isScriptStore(key) ||
     isFunctionStore(key));
+
+/** A leader that failed to decode an element would take its own store for corrupt. */
+function checkElements({ type, elements }: BackupKey): void {
+  const { mapElementTimes } = valueType(type);
+  try {
+    for (const element of elements) mapElementTimes?.(element, clampTime);
+  } catch (cause) {
+    throw new RkvError('CORRUPT', 'the backup contains a malformed element', { cause });
+  }
+}
 
 function validate({ backupId, revision, wallOffsetMs }: StartRestoreRequest): void {
   if (!/^[0-9a-f]{1,64}$/.test(backupId) || !Number.isSafeInteger(wallOffsetMs))
@@ -93,6 +104,7 @@ export class RestoreService {
     const { bucket, keys } = parseChunk(chunk);
     if (!keys.every(isSupported))
       throw new RkvError('CORRUPT', 'the backup contains an unknown data type or database');
+    for (const key of keys) if (key.database !== PROBE_DATABASE) checkElements(key);
     const outcomes = await this.#send(
       { kind: 'restore-load', restoreId: id, items: [{ bucket, chunk }] },
       deadline,

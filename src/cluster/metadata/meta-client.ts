@@ -5,6 +5,7 @@
 import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs } from '../../common/ids.js';
+import { MAX_META_ENTRY_BYTES } from '../../common/limits.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { MetaReply } from './cluster-metadata.js';
@@ -51,6 +52,10 @@ export class MetaClient {
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaReply> {
     const bytes = encodeMetaCommand(command);
+    if (bytes.length > MAX_META_ENTRY_BYTES) {
+      const message = `the change to the cluster's metadata exceeds ${MAX_META_ENTRY_BYTES} bytes`;
+      return { ok: false, code: 'LIMIT', message };
+    }
     const deadline = this.#clock.monotonic() + timeoutMs;
     for (;;) {
       const reply = await this.#sendToLeader(bytes, timeoutMs);

@@ -137,8 +137,9 @@ export class ScriptCache implements Router {
       });
       const rewritten =
         work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
-      // The permissions are forwarded with the request.
-      let bytes = rewritten.bytes + (permissions?.length ?? 0);
+      // The permissions are forwarded with each member.
+      const copies = work.kind === 'group' ? work.members.length : 1;
+      let bytes = rewritten.bytes + copies * (permissions?.length ?? 0);
       // Libraries are rarely forwarded, so they count only if the request could then be too large.
       const withLibraries = bytes + (functions === null ? 0 : libraryBytes(rewritten));
       if (withLibraries > MAX_REQUEST_BYTES) bytes = withLibraries;

@@ -3,7 +3,7 @@
  * message until the commit, and the router or the script's invocation fills in the reply. See
  * cluster/pubsub for delivery.
  */
-import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { ChannelMessage } from '../../common/reply.js';
 import { KEY_STEPS } from '../txn/budget.js';
 import { CommandError } from '../txn/errors.js';
@@ -12,6 +12,10 @@ import { type Args, type CommandSpec, ONE_KEY } from './spec.js';
 
 export const CHANNEL_TOO_LONG = new CommandError(
   `ERR channel names and patterns are limited to ${MAX_KEY_BYTES} bytes`,
+  'LIMIT',
+);
+const MESSAGE_TOO_LONG = new CommandError(
+  `ERR a message is limited to ${MAX_VALUE_BYTES} bytes`,
   'LIMIT',
 );
 
@@ -23,9 +27,10 @@ const RESERVED_CHANNEL = new CommandError(
 
 export const isPublish = (name: string): boolean => name === 'publish' || name === 'spublish';
 
-/** @throws {CommandError} If the channel name is too long or reserved. */
+/** @throws {CommandError} If the channel name is too long or reserved, or the message too long. */
 export function parseMessage(name: string, args: Args): ChannelMessage {
   if (arg(args, 0).length > MAX_KEY_BYTES) throw CHANNEL_TOO_LONG;
+  if (arg(args, 1).length > MAX_VALUE_BYTES) throw MESSAGE_TOO_LONG;
   if (name === 'publish' && SWITCH_MASTER.equals(arg(args, 0))) throw RESERVED_CHANNEL;
   return [name === 'publish' ? 'channel' : 'shard', arg(args, 0), arg(args, 1)];
 }

@@ -6,6 +6,8 @@ import {
   MAX_ELEMENT_BYTES,
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
+  MAX_STORED_NAME_BYTES,
+  MAX_STORED_VALUE_BYTES,
   MAX_VALUE_BYTES,
 } from '../../common/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
@@ -44,8 +46,6 @@ export interface KeyOwner {
   retain(bytes: number): void;
 }
 
-/** Room for the prefix or flags that a type adds to a user's member or value. */
-const ELEMENT_FRAMING_BYTES = 64;
 /** Shorter strings are replicated whole, which saves the followers a read. */
 const MIN_PATCHED_BYTES = 256;
 /** Patching a longer string stores it in chunks. A dense HyperLogLog stays below this. */
@@ -124,7 +124,7 @@ const elementBytes = ({ name, value }: Element): number => name.length + value.l
 const elementSteps = (element: Element): number => elementBytes(element) / BYTES_PER_STEP;
 
 function checkName(name: ByteKey): void {
-  if (name.length > MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES) throw NAME_TOO_LARGE;
+  if (name.length > MAX_STORED_NAME_BYTES) throw NAME_TOO_LARGE;
 }
 
 const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
@@ -147,7 +147,8 @@ export class BufferedKey implements Key {
   constructor(txn: KeyOwner, ref: KeyRef) {
     this.ref = ref;
     this.#txn = txn;
-    const stored = txn.source.meta(ref);
+    // A script can name a key of any length. One that cannot exist needs no lock, which would be logged.
+    const stored = ref.key.length > MAX_KEY_BYTES ? null : txn.source.meta(ref);
     this.#stored = stored;
     this.#hasExpired = stored !== null && this.#isPast(stored.expiresAt);
     this.#state = stored === null || this.#hasExpired ? MISSING : storedState(ref, stored);
@@ -308,7 +309,7 @@ export class BufferedKey implements Key {
   }
 
   notify(event: KeyspaceEvent): void {
-    this.#txn.notifier?.notify(this, event);
+    if (this.ref.key.length <= MAX_KEY_BYTES) this.#txn.notifier?.notify(this, event);
   }
 
   createCollection(type: number, header = EMPTY_BYTES): void {
@@ -510,8 +511,7 @@ export class BufferedKey implements Key {
   }
 
   #edit(edit: TreeEdit): void {
-    if ((edit.element?.value.length ?? 0) > MAX_VALUE_BYTES + ELEMENT_FRAMING_BYTES)
-      throw VALUE_TOO_LARGE;
+    if ((edit.element?.value.length ?? 0) > MAX_STORED_VALUE_BYTES) throw VALUE_TOO_LARGE;
     this.#txn.charge(editSteps(edit));
     const state = this.#updateTree();
     const tree = state.tree as Tree;

@@ -4,6 +4,7 @@
  * is queued.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
+import { MAX_META_ENTRY_BYTES } from '../../common/limits.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
 import type { ProposalResult } from '../../raft/types.js';
@@ -42,12 +43,17 @@ export class InternalProposals {
   propose(timestamp: EpochMs, propose: Propose): void {
     const append = (payload: EntryPayload): ProposalResult =>
       propose(payload, encodeEntry(payload));
-    if (this.#meta.length > 0) {
-      const commands = this.#meta.map((pending) => pending.command);
+    while (this.#meta.length > 0) {
+      let bytes = 0;
+      const batch = this.#meta.filter(({ command }, i) => {
+        bytes += command.length;
+        return i === 0 || bytes <= MAX_META_ENTRY_BYTES;
+      });
+      const commands = batch.map((pending) => pending.command);
       const proposal = append({ kind: 'meta', timestamp, commands });
       if (!proposal.ok) return;
-      this.#metaProposals.add(proposal.index, proposal.term, this.#meta);
-      this.#meta = [];
+      this.#metaProposals.add(proposal.index, proposal.term, batch);
+      this.#meta.splice(0, batch.length);
     }
     if (this.#readsNeedingTime.length > 0) {
       const proposal = append({ kind: 'time', timestamp });

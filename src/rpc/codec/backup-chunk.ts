@@ -5,9 +5,10 @@ import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs } from '../../common/ids.js';
 import {
-  MAX_ELEMENT_BYTES,
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
+  MAX_STORED_NAME_BYTES,
+  MAX_STORED_VALUE_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../common/limits.js';
@@ -46,8 +47,6 @@ export interface BackupChunk extends Omit<ChunkHeader, 'userKeys'> {
 export const MAX_CHUNK_BYTES = MAX_VALUE_BYTES + 1024 * 1024;
 /** Keys plus elements. Bounds the time that a shard takes to load one chunk. */
 export const MAX_CHUNK_RECORDS = 2048;
-/** Room for the prefix that a type adds to a member. */
-const MAX_NAME_BYTES = MAX_ELEMENT_BYTES + 64;
 
 const out = new ByteWriter();
 
@@ -112,9 +111,10 @@ const precedes = (a: BackupKey | undefined, b: BackupKey): boolean =>
 
 /** Names must ascend, except that those of a list are all empty. */
 const hasValidElements = ({ elements }: BackupKey): boolean =>
-  elements.every(({ name }, i) => {
+  elements.every(({ name, value }, i) => {
     const previous = elements[i - 1]?.name ?? '';
-    return name.length <= MAX_NAME_BYTES && (previous < name || previous + name === '');
+    const fits = name.length <= MAX_STORED_NAME_BYTES && value.length <= MAX_STORED_VALUE_BYTES;
+    return fits && (previous < name || previous + name === '');
   });
 
 const isWellFormed = ({ bucket, keys }: BackupChunk): boolean =>
@@ -122,6 +122,7 @@ const isWellFormed = ({ bucket, keys }: BackupChunk): boolean =>
   keys.every(
     (key, i) =>
       key.key.length <= MAX_KEY_BYTES &&
+      key.value.length <= MAX_VALUE_BYTES &&
       (key.stringLength ?? 0) <= 2 * MAX_PATCHED_STRING_BYTES &&
       keyBucket(fromByteKey(key.key)) === bucket &&
       precedes(keys[i - 1], key) &&

@@ -12,7 +12,7 @@ import { ALL_GRANTS } from '../../../src/common/users.js';
 import { Permissions } from '../../../src/kv/access/permissions.js';
 import { FETCH_SCRIPTS } from '../../../src/kv/commands/scripting.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
-import { type Request, toRequest } from '../../../src/kv/request.js';
+import { groupRequest, type Request, toRequest } from '../../../src/kv/request.js';
 import {
   MAX_STORED_SCRIPTS,
   ScriptStore,
@@ -209,4 +209,16 @@ it('tells a restore the owner of each stored script', () => {
   expect(storedScripts([...elements])).toEqual(
     ['', 'app'].map((owner) => ({ owner, source: bulk(SCRIPT) })),
   );
+});
+
+it('counts the permissions of each member against the size of a forwarded group', () => {
+  const work = groupRequest(Array(256).fill(toRequest(command('eval', SCRIPT, 0))));
+  const scriptPermissions = Buffer.concat([READER, Buffer.alloc(100_000, ' ')]);
+  const done = vi.fn();
+  newCache().execute(
+    { work, requestId: null, read: LINEARIZABLE, deadline: 0 as MonoMs, scriptPermissions },
+    done,
+  );
+  expect(routed).toHaveLength(0);
+  expect(done).toHaveBeenCalledWith(expect.objectContaining({ code: 'LIMIT' }));
 });

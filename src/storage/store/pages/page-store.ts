@@ -74,9 +74,14 @@ export function decodeStoredPage(key: Uint8Array, stored: Uint8Array | undefined
   return payload && decodePage(payload);
 }
 
-/** The value of a GC marker. `decodeStoredPage` and `references` read it back. */
-export const encodeMarker = (subtrees: readonly PageRef[]): Buffer =>
-  encodePage({ kind: 'inner', version: 0, cells: childCells(subtrees) });
+/**
+ * The value of a GC marker. `decodeStoredPage` and `references` read it back. It omits the lower bounds,
+ * which could make it too large for a snapshot.
+ */
+export function encodeMarker(subtrees: readonly PageRef[]): Buffer {
+  const cells = childCells(subtrees.map((ref) => ({ ...ref, lowerBound: '' })));
+  return encodePage({ kind: 'inner', version: 0, cells });
+}
 
 export const describeDamage = ({ bucket }: TreeRef, { id }: Pick<PageVersion, 'id'>): string =>
   `page ${id} of a tree in bucket ${bucket} is damaged, missing or stale`;
