@@ -20,6 +20,23 @@ export const KV_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "kv: a group adds depth to its members' replies",
+    edits: [
+      {
+        file: 'src/kv/entry/reply.ts',
+        find: 'reader.list(() => readSingle(reader, reader.byte()))',
+        replace:
+          'reader.list(() => { const own = reader.byte(); return own === TAG.result ? readSingle(reader, own) : readReply(reader, 2, own); })',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/limits.test.ts',
+        test: 'survives the limits on depth',
+      },
+    ],
+  },
+  {
     name: 'kv: ack watermark ignored',
     edits: [
       {

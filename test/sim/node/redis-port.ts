@@ -6,12 +6,15 @@ import type { RespServerOptions } from '../../../src/server/resp/types.js';
 import { ReplyParser } from '../../server/resp/support/reply-parser.js';
 import type { RespValue } from '../../server/resp/support/resp-value.js';
 
-/** Returns a function that opens a connection, whose replies are passed to `onReply`. */
+/**
+ * Returns a function that opens a connection, whose replies are passed to `onReply`. Large replies also
+ * need `defer`, which schedules the completion of a write.
+ */
 export function openRedisPort(
   options: RespServerOptions,
-): (onReply: (reply: RespValue) => void) => Connection {
+): (onReply: (reply: RespValue) => void, defer?: (written: () => void) => void) => Connection {
   const context = createContext(options);
-  return (onReply) => {
+  return (onReply, defer) => {
     const parser = new ReplyParser();
     const socket = {
       remoteAddress: 'client',
@@ -23,7 +26,11 @@ export function openRedisPort(
       readableLength: 0,
       cork: () => undefined,
       uncork: () => undefined,
-      write(chunk: Buffer) {
+      pause: () => undefined,
+      resume: () => undefined,
+      setTimeout: () => undefined,
+      write(chunk: Buffer, written?: () => void) {
+        if (written) defer?.(written);
         // The connection reuses its output buffer.
         parser.push(Buffer.from(chunk));
         for (let reply = parser.next(); reply !== undefined; reply = parser.next()) onReply(reply);
