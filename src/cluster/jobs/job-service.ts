@@ -4,7 +4,7 @@
  */
 import { must } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
-import { groupId, nodeId } from '../../common/ids.js';
+import { groupId, type NodeId, nodeId } from '../../common/ids.js';
 import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { ClusterContext } from '../context.js';
@@ -140,7 +140,7 @@ export class JobService {
    */
   #checkLiveness(plan: JobPlan): void {
     const { meta, raftStore, node } = this.#cluster;
-    if (plan.kind === 'replace' && raftStore.heartbeats.isAlive(nodeId(plan.args.node))) {
+    if (plan.kind === 'replace' && raftStore.heartbeats.isAlive(plan.args.node as NodeId)) {
       const { node: id } = plan.args;
       throw new RkvError(
         'CONFLICT',
