@@ -112,7 +112,9 @@ export function commandRequest(command: Command, bytes = requestBytes(command)):
   const spec = specOf(command);
   const { database, args } = command;
   const hasSingleKey = spec.keys?.last === 1 && spec.movableKeys === undefined;
-  const indexes = hasSingleKey ? FIRST_ARGUMENT : keyIndexes(spec, args);
+  let indexes = hasSingleKey ? FIRST_ARGUMENT : keyIndexes(spec, args);
+  // A shard channel has a slot, but a transaction must not lock the key of the same name.
+  if (spec.group === 'pubsub') indexes = [];
   const firstKey = indexes.length === 0 ? undefined : args[indexes[0] as number];
   return {
     kind: 'command',

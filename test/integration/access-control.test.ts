@@ -154,13 +154,30 @@ it('restricts scripts whichever node runs them', async () => {
     expect(await client.pipeline(calls)).toEqual(expected);
     expect((await client.pipeline([['MULTI'], ...calls, ['EXEC']])).at(-1)).toEqual(expected);
     expect(
-      await client.call('EVAL_RO', "return redis.call('get', KEYS[1])", '1', 'secret'),
+      await client.call('EVAL_RO', "return redis.call('get', ARGV[1])", '0', 'secret'),
     ).toEqual(DENIED_IN_SCRIPT);
   }
   expect(await app.execute(command('eval', script, 0, 'secret'))).toMatchObject({
     text: DENIED_IN_SCRIPT,
   });
 });
+
+it.each(['eval', 'evalsha', 'fcall', 'eval_ro', 'evalsha_ro', 'fcall_ro'])(
+  'denies the declared keys of %s before it runs',
+  async (name) => {
+    const args = ['while true do end', '1', 'secret'];
+    const call = [name, ...args];
+    const denied = '-NOPERM No permissions to access a key';
+    expect(await (await redis('app', 1)).pipeline([call, ['MULTI'], call, ['EXEC']])).toEqual([
+      denied,
+      '+OK',
+      denied,
+      expect.stringMatching(/^-EXECABORT/),
+    ]);
+    for (const each of [command(name, ...args), command('rkv.exec', 0, 0, name, 3, ...args)])
+      await expect(app.execute(each)).rejects.toMatchObject(DENIED);
+  },
+);
 
 it('applies command rules in every API', async () => {
   const added = await rkv('user add ruled --rights +@all,-@dangerous,-del --new-password-file -');
@@ -193,7 +210,7 @@ it('applies command rules in every API', async () => {
 
 it("runs a function with its caller's permissions, and protects libraries", async () => {
   const code = `#!lua name=acl
-    redis.register_function('peek', function(keys) return redis.call('get', keys[1]) end)`;
+    redis.register_function('peek', function(keys, args) return redis.call('get', keys[1] or args[1]) end)`;
   await admin.execute(command('function', 'load', code));
   const client = await redis('app', 1);
   expect(await client.call('FCALL', 'peek', '1', 'app:s1')).toBe('v');
@@ -203,7 +220,7 @@ it("runs a function with its caller's permissions, and protects libraries", asyn
     ['FUNCTION', 'FLUSH'],
   ])
     expect(await client.call(...denied)).toMatch(/^-NOPERM/);
-  expect(await client.call('FCALL', 'peek', '1', 'secret')).toEqual(DENIED_IN_SCRIPT);
+  expect(await client.call('FCALL', 'peek', '0', 'secret')).toEqual(DENIED_IN_SCRIPT);
   await rkv('user add caller --rights +@all,-get,-fcall_ro,-function|stats --new-password-file -');
   const ruled = await redis('caller', 2);
   expect(await ruled.call('FCALL', 'peek', '1', 'app:s1')).toMatch(/ACL failure.*'get' command/);

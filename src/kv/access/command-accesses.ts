@@ -36,14 +36,14 @@ function declaredAccesses(spec: CommandSpec, args: Args): Iterable<Access> | nul
   const { name, keys, hasUndeclaredKeys } = spec;
   if (keys === undefined || hasUndeclaredKeys || spec.movableKeys?.(args) === null) return null;
   const firstFlags = correctedFlags(name, args) ?? spec.keyFlags?.(args) ?? keys.flags;
-  return keyAccesses(args, keyIndexes(spec, args), firstFlags, keys.otherKeyFlags ?? firstFlags);
+  return keyAccesses(args, keyIndexes(spec, args), firstFlags, keys.otherKeyFlags);
 }
 
-function* keyAccesses(
+export function* keyAccesses(
   args: Args,
   indexes: readonly number[],
   firstFlags: readonly KeyFlag[],
-  otherFlags: readonly KeyFlag[],
+  otherFlags = firstFlags,
 ): Iterable<Access> {
   let flags = firstFlags;
   for (const index of indexes) {

@@ -7,6 +7,7 @@ import { asBuffer } from '../../common/bytes.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import { bulk, OK, type Reply } from '../../common/reply.js';
 import type { Access } from '../access/access.js';
+import { keyAccesses } from '../access/command-accesses.js';
 import { Permissions } from '../access/permissions.js';
 import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, Invocation } from '../scripting/invocation.js';
@@ -15,7 +16,7 @@ import { parseSha } from '../scripting/source.js';
 import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, integerArg, optionToken } from './args.js';
-import type { Args, CommandSpec } from './spec.js';
+import type { Args, CommandSpec, KeyFlag } from './spec.js';
 
 export const FETCH_SCRIPTS = 'rkv.scripts';
 export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];
@@ -79,6 +80,7 @@ export function keyCountArg(args: Args): number {
 /** What the specs of EVAL, FCALL and their variants share. */
 export function callSpec(name: string) {
   const isReadOnly = name.endsWith('_ro');
+  const keyFlags: KeyFlag[] = isReadOnly ? ['RO', 'ACCESS'] : ['RW', 'ACCESS', 'UPDATE'];
   return {
     ...SCRIPTING,
     name,
@@ -86,12 +88,9 @@ export function callSpec(name: string) {
     flags: isReadOnly
       ? ['readonly', 'noscript', 'movablekeys']
       : ['write', 'denyoom', 'noscript', 'movablekeys'],
-    keys: {
-      first: 0,
-      last: 0,
-      step: 0,
-      flags: isReadOnly ? ['RO', 'ACCESS'] : ['RW', 'ACCESS', 'UPDATE'],
-    },
+    keys: { first: 0, last: 0, step: 0, flags: keyFlags },
+    // Declared keys are locked before the script runs, so checking its calls would be too late.
+    accesses: (args: Args) => keyAccesses(args, scriptKeyIndexes(args) ?? [], keyFlags),
     movableKeys: scriptKeyIndexes,
     hasUndeclaredKeys: true,
   } satisfies Partial<CommandSpec>;

@@ -134,7 +134,7 @@ export interface CommandSpec extends BaseSpec {
   /** Limits its own work, and is exempt from the budget. */
   readonly isBounded?: true;
   /** The keys and channels needed, if they do not follow from `keys`. May throw `CommandError`. */
-  readonly accesses?: (args: Args) => readonly Access[];
+  readonly accesses?: (args: Args) => Iterable<Access>;
 }
 
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;

@@ -11,7 +11,7 @@ import type { ClusterStatus } from '../../../src/common/status.js';
 import { ALL_GRANTS, type Grants, NO_GRANTS } from '../../../src/common/users.js';
 import { isWrite } from '../../../src/kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
-import { toRequest } from '../../../src/kv/request.js';
+import { declaredKeys, toRequest } from '../../../src/kv/request.js';
 import { visibleStatus } from '../../../src/server/admin.js';
 import { Caller } from '../../../src/server/auth/caller.js';
 import { checkRule } from '../../../src/server/auth/rules.js';
@@ -50,6 +50,9 @@ describe('commands', () => {
     'rkv.once id incr rw:1',
     'rkv.exec 1 0 r:1 1 0 del 1 w:1',
     'publish news.a hi',
+    'eval s 1 rw:1 x',
+    'eval s 9 x',
+    'fcall_ro f 2 r:1 rw:1',
   ])('allows %s', (line) => expect(app.checkRequest(parse(line))).toBeNull());
 
   it.each([
@@ -96,6 +99,28 @@ describe('commands', () => {
     'script|flush',
     'rkv.scripts sha',
   ])('denies %s', (line) => expect(app.checkRequest(parse(line))?.code).toBe('NOT_ALLOWED'));
+
+  it.each(['eval', 'evalsha', 'fcall'])('checks the declared keys of %s', (name) => {
+    const lines = [
+      ...['x', 'r:1', 'w:1'].map((key) => `${name} s 2 rw:1 ${key}`),
+      ...['x', 'w:1'].map((key) => `${name}_ro s 2 r:1 ${key}`),
+      `rkv.exec 0 0 ${name} 3 s 1 x`,
+    ];
+    for (const line of lines) expect(app.checkRequest(parse(line))?.code, line).toBe('NOT_ALLOWED');
+  });
+
+  it('never lets an allowed command declare, and so lock, other keys', () => {
+    const caller = new Caller('app', { ...GRANTS, channels: ['*'] });
+    const tokens = fc.constantFrom(...'rw:1 rw:1 x 1 1 2 STORE GET STREAMS'.split(' '));
+    const samples = fc.sample(fc.array(tokens, { maxLength: 5 }), { seed: 1, numRuns: 150 });
+    const locksOthers = (each: Command) =>
+      isAllowed(caller, each) &&
+      declaredKeys(toRequest(each)).some(({ database, key }) => database === 0 && key !== 'rw:1');
+    const names = COMMAND_TABLE.map(({ name }) => name);
+    expect(
+      names.filter((name) => samples.some((args) => locksOthers(command(name, ...args)))),
+    ).toEqual([]);
+  });
 
   it('needs the right as well as a pattern', () => {
     const reader = new Caller('reader', { ...ALL_GRANTS, rights: ['read', 'admin'] });

@@ -5,6 +5,8 @@ const PROBES = [
   ...['hget a f', 'keys a*', 'sort a', 'ping', 'select 1', 'select 2', 'config get x', 'info'],
   ...['config set x y', 'client id', 'client kill x', 'object encoding a', 'publish c m'],
   ...['publish z m', 'subscribe c', 'eval x 0', 'script flush', 'multi', 'auth x', 'blpop a 0'],
+  ...['eval x 1 a', 'eval x 2 a z', 'evalsha x 1 r', 'fcall x 1 w', 'eval_ro x 1 r'],
+  ...['evalsha_ro x 1 z', 'fcall_ro x 1 w'],
 ];
 
 const RULES = [
