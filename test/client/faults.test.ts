@@ -1,7 +1,8 @@
 /** Failures between the client and the nodes, and the errors they produce. */
 import { getEventListeners } from 'node:events';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../src/client/connect.js';
+import { Dispatcher } from '../../src/client/dispatcher.js';
 import { RkvError } from '../../src/common/errors.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
 import { cleanUpAfterEach, connectTo, fakeNode, until } from './support/harness.js';
@@ -107,9 +108,11 @@ describe('retries', () => {
   it('reports UNREACHABLE when all nodes are down and nothing was sent', async () => {
     const a = await fakeNode();
     const client = await connectTo([a], { timeoutMs: 200 });
+    const onBroken = vi.spyOn(Dispatcher.prototype, 'onBroken');
+    onTestFinished(() => onBroken.mockRestore());
     await a.close();
-    await new Promise((resolve) => setImmediate(resolve));
-    await until(() => a.watchers === 0);
+    // Until the client has seen its stream end, it would still send the request.
+    await until(() => onBroken.mock.calls.length > 0);
     await expect(client.get('k')).rejects.toMatchObject({ code: 'UNREACHABLE' });
   });
 });
