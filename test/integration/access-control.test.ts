@@ -8,7 +8,7 @@ import { openChannel } from '../../src/client/connection.js';
 import { Dispatcher } from '../../src/client/dispatcher.js';
 import { loginInterceptors } from '../../src/client/security.js';
 import { ClientSession } from '../../src/client/session.js';
-import type { Grants } from '../../src/common/users.js';
+import { ALL_GRANTS, type Grants } from '../../src/common/users.js';
 import { startNode } from '../../src/embedded.js';
 import { GRPC_RULES, HTTP_RULES } from '../../src/server/auth/rules.js';
 import { command } from '../kv/support/memory-keyspace.js';
@@ -277,6 +277,26 @@ it('authorizes watches, and ends only those that lose their permission', async (
   await admin.set('app:1', 'later');
   expect((await kept.next()).value).toMatchObject({ value: Buffer.from('later') });
   await kept.return?.();
+});
+
+it('ends a backup whose user loses the admin right', async () => {
+  await admin.admin.users.add('operator', { ...ALL_GRANTS, password: PASSWORD });
+  const { backup } = track(await connect(login('operator'))).admin;
+  const { manifest, nodes } = await backup.open();
+  const read = () => backup.read({ id: manifest.id, node: nodes[0]!, index: 0 });
+  await read();
+  await admin.admin.users.update('operator', { rights: ['read'] });
+  await expect.poll(() => read().catch((error) => error)).toMatchObject(DENIED);
+  await admin.admin.backup.release(manifest.id);
+});
+
+it('sets no cookies, and serves the dashboard with a Content Security Policy', async () => {
+  const page = await http(undefined, 'GET', '/');
+  expect(page.headers.get('content-security-policy')).toMatch(
+    /^default-src 'self';.*frame-ancestors 'none'/,
+  );
+  for (const { ok, headers } of [page, await http('admin', 'GET', '/v1/kv/secret')])
+    expect([ok, headers.get('set-cookie')]).toEqual([true, null]);
 });
 
 it('keeps secrets out of the status and the logs', async () => {

@@ -30,6 +30,15 @@ it('exits 4 for a remote client without the right CA', async () => {
   expect(await get('--cacert', join(cluster.dir, 'certs/ca.crt'))).toMatchObject({ code: 0 });
 });
 
+it.runIf(process.platform === 'linux')('keeps the password out of process lists', async () => {
+  const password = (await readFile(join(cluster.dir, 'admin-password'), 'utf8')).trim();
+  const { pid } = cluster.nodes[0]!;
+  const supervisor = /^PPid:\s*(\d+)/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
+  for (const each of [pid, supervisor])
+    for (const file of ['cmdline', 'environ'])
+      expect((await readFile(`/proc/${each}/${file}`)).includes(password), file).toBe(false);
+});
+
 it('joins a node and sends it a snapshot, even with an outdated password file', async () => {
   const file = join(cluster.dir, 'admin-password');
   const password = await readFile(file);

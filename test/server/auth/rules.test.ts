@@ -5,7 +5,7 @@ import { allowsCommand, toSelectors } from '../../../src/common/acl-rules.js';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { toAclCommand } from '../../../src/kv/access/categories.js';
 import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
-import { ADMIN_COMMANDS, GRPC_RULES } from '../../../src/server/auth/rules.js';
+import { ADMIN_COMMANDS, GRPC_RULES, HTTP_RULES } from '../../../src/server/auth/rules.js';
 import { authorizeRequests } from '../../../src/server/http/authorize.js';
 import { memoryAccessControl } from './support.js';
 
@@ -19,6 +19,13 @@ it('has a rule for every RPC', () => {
   });
   expect([...GRPC_RULES.keys()].filter((path) => path.startsWith('/rkv.')).sort()).toEqual(
     paths.sort(),
+  );
+});
+
+it('serves only health checks, the OpenAPI document and static files without a login', () => {
+  const open = [...GRPC_RULES, ...HTTP_RULES].filter(([, rule]) => rule === 'public');
+  expect(open.map(([name]) => name).filter((name) => !name.startsWith('/grpc.health.'))).toEqual(
+    ['', 'assets/:name', 'livez', 'readyz', 'openapi.json'].map((path) => `GET /${path}`),
   );
 });
 

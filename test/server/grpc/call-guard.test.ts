@@ -111,6 +111,11 @@ describe('before login', () => {
     expect(await call(CHECK, framed(gzipSync(EMPTY), true), GZIP)).toBe(status.OK);
   });
 
+  it('allows eight calls per connection', async () => {
+    const { session } = await (await start()).connect();
+    expect(session.remoteSettings.maxConcurrentStreams).toBe(8);
+  });
+
   it('rejects corrupt, truncated and late messages', async () => {
     const { call, open } = await (await start({ receiveTimeoutMs: 500 })).connect();
     const junk = framed(Buffer.from('junk'), true);

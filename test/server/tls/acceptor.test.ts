@@ -27,8 +27,13 @@ async function start(protocol: 'resp' | 'grpc') {
     listener.close();
     acceptor.closePending();
   });
-  const open = () => {
-    const socket = connect({ host: '127.0.0.1', port: listener.port, allowHalfOpen: true });
+  const open = (localAddress = '127.0.0.1') => {
+    const socket = connect({
+      host: '127.0.0.1',
+      port: listener.port,
+      localAddress,
+      allowHalfOpen: true,
+    });
     onTestFinished(() => void socket.destroy());
     return socket.on('error', () => undefined);
   };
@@ -45,6 +50,20 @@ it('starts a limited number of handshakes at once, and is not blocked by stalled
   const client = connectTls({ socket: open(), rejectUnauthorized: false });
   await whenRead(41);
   clock.advance(1000);
+  expect(String(await once(client, 'data'))).toBe('welcome');
+});
+
+// Other systems have only one loopback address.
+it.runIf(process.platform === 'linux')('lets hosts take turns in handshakes', async () => {
+  const { open, whenRead } = await start('resp');
+  const running = Array.from({ length: 32 }, () => open());
+  for (const socket of running) socket.write(Buffer.of(0x16));
+  await whenRead(32);
+  for (let i = 0; i < 10; i++) open().write(Buffer.of(0x16));
+  await whenRead(42);
+  const client = connectTls({ socket: open('127.0.0.2'), rejectUnauthorized: false });
+  await whenRead(43);
+  for (const socket of running.slice(0, 2)) socket.destroy();
   expect(String(await once(client, 'data'))).toBe('welcome');
 });
 
