@@ -279,6 +279,24 @@ it('authorizes watches, and ends only those that lose their permission', async (
   await kept.return?.();
 });
 
+it('stops the running and the queued scripts of a removed user', async () => {
+  await admin.admin.users.add('looper', { ...APP, password: PASSWORD });
+  await admin.set('app:loop0', 'before');
+  const keys = [0, 1, 2].map((i) => `app:loop${i}`);
+  const script = "redis.call('set', KEYS[1], 'after') while true do end";
+  const replies = Promise.all(
+    keys.map(async (key) => (await redis('looper', 1)).call('EVAL', script, '1', key)),
+  );
+  await expect
+    .poll(async () => (await http('admin', 'GET', '/v1/commands')).text())
+    .toContain('"queued"');
+  // The locks of a running script delay no plain read.
+  expect(String((await admin.get('app:loop0'))?.value)).toBe('before');
+  await admin.admin.users.remove('looper');
+  expect(await replies).toEqual(keys.map(() => '-NOAUTH Authentication required.'));
+  expect(await admin.execute(command('del', ...keys))).toBe(1);
+});
+
 it('ends a backup whose user loses the admin right', async () => {
   await admin.admin.users.add('operator', { ...ALL_GRANTS, password: PASSWORD });
   const { backup } = track(await connect(login('operator'))).admin;

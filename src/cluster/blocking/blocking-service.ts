@@ -5,6 +5,7 @@ import type { Command } from '../../common/request.js';
 import type { Steps } from '../../common/steps.js';
 import { DEFAULT_USER } from '../../common/users.js';
 import { MAX_WAIT_KEYS, type WaitPlan } from '../../kv/commands/blocking.js';
+import type { Authority } from '../router/types.js';
 import { SharedChecks } from './shared-checks.js';
 import { type BlockingDeps, type RegisterRequest, WaitQueues } from './wait-queues.js';
 import { Waiter, type WaiterDeps } from './waiter.js';
@@ -45,18 +46,25 @@ export class BlockingService {
   }
 
   /**
-   * Starts a validated blocking command. The caller must cancel it if the client disconnects.
+   * Starts a validated blocking command. The caller must cancel it if the client disconnects or
+   * loses the permission.
    *
+   * @param authority - Returns the client's current permissions, for each attempt.
    * @returns An error reply if the command has too many keys or exceeds the user's quota.
    */
-  start(command: Command, plan: WaitPlan, user = DEFAULT_USER): Waiter | ErrorReply {
+  start(
+    command: Command,
+    plan: WaitPlan,
+    user = DEFAULT_USER,
+    authority?: () => Authority,
+  ): Waiter | ErrorReply {
     if (plan.conditions.length > MAX_WAIT_KEYS) return TOO_MANY_KEYS;
     let bytes = 0;
     for (const [, key, , detail] of plan.conditions)
       bytes += KEY_OVERHEAD_BYTES + key.length + detail.length;
     if (!this.#quota.take(user, bytes)) return QUOTA_EXCEEDED;
     const waiterId = this.#deps.routing.newSession();
-    const waiter = new Waiter(this.#deps, { id: waiterId, user, command, plan });
+    const waiter = new Waiter(this.#deps, { id: waiterId, user, command, plan, authority });
     this.#waiters.set(waiterId, waiter);
     void waiter.result.finally(() => {
       this.#waiters.delete(waiterId);

@@ -24,7 +24,7 @@ import { planWait, type WaitCondition, type WaitPlan } from '../../kv/commands/b
 import { resolveLastIds } from '../../kv/commands/stream-reads.js';
 import { findSpec } from '../../kv/commands/table.js';
 import type { RemoteCall } from '../peers/messenger.js';
-import { executeCommand, type RoutedResponse } from '../router/types.js';
+import { type Authority, executeCommand, type RoutedResponse } from '../router/types.js';
 import type { SharedChecks } from './shared-checks.js';
 import { type BlockingDeps, RENEW_MS, RETRY_MS, type RegisterRequest } from './wait-queues.js';
 
@@ -48,6 +48,7 @@ interface BlockingRequest {
   readonly user: string;
   readonly command: Command;
   readonly plan: WaitPlan;
+  readonly authority: (() => Authority) | undefined;
 }
 
 const isEmpty = (response: RoutedResponse): boolean =>
@@ -68,6 +69,7 @@ export class Waiter {
   readonly #deps: WaiterDeps;
   readonly #id: string;
   readonly #user: string;
+  readonly #authority: BlockingRequest['authority'];
   readonly #demand: number;
   #command: Command;
   #conditions: readonly WaitCondition[];
@@ -85,10 +87,11 @@ export class Waiter {
   #resume: (() => void) | null = null;
   #isFinished = false;
 
-  constructor(deps: WaiterDeps, { id, user, command, plan }: BlockingRequest) {
+  constructor(deps: WaiterDeps, { id, user, command, plan, authority }: BlockingRequest) {
     this.#deps = deps;
     this.#id = id;
     this.#user = user;
+    this.#authority = authority;
     this.#demand = plan.demand;
     this.#command = command;
     this.#conditions = plan.conditions;
@@ -226,7 +229,7 @@ export class Waiter {
   #execute(command: Command): Promise<RoutedResponse> {
     const { clock, router, requestTimeoutMs } = this.#deps;
     const deadline = (clock.monotonic() + ATTEMPT_TIMEOUTS * requestTimeoutMs) as MonoMs;
-    return executeCommand(router, command, deadline, this.#user);
+    return executeCommand(router, command, deadline, this.#user, this.#authority?.());
   }
 
   #leaderOf(key: Uint8Array): NodeId | null {

@@ -126,6 +126,7 @@ export class Attempt {
     this.#deps = deps;
     this.#txn = txn;
     this.#options = options;
+    this.failure = txn.revocation;
     const { kind } = txn.mode;
     this.#isLong = kind === 'worker';
     if (kind === 'local-read' || kind === 'read') this.#now = deps.routing.clusterNow();
@@ -233,6 +234,8 @@ export class Attempt {
     hasWrites: boolean,
     deadline: MonoMs,
   ): Promise<Outcome> {
+    const { revocation } = this.#txn;
+    if (revocation !== null) return this.abort().then(() => revocation);
     const { resolver } = this.#deps;
     const { id, isWrite, progress } = this.#options;
     const identity = isWrite ? this.#identityForPrepare() : null;

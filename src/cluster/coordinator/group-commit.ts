@@ -86,6 +86,7 @@ class GroupBuilder {
   accepts({ request, deadline, identity: { clientId } }: Groupable): boolean {
     return (
       request.user === this.#first.request.user &&
+      request.authority === this.#first.request.authority &&
       deadline >= this.#first.deadline &&
       this.#bytes + request.work.bytes <= GROUP_LIMITS.bytes &&
       this.#argumentCount + request.work.argumentCount <= GROUP_LIMITS.argumentCount &&

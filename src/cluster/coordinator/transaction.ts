@@ -136,6 +136,12 @@ export class Transaction {
     return this.#identity.kind === 'in-doubt' || this.#identity.clientId !== null;
   }
 
+  /** Set once the user's permissions have changed. No attempt then starts or prepares. */
+  get revocation(): Outcome | null {
+    const error = this.request.authority?.recheck();
+    return error ? { kind: 'failed', error } : null;
+  }
+
   /** WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one. */
   get needsSnapshot(): boolean {
     const { work, read } = this.request;
@@ -148,7 +154,10 @@ export class Transaction {
     const mayDissolve = this.memberIds !== null && this.#identity.kind === 'not-applied';
     switch (outcome.kind) {
       case 'committed':
-        return done(outcome.result);
+        // A read may have waited, and then seen values written after a revocation.
+        return done(
+          (!this.request.work.isWrite && this.request.authority?.recheck()) || outcome.result,
+        );
       case 'failed':
         return this.#fail(outcome.error);
       case 'conflict':
@@ -171,6 +180,7 @@ export class Transaction {
         this.request.onLong?.();
         return RETRY_NOW;
       case 'stopped': {
+        if (this.revocation !== null) return this.next(this.revocation);
         const { reply } = outcome;
         const isGroup = this.request.work.kind === 'group';
         this.#startTimeout(this.#now, Math.max(this.#timeoutMs, LONG_OPERATION_TIMEOUT_MS));

@@ -15,6 +15,7 @@ import { arg } from '../../kv/commands/args.js';
 import { isFunctionCall } from '../../kv/commands/functions.js';
 import { commandsOf, namedKeys, type Request } from '../../kv/request.js';
 import { sha1Hex } from '../../kv/scripting/source.js';
+import type { Authority } from '../router/types.js';
 import type { CommandWorker } from './protocol.js';
 
 export type LongCommandOptions = Pick<
@@ -68,6 +69,7 @@ export class LongCommand {
   readonly key: Uint8Array | null;
   /** Empty for the default user. */
   readonly user: string;
+  readonly authority: Authority | undefined;
   /** Identifies its first script or function, if it has one. See `LongCommandStatus.script`. */
   readonly script: string | null;
   readonly requestBytes: number;
@@ -84,12 +86,13 @@ export class LongCommand {
   /** Set once its time is up. An attempt that is already staging may finish, but none may follow. */
   overdueReply: ErrorReply | null = null;
 
-  constructor(id: number, request: Request, user: string, now: MonoMs) {
+  constructor(id: number, request: Request, user: string, now: MonoMs, authority?: Authority) {
     this.id = id;
     this.name = commandsOf(request).next().value?.name ?? '';
     if (request.kind === 'batch') this.name = 'exec';
     this.key = firstKey(request);
     this.user = user;
+    this.authority = authority;
     this.script = firstScript(request);
     this.requestBytes = request.bytes;
     this.startedAt = now;
@@ -180,6 +183,14 @@ export class LongCommands {
     return bytes > share ? limitError(limit, 'max-old-space-size') : null;
   }
 
+  /** Stops the queued and running commands of users whose permissions have changed. */
+  stopRevoked(): void {
+    for (const command of this.active.values()) {
+      const error = command.authority?.recheck();
+      if (error) command.stop(errorReply(error.code, error.message));
+    }
+  }
+
   /** Stops the commands that are not committing, and all later ones. */
   close(): void {
     this.#isClosed = true;
@@ -212,8 +223,8 @@ export class LongCommands {
     this.#admitNext();
   }
 
-  create(request: Request, user = ''): LongCommand {
-    return new LongCommand(this.#nextId++, request, user, this.#clock.monotonic());
+  create(request: Request, user = '', authority?: Authority): LongCommand {
+    return new LongCommand(this.#nextId++, request, user, this.#clock.monotonic(), authority);
   }
 
   /** How long the command may run, in milliseconds, and its reply if it takes longer. */

@@ -56,13 +56,13 @@ export class WorkerRunner {
 
   /** @param hasClientId - Whether a retry can come from outside this node, and needs the reply. */
   constructor(deps: AttemptDeps, pool: LongCommands, txn: Transaction, hasClientId: boolean) {
-    const { work, user } = txn.request;
+    const { work, user, authority } = txn.request;
     this.#deps = deps;
     this.#pool = pool;
     this.#txn = txn;
     this.#hasClientId = hasClientId;
     this.#member = work.kind === 'group' ? (work.members[0] as GroupMember) : work;
-    this.#command = pool.create(this.#member, user);
+    this.#command = pool.create(this.#member, user, authority);
     this.#random = createPrng(txn.seed);
   }
 

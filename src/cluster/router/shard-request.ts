@@ -149,7 +149,12 @@ export class ShardRequest {
 
   run(): void {
     const { routing } = this.#context;
-    const { deadline } = this.#routed;
+    const { deadline, authority } = this.#routed;
+    const revoked = authority?.recheck();
+    if (revoked) {
+      this.#finish(this.#isOutcomeUnknown ? this.#deadlineError() : revoked);
+      return;
+    }
     if (this.#attempts > 0) {
       const now = routing.clock.monotonic();
       // Busy peers can look unreachable for a moment, so the isolation itself must have lasted.
@@ -326,7 +331,8 @@ export class ShardRequest {
     switch (response.kind) {
       case 'reply':
         if (this.#access === 'write') this.#context.routing.metrics.commits.singleShard++;
-        this.#finish(response);
+        // A read that waited in the shard may have seen values written after a revocation.
+        this.#finish((this.#access === 'read' && this.#routed.authority?.recheck()) || response);
         return;
       case 'completed':
         this.#finish(response);

@@ -3,6 +3,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { RkvError } from '../../common/errors.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
+import type { NameRange } from '../../common/key-range.js';
 import type { CommitMetrics } from '../../common/metrics.js';
 import type { KeyReport, Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
@@ -13,6 +14,17 @@ import type { Budget } from '../../kv/txn/budget.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
+
+/** The permissions with which a request was admitted. */
+export interface Authority {
+  /**
+   * Call after a wait. Once the permissions have changed, always returns a retryable error, with which
+   * the request must end unless it may have been applied.
+   */
+  recheck(): RkvError | null;
+  /** Returns a range that contains this one, and adds only keys that the user may read. */
+  widen(range: NameRange): NameRange;
+}
 
 /** A request or an operation, with the settings for routing it. */
 export interface Routed<Work extends ShardWork = Request> {
@@ -25,7 +37,9 @@ export interface Routed<Work extends ShardWork = Request> {
   /** The user whose quotas the request counts against. Absent for the default user and the node. */
   readonly user?: string | undefined;
   /** The encoded permissions that the request's scripts run with. Absent means all. */
-  readonly scriptPermissions?: Uint8Array;
+  readonly scriptPermissions?: Uint8Array | undefined;
+  /** Absent for the node's own requests. */
+  readonly authority?: Authority | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
@@ -51,6 +65,7 @@ export const executeCommand = (
   command: Command,
   deadline: MonoMs,
   user?: string,
+  authority?: Authority,
 ): Promise<RoutedResponse> =>
   executeAsync(router, {
     work: commandRequest(command),
@@ -58,6 +73,7 @@ export const executeCommand = (
     read: LINEARIZABLE,
     deadline,
     user,
+    authority,
   });
 
 export interface ShardRoute {

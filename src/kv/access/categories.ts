@@ -70,5 +70,6 @@ export const REDIS = {
   subscribe: command('subscribe', 'pubsub slow'),
   ssubscribe: command('ssubscribe', 'pubsub slow'),
   psubscribe: command('psubscribe', 'pubsub slow'),
+  tracking: command('client|tracking', 'slow connection'),
   monitor: adminCommand('monitor'),
 } as const;

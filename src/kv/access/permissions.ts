@@ -7,10 +7,10 @@ import {
   toSelectors,
 } from '../../common/acl-rules.js';
 import { partitionPoint } from '../../common/binary-search.js';
-import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { asBuffer, type ByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { literalPrefix, newStepBudget, reusableGlob, type StepBudget } from '../../common/glob.js';
-import { prefixEnd } from '../../common/key-range.js';
+import { type NameRange, prefixEnd, prefixRange } from '../../common/key-range.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { Grants } from '../../common/users.js';
 import type { Access } from './access.js';
@@ -61,12 +61,16 @@ class PatternSet {
     );
   }
 
-  /** Whether a single `prefix*` pattern matches every possible name in the range. */
+  /** Returns the range of the `prefix*` pattern that matches every possible name in this range, if any. */
+  findCover({ from, to }: NameRange): NameRange | null {
+    const prefix = this.#lastPrefixUpTo(from);
+    if (prefix === undefined) return null;
+    const cover = prefixRange(prefix);
+    return cover.to === null || (to !== null && to <= cover.to) ? cover : null;
+  }
+
   coversRange(from: Uint8Array, to: Uint8Array | null): boolean {
-    const prefix = this.#lastPrefixUpTo(toByteKey(from));
-    if (prefix === undefined) return false;
-    const end = prefixEnd(fromByteKey(prefix));
-    return end === null || (to !== null && Buffer.compare(to, end) <= 0);
+    return this.findCover({ from: toByteKey(from), to: to && toByteKey(to) }) !== null;
   }
 
   coversPattern(pattern: Uint8Array): boolean {
@@ -83,8 +87,8 @@ class PatternSet {
 /** A user's own permissions, or one of its selectors. */
 class Selector {
   readonly isUnrestricted: boolean;
+  readonly read: PatternSet;
   readonly #rules: readonly string[];
-  readonly #read: PatternSet;
   readonly #write: PatternSet;
   readonly #channels: PatternSet;
   /** Whether each command is allowed with any first argument. */
@@ -92,12 +96,12 @@ class Selector {
 
   constructor({ rights, readKeys, writeKeys, channels }: Grants) {
     this.#rules = rights;
-    this.#read = new PatternSet(readKeys);
+    this.read = new PatternSet(readKeys);
     this.#write = new PatternSet(writeKeys);
     this.#channels = new PatternSet(channels);
     this.isUnrestricted =
       rights.every((rule) => rule.startsWith('+')) &&
-      [this.#read, this.#write, this.#channels].every((set) => set.matchesAll);
+      [this.read, this.#write, this.#channels].every((set) => set.matchesAll);
   }
 
   mayRun(command: AclCommand, firstArg: Uint8Array | undefined): boolean {
@@ -115,7 +119,7 @@ class Selector {
       case 'run':
         return access.commands.every((command) => this.mayRun(command, access.firstArg));
       case 'read':
-        return this.#read.matches(access.name, budget);
+        return this.read.matches(access.name, budget);
       case 'write':
         return this.#write.matches(access.name, budget);
       case 'publish':
@@ -123,13 +127,13 @@ class Selector {
       case 'subscribe':
         return this.#channels.matches(access.name, budget) || isSentinelEvent(access.name);
       case 'scan':
-        return this.#read.coversRange(access.from, access.to);
+        return this.read.coversRange(access.from, access.to);
       case 'subscribe-pattern':
         return this.#channels.coversPattern(access.name) || isSentinelEvent(access.name);
       case 'write-all':
         return this.#write.matchesAll;
       case 'unknown':
-        return this.#read.matchesAll && this.#write.matchesAll;
+        return this.read.matchesAll && this.#write.matchesAll;
     }
   }
 }
@@ -168,6 +172,11 @@ export class Permissions {
   /** False for a read-only user, which is one that may not run SET. */
   get mayWrite(): boolean {
     return this.#selectors.some((selector) => selector.mayRun(REDIS.set, undefined));
+  }
+
+  /** Returns the range of a read pattern that covers this range, or else the range itself. */
+  widen(range: NameRange): NameRange {
+    return this.#selectors.map(({ read }) => read.findCover(range)).find(Boolean) ?? range;
   }
 
   /** Returns the first denial, or null if all accesses are allowed. */

@@ -116,6 +116,10 @@ export class PendingRequests {
     return this.#writes?.findPage(tree, page, token) ?? null;
   }
 
+  returnQueuedRequests(): void {
+    this.#writes?.returnRequests();
+  }
+
   pauseWrites(): WritePause | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;

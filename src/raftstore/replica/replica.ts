@@ -232,6 +232,11 @@ export class Replica implements ReplicaHandle {
     return this.#requests.holdsGrant(id);
   }
 
+  /** See `WriteQueue.returnRequests`. */
+  returnQueuedRequests(): void {
+    this.#requests.returnQueuedRequests();
+  }
+
   /** Returns null unless this replica is the leader. */
   pauseWrites(): WritePause | null {
     return this.#requests.pauseWrites();

@@ -344,6 +344,16 @@ export class WriteQueue {
     });
   }
 
+  /**
+   * Makes the senders retry the client requests that have not run yet. Only the sending node knows a
+   * request's login, and can tell whether a change of the users has revoked it.
+   */
+  returnRequests(): void {
+    this.#unpark();
+    this.#rejectWaiting(({ work }) => isRequest(work), { kind: 'moved' });
+    if (this.#waiting.length > 0) this.#replica.wake();
+  }
+
   /** Fails all writes. Those that never reached the log are safe to retry; the rest may commit. */
   close(): void {
     this.#isClosed = true;

@@ -41,6 +41,8 @@ interface AccessControlDeps {
   readonly checkCommandRule: CommandRuleCheck;
   /** Whether the cluster has or will have users, even if the local metadata shows none yet. */
   readonly expectsUsers: boolean;
+  /** Called for each new version of the users, after the revocations. */
+  readonly onChanged?: () => void;
 }
 
 /** The password with which a user logged in. The hash is empty for a user that needs none. */
@@ -121,8 +123,9 @@ export class AccessControl {
     for (const [name, callers] of [...this.#callers]) {
       if (isDeepStrictEqual(previous.get(name), this.#records.get(name))) continue;
       this.#callers.delete(name);
-      for (const caller of callers.values()) caller.revoke();
+      for (const caller of callers.values()) caller.revoke(this.renew(caller));
     }
+    this.#deps.onChanged?.();
   }
 
   /** The caller of a client without credentials. */

@@ -1,7 +1,8 @@
 /** The identity behind a request, and the authorization check that all APIs call. */
 
-import type { Routed } from '../../cluster/router/types.js';
+import type { Authority, Routed } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
+import type { NameRange } from '../../common/key-range.js';
 import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import { DEFAULT_USER, type Grants } from '../../common/users.js';
 import { type Access, run, scanPrefix } from '../../kv/access/access.js';
@@ -17,7 +18,10 @@ import {
   type Request,
 } from '../../kv/request.js';
 
-const CHANGED = new RkvError('NOT_READY', "the user's permissions have changed; retry the request");
+export const CHANGED = new RkvError(
+  'NOT_READY',
+  "the user's permissions have changed; retry the request",
+);
 
 /** A `NOT_ALLOWED` error with the details that Redis's replies and ACL LOG need. */
 export interface PermissionError extends RkvError {
@@ -72,13 +76,15 @@ function scopeMember(user: string, request: GroupMember): GroupMember {
  * One version of a user, shared by all clients that logged in with the same password. Any change to
  * the user revokes it, after which it allows nothing.
  */
-export class Caller {
+export class Caller implements Authority {
   readonly user: string;
   readonly #permissions: Permissions;
   readonly #listeners = new Set<() => void>();
   /** The outcomes of checking large requests, which are checked again just before they run. */
   readonly #verdicts = new WeakMap<Request, RkvError | null>();
   #rejection: RkvError | null;
+  /** The next version of the user, if that has the same permissions. */
+  #successor: Caller | null = null;
 
   /** @param rejection - Set for a client that has not logged in. Every check then returns it. */
   constructor(user: string, grants: Grants, rejection: RkvError | null = null) {
@@ -136,14 +142,29 @@ export class Caller {
   }
 
   /** Confines a request to the user's script permissions, idempotency keys and quotas. */
-  scope(request: Routed): Routed {
-    const { user } = this;
+  scope({ work, requestId, read, deadline, onAudit, onLong }: Routed): Routed {
+    const user = this.user === DEFAULT_USER ? undefined : this.user;
     const { isUnrestricted, encoded } = this.#permissions;
-    const scoped =
-      user === DEFAULT_USER
-        ? request
-        : { ...request, user, work: scopeIdempotencyKeys(user, request.work) };
-    return isUnrestricted ? scoped : { ...scoped, scriptPermissions: encoded };
+    // Listing the fields is faster than a spread, and every request passes through here.
+    return {
+      work: user === undefined ? work : scopeIdempotencyKeys(user, work),
+      requestId,
+      read,
+      deadline,
+      onAudit,
+      onLong,
+      user,
+      scriptPermissions: isUnrestricted ? undefined : encoded,
+      authority: this,
+    };
+  }
+
+  recheck(): RkvError | null {
+    return this.#successor === null ? this.#rejection : this.#successor.recheck();
+  }
+
+  widen(range: NameRange): NameRange {
+    return this.#permissions.widen(range);
   }
 
   /** Returns a function that removes the listener. */
@@ -152,7 +173,10 @@ export class Caller {
     return () => void this.#listeners.delete(listener);
   }
 
-  revoke(): void {
+  /** @param next - What the same login gives now. Admitted requests go on if it has the same permissions. */
+  revoke(next?: Caller): void {
+    if (next?.isAuthenticated && next.#permissions.encoded.equals(this.#permissions.encoded))
+      this.#successor = next;
     this.#rejection = CHANGED;
     for (const listener of [...this.#listeners]) listener();
     this.#listeners.clear();

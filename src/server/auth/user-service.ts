@@ -17,6 +17,7 @@ import {
   type UserChange,
   type UserRecord,
 } from '../../common/users.js';
+import type { Caller } from './caller.js';
 import { isPasswordHash, type PasswordHasher } from './passwords.js';
 
 /** The metadata group. Both methods reject if it has no leader. */
@@ -33,6 +34,9 @@ interface UserServiceDeps extends UserStore {
 }
 
 export type EditTools = Pick<UserServiceDeps, 'hasher' | 'checkCommandRule'>;
+
+/** The client that makes a change, or a name for the audit log if the change needs no permission. */
+type Actor = Caller | string;
 
 type Edit = Partial<Pick<UserUpdate, 'put' | 'remove'>>;
 
@@ -65,6 +69,9 @@ export const withoutSecrets = ({ passwordHashes: _hashes, ...user }: UserRecord)
 
 const noSuchUser = (name: string): RkvError =>
   new RkvError('NOT_FOUND', `there is no user '${name}'`);
+
+const notConfirmed = (cause: unknown): RkvError =>
+  new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', { cause });
 
 function ensure(isValid: boolean, message: string): void {
   if (!isValid) throw new RkvError('USAGE', message);
@@ -132,7 +139,7 @@ function validateUser(user: UserRecord, check: CommandRuleCheck): void {
 }
 
 /**
- * `actor` names the user that makes a change, for the audit log. Changes reject with `USAGE`, with
+ * Changes reject with `USAGE`, with `NOT_READY` if the actor's own permissions change first, with
  * `CONFLICT` if no administrator would remain, or with `NO_LEADER` or `OUTCOME_UNKNOWN`.
  */
 export class UserService {
@@ -148,7 +155,7 @@ export class UserService {
 
   /** Creates or changes a user. `edit` runs again if another change commits first. */
   async edit(
-    actor: string,
+    actor: Actor,
     name: string,
     edit: (user: UserRecord, tools: EditTools) => Promise<UserRecord>,
   ): Promise<void> {
@@ -159,7 +166,7 @@ export class UserService {
   }
 
   /** Succeeds if an identical user exists, so that it is safe to retry. */
-  async add(actor: string, name: string, change: UserChange): Promise<User> {
+  async add(actor: Actor, name: string, change: UserChange): Promise<User> {
     ensure(change.password !== undefined, 'a new user needs a password');
     const { put } = await this.#commit(actor, async (users) => {
       const existing = users.get(name);
@@ -176,7 +183,7 @@ export class UserService {
     return withoutSecrets(put[0] as UserRecord);
   }
 
-  async update(actor: string, name: string, change: UserChange): Promise<User> {
+  async update(actor: Actor, name: string, change: UserChange): Promise<User> {
     const { put } = await this.#commit(actor, async (users) => {
       const user = users.get(name);
       if (user === undefined) throw noSuchUser(name);
@@ -186,7 +193,7 @@ export class UserService {
   }
 
   /** Returns how many of the users existed. */
-  async remove(actor: string, names: readonly string[]): Promise<number> {
+  async remove(actor: Actor, names: readonly string[]): Promise<number> {
     const { remove } = await this.#commit(actor, async (users) => ({
       remove: [...new Set(names)].filter((name) => users.has(name)),
     }));
@@ -194,7 +201,7 @@ export class UserService {
   }
 
   /** Adds the users of a backup, except those that already exist. */
-  async import(actor: string, records: readonly UserRecord[]): Promise<void> {
+  async import(actor: Actor, records: readonly UserRecord[]): Promise<void> {
     ensure(Array.isArray(records) && records.every(Boolean), 'expected a list of users');
     await this.#commit(actor, async (users) => ({
       put: records.filter(({ name }) => !users.has(name)),
@@ -222,7 +229,7 @@ export class UserService {
   }
 
   async #commit(
-    actor: string,
+    actor: Actor,
     plan: (users: ReadonlyMap<string, UserRecord>) => Promise<Edit>,
   ): Promise<Required<Edit>> {
     const { read, update, audit } = this.#deps;
@@ -233,15 +240,18 @@ export class UserService {
       );
       if (put.length + remove.length === 0) return { put, remove };
       for (const user of put) validateUser(user, this.#deps.checkCommandRule);
-      const entry = { user: actor, put: put.map(withoutSecrets), remove };
+      // The read has revoked the callers of changed users, and `ifVersion` covers any later change.
+      const revoked = typeof actor === 'string' ? null : actor.recheck();
+      // A proposal that was applied and then resent also fails its condition.
+      if (revoked !== null) throw attempt === 0 ? revoked : notConfirmed(revoked);
+      const user = typeof actor === 'string' ? actor : actor.user;
+      const entry = { user, put: put.map(withoutSecrets), remove };
       const reply = await update(
         { requestId: randomUUID(), ifVersion: version, put, remove },
         TIMEOUT_MS,
       ).catch((cause) => {
         audit({ ...entry, outcome: 'unknown' });
-        throw new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', {
-          cause,
-        });
+        throw notConfirmed(cause);
       });
       if (reply.ok) {
         audit(entry);

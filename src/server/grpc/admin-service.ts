@@ -111,7 +111,7 @@ function addBackupMethods(
     restore.load(id, chunk, timeout()),
   );
   methods.unary(ADMIN_METHODS.finishRestore, ({ id, users }, timeout, caller) =>
-    restore.finish(id, () => userService.import(caller.user, users), timeout()),
+    restore.finish(id, () => userService.import(caller, users), timeout()),
   );
   methods.unary(ADMIN_METHODS.abortRestore, (_request, timeout) => restore.abort(timeout()));
 }
@@ -119,17 +119,17 @@ function addBackupMethods(
 function addUserMethods(methods: MethodRegistry, users: UserService): void {
   methods.unary(ADMIN_METHODS.listUsers, async () => (await users.records()).map(withoutSecrets));
   methods.unary(ADMIN_METHODS.addUser, ({ name, ...change }, _timeout, caller) =>
-    users.add(caller.user, name, change),
+    users.add(caller, name, change),
   );
   methods.unary(ADMIN_METHODS.updateUser, ({ name, ...change }, _timeout, caller) =>
-    users.update(caller.user, name, change),
+    users.update(caller, name, change),
   );
   methods.unary(
     ADMIN_METHODS.removeUser,
-    async ({ name }, _timeout, caller) => (await users.remove(caller.user, [name])) > 0,
+    async ({ name }, _timeout, caller) => (await users.remove(caller, [name])) > 0,
   );
   methods.unary(ADMIN_METHODS.exportUsers, () => users.records());
   methods.unary(ADMIN_METHODS.importUsers, (records, _timeout, caller) =>
-    users.import(caller.user, records),
+    users.import(caller, records),
   );
 }

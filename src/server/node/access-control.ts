@@ -1,6 +1,7 @@
 /** Connects access control to the metadata group, and creates the first administrator. */
 
 import type { ClusterContext } from '../../cluster/context.js';
+import type { LongCommands } from '../../cluster/long/long-commands.js';
 import { NO_USERS } from '../../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../../cluster/metadata/linearizable-read.js';
 import { sleep } from '../../common/clock.js';
@@ -24,8 +25,9 @@ export async function readAdminPassword(options: Options): Promise<string | null
 export function startAccessControl(
   { clock, logger, dataDir, failure, nodeOptions, adminPassword }: NodeContext,
   cluster: ClusterContext,
+  longCommands: LongCommands,
 ): { readonly auth: AccessControl; close(): Promise<void> } {
-  const { meta, metaClient } = cluster;
+  const { meta, metaClient, raftStore } = cluster;
   const { resetAdminPassword } = nodeOptions.options;
   const expectsUsers =
     adminPassword !== null ||
@@ -38,6 +40,10 @@ export function startAccessControl(
     logger,
     expectsUsers,
     checkCommandRule,
+    onChanged() {
+      for (const replica of raftStore.replicas.values()) replica.returnQueuedRequests();
+      longCommands.stopRevoked();
+    },
     store: {
       async read(timeoutMs) {
         const { users = NO_USERS } = await readLatestMetadata(cluster, timeoutMs);

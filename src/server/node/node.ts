@@ -253,7 +253,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   await raftStore.open(bootstrapPlans !== null);
   for (const [group, reason] of storage.state.corrupt) raftStore.quarantine.add(group, reason);
   const balancer = new Balancer(cluster);
-  const accessControl = startAccessControl(context, cluster);
+  const accessControl = startAccessControl(context, cluster, longCommands);
   closers.push(accessControl.close);
   const { auth } = accessControl;
   const backup = new BackupService({

@@ -95,6 +95,7 @@ export function mayKeepListening({ caller, isMonitor, subscriber, tracker }: Cli
     ...listening(REDIS.ssubscribe, 'subscribe', shard),
     ...listening(REDIS.psubscribe, 'subscribe-pattern', pattern),
   ];
+  if (tracker !== null) accesses.push(run(REDIS.tracking));
   if (isMonitor) accesses.push(run(REDIS.monitor));
   return accesses.length === 0 || caller.check(accesses) === null;
 }

@@ -132,13 +132,14 @@ export class Connection implements ClientControl {
 
   setCaller(next: Caller): void {
     if (this.#closed) return;
-    const { auth, clock, limits, monitors } = this.#context;
+    const { auth, clock, limits, monitors, tracking } = this.#context;
     const { client } = this;
     const caller = auth.renew(next);
     client.caller = caller;
     this.#unwatchCaller?.();
     this.#unwatchCaller = caller.onRevoked(() => {
       this.setCaller(caller);
+      if (client.tracker !== null && caller.recheck() !== null) tracking.reset(client.tracker);
       if (!client.caller.isAuthenticated) this.endWhenSent();
     });
     if (caller.isAuthenticated) {

@@ -27,6 +27,7 @@ import {
   groupRequest,
   type Request,
 } from '../../kv/request.js';
+import { CHANGED } from '../auth/caller.js';
 import { parseRequest } from '../validator.js';
 import { audit, authorize } from './authorize.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
@@ -268,7 +269,8 @@ export class Pipeline {
     return denial !== null;
   }
 
-  #checkAgain({ entry, args, request }: PendingCommand): RkvError | null {
+  #checkAgain(pending: PendingCommand, request = pending.request): RkvError | null {
+    const { entry, args } = pending;
     const denial = authorize(this.#client.caller, entry, args, request);
     if (denial !== null) audit(this.#context, this.#client, entry, request, denial);
     return denial;
@@ -398,11 +400,6 @@ export class Pipeline {
   #send(lane: Lane): void {
     const group = lane.nextGroup();
     const first = group[0] as PendingCommand;
-    const denial = first.runsAlone ? this.#checkAgain(first) : null;
-    if (denial !== null) {
-      this.#onResponse(lane, group, denial);
-      return;
-    }
     const work =
       group.length === 1
         ? (first.request as Request)
@@ -472,8 +469,12 @@ export class Pipeline {
     commands: readonly PendingCommand[],
     done: (result: RoutedResponse) => void,
   ): void {
-    if (this.#hasFailed) {
-      done(SKIPPED);
+    const first = commands[0] as PendingCommand;
+    // A local command is checked by its own name and arguments, except for the batch of an EXEC.
+    const checked = work.kind === 'batch' ? work : first.request;
+    const denial = first.runsAlone ? this.#checkAgain(first, checked) : null;
+    if (denial !== null || this.#hasFailed) {
+      done(denial ?? SKIPPED);
       return;
     }
     const { router, clock, limits, auth } = this.#context;
@@ -482,7 +483,21 @@ export class Pipeline {
     const { caller, address } = this.#client;
     const onAudit = auth.scriptAuditor(caller, address);
     const routed = caller.scope({ work, requestId: null, read, deadline, onAudit });
-    router.execute(this.#client.tracker === null ? routed : withKeyReports(routed, commands), done);
+    router.execute(
+      this.#client.tracker === null ? routed : withKeyReports(routed, commands),
+      (result) => {
+        // The user may still be allowed to run the command. A group is divided by `#onResponse`, and
+        // the check above would not cover a local command inside an EXEC.
+        const shouldResend =
+          result === CHANGED &&
+          !this.#closed &&
+          this.#client.caller !== caller &&
+          commands.length === 1 &&
+          (checked !== null || first.entry.fullName !== 'exec');
+        if (shouldResend) this.#route(work, read, commands, done);
+        else done(result);
+      },
+    );
   }
 
   #checkForFailure(result: RoutedResponse): void {
@@ -599,6 +614,7 @@ export class Pipeline {
       pending.request as CommandRequest,
       plan,
       client.caller.user,
+      () => client.caller,
     );
     if (!(waiter instanceof Waiter)) return this.#onResult(pending, waiter);
     client.waiter = waiter;

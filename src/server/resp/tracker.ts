@@ -24,8 +24,8 @@ export interface TrackedCommand {
 }
 
 export class Tracker {
-  /** New each time that the client turns tracking on. */
-  readonly id: number;
+  /** New each time that the client turns tracking on, or its permissions change. */
+  id: number;
   readonly clientId: number;
   readonly prefixes = new Set<ByteKey>();
   /** The writes in flight, oldest first. */

@@ -244,6 +244,15 @@ export class Tracking implements KeyChangeListener {
     this.#send(tracker, null);
   }
 
+  /** Forgets what a client has read, so that it hears of no change to a key that it may no longer read. */
+  reset(tracker: Tracker): void {
+    this.trackers.delete(tracker.id);
+    tracker.id = ++this.#sequence;
+    this.trackers.set(tracker.id, tracker);
+    this.#lostAt = this.#deps.clock.monotonic();
+    this.flush(tracker);
+  }
+
   onChanges(changes: readonly KeyChange[]): Promise<void> {
     return this.#deps.scheduler.runSteps(this.#invalidate(changes));
   }

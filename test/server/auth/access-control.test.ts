@@ -154,6 +154,20 @@ describe('changes', () => {
     expect((await users.records())[1]).toMatchObject({ channels: ['c'], enabled: false });
   });
 
+  it('does not let a change that was waiting bring back its removed author', async () => {
+    const { auth } = await withUsers();
+    const { users } = auth;
+    await users.update('admin', 'app', ALL_GRANTS);
+    const record = (await users.records())[1]!;
+    const app = await auth.login({ user: 'app', password: Buffer.from('s3cret') }, 'a:1');
+    const change = users.edit(app, 'app', async () => {
+      await users.remove('admin', ['app']);
+      return record;
+    });
+    await expect(change).rejects.toMatchObject({ code: 'NOT_READY' });
+    expect(auth.hasUser('app')).toBe(false);
+  });
+
   it('never leaves the cluster without an administrator', async () => {
     const conflict = { code: 'CONFLICT' };
     await expect(

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { REDIS } from '../../../src/kv/access/categories.js';
+import { CHANGED } from '../../../src/server/auth/caller.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
 import { CommandRegistry } from '../../../src/server/resp/registry.js';
@@ -232,6 +233,72 @@ describe('permissions', () => {
 });
 
 describe('revocation', () => {
+  /** Logs in to a second server, whose requests wait until the test answers them. */
+  async function openSlow() {
+    const router = new FakeRouter('manual');
+    const options = { ...serverOptions(router), auth: node.auth, clock };
+    const follow = vi.spyOn(options.keyChanges, 'follow');
+    const slow = await startRespServer(options);
+    onTestFinished(() => slow.close(0));
+    const client = await RespClient.connect(slow.address!);
+    await run(client, 'AUTH app any');
+    const nextRequest = () => vi.waitUntil(() => router.held[0], { timeout: 10_000, interval: 1 });
+    return { router, client, follow, nextRequest };
+  }
+
+  it.each([
+    'SET app:1 v',
+    'SET app:1 v,SET app:2 v',
+    'EVAL return 1 app:1',
+    'KEYS app:*',
+    'MULTI,SET app:1 v,EXEC',
+    'MULTI,PING,SET app:1 v,EXEC',
+  ])('resends %s after a change only while it is allowed', async (lines) => {
+    const { client, nextRequest } = await openSlow();
+    const replies = client.pipeline(lines.split(',').map((line) => line.split(' ')));
+    for (const rule of ['~more:*', 'resetkeys']) {
+      const request = await nextRequest();
+      await run(admin, `ACL SETUSER app ${rule}`);
+      request.respond(CHANGED);
+    }
+    expect((await replies).at(-1)).toEqual(NOPERM);
+  });
+
+  it('applies to a command that waits for CLIENT UNPAUSE', async () => {
+    await run(admin, 'CLIENT PAUSE 100000 WRITE');
+    const reply = run(app, 'SET app:1 v');
+    await expect.poll(() => run(admin, 'CLIENT LIST')).toContain('cmd=set');
+    await run(admin, 'ACL SETUSER app resetkeys');
+    await run(admin, 'CLIENT UNPAUSE');
+    expect(await reply).toEqual(NOPERM);
+  });
+
+  it('flushes a tracking client, and then reports only the keys that it reads again', async () => {
+    const { client, follow, nextRequest } = await openSlow();
+    const get = (key: string) =>
+      Promise.all([client.call('GET', key), nextRequest().then((request) => request.finish())]);
+    await run(client, 'HELLO 3');
+    await run(client, 'CLIENT TRACKING ON');
+    await get('shared:1');
+    await run(admin, 'ACL SETUSER app resetkeys ~app:*');
+    expect(await run(client, 'PING')).toEqual(['invalidate', null]);
+    await client.next();
+    await get('app:1');
+    await follow.mock.lastCall![0].onChanges(['shared:1', 'app:1'].map((key) => [key, 0, 1]));
+    expect(await run(client, 'PING')).toEqual(['invalidate', ['app:1']]);
+  });
+
+  it.each([
+    ['SUBSCRIBE news.a', 'resetchannels'],
+    ['SUBSCRIBE news.a', '-subscribe'],
+    ['SSUBSCRIBE news.a', 'resetchannels'],
+    ['CLIENT TRACKING ON', '-client|tracking'],
+  ])('ends %s after %s', async (line, rule) => {
+    await run(app, line);
+    await run(admin, `ACL SETUSER app ${rule}`);
+    await app.whenClosed();
+  });
+
   it.each([
     ['SET app:1 v', NOPERM],
     ['SUBSCRIBE news.a', [NOPERM]],
@@ -251,11 +318,7 @@ describe('revocation', () => {
   });
 
   it('rejects pipelined commands that were still queued', async () => {
-    const router = new FakeRouter('manual');
-    const slow = await startRespServer({ ...serverOptions(router), auth: node.auth, clock });
-    onTestFinished(() => slow.close(0));
-    const client = await RespClient.connect(slow.address!);
-    await run(client, 'AUTH app any');
+    const { router, client } = await openSlow();
     // The long run of reads is a group of its own, so the writes wait.
     const reads = Array<string[]>(16).fill(['GET', 'app:1']);
     const replies = client.pipeline([...reads, ['SET', 'app:1', 'v'], ['SET', 'app:2', 'v']]);

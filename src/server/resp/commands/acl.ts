@@ -160,7 +160,7 @@ async function setUser({ args, client, context }: LocalCall): Promise<Reply> {
       `ERR ACL SETUSER takes at most ${MAX_RULES} rules and ${MAX_RULE_BYTES} bytes`,
     );
   const rules = joinSelectors(args.slice(1));
-  await context.auth.users.edit(client.caller.user, name, (user, tools) =>
+  await context.auth.users.edit(client.caller, name, (user, tools) =>
     applyRules(user, rules, tools),
   );
   return OK;
@@ -292,7 +292,7 @@ export const ACL_SPECS: readonly RespSpec[] = [
         summary: 'Deletes users and closes their connections.',
         differs: 'Can delete `default`, but not the last administrator.',
         handle: replyWith(({ args, client, context }) =>
-          context.auth.users.remove(client.caller.user, args.map(toByteKey)),
+          context.auth.users.remove(client.caller, args.map(toByteKey)),
         ),
       }),
       forAdmin({
