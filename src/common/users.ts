@@ -61,3 +61,6 @@ export interface UserChange extends Partial<Grants> {
   /** Replaces all of the user's passwords. 1 to 1,024 bytes. */
   readonly password?: string;
 }
+
+/** The longest key or channel pattern. */
+export const MAX_PATTERN_BYTES = 256;

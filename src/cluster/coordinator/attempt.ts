@@ -12,7 +12,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
-import { fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
+import { errorReply, fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
 import { isSameRequest, type RequestId } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
@@ -48,7 +48,7 @@ import {
 import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
 import type { LocalShard, Routing } from '../router/types.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
-import { LOG_TIME_BACKOFF, MAX_RANGES } from './limits.js';
+import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
 import type { Fetch, Fetched, RemoteSource } from './remote-source.js';
 import type { Resolver } from './resolver.js';
 import { type InDoubt, type Outcome, type Transaction, timedOut } from './transaction.js';
@@ -93,6 +93,11 @@ interface BucketState {
 type Access = 'acquire' | 'repeat';
 
 const CONFLICT: Outcome = { kind: 'conflict' };
+const ALL_NAMES = { from: '', to: null };
+const TOO_MANY_RANGES = errorReply(
+  'LIMIT',
+  `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
+);
 const NO_WRITES = encodeWrites([]);
 
 /** The earliest time at which the key or one of its elements may expire. */
@@ -338,9 +343,12 @@ export class Attempt {
   #newRanges(queries: readonly KeyQuery[]): KeyIdRange[] {
     return queries.flatMap((query) => {
       const isExact = this.#ranges.size < MAX_RANGES;
-      const range = lockedRange(isExact ? query : { ...query, from: '', to: null });
+      const bounds = isExact ? query : (this.#txn.request.authority?.widen(query) ?? ALL_NAMES);
+      const range = lockedRange({ ...query, ...bounds });
       if (this.#ranges.has(rangeId(range))) return [];
       this.#ranges.add(rangeId(range));
+      if (this.#ranges.size > MAX_TOTAL_RANGES)
+        this.fail({ kind: 'stopped', reply: TOO_MANY_RANGES });
       return [range];
     });
   }

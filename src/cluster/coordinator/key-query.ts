@@ -5,6 +5,7 @@ import type { MonoMs } from '../../common/ids.js';
 import { prefixRange } from '../../common/key-range.js';
 import type { ScanReply, WalkReply } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
+import { MAX_PATTERN_BYTES } from '../../common/users.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
 import { type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
 import { decodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
@@ -16,8 +17,8 @@ const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 /** Equal for queries that have the same result. */
 export const queryId = (query: KeyQuery): string => JSON.stringify(query);
 
-/** Every bucket stores the range, so longer bounds are widened. */
-const MAX_BOUND_BYTES = 128;
+/** Every bucket stores the range, so longer bounds are widened, but never beyond a user's key pattern. */
+const MAX_BOUND_BYTES = MAX_PATTERN_BYTES;
 
 /** Covers the keys whose creation or deletion could change the result. */
 export function lockedRange({ database, from, to }: KeyQuery): KeyIdRange {

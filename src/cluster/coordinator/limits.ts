@@ -51,10 +51,12 @@ export const EVENT_LOOP_LIMITS = {
 } as const;
 /** After this many runs, a group commits the prefix of its members that has all its data. */
 export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
-/** Every write checks each locked range. Beyond this many, a query locks its whole database. */
+/** Every write checks each locked range. Beyond this many, a query locks the whole key pattern that allows it. */
 export const MAX_RANGES = 32;
+/** Includes those wider ranges, and keeps an intent within a log entry. */
+export const MAX_TOTAL_RANGES = 4 * MAX_RANGES;
 /** Covers the buckets and key ranges that an intent lists. */
-export const INTENT_OVERHEAD_BYTES = 4 * KIB;
+export const INTENT_OVERHEAD_BYTES = 8 * KIB;
 /** Only keys that are renamed to each other can make a chunk this large. */
 export const MAX_CHUNK_BYTES = 12 * MIB;
 /** A larger reply of a long command is logged only if a client may retry the request. */

@@ -11,6 +11,7 @@ import {
   ALL_GRANTS,
   DEFAULT_USER,
   type Grants,
+  MAX_PATTERN_BYTES,
   NO_GRANTS,
   PRESETS,
   type User,
@@ -44,7 +45,6 @@ const TIMEOUT_MS = 4000;
 const MAX_ATTEMPTS = 32;
 const MAX_RIGHTS = 1024;
 const MAX_PATTERNS = 64;
-const MAX_PATTERN_BYTES = 256;
 /** A wrong password is checked against each of them. */
 const MAX_PASSWORDS = 4;
 

@@ -202,3 +202,10 @@ describe('a long transaction locks no key outside its patterns', () => {
     expect(inside!.reply).toBeUndefined();
   });
 });
+
+it('limits the ranges that a user with many patterns can lock', async () => {
+  const { send, replies } = await open({ readKeys: [...'012345678'].map((i) => `${i}*`) });
+  const source = `for db = 0, 15 do redis.call('select', db)
+    for i = 0, 8 do redis.call('keys', i .. '*') end end`;
+  expect(await replies([send(command('eval_ro', source, '0'))])).toMatchObject([{ code: 'LIMIT' }]);
+});

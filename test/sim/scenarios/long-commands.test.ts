@@ -153,11 +153,11 @@ it('counts the objects of a reply against the memory limit', async () => {
 
 it('lists the keys of many long prefixes', async () => {
   const scenario = await open(4096, { shortCommandSteps: 2 ** 21 });
-  const list = script(`local p, found = string.rep('x', 200), 0
+  const list = script(`local p, found = string.rep('x', 300), 0
     redis.call('set', p .. 7, 1)
     for i = 1, 40 do found = found + #redis.call('keys', i .. '*') + #redis.call('keys', p .. i .. '*') end
     return found`);
-  await scenario.execute(command('mset', '40', '1', `${'x'.repeat(200)}9`, '1'));
+  await scenario.execute(command('mset', '40', '1', `${'x'.repeat(300)}9`, '1'));
   // `40` matches `4*` and `40*`.
   expect(await scenario.execute(list)).toBe('4');
 });
