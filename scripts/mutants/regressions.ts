@@ -7,7 +7,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/coordinator/group-commit.ts',
-        find: 'if (mayBeApplied) return false;',
+        find: "if (identity.kind === 'in-doubt') return false;",
         replace: '',
       },
     ],
