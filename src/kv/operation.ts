@@ -94,6 +94,8 @@ export type Operation =
       readonly isLong?: true | undefined;
       /** When a long command started, or when a short transaction first had to wait for one. */
       readonly waitingSince?: EpochMs | undefined;
+      /** If set, the answer is `busy` once it has waited this long for a long command. */
+      readonly maxWaitMs?: number | undefined;
       readonly items: readonly LockItem[];
     }
   | {

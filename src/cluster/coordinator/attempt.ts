@@ -120,7 +120,8 @@ export class Attempt {
   readonly #ranges = new NameSet();
   /** The handler's time. Follows the shards' log times until the attempt has started. */
   #now = 0 as EpochMs;
-  #hasStarted = false;
+  /** When it had acquired the keys that were known in advance. */
+  #startedAt: MonoMs | null = null;
   /** The log time at which the latest lock was acquired. */
   #lockedAt = 0;
   /** Above the revision of every shard when it granted a lock. */
@@ -313,8 +314,8 @@ export class Attempt {
     const results = items.map((item, i) =>
       this.#reconcileExpiry(item, raw[i] as ReadItemResult, horizon),
     );
-    this.#hasStarted ||= isStart;
-    if (this.#hasStarted) await this.#awaitLogTimes();
+    if (isStart) this.#startedAt = this.#deps.routing.clock.monotonic();
+    if (this.#startedAt !== null) await this.#awaitLogTimes();
     return { results };
   }
 
@@ -406,8 +407,13 @@ export class Attempt {
     const isLong = this.#isLong || undefined;
     const mode = must(this.lockMode, 'a lock mode');
     // Only the first locks are taken in bucket order, so waiting for a later one could deadlock. A long
-    // command risks that, because starting over costs more than the occasional timeout.
-    const waits = access === 'acquire' && (this.#isLong || (isContended && !this.#hasStarted));
+    // command waits only for as long as it has run, which is what starting over would cost.
+    const maxWaitMs =
+      isLong && this.#startedAt !== null
+        ? this.#deps.routing.clock.monotonic() - this.#startedAt
+        : undefined;
+    const waits =
+      access === 'acquire' && (this.#isLong || (isContended && this.#startedAt === null));
     const growsData = access === 'acquire' && request.work.growsData;
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     return {
@@ -418,6 +424,7 @@ export class Attempt {
       waits,
       isLong,
       waitingSince,
+      maxWaitMs,
       growsData,
       ranges,
       items,
@@ -445,7 +452,7 @@ export class Attempt {
   }
 
   #onAnswer(bucket: number, token: string, logTime: EpochMs): void {
-    if (!this.#hasStarted && logTime > this.#now) this.#now = logTime;
+    if (this.#startedAt === null && logTime > this.#now) this.#now = logTime;
     const state = this.#buckets.get(bucket);
     if (state === undefined) {
       const first = { token, logTime, keyCount: 0, firstExpiry: Infinity, validUntil: Infinity };

@@ -91,7 +91,7 @@ export class WorkerRunner {
       memoryLimit: this.#pool.memoryLimit,
     });
     if (outcome.kind !== 'committed') command.restart();
-    // A lock request times out behind another long command, or in a deadlock with one.
+    // A lock request times out behind another long command.
     const hasTimedOut = outcome.kind === 'failed' && outcome.error.code === 'TIMEOUT';
     return hasTimedOut ? { kind: 'conflict' } : outcome;
   }

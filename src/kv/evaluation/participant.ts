@@ -45,8 +45,6 @@ export interface Blocked {
   readonly lock: Lock | null;
   /** Lock requests that conflict with this queue behind it. */
   readonly wants: Waiter['wants'];
-  /** Whether it is a long command's lock request. */
-  readonly isLong?: true | undefined;
 }
 
 /** A blocked write in the leader's queue. */
@@ -120,13 +118,15 @@ export class Participant {
     const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
     const held = locks.grants.get(id);
     const lock = locks.findConflict(id, wants) ?? null;
-    // A short transaction would hold its other locks for as long as it waited, so it polls instead.
-    const isBusy = lock !== null && !isLong && locks.isLong(lock);
+    const mustYield = lock === null && this.#mustYield(operation, wants, waiters);
+    // `busy` makes an attempt release its other locks and poll. A short transaction would otherwise
+    // hold them for a long time, and a long command could deadlock with the waiter that it yields to.
+    const isBusy = isLong ? mustYield : lock !== null && locks.isLong(lock);
     if (isBusy || (!isLong && waitingSince !== undefined))
       locks.reservations.reserve({ wants, since: waitingSince ?? source.now }, source.now);
     if (isBusy) return BUSY;
-    if (lock !== null || this.#mustYield(operation, wants, waiters)) {
-      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants, isLong };
+    if (lock !== null || mustYield) {
+      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
       return effects({ logTime: source.now, grant: null });
     }
     source.keysToLoad = keyItems.map(({ bucket, key }) => fromKeyId(bucket, key));
@@ -267,7 +267,7 @@ export class Participant {
       // A holder skips the queue, because the waiters may be waiting for it. The waiters for long
       // commands are skipped too, so that a long command delays only its own keys.
       if (held !== undefined) return false;
-      const brief = queued.filter((each) => !(each.lock ? locks.isLong(each.lock) : each.isLong));
+      const brief = queued.filter(({ lock }) => lock === null || !locks.isLong(lock));
       return delayedBy(wants, brief).length > 0;
     }
     // Without `waits`, a long command only renews or reads what it holds.

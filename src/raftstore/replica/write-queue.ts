@@ -390,12 +390,12 @@ export class WriteQueue {
       this.#unpark();
       this.#replica.wake();
     }
-    // A long command's own lock request keeps its place in the queue.
+    // A long command's own lock request keeps its place in the queue, unless it could deadlock.
     this.#rejectWaiting(
       ({ work, blocked, blockedAt = now }) =>
-        now - blockedAt >= BUSY_AFTER_MS &&
-        work.kind !== 'lock' &&
-        this.#evaluator.isBlockedByLongCommand(blocked as Blocked),
+        now - blockedAt >= (work.kind === 'lock' ? (work.maxWaitMs ?? Infinity) : BUSY_AFTER_MS) &&
+        blocked !== undefined &&
+        this.#evaluator.isBlockedByLongCommand(blocked),
       { kind: 'busy' },
     );
     this.#rejectWaiting(({ deadline, blocked }) => blocked !== undefined && deadline <= now, {

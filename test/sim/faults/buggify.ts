@@ -97,11 +97,7 @@ const EFFECTS: readonly Effect[] = [
     seeds: 650,
     targets: ['request', 'lock'],
     rates: [200, 400],
-    apply(pending, channel) {
-      // A long command's lock step waits instead.
-      if ('isLong' in pending.work && pending.work.isLong) channel.write(pending);
-      else respond({ kind: 'busy' })(pending, channel);
-    },
+    apply: respond({ kind: 'busy' }),
   },
   {
     name: 'exhausted budget',

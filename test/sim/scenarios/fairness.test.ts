@@ -89,3 +89,45 @@ it('does not let writers starve the readers', async () => {
     return completed.every((count) => count >= 3);
   });
 });
+
+/** Far below the timeout of a lock request, which would also end a deadlock. */
+const NO_DEADLOCK_MS = 2000;
+
+const openWithShortBudget = () =>
+  Scenario.open({ options: { shards: 4, balanceMs: 0, shortCommandSteps: 20_000 } });
+
+async function expectNoDeadlock(scenario: Scenario, attempts: readonly Attempt[]): Promise<void> {
+  const haveReplies = () => attempts.every(({ reply }) => reply !== undefined);
+  await scenario.until('all have replies', haveReplies, NO_DEADLOCK_MS);
+  for (const attempt of attempts) await scenario.awaitReply(attempt);
+}
+
+it('does not hold a lock that an older writer needs while it yields to that writer', async () => {
+  const scenario = await openWithShortBudget();
+  const { steps } = scenario.cluster;
+  // The writer keeps finding `b` busy without reserving it, as if its reservation had lapsed.
+  let isHeld = false;
+  steps.active.add(({ node, replica, pending: { work, done } }) => {
+    if (work.kind !== 'lock' || replica.group !== 1) return false;
+    isHeld ||= work.isLong === true;
+    if (!isHeld) node.running?.process.defer(() => done({ kind: 'busy' }));
+    return !isHeld;
+  });
+  const coordinator = scenario.leader(2)!;
+  const writer = scenario.send(command('mset', 'a', '1', 'b', '1'), coordinator);
+  await scenario.advance(300);
+  const long = scenario.send(script('eval_ro', '', 'a', 'b'), coordinator);
+  await expectNoDeadlock(scenario, [writer, long]);
+});
+
+it.each([
+  ['key', "redis.call('incr', KEYS[1] == 'a' and 'b' or 'a')", '2,2'],
+  ['range', "redis.call('keys', '*')", '1,1'],
+])("ends a deadlock of two scripts that each need the other's %s", async (_, open, expected) => {
+  const scenario = await openWithShortBudget();
+  for (const node of scenario.cluster.nodes) node.workerDelayMs = () => 20;
+  const body = `redis.call('incr', KEYS[1]) ${COMPUTE} ${open}`;
+  const attempts = ['a', 'b'].map((key) => scenario.send(script('eval', body, key)));
+  await expectNoDeadlock(scenario, attempts);
+  expect(await scenario.execute(command('mget', 'a', 'b'))).toBe(expected);
+});
