@@ -71,6 +71,8 @@ const LAST_EVENTS = 60;
 const POLL_MS = 250;
 /** Minimum time the balancer runs without load. */
 const QUIET_MS = 15_000;
+/** A blocking pop whose call was dropped waits for three request timeouts. */
+const BLOCKING_ATTEMPT_MS = 15_000;
 const WATCH_CATCH_UP_MS = 15_000;
 
 export class Run {
@@ -239,7 +241,12 @@ export class Run {
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
-    const deadline = started + ELECTION_TIMEOUTS * electionMs;
+    const mayHaveLostPop =
+      cluster.plan.swarm?.has('blocking pops') &&
+      this.queues.busyCount > 0 &&
+      cluster.coverage.get('network: call lost') > 0;
+    const deadline =
+      started + ELECTION_TIMEOUTS * electionMs + (mayHaveLostPop ? BLOCKING_ATTEMPT_MS : 0);
     const { expectedErrors } = this;
     let polledAt = 0;
     const converged = (): boolean => {
