@@ -1,6 +1,7 @@
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import {
   appendLowDiskWarning,
+  describeHalt,
   describeHealthProblem,
   describeProbeFailure,
   leaderlessShards,
@@ -24,7 +25,10 @@ async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdi
   }
   const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);
   if (probeFailure === null) return { health: status.cluster.health, reason };
-  return { health: 'unavailable', reason: appendLowDiskWarning(probeFailure, status) };
+  return {
+    health: 'unavailable',
+    reason: appendLowDiskWarning(describeHalt(status) ?? probeFailure, status),
+  };
 }
 
 /** Rethrows errors that waiting cannot fix, such as a wrong password. */

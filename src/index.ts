@@ -61,6 +61,7 @@ export type { BucketRange } from './common/shard/descriptor.js';
 export { keySlot } from './common/shard/slot.js';
 export type {
   Addresses,
+  ApplyFailure,
   ClusterStatus,
   HotKey,
   LongCommandList,

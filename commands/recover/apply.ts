@@ -3,7 +3,7 @@ import { BaseCommand } from '../../src/cli/base-command.js';
 import { canPrompt, prompt } from '../../src/cli/prompt.js';
 
 export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
-  static override summary = 'Recover a cluster that has lost quorum';
+  static override summary = 'Recover a cluster that has lost quorum or cannot apply its log';
   static override description =
     'Applies a plan from "recover plan". Data held only by the lost nodes is discarded, and ' +
     'those nodes can never rejoin. Safe to rerun if interrupted. Exits with 7 if a lost node ' +
@@ -17,8 +17,9 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override flags = { yes: Flags.boolean({ description: 'Skip the confirmation prompt' }) };
 
   async run(): Promise<void> {
-    const [{ applyPlan, readPlan }, { checkLostNodesUnreachable, inDoubtReport, planTable }] =
+    const [{ applyPlan }, { readPlan }, { checkLostNodesUnreachable, inDoubtReport, planTable }] =
       await Promise.all([
+        import('../../src/tools/recover/apply.js'),
         import('../../src/tools/recover/plan.js'),
         import('../../src/cli/recover.js'),
       ]);
@@ -26,7 +27,8 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     await checkLostNodesUnreachable(plan);
     const table = await this.table();
     if (!this.flags.yes) await this.#confirm(planTable(table, plan), plan.cluster.name);
-    const inDoubt = await applyPlan(plan);
+    await applyPlan(plan);
+    const { inDoubt } = plan;
     const { dropLostNodes } = await import('../../src/launcher/operations.js');
     await dropLostNodes(plan);
     const lost = plan.lost.map(({ node }) => node);
@@ -40,7 +42,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   async #confirm(plan: string, name: string): Promise<void> {
     if (!canPrompt()) {
       this.usageError(
-        'recovery permanently discards data held only by the lost nodes',
+        'recovery permanently discards the data that the plan gives up',
         'confirm it with --yes',
       );
     }

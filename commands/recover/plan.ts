@@ -2,11 +2,12 @@ import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
 
 export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
-  static override summary = 'Plan the recovery of a cluster that has permanently lost quorum';
+  static override summary =
+    'Plan the recovery of a cluster that has lost quorum or cannot apply its log';
   static override description =
     'Stop all surviving nodes and pass their data directories. Reports what can be recovered ' +
-    'and writes a plan for "recover apply", without changing any data. Exits with 7 if a ' +
-    'quorum survives or a directory is in use.';
+    'and writes a plan for "recover apply", without changing any data. Exits with 7 if ' +
+    'recovery is unnecessary or impossible, or a directory is in use.';
 
   static override examples = ['<%= config.bin %> recover plan ./node-1 --out plan.json'];
   static override args = {
@@ -19,6 +20,7 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
   };
 
   static override flags = {
+    force: Flags.boolean({ description: 'Make a plan even if no recovery appears to be needed' }),
     out: Flags.string({
       description: 'File to write the plan to',
       default: 'recovery.json',
@@ -27,13 +29,13 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
   };
 
   async run(): Promise<void> {
-    const { out } = this.flags;
+    const { out, force } = this.flags;
     const [{ planRecovery, writePlan }, { checkLostNodesUnreachable, planTable }] =
       await Promise.all([
         import('../../src/tools/recover/plan.js'),
         import('../../src/cli/recover.js'),
       ]);
-    const plan = await planRecovery(this.args.dirs);
+    const plan = await planRecovery(this.args.dirs, { force });
     await checkLostNodesUnreachable(plan);
     await writePlan(out, plan);
     const table = await this.table();

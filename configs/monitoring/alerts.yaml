@@ -68,6 +68,13 @@ groups:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.instance }} is corrupt"
           runbook: docs/guide/runbook.md#rkvreplicaquarantined
 
+      - alert: RkvReplicaHalted
+        expr: rkv_shard_halted_index > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'Shard {{ $labels.shard }} on {{ $labels.instance }} cannot apply log entry {{ $value | printf "%.0f" }}: restart with a fixed rkv, or use rkv recover'
+          runbook: docs/guide/runbook.md#rkvreplicahalted
+
       - alert: RkvSnapshotsFailing
         expr: increase(rkv_snapshots_total{outcome="send_failed"}[10m]) > 3
         for: 10m

@@ -2,6 +2,7 @@
 
 import { connect } from '../client/connect.js';
 import { ERRORS, RkvError } from '../common/errors.js';
+import { groupName } from '../common/status.js';
 import type { InDoubtTransaction } from '../tools/recover/in-doubt.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
 import { formatSize } from './status-view.js';
@@ -35,27 +36,33 @@ async function mayBeMember(address: string, clusterId: string): Promise<boolean>
 
 const OUTCOME_TEXT: Readonly<Record<PlannedShard['fate'], string>> = {
   whole: 'quorum intact: no data loss',
-  kept: 'restored from one replica: later acknowledged writes are lost',
+  kept: 'best surviving copy: acknowledged writes may be lost',
   gone: 'no surviving replica: recreated empty',
 };
 
 export function planTable(
   table: TableRenderer,
-  { cluster, lost, meta, shards }: RecoveryPlan,
+  { cluster, lost, meta, shards, failures }: RecoveryPlan,
 ): string {
   const rows = [meta, ...shards].map((shard): Cell[] => [
     shard.id === 0 ? 'meta' : shard.id,
     shard.id === 0 ? null : shard.slots.join('-'),
-    shard.node,
+    shard.nodes.join(' '),
     shard.index,
     shard.asOf,
     shard.keys,
     formatSize(shard.bytes),
     OUTCOME_TEXT[shard.fate],
   ]);
-  const head = ['SHARD', 'SLOTS', 'NODE', 'INDEX', 'AS OF', 'KEYS', 'BYTES', 'OUTCOME'];
+  const head = ['SHARD', 'SLOTS', 'NODES', 'INDEX', 'AS OF', 'KEYS', 'BYTES', 'OUTCOME'];
   const nodes = lost.map(({ node }) => node).join(', ');
-  return `cluster ${cluster.name}: nodes ${nodes} are permanently lost\n${table(head, rows)}\n`;
+  const loss = lost.length === 0 ? 'no node is lost' : `nodes ${nodes} are permanently lost`;
+  const stops = failures.map(({ node, shard, index, lastIndex, reason }) =>
+    index === null
+      ? `node ${node}: its copy of ${groupName(shard)} is damaged and not used (${reason})\n`
+      : `node ${node}: ${groupName(shard)} cannot apply log entry ${index}, so this copy gives up entries ${index} to ${lastIndex} (${reason})\n`,
+  );
+  return `cluster ${cluster.name}: ${loss}\n${table(head, rows)}\n${stops.join('')}`;
 }
 
 const MAX_LISTED_KEYS = 10;

@@ -1,6 +1,8 @@
 /** Formats cluster status: node and shard tables and a one-line health summary. */
+
 import { ERRORS, toRkvError } from '../common/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
+import { describeApplyFailure } from '../common/status.js';
 import { oneLine } from './bytes.js';
 import type { Cell, TableRenderer } from './table.js';
 
@@ -50,7 +52,20 @@ export function appendLowDiskWarning(
 
 /** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
 export const describeHealthProblem = (status: ClusterStatus): string | null =>
-  appendLowDiskWarning(describeRestore(status) ?? describeReplicationProblem(status), status);
+  appendLowDiskWarning(
+    describeHalt(status) ?? describeRestore(status) ?? describeReplicationProblem(status),
+    status,
+  );
+
+/** Names the first entry that a replica cannot apply, or returns null. */
+export function describeHalt({ meta, shards }: ClusterStatus): string | null {
+  const halted = [meta, ...shards]
+    .flatMap(({ members }) => members)
+    .find((member) => member.applyFailure);
+  return halted?.applyFailure
+    ? `node ${halted.node}: ${describeApplyFailure(halted.applyFailure)}`
+    : null;
+}
 
 const describeRestore = ({ cluster: { restoring } }: ClusterStatus): string | null =>
   restoring === undefined

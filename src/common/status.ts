@@ -43,7 +43,25 @@ export interface MemberStatus {
   readonly digest: { readonly index: number; readonly value: string } | null;
   /** Set if the replica is quarantined: it still appends and votes, but serves no requests. */
   readonly quarantined?: boolean;
+  /** Set if the replica is halted. It may name a shard that was split or merged at the same time. */
+  readonly applyFailure?: ApplyFailure;
 }
+
+/** An intact log entry that a replica cannot apply. */
+export interface ApplyFailure {
+  /** 0 is the metadata group. */
+  readonly shard: number;
+  readonly index: number;
+  readonly reason: string;
+}
+
+export const groupName = (group: number): string =>
+  group === 0 ? 'the metadata group' : `shard ${group}`;
+
+/** Names the entry and the procedure, in one line. */
+export const describeApplyFailure = ({ shard, index, reason }: ApplyFailure): string =>
+  `${groupName(shard)} cannot apply log entry ${index} (${reason}); restart with a fixed rkv ` +
+  "to lose nothing, or stop all nodes and run 'rkv recover plan'";
 
 /** A key that receives a significant share of a shard's requests, truncated to 256 bytes. */
 export type HotKey = { readonly database: number; readonly requestsPerSecond: number } & (

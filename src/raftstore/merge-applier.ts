@@ -188,6 +188,8 @@ export class MergeApplier {
   #isSourceObsolete({ into, attempt }: CompletedMerge): boolean {
     const target = this.#context.replicas.get(into);
     if (target === undefined) return this.#lifecycle.hasTombstone(into);
+    // A halted target returns to its stored state, which may be from before the merge.
+    if (target.applyFailure) return false;
     return target.stateMachine !== null && isAttemptFinished(target.descriptor.mergeState, attempt);
   }
 }

@@ -1,10 +1,13 @@
 /**
  * Quarantines replicas with a corrupt record or a divergent digest until a snapshot from the leader
  * rebuilds them. Also requests snapshots for replicas that lack the disk space to append.
+ *
+ * A replica that cannot apply an intact entry is halted instead, since its peers run the same code.
  */
 
 import { RkvError } from '../common/errors.js';
-import type { GroupId, MonoMs } from '../common/ids.js';
+import type { GroupId, LogIndex, MonoMs } from '../common/ids.js';
+import { describeApplyFailure } from '../common/status.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
 import type { Message } from '../raft/types.js';
 import type { RaftStoreContext } from './context.js';
@@ -49,13 +52,29 @@ export class Quarantine {
     this.#reasons.set(group, reason);
     const replica = this.#context.replicas.get(group);
     if (replica === undefined || replica.quarantined) return;
-    this.#context.logEvent('replica quarantined', { group, replica: replica.self, reason });
+    this.#context.logError('replica quarantined', { group, replica: replica.self, reason });
     replica.quarantine();
+  }
+
+  /**
+   * Stops a replica at an entry that it cannot apply. The store keeps its last flush and the WAL every
+   * later entry, so the next start tries again. A halted replica accepts no snapshot, which could
+   * replace the last good state with whatever the entry did to the sender.
+   */
+  halt(shard: GroupId, index: LogIndex, error: unknown): void {
+    const { store, replicas, logError } = this.#context;
+    const failure = { shard, index, reason: String(error) };
+    const stack = error instanceof Error ? error.stack : undefined;
+    logError(`replica halted: ${describeApplyFailure(failure)}`, { group: shard, index, stack });
+    store.abandon(shard);
+    for (const replica of replicas.values())
+      if (replica.stateMachine?.state.detached) replica.halt(failure);
   }
 
   #rebuildQuarantined(): void {
     for (const [group, replica] of this.#context.replicas) {
-      if (replica.quarantined && !replica.stopped) this.#requestSnapshot(group, replica);
+      if (replica.quarantined && !replica.stopped && !replica.applyFailure)
+        this.#requestSnapshot(group, replica);
     }
   }
 
@@ -95,7 +114,7 @@ export class Quarantine {
       this.add(group, error.message);
       return;
     }
-    this.#context.logEvent('replica failed', { group, error: String(error) });
+    this.#context.logError('replica failed', { group, error: String(error) });
     this.#context.onFatal(error);
   }
 }

@@ -138,6 +138,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     },
     onConfigApplied: (group, before) => this.lifecycle.onConfigApplied(group, before),
     onDigest: (group, index, digest) => this.consistency.onLocalDigest(group, index, digest),
+    onApplyFailed: (group, index, error) => this.quarantine.halt(group, index, error),
     onFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),
   };
 
@@ -147,7 +148,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
    * @param isBootstrap - Whether the groups were created during this start.
    */
   async open(isBootstrap: boolean): Promise<void> {
-    await this.openReplicas(isBootstrap);
+    await this.#openReplicas(isBootstrap);
     this.lifecycle.start();
     this.#context.ticker.start();
     this.heartbeats.start();
@@ -160,7 +161,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   }
 
   /** Opens every replica found in the store or the WAL. They only apply what is committed. */
-  async openReplicas(isBootstrap: boolean): Promise<void> {
+  async #openReplicas(isBootstrap: boolean): Promise<void> {
     const { store, wal, factory } = this.#context;
     for (const group of store.descriptors.keys()) {
       this.replicas.set(group, await factory.fromStore(group, isBootstrap));

@@ -62,10 +62,6 @@ export class Scheduler {
     this.#scheduled = false;
   }
 
-  get stopped(): boolean {
-    return this.#stopped;
-  }
-
   stop(): void {
     this.#stopped = true;
   }

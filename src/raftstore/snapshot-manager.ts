@@ -149,6 +149,7 @@ export class SnapshotManager {
     if (replica === undefined || replica.self !== header.to || replica.stopped) {
       throw new Error(`replica ${header.to} of group ${group} is not on this node`);
     }
+    if (replica.applyFailure) throw new Error('the replica is halted');
     this.#context.logEvent('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#context.store.receive(group, header.to, header.descriptor);
     const spaceGuard = new SnapshotSpaceGuard(this.#context, {

@@ -110,6 +110,7 @@ export interface RaftStoreOptions {
   /** Lets the node wrap the state machine of a split child, which bypasses `openStateMachine`. */
   readonly wrapChildStateMachine: (group: GroupId, stateMachine: StateMachine) => StateMachine;
   readonly logEvent: (message: string, fields?: Record<string, unknown>) => void;
+  readonly logError: (message: string, fields: Record<string, unknown>) => void;
   /** Receives trace events from every group's Raft core. */
   readonly trace?: (group: GroupId, event: TraceEvent) => void;
   /** Reports an unrecoverable error. The node must shut down. */

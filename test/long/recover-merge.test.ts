@@ -5,7 +5,7 @@ import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { injectFault, killNode } from '../../src/launcher/operations.js';
 import type { Direction } from '../../src/launcher/proxies.js';
-import { inspectSurvivors } from '../../src/tools/recover/apply.js';
+import { withSurvivors } from '../../src/tools/recover/survivor.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
 import {
   connectToCluster,
@@ -116,9 +116,11 @@ it('recovers from two of five nodes when only one applied the merge', async () =
   await killNode(local(), target, 'SIGTERM', false);
   const survivors = [slow, target];
   await crashCluster(survivors);
-  const copies = (await inspectSurvivors(survivors.map(dirOf))).map((one) =>
-    one.replicas.map(({ descriptor }) => Number(descriptor.shard)).sort(),
-  );
+  const copies: number[][] = [];
+  for (const node of survivors)
+    await withSurvivors([dirOf(node)], async ([one]) =>
+      copies.push([...one!.state.descriptors.keys()].sort()),
+    );
   expect(copies).toEqual([
     [0, 1, 2],
     [0, 1],

@@ -85,10 +85,10 @@ it('uses a pre-split replica for the slots that no newer replica covers', async 
   const planned = await rkv('recover', 'plan', ...dirs, '--out', plan);
   const { shards } = JSON.parse(planned.stdout) as RecoveryPlan;
   expect(shards).toMatchObject([
-    { id: 1, fate: 'kept', node: old, slots: [0, 4095] },
+    { id: 1, fate: 'kept', nodes: [old], slots: [0, 4095] },
     // Node `old` is also a member, with an uninitialized replica.
-    { id: 4, fate: 'whole', node: other, slots: [4096, 8191] },
-    { fate: 'kept', node: old, slots: [8192, 16_383] },
+    { id: 4, fate: 'whole', nodes: [other], slots: [4096, 8191] },
+    { fate: 'kept', nodes: [old], slots: [8192, 16_383] },
   ]);
   expect(await rkv('recover', 'apply', plan, '--yes')).toMatchObject({ code: 0, stderr: '' });
   cluster = await sandbox.up([], cluster.name);

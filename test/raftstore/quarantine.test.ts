@@ -12,7 +12,7 @@ function createQuarantine(quarantined: boolean): Quarantine {
   const components = { replicas: new Map([[GROUP, replica]]) };
   const deps = {
     clock: { monotonic: () => 0 as MonoMs },
-    logEvent: () => undefined,
+    logError: () => undefined,
   };
   return new Quarantine({ ...components, ...deps } as unknown as RaftStoreContext);
 }

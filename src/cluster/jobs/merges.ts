@@ -81,12 +81,7 @@ export function commitMerge(
   const target = merge && findShard(metadata, merge.target);
   if (merge?.phase !== 'prepare' || merge.source !== source.id) return unchanged(metadata);
   if (target === undefined) return unchanged(metadata);
-  if (!isInMergeState(target.mergeState, 'held', attempt)) {
-    // Only metadata restored by `rkv recover` can be behind its own earlier decision.
-    return hasLeftAttempt(target, attempt)
-      ? abortMerge(metadata, attempt, 'the target shard was released')
-      : unchanged(metadata);
-  }
+  if (!isInMergeState(target.mergeState, 'held', attempt)) return unchanged(metadata);
   if (!isInMergeState(source.mergeState, 'frozen', attempt)) return unchanged(metadata);
   const reason = findMergeConflict(target, source);
   if (reason !== null) return abortMerge(metadata, attempt, reason);
@@ -117,34 +112,13 @@ function findMergeConflict(target: ShardReport, source: ShardReport): string | n
 const hasLeftAttempt = (shard: ShardReport | undefined, attempt: number): boolean =>
   shard === undefined || (shard.mergeState.kind === 'none' && shard.mergeState.attempt >= attempt);
 
-/**
- * Recreates merge records that disaster recovery lost, from the shards' reported merge states. Also
- * advances `nextAttempt` past every attempt that a shard has seen, because a shard ignores merges
- * and splits that carry an old attempt number.
- */
-function restoreUnknownMerges(metadata: ClusterMetadata): ClusterMetadata {
-  let { merges, nextAttempt } = metadata;
-  for (const { id, mergeState } of metadata.shards) {
-    nextAttempt = Math.max(nextAttempt, mergeState.attempt + 1);
-    if (mergeState.kind === 'none' || merges.some(({ attempt }) => attempt === mergeState.attempt))
-      continue;
-    const { attempt, partner } = mergeState;
-    const [target, source] = mergeState.kind === 'held' ? [id, partner] : [partner, id];
-    const defaults = { job: 0, tries: 0, frozen: null, reason: null };
-    merges = [...merges, { attempt, target, source, phase: 'prepare', ...defaults }];
-  }
-  const isUnchanged = merges === metadata.merges && nextAttempt === metadata.nextAttempt;
-  return isUnchanged ? metadata : { ...metadata, merges, nextAttempt };
-}
-
 /** Deletes the attempts that both shards have acted on. */
 export function clearFinishedMerges(metadata: ClusterMetadata): ClusterMetadata {
-  let current = restoreUnknownMerges(metadata);
+  let current = metadata;
   for (const merge of current.merges) {
     const { attempt, target, source, phase } = merge;
     if (!hasLeftAttempt(findShard(current, target), attempt)) continue;
-    // A missing source in `prepare` means that the merge committed and recovery lost the decision.
-    if (phase === 'prepare' && findShard(current, source) !== undefined) continue;
+    if (phase === 'prepare') continue;
     if (phase === 'abort' && !hasLeftAttempt(findShard(current, source), attempt)) continue;
     current = { ...current, merges: current.merges.filter((candidate) => candidate !== merge) };
     current = phase === 'abort' ? finishAborted(current, merge) : finishCommitted(current, merge);

@@ -42,6 +42,8 @@ export interface Identity {
   readonly peerAddresses?: readonly string[];
   /** Store corruption that ended the last run. The next start tries to rebuild the store. */
   readonly storeDamage?: string | undefined;
+  /** The plan, as JSON, that `rkv recover apply` has not finished. The node must not start. */
+  readonly recoveryPlan?: string | undefined;
   /** Keeps a restarted node from serving anonymous clients before it has replayed the users. */
   readonly hasUsers?: true;
   /** Set once the cluster has permanently removed this node. */
@@ -113,7 +115,7 @@ export function decodeIdentity(text: string, path: string): Identity {
   const fields = decodeWithCrc(text, path);
   const clusterVersion = checkClusterVersion(fields.clusterVersion, path);
   const { clusterId, diskId, bootCount, bootstrapped, immutableOptions, seeds, former } = fields;
-  const { boots, removed, bootRejected, peerAddresses, storeDamage } = fields;
+  const { boots, removed, bootRejected, peerAddresses, storeDamage, recoveryPlan } = fields;
   const isComplete =
     typeof clusterId === 'string' &&
     typeof diskId === 'string' &&
@@ -136,6 +138,7 @@ export function decodeIdentity(text: string, path: string): Identity {
     ...(Array.isArray(former) ? { former: former as FormerReplicas } : {}),
     ...(Array.isArray(peerAddresses) ? { peerAddresses: peerAddresses.map(String) } : {}),
     ...(typeof storeDamage === 'string' ? { storeDamage } : {}),
+    ...(typeof recoveryPlan === 'string' ? { recoveryPlan } : {}),
     ...(fields.hasUsers === true ? { hasUsers: true } : {}),
     ...(removed === true ? { removed } : {}),
     ...(bootRejected === true ? { bootRejected } : {}),

@@ -32,7 +32,7 @@ import {
 } from '../metadata/cluster-metadata.js';
 import type { MetadataState } from '../metadata/metadata-state.js';
 
-const DESCRIPTOR_FORMAT = 1;
+export const DESCRIPTOR_FORMAT = 1;
 
 /** The metadata of a new cluster. Every bootstrap node computes the same value. */
 export function initialMetadata(
@@ -99,7 +99,7 @@ function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Des
     nextReplica: replicaId(plan.members.length + 1),
     range: plan.range,
     spans: [{ range: plan.range, storagePrefix: storagePrefix(state.allocatePrefix()) }],
-    rangeEpoch: plan.rangeEpoch ?? FIRST_EPOCH,
+    rangeEpoch: FIRST_EPOCH,
     membersEpoch: FIRST_EPOCH,
     members: plan.members,
     autoLeave: false,
@@ -112,11 +112,11 @@ function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Des
   };
 }
 
-/** Durably creates this node's replicas. `meta` may be null if `plans` omits the metadata group. */
+/** Durably creates this node's replicas. */
 export async function createInitialGroups(
   node: NodeId,
   plans: readonly GroupPlan[],
-  meta: MetadataState | null,
+  meta: MetadataState,
   log: Log,
   state: NodeState,
 ): Promise<void> {
@@ -126,7 +126,7 @@ export async function createInitialGroups(
     const descriptor = initialDescriptor(plan, node, state);
     if (descriptor === null) continue;
     const shardState = state.create(descriptor);
-    if (plan.group === META_GROUP) meta?.writeInitial(shardState);
+    if (plan.group === META_GROUP) meta.writeInitial(shardState);
   }
   await state.flush();
 }

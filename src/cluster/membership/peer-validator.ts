@@ -83,7 +83,10 @@ export class PeerValidator {
  * Boots are persisted before peers see them, so a crash never causes a false positive. Beyond the
  * length of the history, only the counts are compared.
  */
-export function isStaleCopy(hello: PeerHello, last: PeerBoot | null): boolean {
+export function isStaleCopy(
+  hello: Pick<PeerHello, 'diskId' | 'bootId' | 'bootCount' | 'earlierBoots'>,
+  last: PeerBoot | null,
+): boolean {
   if (last === null || last.diskId !== hello.diskId || last.bootId === hello.bootId) return false;
   const bootsSince = hello.bootCount - last.count;
   return bootsSince <= 0 || (hello.earlierBoots[bootsSince - 1] ?? last.bootId) !== last.bootId;

@@ -21,7 +21,6 @@ import {
   unchanged,
 } from './cluster-metadata.js';
 import { joinNode, registerNode, removeNode, reportUnreachable } from './nodes.js';
-import { type Recovery, recover } from './recovery.js';
 import { reportShard, setPreferredLeader } from './shards.js';
 import { type UserUpdate, updateUsers } from './users.js';
 
@@ -69,8 +68,7 @@ export type MetaCommand =
   | { readonly op: 'commit-merge'; readonly attempt: number; readonly source: ShardReport }
   /** Sent by either leader if the merge is impossible or times out. */
   | { readonly op: 'abort-merge'; readonly attempt: number; readonly reason: string }
-  /** Never proposed: `rkv recover apply` writes it directly into a survivor's log. */
-  | { readonly op: 'recover'; readonly recovery: Recovery }
+
   /** Rejected unless every node supports the version. */
   | { readonly op: 'raise-version'; readonly version: number };
 
@@ -100,7 +98,8 @@ export function applyMetaCommand(
   return { metadata: current, reply: result.reply };
 }
 
-const reconcile = (metadata: ClusterMetadata): ClusterMetadata =>
+/** Starts and advances the jobs that the metadata calls for. */
+export const reconcile = (metadata: ClusterMetadata): ClusterMetadata =>
   advanceJobs(upReplicateShards(cancelInvalidMoves(metadata)));
 
 function execute(
@@ -148,8 +147,6 @@ function execute(
       return updateUsers(metadata, command.update);
     case 'set-restore':
       return setRestore(metadata, command.from, command.to);
-    case 'recover':
-      return recover(metadata, command.recovery);
     case 'raise-version':
       return raiseVersion(metadata, command.version);
     default:

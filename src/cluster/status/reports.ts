@@ -2,6 +2,7 @@
  * Per-node status reports and their aggregation into the cluster status. A node without a report is
  * shown as down.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { isUnfinished } from '../../common/backup.js';
 import { fromByteKey } from '../../common/bytes.js';
@@ -9,6 +10,7 @@ import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import type { RequestTotals } from '../../common/metrics.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { ApplyFailure } from '../../common/status.js';
 import {
   type ClusterStatus,
   type HotKey,
@@ -42,6 +44,7 @@ export interface GroupReport {
   readonly commit: number;
   readonly applied: number;
   readonly quarantined: boolean;
+  readonly applyFailure?: ApplyFailure | null;
   readonly keys: number;
   readonly bytes: number;
   readonly readsPerSecond: number;
@@ -136,6 +139,7 @@ export class GroupReporter {
       commit: view.commit,
       applied: replica.applied,
       quarantined: replica.quarantined && !replica.awaitingInitialSnapshot,
+      applyFailure: replica.applyFailure,
       keys: counts.keys,
       bytes: counts.bytes,
       readsPerSecond: reads,
@@ -229,6 +233,7 @@ function memberStatus(
     lag: Math.max(0, (leader?.commit ?? applied) - applied),
     digest: progress?.digest ?? null,
     ...(report?.quarantined ? { quarantined: true } : {}),
+    ...(report?.applyFailure ? { applyFailure: report.applyFailure } : {}),
   };
 }
 

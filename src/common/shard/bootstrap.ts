@@ -2,7 +2,7 @@
  * The initial shard layout, computed deterministically by every bootstrap node: buckets are divided
  * evenly, replicas are placed round-robin, and replica IDs follow member order.
  */
-import type { Epoch, GroupId, NodeId } from '../ids.js';
+import type { GroupId, NodeId } from '../ids.js';
 import { epoch, META_GROUP, replicaId, shardId } from '../ids.js';
 import type { BucketRange, Member } from './descriptor.js';
 import { BUCKETS } from './slot.js';
@@ -15,8 +15,6 @@ export interface GroupPlan {
   readonly group: GroupId;
   readonly range: BucketRange;
   readonly members: readonly Member[];
-  /** Set if the buckets had a previous owner. Defaults to `FIRST_EPOCH`. */
-  readonly rangeEpoch?: Epoch;
 }
 
 /** Caps the requested replication factor at the largest odd number not above `nodes`. */

@@ -54,7 +54,8 @@ export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan 
   const { at, placed } = request;
   const epochsMatch =
     parent.rangeEpoch === request.rangeEpoch && parent.membersEpoch === request.membersEpoch;
-  if (!epochsMatch || !isSplittable(parent) || at <= range.first || at > range.last) return null;
+  // Only `rkv recover` splits at the first bucket, to give a whole replica a new ID.
+  if (!epochsMatch || !isSplittable(parent) || at < range.first || at > range.last) return null;
   const replicas = new Map<NodeId, ReplicaId>(placed.map(({ node, replica }) => [node, replica]));
   const localMember = members.find(({ replica }) => replica === parent.replica);
   const replica = localMember === undefined ? undefined : replicas.get(localMember.node);

@@ -20,7 +20,7 @@ import type { ReplicaLocation } from '../../common/shard/members.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../common/shard/merge.js';
 import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange, ConfChangeSingle } from '../../raft/types.js';
-import { UnknownEntryError } from './errors.js';
+import { EntryVersionError, UnknownEntryError } from './errors.js';
 import { ENTRY_VERSION, type EntryPayload, MIN_ENTRY_VERSION } from './types.js';
 import { readBatches, writeBatches } from './write-batch.js';
 
@@ -148,7 +148,7 @@ export function decodeEntry(bytes: Uint8Array): EntryPayload {
   const reader = new ByteReader(bytes);
   const version = reader.byte();
   if (version < MIN_ENTRY_VERSION || version > ENTRY_VERSION)
-    throw new UnknownEntryError(`entry version ${version}`);
+    throw new EntryVersionError(`entry version ${version}`);
   const kind = reader.byte();
   try {
     const payload = readBody(kind, reader);

@@ -9,3 +9,6 @@ export class UnknownEntryError extends Error {
     super(`log entry was written by a newer rkv (unknown ${detail}); upgrade this node`);
   }
 }
+
+/** The entry's header shows that this build is too old, which rules out a bug in its encoder. */
+export class EntryVersionError extends UnknownEntryError {}

@@ -3,10 +3,13 @@
  * asynchronously if necessary, and the entry is then applied synchronously. The applier yields
  * between entries once its command or time budget is spent, so no shard monopolizes the event loop.
  */
+
 import { assert, must } from '../../common/assert.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
 import { isCommitMerge, isSplit } from '../../kv/entry/codec.js';
+import { EntryVersionError } from '../../kv/entry/errors.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
+import { StoreFailed } from '../../storage/engine/ordered-store.js';
 import { applyConfChange } from './conf-change.js';
 import type { EntryCache } from './entry-cache.js';
 import type { PendingRequests } from './pending-requests.js';
@@ -84,7 +87,7 @@ export class Applier {
   /** @param startedAt - Start of the time budget. */
   #run(startedAt: MonoMs): void {
     const { stateMachine } = this.#replica;
-    const { clock, limits, store, observer } = this.#context;
+    const { clock, limits, store } = this.#context;
     if (stateMachine === null || !this.hasWork) return;
     const from = this.#applied;
     const end = startedAt + limits.runMs;
@@ -101,24 +104,41 @@ export class Applier {
         this.#await(this.#fetch(index, this.#committed), () => undefined);
         break;
       }
-      const isNormal = entry.kind === 'normal';
-      this.#blocked =
-        isNormal &&
-        isCommitMerge(entry.bytes) &&
-        observer.isMergeBlocked(this.#replica.descriptor, entry);
-      if (this.#blocked) break;
-      const preparing =
-        isNormal && isSplit(entry.bytes)
-          ? observer.beforeSplit(this.#replica.descriptor, entry)
-          : undefined;
-      const loading = preparing ?? stateMachine.prefetch(entry);
-      if (loading !== undefined) {
-        this.#await(loading, () => this.#applySingle(stateMachine, entry));
-        break;
+      try {
+        if (!this.#prepare(stateMachine, entry)) break;
+        commands += this.#apply(stateMachine, entry);
+      } catch (error) {
+        this.#onError(entry, error);
+        return;
       }
-      commands += this.#apply(stateMachine, entry);
     }
     if (this.#applied > from) this.onBatchApplied(this.#applied);
+  }
+
+  /** Returns false if the entry must wait for a merge source or for a load. */
+  #prepare(stateMachine: StateMachine, entry: CommittedEntry): boolean {
+    const { observer } = this.#context;
+    const isNormal = entry.kind === 'normal';
+    this.#blocked =
+      isNormal &&
+      isCommitMerge(entry.bytes) &&
+      observer.isMergeBlocked(this.#replica.descriptor, entry);
+    if (this.#blocked) return false;
+    const preparing =
+      isNormal && isSplit(entry.bytes)
+        ? observer.beforeSplit(this.#replica.descriptor, entry)
+        : undefined;
+    const loading = preparing ?? stateMachine.prefetch(entry);
+    if (loading === undefined) return true;
+    this.#await(loading, () => this.#applySingle(stateMachine, entry), entry);
+    return false;
+  }
+
+  /** Blames the entry, unless the node is at fault or a damaged record has quarantined the replica. */
+  #onError(entry: CommittedEntry | undefined, error: unknown): void {
+    const isNodeFault = error instanceof StoreFailed || error instanceof EntryVersionError;
+    if (entry === undefined || this.#replica.unavailable || isNodeFault) this.#replica.fail(error);
+    else this.#context.observer.onApplyFailed(this.#replica.group, entry.index, error);
   }
 
   /** Loads at least one entry, starting at `from`, into the cache. */
@@ -127,8 +147,8 @@ export class Applier {
     this.#cache.fill(must(found, `entries ${from} to ${to} of the log`));
   }
 
-  /** Suspends applying until `loading` resolves and `next` has run. Errors go to `fail`. */
-  #await(loading: Promise<void>, next: () => void): void {
+  /** Suspends applying until `loading` resolves and `next` has run. */
+  #await(loading: Promise<void>, next: () => void, entry?: CommittedEntry): void {
     this.#loading = true;
     const generation = this.#generation;
     loading.then(
@@ -145,13 +165,18 @@ export class Applier {
         }
       },
       (error: unknown) => {
-        if (generation === this.#generation) this.#replica.fail(error);
+        if (generation === this.#generation) this.#onError(entry, error);
       },
     );
   }
 
   #applySingle(stateMachine: StateMachine, entry: CommittedEntry): void {
-    this.#apply(stateMachine, entry);
+    try {
+      this.#apply(stateMachine, entry);
+    } catch (error) {
+      this.#onError(entry, error);
+      return;
+    }
     this.onBatchApplied(this.#applied);
   }
 

@@ -66,7 +66,7 @@ function isValidChange(
  * is held or frozen, because a merge relies on fixed membership.
  */
 export function applyConfChange(
-  raft: Raft,
+  raft: Pick<Raft, 'applyConfChange'>,
   descriptor: Descriptor,
   payload: EntryPayload | null,
   index: LogIndex,

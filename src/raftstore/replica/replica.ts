@@ -17,6 +17,7 @@ import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../common/ids.js';
 import { type Descriptor, emptyDescriptor } from '../../common/shard/descriptor.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
+import type { ApplyFailure } from '../../common/status.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
@@ -89,6 +90,7 @@ export class Replica implements ReplicaHandle {
   #term: Term | null = null;
   #stopped = false;
   #quarantined = false;
+  #applyFailure: ApplyFailure | null = null;
   /**
    * Set on a split child that is quarantined only because a snapshot moved its log past the split.
    */
@@ -393,16 +395,31 @@ export class Replica implements ReplicaHandle {
     if (this.#quarantined) return;
     this.#quarantined = true;
     this.#applier.pause();
-    this.#stateMachine?.state.update({ state: 'quarantined' });
+    if (this.#applyFailure === null) this.#stateMachine?.state.update({ state: 'quarantined' });
     this.raft.setMayLead(false);
     this.#requests.rejectAll();
     this.wake();
+  }
+
+  /** Set while the replica is halted. */
+  get applyFailure(): ApplyFailure | null {
+    return this.#applyFailure;
+  }
+
+  /** Quarantines the replica until the node restarts, without marking its stored state as damaged. */
+  halt(failure: ApplyFailure): void {
+    this.#applyFailure ??= failure;
+    this.quarantine();
   }
 
   /** Installs a fully received snapshot, or rejects it if it is obsolete. */
   offerSnapshot(received: ReceivedSnapshot, message: MessageOf<'snapshot'>): void {
     if (this.#stopped || this.#snapshot !== null) {
       received.onRejected('another snapshot is being installed');
+      return;
+    }
+    if (this.#applyFailure !== null) {
+      received.onRejected('the replica is halted');
       return;
     }
     const offered = { received, accepted: false };
@@ -487,6 +504,7 @@ export class Replica implements ReplicaHandle {
   #onInstalled(stateMachine: StateMachine, index: LogIndex): void {
     this.#stateMachine = stateMachine;
     this.#cache.trim(index);
+    this.#applyFailure = null;
     this.#quarantined = false;
     this.awaitingInitialSnapshot = false;
     // The snapshot may cover config entries that will now never be applied individually.

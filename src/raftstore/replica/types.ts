@@ -84,6 +84,8 @@ export interface ReplicaObserver {
   onConfigApplied(group: GroupId, before: readonly Member[]): void;
   /** A consistency-check digest was computed at `index`. */
   onDigest(group: GroupId, index: LogIndex, digest: string): void;
+  /** The intact entry at `index` could not be applied, and may be half applied in memory. */
+  onApplyFailed(group: GroupId, index: LogIndex, error: unknown): void;
   onFatal(group: GroupId, error: unknown): void;
 }
 

@@ -252,7 +252,16 @@ export const METRICS: readonly MetricDefinition[] = [
   gauge(
     'rkv_shard_quarantined',
     '1 if the replica is corrupt and waiting to be rebuilt.',
-    perReplica((replica) => Number(replica.quarantined && !replica.awaitingInitialSnapshot)),
+    perReplica((replica) =>
+      Number(replica.quarantined && !replica.awaitingInitialSnapshot && !replica.applyFailure),
+    ),
+  ),
+  gauge(
+    'rkv_shard_halted_index',
+    'The log entry that the replica cannot apply, or 0.',
+    perReplica(({ group, applyFailure }) =>
+      applyFailure?.shard === group ? applyFailure.index : 0,
+    ),
   ),
 
   gauge(

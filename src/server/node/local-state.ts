@@ -25,6 +25,11 @@ export interface LocalState {
 export async function openLocalState(context: NodeContext): Promise<LocalState> {
   const { nodeOptions, self, dataDir, closers } = context;
   const { options } = nodeOptions;
+  if (dataDir.identity.recoveryPlan !== undefined) {
+    throw new RkvError('CONFLICT', `the recovery of ${options.dataDir} is unfinished`, {
+      hint: 'run rkv recover apply again',
+    });
+  }
   const diskSpace = await monitorNodeDiskSpace(context);
   closers.push(async () => diskSpace.stop());
   if (context.storeDamage !== null) {

@@ -362,6 +362,7 @@ function createRaftStore(
     },
     wrapChildStateMachine: (group, machine) => observer?.machine(group, machine) ?? machine,
     logEvent: (line, fields) => logger.info(fields ?? {}, line),
+    logError: (line, fields) => logger.error(fields, line),
     onFatal: failure.report,
     ...(observer === null ? {} : { trace: (group, event) => observer.trace(group, event) }),
   });

@@ -38,6 +38,8 @@ export interface StorageOptions {
   readonly isBootstrapping: boolean;
   /** The store was set aside during this start, so it is expected to be empty. */
   readonly isRebuilding: boolean;
+  /** `rkv recover apply` was interrupted, and may have rewritten the store but not yet the WAL. */
+  readonly isRecovering?: boolean;
   /** An earlier start is known to have created the WAL. */
   readonly expectsWal: boolean;
   readonly onFatal: (error: unknown) => void;
@@ -225,6 +227,7 @@ async function reconcileWalAndStore(
       `the store in ${db} is empty, but the WAL holds replicas: the store was lost`,
     );
   }
+  if (request.isRecovering) return;
   for (const [group, descriptor] of state.descriptors) {
     const restored = log.restored.groups.get(group);
     const end =

@@ -82,6 +82,19 @@ export class BatchWriter {
     return job;
   }
 
+  /** Delays later batches until the returned function is called. Given an error, they all fail. */
+  pause(): (error?: Error) => void {
+    let resume: (error?: Error) => void = () => undefined;
+    const resumed = new Promise<Error | undefined>((resolve) => {
+      resume = resolve;
+    });
+    this.#tail = this.#tail.then(async () => {
+      const error = await resumed;
+      if (error !== undefined) this.#failed ??= { error };
+    });
+    return resume;
+  }
+
   /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
     if (this.#failed) throw this.#failed.error;

@@ -117,6 +117,16 @@ export interface OpenedNodeState extends NodeState {
   sweep(): Promise<void>;
   scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult>;
   stats(): StoreStats;
+  /** Keeps all further changes in memory. End the hold before `close`. */
+  holdWrites(): Promise<HeldWrites>;
+}
+
+/** Only the first call has an effect. */
+export interface HeldWrites {
+  /** Writes the changes of all replicas in one atomic batch. */
+  commit(): Promise<void>;
+  /** Makes every write fail, so that the store can only be closed. */
+  discard(): void;
 }
 
 /**
@@ -147,6 +157,8 @@ class StoreBackedState implements OpenedNodeState {
   readonly #prefixes: PrefixCounter;
   readonly #largeStoreKeys: number;
   #filterLoads = 0;
+  /** Resolves when the hold of `holdWrites` has ended. */
+  #hold: Promise<void> | null = null;
 
   constructor(options: NodeStateOptions, opened: OpenedStore) {
     const { clock } = options;
@@ -194,6 +206,7 @@ class StoreBackedState implements OpenedNodeState {
       onCleared: (shard) => this.#clearedKeyGc.schedule(shard),
       createSplitChild: (child, salt) => this.#createSplitChild(child, salt),
       onSplit: (child, spans) => this.#onSplit(child, spans),
+      beforeReshard: (shard) => this.#replicas.markResharded(shard),
       detachReplica: (group) => this.#replicas.unregister(group),
       findOwner: (storagePrefix, bucket) => this.#replicas.findOwner(storagePrefix, bucket),
     };
@@ -334,6 +347,8 @@ class StoreBackedState implements OpenedNodeState {
     if (!shard) return;
     this.corrupt.delete(group);
     this.#tasks.run(async () => {
+      // The deletion must not be queued ahead of the held changes, which replace this replica.
+      if (this.#hold !== null) await this.#hold;
       // Until the next flush, a split child may exist on disk only as part of this replica.
       await this.flush();
       await this.#writer.write((batch) => {
@@ -342,6 +357,30 @@ class StoreBackedState implements OpenedNodeState {
       });
       await this.#spanGc.remove(shard.descriptor.spans);
     });
+  }
+
+  abandon(group: GroupId): void {
+    this.#replicas.abandon(group);
+  }
+
+  async holdWrites(): Promise<HeldWrites> {
+    const before = [...this.descriptors.keys()];
+    // A flush that is already queued would capture the caller's first changes.
+    const earlier = this.#writer.idle();
+    const resume = this.#writer.pause();
+    this.#hold = this.#writer.idle();
+    await earlier;
+    return {
+      commit: () => {
+        // `drop` alone would delete a descriptor one batch after another has taken over its spans.
+        const meta = must(this.#replicas.shards.get(META_GROUP), 'a metadata replica');
+        meta.mergedSources.push(...before.filter((group) => !this.descriptors.has(group)));
+        meta.markChanged(0);
+        resume();
+        return this.flush();
+      },
+      discard: () => resume(new RkvError('NOT_READY', 'the store is closing')),
+    };
   }
 
   setDiskLow(low: boolean): void {

@@ -38,12 +38,37 @@ import { fullSpan } from './spans.js';
 
 export class ReplicaRegistry {
   readonly shards = new Map<GroupId, ShardStore>();
-  /** The descriptors of `shards`. A group stays listed while a snapshot replaces its `ShardStore`. */
+  /** The descriptors of `shards`. A group stays listed during a snapshot install, and when abandoned. */
   readonly descriptors = new Map<GroupId, Descriptor>();
   /** Snapshots that are not installed yet: null while receiving, their counters once complete. */
   readonly incoming = new Map<StoragePrefix, BucketCounters | null>();
   /** The applied position of each replica on disk. The WAL must keep every later entry. */
   readonly flushedPositions = new Map<GroupId, { readonly index: LogIndex; readonly term: Term }>();
+
+  /** The replicas in a split or merge that no flush has sealed, each with its spans before that. */
+  readonly resharded = new Map<ShardStore, readonly Span[]>();
+  /** The descriptors of abandoned replicas stay on disk, and may refer to these spans. */
+  readonly #abandonedSpans: Span[] = [];
+
+  markResharded(shard: ShardStore): void {
+    if (!this.resharded.has(shard)) this.resharded.set(shard, shard.descriptor.spans);
+  }
+
+  /** See `NodeState.abandon`. */
+  abandon(group: GroupId): void {
+    const failed = this.shards.get(group);
+    if (failed === undefined) return;
+    const affected = this.resharded.has(failed)
+      ? this.resharded
+      : new Map([[failed, failed.descriptor.spans]]);
+    for (const [shard, spans] of affected) {
+      this.#abandonedSpans.push(...spans);
+      if (shard.detached) continue;
+      shard.detached = true;
+      this.shards.delete(shard.descriptor.shard);
+      if (shard.unwritten) this.descriptors.delete(shard.descriptor.shard);
+    }
+  }
 
   register(shard: ShardStore): void {
     this.shards.set(shard.descriptor.shard, shard);
@@ -70,6 +95,6 @@ export class ReplicaRegistry {
   /** The spans that GC must not delete. */
   get liveSpans(): readonly Span[] {
     const owned = [...this.shards.values()].flatMap(({ descriptor }) => descriptor.spans);
-    return [...this.incoming.keys()].map(fullSpan).concat(owned);
+    return [...this.incoming.keys()].map(fullSpan).concat(owned, this.#abandonedSpans);
   }
 }

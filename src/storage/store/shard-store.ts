@@ -73,6 +73,8 @@ export interface ShardStoreContext extends StoreContext {
   readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
   /** Called after a split has transferred `spans`. `child` is null if they have no local owner. */
   readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
+  /** Called for each side of a split or merge, before it changes. */
+  readonly beforeReshard: (shard: ShardStore) => void;
   /** Unregisters a merge source and returns its store. */
   readonly detachReplica: (group: GroupId) => ShardStore | undefined;
   /** Returns the shard that currently owns a bucket under a storage prefix. */
@@ -152,7 +154,9 @@ export class ShardStore implements ShardState, ShardAccess {
 
   split(parent: Partial<Descriptor>, child: Descriptor): ShardStore | null {
     this.#assertAlive();
+    this.context.beforeReshard(this);
     const childStore = this.context.createSplitChild(child, this.keys.salt);
+    if (childStore !== null) this.context.beforeReshard(childStore);
     transferBuckets(this, childStore, child.range.first);
     // Cached metadata stays valid, because bucket and salt together still identify one owner.
     Object.assign(this.#current, parent);
@@ -168,6 +172,7 @@ export class ShardStore implements ShardState, ShardAccess {
       this.context.detachReplica(source),
       `a local replica of merge source ${source}`,
     );
+    for (const shard of [this, from]) this.context.beforeReshard(shard);
     transferBuckets(from, this, 0);
     from.prefixes = prefixesByBucket([]);
     this.mergedSources.push(source, ...from.mergedSources);

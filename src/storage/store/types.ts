@@ -95,7 +95,7 @@ export interface ShardState {
   /** The leaf size that this node chooses for new trees, in bytes. */
   readonly pageBytes: number;
   readonly clock: Clock;
-  /** True once the replica is dropped, merged away or replaced by a snapshot. */
+  /** True once the replica is dropped, abandoned, merged away or replaced by a snapshot. */
   readonly detached: boolean;
   /** Replaces fields of the descriptor; becomes durable with the next flush. */
   update(change: Partial<Descriptor>): void;
@@ -296,6 +296,12 @@ export interface NodeState {
   install(group: GroupId, descriptor: Descriptor): Promise<ShardState>;
   /** Removes a replica. Its data is deleted in the background. */
   drop(group: GroupId): void;
+  /**
+   * Detaches a replica without flushing it, and keeps its stored state for the next start. Both sides
+   * of a split or merge must be flushed together, so if the replica is in an unflushed one, all
+   * replicas that are in one are abandoned.
+   */
+  abandon(group: GroupId): void;
   /** While disk space is low, deleted data is compacted more eagerly. */
   setDiskLow(low: boolean): void;
   encodeDescriptor(descriptor: Descriptor): Uint8Array;

@@ -1,249 +1,284 @@
 /**
- * `rkv recover apply`: recovers a cluster that has permanently lost quorum. Each directory is
- * changed by one atomic WAL write, and the one holding the cluster metadata goes last. Recovery can
- * therefore be rerun after a crash at any point: groups already recovered have quorum and are
- * skipped.
+ * `rkv recover apply`: replaces every Raft group with a new one that starts from the planned copy.
+ * Each step is atomic on a node, and finishes on all nodes before the next begins:
+ *
+ * 1. Record the plan in node.json, which keeps the node from starting.
+ * 2. Rewrite the store. The old logs remain, so a rerun can replay the other stores as before.
+ * 3. Replace the logs.
+ * 4. Remove the plan from node.json.
+ *
+ * @see docs/adr/0033-recovery.md
  */
-import { join } from 'node:path';
-import { encodeIdentity, formerReplicasByGroup } from '../../cluster/membership/identity-file.js';
-import { createInitialGroups } from '../../cluster/membership/initial-groups.js';
-import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
+
+import { isDeepStrictEqual } from 'node:util';
+import { DESCRIPTOR_FORMAT } from '../../cluster/membership/initial-groups.js';
 import {
-  encodeMetaCommand,
-  MetadataState,
-  openStateMachine,
-} from '../../cluster/metadata/metadata-state.js';
+  type ClusterMetadata,
+  isFinished,
+  mayVote,
+} from '../../cluster/metadata/cluster-metadata.js';
+import { reconcile } from '../../cluster/metadata/commands.js';
+import { decodeMetadata, MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { toShardReport } from '../../cluster/metadata/shard-reporter.js';
-import { replaceFile } from '../../common/atomic-file.js';
-import { systemClock } from '../../common/clock.js';
+import { must } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
-import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../common/ids.js';
-import type { GroupPlan } from '../../common/shard/bootstrap.js';
-import { NOT_MERGING } from '../../common/shard/descriptor.js';
-import type { EntryPayload } from '../../kv/entry/types.js';
-import { OfflineRaftStore } from '../../raftstore/offline.js';
-import { raftStoreLimits } from '../../server/node/limits.js';
+import {
+  bucket,
+  epoch,
+  epochMs,
+  type GroupId,
+  groupId,
+  logIndex,
+  META_GROUP,
+  nodeId,
+  replicaId,
+  revision,
+  term,
+} from '../../common/ids.js';
+import { effectiveReplicationFactor, INITIAL_LOG_INDEX } from '../../common/shard/bootstrap.js';
+import { emptyDescriptor, type Member, NOT_MERGING } from '../../common/shard/descriptor.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
+import { UNREGISTER_ALL } from '../../kv/watch/history.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import {
-  type Assessment,
-  assess,
-  groupName,
-  type ShardOutcome,
-  type SurvivingGroup,
-} from './assess.js';
-import { offlineOptions, withStorage } from './data-dir.js';
-import { forceSingleMember, toWalRecords } from './force.js';
-import { findInDoubt, type InDoubtTransaction } from './in-doubt.js';
-import { inspectSurvivor, type SurvivingReplica, type Survivor } from './survivor.js';
-
-export async function inspectSurvivors(dirs: readonly string[]): Promise<readonly Survivor[]> {
-  const survivors: Survivor[] = [];
-  for (const dir of dirs)
-    survivors.push(await inspectSurvivor(dir).catch((error) => rethrowWithDir(dir, error)));
-  return survivors;
-}
-
-/** Names the unusable directory in a fatal error, so that the operator can recover without it. */
-function rethrowWithDir(dir: string, error: unknown): never {
-  if (!(error instanceof RkvError) || error.kind !== 'fatal' || error.code === 'INTERNAL') {
-    throw error;
-  }
-  const hint = 'Create a plan without this directory. Data held only by its node will be lost.';
-  throw new RkvError(error.code, `${dir}: ${error.message}`, { hint, cause: error });
-}
-
-/** Whether any group has lost quorum. */
-export const needsRecovery = ({ meta, shards }: Assessment): boolean =>
-  [meta, ...shards].some(({ kind }) => kind !== 'whole');
-
-/** Throws if recovery would lose more than the operator agreed to. */
-export type AssessmentCheck = (survivors: readonly Survivor[], assessment: Assessment) => void;
-
-/** Recovers the given data directories. Their nodes can be started afterward. */
-export async function recoverFrom(
-  dirs: readonly string[],
-  check: AssessmentCheck,
-): Promise<Assessment & { readonly inDoubt: readonly InDoubtTransaction[] }> {
-  const before = await inspectSurvivors(dirs);
-  const first = assess(before);
-  check(before, first);
-  if (!needsRecovery(first) && first.lost.length === 0) return { ...first, inDoubt: [] };
-  const forcedGroups = [first.meta, ...first.shards].flatMap((outcome) =>
-    outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
-  );
-  for (const { dir } of before) await replayLogs(dir, first.metadata, forcedGroups);
-  const replayed = await inspectSurvivors(dirs);
-  const reassessed = assess(replayed);
-  check(replayed, reassessed);
-  const assessment = { ...reassessed, meta: metadataOutcome(reassessed) };
-  const inDoubt = await findInDoubt(replayed, assessment.shards);
-  const metadataNode = assessment.meta.copy.node;
-  const order = (survivor: Survivor): number => (survivor.identity.nodeId === metadataNode ? 1 : 0);
-  for (const survivor of [...replayed].sort((a, b) => order(a) - order(b)))
-    await rewriteDataDir(survivor, assessment);
-  return { ...assessment, inDoubt };
-}
+  buildPlan,
+  findUnfinishedPlan,
+  isRewritten,
+  type PlannedShard,
+  type RecoveryPlan,
+} from './plan.js';
+import { Replay } from './replay.js';
+import { type LockDir, type Survivor, withSurvivors } from './survivor.js';
 
 /**
- * Applies a surviving directory's logs. In `forcedGroups`, which lost quorum, the whole log is treated
- * as committed, because it may contain acknowledged writes and no quorum remains to decide.
+ * Nodes trust an unknown peer with a higher metadata index (see `PeerValidator`), so the new log
+ * starts beyond any index of a lost node.
  */
-function replayLogs(
-  dir: string,
-  metadata: ClusterMetadata,
-  forcedGroups: readonly GroupId[],
-): Promise<void> {
-  let raftStore: OfflineRaftStore | undefined;
-  const meta = new MetadataState(metadata);
-  const mergeSource = (group: GroupId) => raftStore?.replicas.get(group)?.stateMachine ?? undefined;
-  return withStorage(
-    dir,
-    async ({ log, state }, identity, onFatal) => {
-      const options = offlineOptions(dir, identity);
-      raftStore = new OfflineRaftStore({
-        node: identity.nodeId,
-        clock: systemClock,
-        wal: log,
-        store: state,
-        limits: raftStoreLimits(options),
-        lostReplicas: formerReplicasByGroup(identity),
-        openStateMachine: (group, shard) =>
-          openStateMachine(group, meta, { state: shard, mergeSource, history: options }),
-        onFatal,
-      });
-      await raftStore.openReplicas(false);
-      for (const [group, reason] of state.corrupt) raftStore.quarantine.add(group, reason);
-      await raftStore.applyLogs(forcedGroups);
-      raftStore.stop();
-    },
-    {
-      onFlushed: (groups) => raftStore?.onFlushed(groups),
-      onDrained: () => raftStore?.scheduler.wakeAll(),
-      onCorrupt: (group, reason) => raftStore?.quarantine.add(group, reason),
-    },
-  ).finally(() => raftStore?.stop());
-}
+const METADATA_INDEX_GAP = 10_000_000;
+
+const outOfDate = (reason: string): RkvError =>
+  new RkvError('CONFLICT', `The plan is out of date: ${reason}`, {
+    hint: 'Create a new plan with `rkv recover plan`.',
+  });
 
 /**
- * Lost nodes must be removed from the cluster metadata, which can only be written offline if the
- * group restarts from a single replica. So force that even if a quorum survives; the most
- * up-to-date replica of a quorum has every committed entry.
+ * Applies a plan, or finishes applying it. The surviving nodes can be started afterward.
+ *
+ * @throws {RkvError} `CONFLICT` if the result would differ from the plan, or an error of `withSurvivors`.
  */
-function metadataOutcome({ lost, meta }: Assessment): SurvivingGroup {
-  if (lost.length === 0) return meta;
-  if (meta.copy.descriptor.state === 'live') return { ...meta, kind: 'kept' };
-  throw new RkvError(
-    'CONFLICT',
-    'Cannot recover: all surviving replicas of the cluster metadata are damaged',
-  );
-}
-
-async function rewriteDataDir(
-  { dir, identity, replicas }: Survivor,
-  assessment: Assessment,
-): Promise<void> {
-  const self = identity.nodeId;
-  const isMetadataNode = assessment.meta.copy.node === self;
-  await withStorage(dir, async ({ log, state }) => {
-    if (isMetadataNode)
-      await createInitialGroups(self, emptyShardPlans(assessment), null, log, state);
-    const records = replicas.flatMap((copy) => recoveryRecords(copy, assessment));
-    if (records.length > 0) {
-      await new Promise<void>((resolve) => log.write(records, true, resolve));
+export function applyPlan(plan: RecoveryPlan, lockDir?: LockDir): Promise<void> {
+  const apply = async (survivors: readonly Survivor[]): Promise<void> => {
+    checkDirs(plan, survivors);
+    const replays = survivors
+      .filter((survivor) => !isRewritten(survivor, plan))
+      .map((survivor) => new Replay(survivor, survivors, plan.failures));
+    for (const replay of replays) {
+      const failure = await replay.run();
+      if (failure !== null) throw outOfDate(`${replay.survivor.dir}: ${failure.reason}`);
     }
-  });
-  if (isMetadataNode || assessment.meta.kind === 'whole') return;
-  // This node no longer has a metadata replica, so point it at the node that does.
-  const seed = assessment.metadata.nodes.find(({ id }) => id === assessment.meta.copy.node)
-    ?.addresses.peer;
-  const seeds = seed == null ? [] : [seed];
-  await replaceFile(join(dir, 'node.json'), encodeIdentity({ ...identity, seeds }));
+    const rewritten = survivors.find((survivor) => isRewritten(survivor, plan));
+    const metadata = rewritten
+      ? await readMetadata(rewritten)
+      : reconcile(recoverMetadata(plan, replays));
+    const added = metadata.nodes.find(({ id }) => !plan.meta.nodes.includes(id));
+    if (added !== undefined) throw outOfDate(`node ${added.id} has joined since it was applied`);
+    for (const replay of replays) rewriteStore(replay, plan, metadata);
+
+    for (const { survivor } of replays)
+      await survivor.dataDir.update({ recoveryPlan: JSON.stringify(plan) });
+    for (const { survivor } of replays) await survivor.writes.commit();
+    const unfinished = survivors.filter(
+      ({ dataDir }) => dataDir.identity.recoveryPlan !== undefined,
+    );
+    for (const survivor of unfinished) await replaceLogs(survivor, plan);
+    for (const { dataDir } of unfinished)
+      await dataDir.update({ recoveryPlan: undefined, storeDamage: undefined, bootstrapped: true });
+  };
+  return withSurvivors(
+    plan.survivors.map(({ dir }) => dir),
+    apply,
+    lockDir,
+  );
 }
 
-function recoveryRecords(copy: SurvivingReplica, assessment: Assessment): readonly LogRecord[] {
-  const { shard: group, replica, applied } = copy.descriptor;
-  const outcome = [assessment.meta, ...assessment.shards].find(
-    (candidate) => isSurviving(candidate) && candidate.copy.descriptor.shard === group,
-  );
-  if (outcome?.kind === 'whole' || assessment.merged.includes(group)) return [];
-  // Another replica is more up to date, or another shard now owns these buckets.
-  if (outcome?.kind !== 'kept' || outcome.copy !== copy)
-    return [{ kind: 'tombstone', group, replica }];
-  if (applied.index !== copy.last.index) {
-    throw new RkvError('INTERNAL', `${groupName(group)} has not applied its log to the end`);
+function checkDirs(plan: RecoveryPlan, survivors: readonly Survivor[]): void {
+  if (!isDeepStrictEqual(findUnfinishedPlan(survivors) ?? plan, plan))
+    throw outOfDate('another plan is half applied');
+  const hasBegun = survivors.some((survivor) => isRewritten(survivor, plan));
+  for (const survivor of survivors) {
+    const { diskId, recoveryPlan } = survivor.dataDir.identity;
+    const wasReplaced = hasBegun && !isRewritten(survivor, plan) && recoveryPlan === undefined;
+    if (wasReplaced || !plan.survivors.some((planned) => planned.diskId === diskId))
+      throw new RkvError(
+        'WRONG_IDENTITY',
+        `${survivor.dir} has been replaced since the plan was made`,
+      );
   }
-  const { payloads, discarded } = forceSingleMember(outcome);
-  const extra = group === META_GROUP ? [recoveryEntry(assessment, copy)] : [];
-  return toWalRecords(copy, [...payloads, ...extra], discarded);
 }
 
-const isSurviving = (outcome: ShardOutcome): outcome is SurvivingGroup =>
-  outcome.kind === 'whole' || outcome.kind === 'kept';
+async function readMetadata({ dir, state }: Survivor): Promise<ClusterMetadata> {
+  for await (const { value } of state.shard(META_GROUP).records('clusterMetadata'))
+    return decodeMetadata(value);
+  throw new RkvError('CORRUPT', `${dir} has lost the cluster metadata`);
+}
 
-function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica): EntryPayload {
-  const { lost, shards, nextShard } = assessment;
-  const plans = new Map(emptyShardPlans(assessment).map((plan) => [plan.group, plan]));
-  const shardInfos = shards.flatMap((outcome): readonly ShardReport[] => {
-    // Reported as a child of the replica it is split from.
-    if (outcome.kind === 'lost-child') return [];
-    if (isSurviving(outcome)) {
-      if (outcome.kind === 'whole')
-        return [{ ...toShardReport(outcome.copy.descriptor), range: outcome.range }];
-      const { descriptor: parent, children } = forceSingleMember(outcome);
-      return [parent, ...children].map(toShardReport);
-    }
-    const { range, rangeEpoch = 1, members } = plans.get(outcome.shard) as GroupPlan;
-    const voters = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));
-    const epochs = { rangeEpoch, membersEpoch: 1 };
-    return [
-      {
-        id: outcome.shard,
-        range,
-        ...epochs,
-        members: voters,
-        nextReplica: 2,
-        mergeState: NOT_MERGING,
-      },
-    ];
-  });
-  const forced = shards.flatMap((outcome) =>
-    outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
+/** Checks that the replays still lead to the plan, and returns the new cluster's metadata. */
+function recoverMetadata(plan: RecoveryPlan, replays: readonly Replay[]): ClusterMetadata {
+  const { plan: current, metadata } = buildPlan(replays, plan.failures, plan.createdAt);
+  const returned = current.lost.find(
+    (node) => !plan.lost.some((planned) => isDeepStrictEqual(planned, node)),
   );
-  const command = {
-    op: 'recover',
-    recovery: { lost, shards: shardInfos, forced, nextShard },
-  } as const;
+  if (returned !== undefined)
+    throw outOfDate(`node ${returned.node} has been up since it was made`);
+  if (!isDeepStrictEqual(current, plan)) throw outOfDate('the data has changed since it was made');
   return {
-    kind: 'meta',
-    timestamp: descriptor.clusterTime,
-    commands: [encodeMetaCommand(command)],
+    ...metadata,
+    nodes: metadata.nodes
+      .filter(({ id }) => plan.meta.nodes.includes(id))
+      .map((node) => ({ ...node, lifecycle: 'serving' })),
+    removedNodes: [...metadata.removedNodes, ...plan.lost.map(({ node }) => node)].sort(
+      (a, b) => a - b,
+    ),
+    unreachableNodes: [],
+    shards: plan.shards
+      .toSorted((a, b) => a.id - b.id)
+      .map((shard) => ({
+        ...toShardReport({
+          ...emptyDescriptor(groupId(shard.id), replicaId(1)),
+          ...newGroup(plan, shard, metadata),
+        }),
+        preferredLeader: null,
+        desired: null,
+        pendingSplit: null,
+      })),
+    nextShard: plan.next.shard,
+    merges: [],
+    merged: [],
+    jobs: metadata.jobs.map((job) =>
+      isFinished(job)
+        ? job
+        : { ...job, state: 'failed', step: 'failed', error: 'the cluster was recovered' },
+    ),
   };
 }
 
-/** Recreates lost buckets as empty shards on the node that holds the cluster metadata. */
-function emptyShardPlans({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
-  const node = nodeId(meta.copy.node);
-  const member = { replica: replicaId(1), node, role: 'voter', outgoing: null } as const;
-  return shards.flatMap((outcome) =>
-    outcome.kind !== 'gone'
-      ? []
-      : [
-          {
-            group: outcome.shard,
-            range: outcome.range,
-            members: [{ ...member, demoted: false }],
-            rangeEpoch: epoch(newestEpoch(metadata, outcome) + 1),
-          },
-        ],
-  );
+/** Returns the descriptor fields that all replicas of a new group start with. */
+function newGroup(
+  { next }: RecoveryPlan,
+  { id, slots, nodes, index, fate }: PlannedShard,
+  metadata: ClusterMetadata,
+) {
+  const isMeta = id === META_GROUP;
+  const eligible = metadata.nodes.filter((node) => nodes.includes(node.id) && mayVote(node)).length;
+  const voters = isMeta ? effectiveReplicationFactor(eligible, 5) : Math.max(1, eligible);
+  return {
+    range: { first: slots[0] / SLOTS_PER_BUCKET, last: Math.floor(slots[1] / SLOTS_PER_BUCKET) },
+    rangeEpoch: epoch(next.epoch),
+    membersEpoch: epoch(next.epoch),
+    members: nodes.map(
+      (node, i): Member => ({
+        replica: replicaId(next.replica + i),
+        node: nodeId(node),
+        role: i < voters ? 'voter' : 'learner',
+        outgoing: null,
+        demoted: false,
+      }),
+    ),
+    nextReplica: replicaId(next.replica + nodes.length),
+    autoLeave: false,
+    mergeState: NOT_MERGING,
+    applied: {
+      index: logIndex(index + (isMeta ? METADATA_INDEX_GAP : INITIAL_LOG_INDEX)),
+      term: term(next.term),
+    },
+    // Lost writes have handed out revisions, which serve as fencing tokens.
+    ...(isMeta || fate === 'whole' ? {} : { revision: revision(next.revision) }),
+  };
 }
 
-function newestEpoch(
-  { shards }: ClusterMetadata,
-  { range }: Extract<ShardOutcome, { kind: 'gone' }>,
-): number {
-  const overlapping = shards.filter(
-    (shard) => shard.range.first <= range.last && range.first <= shard.range.last,
+/** Leaves exactly the planned replicas in the store's memory. */
+function rewriteStore(replay: Replay, plan: RecoveryPlan, metadata: ClusterMetadata): void {
+  const { node, dir, state } = replay.survivor;
+  // Highest buckets first, since each shard is split off the top of its copy.
+  const planned = [plan.meta, ...plan.shards].filter(({ nodes }) => nodes.includes(node)).reverse();
+  const sources = planned.map(({ id, source, index }) => {
+    if (id === META_GROUP || source === null) return null;
+    for (const { group, descriptor, machine } of replay.copies.values())
+      if (
+        group === source.shard &&
+        descriptor.applied.index === index &&
+        machine.state.digest() === source.digest
+      )
+        return machine;
+    throw outOfDate(`${dir} no longer has the planned copy of shard ${source.shard}`);
+  });
+  state.drop(META_GROUP);
+  for (const [i, shard] of planned.entries()) {
+    const id = groupId(shard.id);
+    const replica = replicaId(plan.next.replica + shard.nodes.indexOf(node));
+    const fields = { ...newGroup(plan, shard, metadata), replica };
+    const { range, members } = fields;
+    let machine = sources[i];
+    if (!machine) {
+      const spans = [{ range, storagePrefix: state.allocatePrefix() }];
+      const clusterTime = epochMs(plan.meta.asOf === null ? 0 : Date.parse(plan.meta.asOf));
+      state.create({
+        ...emptyDescriptor(id, replica),
+        ...fields,
+        formatVersion: DESCRIPTOR_FORMAT,
+        state: 'live',
+        spans,
+        clusterTime,
+      });
+      continue;
+    }
+    const { descriptor } = machine.state;
+    // A joint configuration or a merge would block the splits.
+    machine.state.update({ members, replica, mergeState: NOT_MERGING });
+    if (range.last < descriptor.range.last)
+      split(replay, machine, range.last + 1, replay.temporaryId());
+    if (descriptor.shard !== id) machine = split(replay, machine, range.first, id);
+    // A resumed watch would not learn that some of its events were undone.
+    if (shard.fate !== 'whole') machine.watches.register(UNREGISTER_ALL, descriptor.revision);
+    machine.state.update(fields);
+  }
+  new MetadataState(metadata).writeInitial(state.shard(META_GROUP));
+  for (const group of [...state.descriptors.keys()])
+    if (!planned.some(({ id }) => id === group)) state.drop(group);
+}
+
+/** Moves the buckets from `at` upward, which may be all of them, to a new replica. */
+function split(
+  { survivor }: Replay,
+  machine: StateMachine,
+  at: number,
+  child: GroupId,
+): StateMachine {
+  const { state, clusterTime: timestamp } = machine;
+  const { members: placed, rangeEpoch, membersEpoch, applied } = state.descriptor;
+  const request = { at: bucket(at), child, placed, rangeEpoch, membersEpoch };
+  survivor.state.expectSplitChild(child);
+  const result = machine.apply({
+    index: logIndex(applied.index + 1),
+    term: applied.term,
+    kind: 'normal',
+    bytes: new Uint8Array(),
+    payload: { kind: 'split', timestamp, request },
+  });
+  return must(result.split?.stateMachine, 'a split child');
+}
+
+function replaceLogs({ log, state }: Survivor, { next }: RecoveryPlan): Promise<void> {
+  const records = [...log.restored.groups.keys()].map(
+    (group): LogRecord => ({ kind: 'tombstone', group, replica: replicaId(next.replica - 1) }),
   );
-  return Math.max(0, ...overlapping.map(({ rangeEpoch }) => rangeEpoch));
+  for (const [group, { replica, applied }] of state.descriptors) {
+    const hardState = { term: applied.term, vote: null, commit: applied.index };
+    records.push(
+      { kind: 'floor', group, replica, ...applied },
+      { kind: 'hard-state', group, replica, state: hardState },
+    );
+  }
+  return new Promise((resolve) => log.write(records, true, resolve));
 }

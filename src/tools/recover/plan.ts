@@ -1,23 +1,33 @@
-/**
- * The plan that `rkv recover plan` writes for the operator to review, and that `apply` validates
- * against.
- */
+/** `rkv recover plan`: replays the survivors' logs in memory, and describes the resulting cluster. */
+
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import {
+  type ClusterMetadata,
+  findNode,
+  mayVote,
+} from '../../cluster/metadata/cluster-metadata.js';
+import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
+import { revisionAfterRollback } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
-import { META_GROUP } from '../../common/ids.js';
+import { META_GROUP, nodeId } from '../../common/ids.js';
+import { contains } from '../../common/shard/descriptor.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { inspectSurvivors, needsRecovery, recoverFrom } from './apply.js';
-import { type Assessment, assess, type ShardOutcome } from './assess.js';
-import { requireIdentity } from './data-dir.js';
-import type { InDoubtTransaction } from './in-doubt.js';
-import type { SurvivingReplica, Survivor } from './survivor.js';
+import { LockTable } from '../../kv/locks/lock-table.js';
+import { assess, type Choice } from './assess.js';
+import { findInDoubt, type InDoubtTransaction } from './in-doubt.js';
+import { Replay, type ReplayFailure } from './replay.js';
+import { type LockDir, type Survivor, withSurvivors } from './survivor.js';
 
-const FORMAT = 2;
+const FORMAT = 3;
+/** IDs, terms and epochs to skip, in case the lost nodes used them without any survivor knowing. */
+const ID_GAP = 1_000;
 
 export interface RecoveryPlan {
   readonly format: number;
+  /** Unix time in milliseconds. */
+  readonly createdAt: number;
   readonly cluster: { readonly id: string; readonly name: string };
   readonly survivors: readonly {
     readonly node: number;
@@ -28,6 +38,10 @@ export interface RecoveryPlan {
   readonly lost: readonly LostNode[];
   readonly meta: PlannedShard;
   readonly shards: readonly PlannedShard[];
+  readonly failures: readonly ReplayFailure[];
+  readonly inDoubt: readonly InDoubtTransaction[];
+  /** The first values that the old cluster has not used. */
+  readonly next: Readonly<Record<'shard' | 'replica' | 'term' | 'epoch' | 'revision', number>>;
 }
 
 export interface LostNode {
@@ -41,112 +55,219 @@ export interface LostNode {
 export interface PlannedShard {
   readonly id: number;
   readonly slots: readonly [number, number];
-  /** `whole`: a quorum survives. `kept`: restarts from one replica. `gone`: recreated empty. */
+  /** `whole`: has every acknowledged write. `kept`: may lack some. `gone`: recreated empty. */
   readonly fate: 'whole' | 'kept' | 'gone';
-  /** The node that holds the chosen replica. */
-  readonly node: number | null;
-  /** The replica's last log index. Writes acknowledged after it are lost. */
+  /** The nodes that get a replica. */
+  readonly nodes: readonly number[];
+  /** The copy that the data comes from: its group, and its digest at `index`. */
+  readonly source: { readonly shard: number; readonly digest: string } | null;
+  /** The last log entry that the copy includes. */
   readonly index: number;
-  /** Log time of the replica's stored state, or null if it has none. */
+  /** Log time at that entry, or null if it has none. */
   readonly asOf: string | null;
   readonly keys: number;
   readonly bytes: number;
 }
 
-/** Inspects the directories and returns a plan without applying it. */
-export async function planRecovery(dirs: readonly string[]): Promise<RecoveryPlan> {
-  const survivors = await inspectSurvivors(dirs.map((dir) => resolve(dir)));
-  validateSurvivors(survivors);
-  const assessment = assess(survivors);
-  if (!needsRecovery(assessment)) {
+/**
+ * Returns a plan for the directories without changing their data, or the plan that is half applied.
+ *
+ * @param options.force - Makes a plan even if the nodes appear able to serve.
+ * @throws {RkvError} `CONFLICT` if recovery is unnecessary or impossible, or an error of `withSurvivors`.
+ */
+export async function planRecovery(
+  dirs: readonly string[],
+  { force = false, lockDir }: { force?: boolean; lockDir?: LockDir } = {},
+): Promise<RecoveryPlan> {
+  const failures: ReplayFailure[] = [];
+  const attempt = async (survivors: readonly Survivor[]): Promise<RecoveryPlan | null> => {
+    const unfinished = findUnfinishedPlan(survivors);
+    if (unfinished !== null) return unfinished;
+    const replays = survivors.map((survivor) => new Replay(survivor, survivors, failures));
+    const known = failures.length;
+    for (const replay of replays) {
+      const failure = await replay.run();
+      if (failure !== null) failures.push(failure);
+    }
+    // A failed entry may be half applied, so start over and stop before it.
+    if (failures.length > known) return null;
+    const now = must(survivors[0], 'a survivor').environment.clock.wall();
+    const { plan, isNeeded } = buildPlan(replays, failures, Math.floor(now));
+    if (isNeeded || force) return plan;
     throw new RkvError(
       'CONFLICT',
-      'No recovery is needed: these nodes form a majority of every shard',
+      'No recovery is needed: these nodes form a majority of every shard, and their logs apply',
       {
-        hint: 'Start them, then use `rkv node replace` or `rkv node remove` for the lost nodes.',
+        hint: 'Start them, and use `rkv node replace` or `rkv node remove` for lost nodes. If a shard stays down, add --force.',
       },
     );
+  };
+  for (;;) {
+    const plan = await withSurvivors(
+      dirs.map((dir) => resolve(dir)),
+      attempt,
+      lockDir,
+    );
+    if (plan !== null) return plan;
   }
-  return buildPlan(survivors, assessment);
 }
 
-export const knownBootIds = (survivors: readonly Survivor[], node: number): readonly string[] => [
-  ...new Set(survivors.flatMap(({ boots }) => boots.get(node)?.bootId ?? [])),
-];
+/** Whether the node's store holds the groups that the plan creates. */
+export const isRewritten = ({ state }: Survivor, plan: RecoveryPlan): boolean =>
+  (state.descriptors.get(META_GROUP)?.replica ?? 0) >= plan.next.replica;
 
-/** Throws `WRONG_IDENTITY` unless the directories belong to distinct members of one cluster. */
-export function validateSurvivors(survivors: readonly Survivor[]): void {
-  const clusters = new Set(survivors.map(({ identity }) => identity.clusterId));
-  if (clusters.size > 1) {
-    throw new RkvError(
-      'WRONG_IDENTITY',
-      'These directories belong to different clusters. Pass those of one cluster only.',
-    );
+/** Returns the plan that has rewritten a store, and therefore must be finished, or null. */
+export function findUnfinishedPlan(survivors: readonly Survivor[]): RecoveryPlan | null {
+  for (const survivor of survivors) {
+    const plan = JSON.parse(
+      survivor.dataDir.identity.recoveryPlan ?? 'null',
+    ) as RecoveryPlan | null;
+    if (plan !== null && isRewritten(survivor, plan)) return plan;
   }
-  const nodes = survivors.map(({ identity }) => identity.nodeId);
-  if (new Set(nodes).size < nodes.length) {
-    throw new RkvError(
-      'WRONG_IDENTITY',
-      'Two of these directories belong to the same node. Pass only one of them.',
-    );
-  }
-  const removed = survivors.find(({ identity }) => identity.removed === true);
-  if (removed === undefined) return;
-  throw new RkvError(
-    'WRONG_IDENTITY',
-    `${removed.dir} belongs to a node that was removed from the cluster. Leave it out.`,
+  return null;
+}
+
+/** Returns the plan for finished replays, and the best copy of the metadata. */
+export function buildPlan(
+  replays: readonly Replay[],
+  failures: readonly ReplayFailure[],
+  createdAt: number,
+): { plan: RecoveryPlan; metadata: ClusterMetadata; isNeeded: boolean } {
+  const survivors = replays.map(({ survivor }) => survivor);
+  const { meta, shards } = assess(replays);
+  const {
+    metadata,
+    survivor: { dataDir },
+  } = must(
+    replays.find(({ survivor }) => survivor === meta.copies[0]?.survivor),
+    'the metadata',
   );
-}
-
-export function buildPlan(survivors: readonly Survivor[], assessment: Assessment): RecoveryPlan {
-  const { metadata, lost, meta, shards } = assessment;
-  const { clusterId = '' } = survivors[0]?.identity ?? {};
-  return {
+  for (const survivor of survivors) checkMember(survivor, metadata);
+  const lost = findLostNodes(survivors, metadata);
+  const isNeeded =
+    lost.length >= survivors.length ||
+    [meta, ...shards].some(({ canServe }) => !canServe) ||
+    failures.some(({ index }) => index !== null) ||
+    survivors.some((survivor) => survivor.dataDir.identity.recoveryPlan !== undefined);
+  const { transactions, undoneBuckets } = findInDoubt(
+    shards.flatMap(({ copies: [copy], range }) =>
+      copy ? LockTable.copyOf([copy.machine.locks], range) : [],
+    ),
+    (bucket) => shards.some(({ range, isComplete }) => isComplete && contains(range, bucket)),
+  );
+  const next = findUnusedValues(replays, metadata, createdAt);
+  const votersFirst = (holders: readonly Survivor[]): number[] => {
+    const votes = (node: number) => Number(mayVote(must(findNode(metadata, node), 'a member')));
+    return holders.map(({ node }) => node).sort((a, b) => votes(b) - votes(a));
+  };
+  const keptIds = new Set<number>();
+  const planShard = (choice: Choice): PlannedShard => {
+    const { range, copies } = choice;
+    const group = copies[0]?.group;
+    // As in a split, the ID stays with the lowest buckets.
+    const keepsId =
+      group !== undefined &&
+      !keptIds.has(group) &&
+      copies.every(
+        ({ descriptor }) => descriptor.shard === group && descriptor.range.first === range.first,
+      );
+    if (keepsId) keptIds.add(group);
+    const nodes = votersFirst(
+      group === undefined ? survivors : copies.map(({ survivor }) => survivor),
+    );
+    const isComplete =
+      choice.isComplete && !undoneBuckets.some((bucket) => contains(range, bucket));
+    return describe(
+      { ...choice, isComplete },
+      keepsId ? group : next.shard++,
+      nodes.slice(0, metadata.replicationFactor),
+    );
+  };
+  const plan = {
     format: FORMAT,
-    cluster: { id: clusterId, name: metadata.clusterName },
-    survivors: survivors.map(({ dir, identity: { nodeId: node, diskId } }) => ({
+    createdAt,
+    cluster: { id: dataDir.identity.clusterId, name: metadata.clusterName },
+    survivors: survivors.map(({ node, dir, dataDir }) => ({
       node,
       dir,
-      diskId,
+      diskId: dataDir.identity.diskId,
     })),
-    lost: lost.map((node) => ({
-      node,
-      grpc: metadata.nodes.find(({ id }) => id === node)?.addresses.grpc ?? null,
-      boots: knownBootIds(survivors, node),
-    })),
-    meta: toPlannedShard(mayLoseMetadata(survivors, assessment) ? { ...meta, kind: 'kept' } : meta),
-    shards: shards.map(toPlannedShard),
+    lost,
+    meta: describe(meta, META_GROUP, votersFirst(survivors)),
+    shards: shards.map(planShard),
+    failures,
+    inDoubt: transactions,
+    next,
+  };
+  return { plan, metadata, isNeeded };
+}
+
+function checkMember(
+  { dir, node, dataDir: { identity } }: Survivor,
+  metadata: ClusterMetadata,
+): void {
+  const record = findNode(metadata, node);
+  if (record === undefined || (record.diskId ?? identity.diskId) !== identity.diskId)
+    throw new RkvError(
+      'WRONG_IDENTITY',
+      `The surviving metadata does not list ${dir} as node ${node}. Leave it out.`,
+    );
+}
+
+function findLostNodes(survivors: readonly Survivor[], { nodes }: ClusterMetadata): LostNode[] {
+  return nodes
+    .filter(({ id }) => !survivors.some(({ node }) => node === id))
+    .map(({ id, addresses }) => ({
+      node: id,
+      grpc: addresses.grpc,
+      boots: survivors.flatMap(({ dataDir }) => dataDir.peerBoot(nodeId(id))?.bootId ?? []),
+    }));
+}
+
+function findUnusedValues(replays: readonly Replay[], metadata: ClusterMetadata, nowMs: number) {
+  const copies = replays.flatMap((replay) => [...replay.copies.values()]);
+  const descriptors = replays.flatMap(({ survivor }) => [...survivor.state.descriptors.values()]);
+  const logs = replays.flatMap(({ survivor }) => [...survivor.log.restored.groups.values()]);
+  const shards = [...descriptors, ...metadata.shards];
+  const revisions = descriptors.map(({ revision }) => revision);
+  return {
+    shard: ID_GAP + Math.max(metadata.nextShard, ...[...copies, ...logs].map(({ group }) => group)),
+    replica: ID_GAP + Math.max(...shards.map(({ nextReplica }) => nextReplica)),
+    term: ID_GAP + Math.max(...logs.map(({ hardState }) => hardState.term)),
+    epoch: ID_GAP + Math.max(...shards.flatMap((shard) => [shard.rangeEpoch, shard.membersEpoch])),
+    revision: revisionAfterRollback(Math.max(...revisions), nowMs),
   };
 }
 
-/**
- * When nodes are lost, the metadata group restarts from one replica even if a quorum survives. That
- * loses nothing unless a damaged replica has a more up-to-date log.
- */
-function mayLoseMetadata(survivors: readonly Survivor[], { lost, meta }: Assessment): boolean {
-  const { index, term } = meta.copy.last;
-  const hasNewerLog = ({ descriptor, last }: SurvivingReplica): boolean =>
-    descriptor.shard === META_GROUP &&
-    (last.term > term || (last.term === term && last.index > index));
-  return lost.length > 0 && survivors.some(({ replicas }) => replicas.some(hasNewerLog));
-}
-
-function toPlannedShard(outcome: ShardOutcome): PlannedShard {
-  const { first, last } = outcome.range;
-  const slots = [first * SLOTS_PER_BUCKET, (last + 1) * SLOTS_PER_BUCKET - 1] as const;
-  if (outcome.kind === 'gone') {
-    const empty = { node: null, index: 0, asOf: null, keys: 0, bytes: 0 };
-    return { id: outcome.shard, slots, fate: 'gone', ...empty };
-  }
-  const { node, descriptor, last: end } = outcome.copy;
-  const { clusterTime } = descriptor;
-  const [id, kind] =
-    outcome.kind === 'lost-child'
-      ? ([outcome.shard, 'kept'] as const)
-      : [descriptor.shard, outcome.kind];
-  const asOf = clusterTime === 0 ? null : new Date(clusterTime).toISOString();
-  const size = outcome.copy.rangeSize(outcome.range);
-  return { id, slots, fate: kind, node, index: end.index, asOf, ...size };
+function describe(
+  { range, copies: [copy], isComplete }: Choice,
+  id: number,
+  nodes: readonly number[],
+): PlannedShard {
+  const slots = [range.first * SLOTS_PER_BUCKET, (range.last + 1) * SLOTS_PER_BUCKET - 1] as const;
+  if (copy === undefined)
+    return {
+      id,
+      slots,
+      fate: 'gone',
+      nodes,
+      source: null,
+      index: 0,
+      asOf: null,
+      keys: 0,
+      bytes: 0,
+    };
+  const { state, clusterTime } = copy.machine;
+  return {
+    id,
+    slots,
+    fate: isComplete ? 'whole' : 'kept',
+    nodes,
+    source: { shard: copy.group, digest: state.digest() },
+    index: copy.descriptor.applied.index,
+    asOf: clusterTime === 0 ? null : new Date(clusterTime).toISOString(),
+    ...state.counts(undefined, range),
+  };
 }
 
 export const writePlan = (file: string, plan: RecoveryPlan): Promise<void> =>
@@ -159,7 +280,11 @@ export async function readPlan(file: string): Promise<RecoveryPlan> {
   });
   try {
     const plan = JSON.parse(text) as RecoveryPlan;
-    if (plan.format === FORMAT && Array.isArray(plan.survivors) && Array.isArray(plan.lost)) {
+    if (
+      plan.format === FORMAT &&
+      plan.next.replica > 0 &&
+      [plan.survivors, plan.lost, plan.shards, plan.failures].every(Array.isArray)
+    ) {
       return plan;
     }
   } catch {
@@ -168,47 +293,4 @@ export async function readPlan(file: string): Promise<RecoveryPlan> {
   throw new RkvError('USAGE', `${file} is not a recovery plan for this version of rkv`, {
     hint: 'rkv recover plan',
   });
-}
-
-const HINT = 'Create a new plan with `rkv recover plan`.';
-
-/**
- * Applies a plan after checking that it is still valid.
- *
- * @throws {RkvError} `WRONG_IDENTITY` or `CONFLICT` if the cluster has changed since the plan was
- *   made.
- */
-export async function applyPlan(plan: RecoveryPlan): Promise<readonly InDoubtTransaction[]> {
-  for (const { dir, diskId, node } of plan.survivors) {
-    const identity = await requireIdentity(dir);
-    if (identity.diskId === diskId) continue;
-    const message = `${dir} is no longer the data directory of node ${node}`;
-    throw new RkvError('WRONG_IDENTITY', message, { hint: HINT });
-  }
-  const dirs = plan.survivors.map(({ dir }) => dir);
-  const { inDoubt } = await recoverFrom(dirs, (survivors, assessment) => {
-    validateSurvivors(survivors);
-    checkLostNodes(plan, survivors, assessment);
-  });
-  return inDoubt;
-}
-
-/**
- * A node that joined or restarted after planning may hold acknowledged writes that no survivor has.
- */
-function checkLostNodes(
-  plan: RecoveryPlan,
-  survivors: readonly Survivor[],
-  { lost }: Assessment,
-): void {
-  for (const node of lost) {
-    const planned = plan.lost.find((entry) => entry.node === node);
-    if (planned === undefined) {
-      const message = `The plan is out of date: node ${node} would be lost but is not listed in it`;
-      throw new RkvError('CONFLICT', message, { hint: HINT });
-    }
-    if (knownBootIds(survivors, node).every((boot) => planned.boots.includes(boot))) continue;
-    const message = `The plan lists node ${node} as lost, but it has been up since the plan was made`;
-    throw new RkvError('CONFLICT', message, { hint: HINT });
-  }
 }

@@ -1,141 +1,141 @@
-/** Reads the replicas and their log positions from a surviving data directory. */
+/** Opens the data directories of stopped nodes, with all changes to their stores held in memory. */
+import { join } from 'node:path';
+import { type DataDir, readIdentity, readPeerBoots } from '../../cluster/membership/data-dir.js';
+import { encodeIdentity } from '../../cluster/membership/identity-file.js';
+import { isStaleCopy } from '../../cluster/membership/peer-validator.js';
+import { replaceFile } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
+import type { NodeId } from '../../common/ids.js';
+import { acquireLock } from '../../common/lockfile.js';
+import { silentLogger } from '../../common/logging/logger.js';
+import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
+import { type Environment, systemEnvironment } from '../../server/node/environment.js';
+import { FailureSignal, toNodeError } from '../../server/node/errors.js';
+import { openStorage, type Storage } from '../../server/node/storage.js';
+import type { HeldWrites } from '../../storage/store/node-state.js';
 
-import { readPeerBoots } from '../../cluster/membership/data-dir.js';
-import type { Identity, PeerBoot } from '../../cluster/membership/identity-file.js';
-import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import { applyMetaCommand } from '../../cluster/metadata/commands.js';
-import { decodeMetaCommand, decodeMetadata } from '../../cluster/metadata/metadata-state.js';
-import { type LogIndex, logIndex, META_GROUP } from '../../common/ids.js';
-import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
-import { decodeConfig, decodeEntry } from '../../kv/entry/codec.js';
-import { nextConfState } from '../../raft/confchange.js';
-import type { ShardState } from '../../storage/store/types.js';
-import type { Log, LogEntry, RestoredGroup } from '../../storage/wal/log.js';
-import { withStorage } from './data-dir.js';
-
-export interface Position {
-  readonly index: number;
-  readonly term: number;
+export interface LockedDir {
+  readonly dataDir: Pick<DataDir, 'identity' | 'peerBoot' | 'update' | 'release'>;
+  readonly options: Options;
+  readonly environment: Environment;
 }
 
-export interface SurvivingReplica {
-  readonly node: number;
-  readonly descriptor: Descriptor;
-  /** The last log entry. */
-  readonly last: Position;
-  /** The highest term the replica has seen. */
-  readonly term: number;
-  /** Counts the data stored in a bucket range. */
-  readonly rangeSize: (buckets: BucketRange) => { readonly keys: number; readonly bytes: number };
-}
+/** Locks a data directory. The simulator has its own. */
+export type LockDir = (dir: string) => Promise<LockedDir>;
 
-export interface Survivor {
+export interface Survivor extends LockedDir, Storage {
   readonly dir: string;
-  readonly identity: Identity;
-  /** Null if the directory has no metadata replica. */
-  readonly metadata: ClusterMetadata | null;
-  readonly replicas: readonly SurvivingReplica[];
-  /** The last boot seen of each peer. */
-  readonly boots: ReadonlyMap<number, PeerBoot>;
+  readonly node: NodeId;
+  readonly writes: HeldWrites;
 }
 
-const lastPosition = ({ entries, lastCompacted }: RestoredGroup): Position =>
-  entries.at(-1) ?? lastCompacted;
+/** Unlike `openDataDir`, creates nothing and counts no boot. */
+async function lockSystemDir(dir: string): Promise<LockedDir> {
+  const identity = await readIdentity(dir);
+  if (identity === null)
+    throw new RkvError('USAGE', `${dir} is not a node data directory: it has no node.json`);
+  const boots = await readPeerBoots(dir);
+  const result = await acquireLock(join(dir, 'LOCK'));
+  if (result.kind === 'in-use') {
+    throw new RkvError(
+      'IN_USE',
+      `${dir} is in use by a node running as process ${result.holder.pid}. Stop it first.`,
+    );
+  }
+  return {
+    dataDir: {
+      identity,
+      peerBoot: (peer) => boots.get(peer) ?? null,
+      update: (changes) =>
+        replaceFile(join(dir, 'node.json'), encodeIdentity(Object.assign(identity, changes))),
+      release: () => result.lock.release(),
+    },
+    options: inheritStoredOptions(defaultOptions({ dataDir: dir }), () => false, identity),
+    environment: systemEnvironment,
+  };
+}
 
-export function inspectSurvivor(dir: string): Promise<Survivor> {
-  return withStorage(dir, async ({ log, state }, identity) => {
-    const { groups } = log.restored;
-    const metadataLog = groups.get(META_GROUP);
-    const meta =
-      metadataLog && state.descriptors.has(META_GROUP)
-        ? await replayMetadata(
-            log,
-            state.shard(META_GROUP),
-            logIndex(lastPosition(metadataLog).index),
-          )
-        : null;
-    const replicas: SurvivingReplica[] = [];
-    for (const [group, stored] of state.descriptors) {
-      const groupLog = groups.get(group);
-      const descriptor = group === META_GROUP && meta !== null ? meta.descriptor : stored;
-      if (groupLog === undefined || descriptor.members.length === 0) continue;
-      const { index, term } = lastPosition(groupLog);
-      const store = state.shard(group);
-      // Same rule as at startup, where such a replica is rebuilt from its peers.
-      const isDamaged =
-        state.corrupt.has(group) || descriptor.applied.index < groupLog.lastCompacted.index;
-      replicas.push({
-        node: identity.nodeId,
-        descriptor: isDamaged ? { ...descriptor, state: 'quarantined' } : descriptor,
-        last: { index, term },
-        term: Math.max(term, groupLog.hardState.term),
-        rangeSize: (buckets) => store.counts(undefined, buckets),
-      });
+/**
+ * Runs `use` on the directories, in the order of their node IDs, and discards uncommitted changes.
+ *
+ * @throws {RkvError} `USAGE`, `IN_USE`, any startup error, or `WRONG_IDENTITY` unless they are the
+ *   current directories of distinct members of one cluster.
+ */
+export async function withSurvivors<T>(
+  dirs: readonly string[],
+  use: (survivors: readonly Survivor[]) => Promise<T>,
+  lockDir: LockDir = lockSystemDir,
+): Promise<T> {
+  const failure = new FailureSignal();
+  const locks: LockedDir[] = [];
+  const survivors: Survivor[] = [];
+  try {
+    for (const dir of new Set(dirs)) {
+      try {
+        const locked = await lockDir(dir);
+        locks.push(locked);
+        survivors.push(await open(dir, locked, failure.report));
+      } catch (error) {
+        throw withDirName(dir, toNodeError(error));
+      }
     }
-    const boots = await readPeerBoots(dir);
-    return { dir, identity, metadata: meta?.metadata ?? null, replicas, boots };
+    for (const survivor of survivors) checkIdentity(survivor, survivors);
+    return await failure.race(use(survivors.sort((a, b) => a.node - b.node)));
+  } catch (error) {
+    throw toNodeError(error);
+  } finally {
+    for (const { writes } of survivors) writes.discard();
+    // Everything that matters has been synced, and the next start resumes any cleanup.
+    await Promise.allSettled(survivors.map((survivor) => survivor.close()));
+    for (const { dataDir } of locks) await dataDir.release();
+  }
+}
+
+async function open(
+  dir: string,
+  locked: LockedDir,
+  onFatal: (error: unknown) => void,
+): Promise<Survivor> {
+  const { dataDir, options, environment } = locked;
+  const { clusterId, nodeId, recoveryPlan } = dataDir.identity;
+  const ignore = (): void => undefined;
+  const storage = await openStorage({
+    isBootstrapping: false,
+    isRebuilding: false,
+    isRecovering: recoveryPlan !== undefined,
+    expectsWal: false,
+    dir: options.dataDir,
+    clusterId,
+    nodeId,
+    options,
+    clock: environment.clock,
+    environment,
+    logger: silentLogger,
+    onFatal,
+    hooks: { onFatal, onFlushed: ignore, onDrained: ignore, onCorrupt: ignore },
   });
+  return { ...locked, ...storage, dir, node: nodeId, writes: await storage.state.holdWrites() };
 }
 
-// Replays the metadata group's log in memory to get the latest cluster metadata, since the store
-// lags behind the log. Read-only: until the lost nodes are known, durably applying uncommitted
-// entries could make this replica diverge from the others.
-
-const PAGE_BYTES = 1024 * 1024;
-
-interface ReplayedMetadata {
-  readonly metadata: ClusterMetadata;
-  readonly descriptor: Descriptor;
+/** Names the unusable directory in a fatal error, so that the operator can recover without it. */
+function withDirName(dir: string, error: RkvError): RkvError {
+  if (error.kind !== 'fatal' || error.code === 'INTERNAL') return error;
+  const hint = 'Create a plan without this directory. Data held only by its node will be lost.';
+  return new RkvError(error.code, `${dir}: ${error.message}`, { hint, cause: error });
 }
 
-/** Replays up to index `last`. Returns null if the store has no cluster metadata. */
-async function replayMetadata(
-  log: Log,
-  store: ShardState,
-  last: LogIndex,
-): Promise<ReplayedMetadata | null> {
-  const metadata = await readMetadata(store);
-  if (metadata === null) return null;
-  let current: ReplayedMetadata = { metadata, descriptor: store.descriptor };
-  while (current.descriptor.applied.index < last) {
-    const next = (current.descriptor.applied.index + 1) as LogIndex;
-    const entries = await log.entries(META_GROUP, next, last, PAGE_BYTES);
-    // The store needs entries that were already compacted, so this replica must be rebuilt.
-    if (entries === null) break;
-    current = entries.reduce(applyEntry, current);
+function checkIdentity({ dir, node, dataDir }: Survivor, survivors: readonly Survivor[]): void {
+  const { clusterId, removed, boots, bootCount, diskId } = dataDir.identity;
+  const refuse = (problem: string): never => {
+    throw new RkvError('WRONG_IDENTITY', `${dir} ${problem}`);
+  };
+  if (removed) refuse('belongs to a node that was removed from the cluster. Leave it out.');
+  const [bootId = '', ...earlierBoots] = boots;
+  for (const other of survivors.filter((survivor) => survivor.dir !== dir)) {
+    if (other.dataDir.identity.clusterId !== clusterId)
+      refuse(`and ${other.dir} belong to different clusters. Pass those of one cluster only.`);
+    if (other.node === node) refuse(`and ${other.dir} belong to the same node. Pass only one.`);
+    if (isStaleCopy({ diskId, bootId, bootCount, earlierBoots }, other.dataDir.peerBoot(node)))
+      refuse(`is an old copy: node ${other.node} has seen a later start. Leave one of them out.`);
   }
-  return current;
-}
-
-async function readMetadata(store: ShardState): Promise<ClusterMetadata | null> {
-  for await (const { key, value } of store.records('clusterMetadata')) {
-    if (key === 'metadata') return decodeMetadata(value);
-  }
-  return null;
-}
-
-/** Mirrors how metadata replicas apply an entry. */
-function applyEntry(
-  { metadata, descriptor }: ReplayedMetadata,
-  { index, term, kind, bytes }: LogEntry,
-): ReplayedMetadata {
-  const applied = { index, term };
-  if (kind === 'config') {
-    const { change, placed } = decodeConfig(bytes);
-    const before = toRaftMembers(descriptor);
-    const changed = nextConfState(before, change);
-    const members = changed.ok ? changed.members : before;
-    const update = applyConfigToDescriptor(descriptor, { placed }, members);
-    return { metadata, descriptor: { ...descriptor, ...update, applied } };
-  }
-  const payload = kind === 'normal' ? decodeEntry(bytes) : null;
-  const commands = payload?.kind === 'meta' ? payload.commands : [];
-  const memberNodes = descriptor.members.map(({ node }) => node);
-  const updated = commands.reduce(
-    (current, command) =>
-      applyMetaCommand(current, decodeMetaCommand(command), memberNodes).metadata,
-    metadata,
-  );
-  return { metadata: updated, descriptor: { ...descriptor, applied } };
 }

@@ -73,6 +73,8 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
       },
     },
     observer: {
+      onApplyFailed: (_group: number, _index: number, error: unknown) =>
+        state.log.push(String(error)),
       isMergeBlocked: (_: unknown, { index }: CommittedEntry) => index === state.blockedIndex,
     },
     wal: {

@@ -14,13 +14,17 @@ describe('entries that a restarted replica reads back from its log', () => {
     expect(follower.replica.applied).toBe(2);
   });
 
-  it('report apply errors as fatal', async () => {
+  it('halt at an entry that cannot be applied', async () => {
     const follower = new Follower([ENTRY, ENTRY]);
     follower.apply = ({ index }) => {
       if (index === 2) throw new Error('written by a newer version');
     };
     await follower.process().sync();
-    expect(follower.fatal).toEqual(['Error: written by a newer version']);
+    expect(follower.replica).toMatchObject({
+      applied: 1,
+      applyFailure: { index: 2, reason: 'Error: written by a newer version' },
+    });
+    expect(follower.fatal).toEqual([]);
   });
 });
 
@@ -92,7 +96,7 @@ it('a snapshot is handled even if the next entry would hit a corrupt record', as
   };
   follower.offer(1);
   expect(follower.snapshots).toEqual(["refused: the snapshot is older than the replica's state"]);
-  expect(() => follower.process()).toThrow('checksum mismatch');
+  expect(follower.replica.unavailable).toBe(false);
   follower.replica.quarantine();
   await follower.offer(500).sync();
   expect(follower.snapshots.slice(1)).toEqual(['installed']);

@@ -91,6 +91,19 @@ export class SimDataDir {
     };
   }
 
+  /** Like `open`, without counting a boot. */
+  openOffline(process: Process): Pick<DataDir, 'identity' | 'peerBoot' | 'update'> {
+    const identity = { ...this.#identity! };
+    return {
+      identity,
+      peerBoot: (peer) => this.#peers.get(peer) ?? null,
+      update: async (changes) => {
+        await this.#diskOperation(process);
+        this.#identity = { ...Object.assign(identity, changes) };
+      },
+    };
+  }
+
   #diskOperation(process: Process): Promise<void> {
     return new Promise((resolve) => {
       if (process.tryEffect()) this.#disk.submit(process, 'disk identity', resolve);

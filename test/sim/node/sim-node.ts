@@ -14,6 +14,7 @@ import { startNode } from '../../../src/server/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
+import type { LockedDir } from '../../../src/tools/recover/survivor.js';
 import { InlineWorker } from '../../support/inline-worker.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
@@ -67,6 +68,8 @@ export class SimNode {
   isolated = false;
   /** Fatal errors that the injected faults justify. */
   readonly expectedFatalErrors = new Set<ErrorCode>();
+  /** Set if a test injects apply failures. Otherwise a halted replica is a bug. */
+  mayHalt = false;
   /** Lets the node set a damaged store aside instead of exiting. */
   rebuildsStore = false;
   /** Main-thread time that the node reports for each write it leads. It delays nothing. */
@@ -132,9 +135,9 @@ export class SimNode {
     return this.running?.process.paused === true;
   }
 
-  start(): void {
-    const { timeline, coverage, observer } = this.deps;
-    if (this.up || this.retired !== null) return;
+  #spawn(): Running {
+    const { timeline } = this.deps;
+
     this.#boots++;
     const process = new Process(this.id, this.#boots, timeline, this.hardwareClock);
     const running: Running = {
@@ -146,6 +149,26 @@ export class SimNode {
       node: null,
     };
     this.running = running;
+    return running;
+  }
+
+  /** Opens a stopped node's directory for an offline tool, in a process that can be killed like a node. */
+  async lockOffline(): Promise<LockedDir> {
+    const running = this.#spawn();
+    return {
+      dataDir: {
+        ...this.#dataDir.openOffline(running.process),
+        release: async () => this.kill('the tool exits', false),
+      },
+      options: this.deps.options,
+      environment: { ...this.#environment(running), observer: null },
+    };
+  }
+
+  start(): void {
+    const { timeline, coverage, observer } = this.deps;
+    if (this.up || this.retired !== null) return;
+    const running = this.#spawn();
     timeline.log(`node ${this.id} starts, boot ${this.#boots}`);
     if (this.#boots > 1) coverage.hit('recovery: restart');
     observer.onStart(this.id);
@@ -351,7 +374,11 @@ export class SimNode {
       debug: noop,
       info: write,
       warn: write,
-      error: write,
+      error: (fields, text) => {
+        write(fields, text);
+        if (text.startsWith('replica halted') && this.up && !this.mayHalt)
+          this.deps.onBug(this, fields.stack);
+      },
       child: () => logger,
     };
     return logger;

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
   createInitialGroups,
@@ -10,16 +10,23 @@ import {
 } from '../../../src/cluster/membership/initial-groups.js';
 import type { MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { encodeMetaCommand, MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
-import { type EpochMs, META_GROUP, nodeId, replicaId, revision } from '../../../src/common/ids.js';
+import {
+  type EpochMs,
+  groupId,
+  logIndex,
+  META_GROUP,
+  nodeId,
+  revision,
+} from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
+import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
-import { withStorage } from '../../../src/tools/recover/data-dir.js';
-import { toWalRecords } from '../../../src/tools/recover/force.js';
-import { applyPlan, planRecovery } from '../../../src/tools/recover/plan.js';
-import { inspectSurvivor } from '../../../src/tools/recover/survivor.js';
-import { nodeInfo } from '../../cluster/metadata/support.js';
+import { applyPlan } from '../../../src/tools/recover/apply.js';
+import { planRecovery } from '../../../src/tools/recover/plan.js';
+import { Replay } from '../../../src/tools/recover/replay.js';
+import { type Survivor, withSurvivors } from '../../../src/tools/recover/survivor.js';
 
 let root: string;
 beforeEach(async () => {
@@ -28,6 +35,9 @@ beforeEach(async () => {
 afterEach(() => rm(root, { recursive: true, force: true }));
 
 const nodeDir = (node: number): string => join(root, `${node}`);
+
+const withNode = <T>(node: number, use: (survivor: Survivor) => Promise<T>): Promise<T> =>
+  withSurvivors([nodeDir(node)], ([survivor]) => use(survivor!));
 
 /** Creates the surviving nodes' directories as bootstrap would leave them. */
 async function bootstrap(survivors: readonly number[], nodes: number): Promise<void> {
@@ -45,8 +55,9 @@ async function bootstrap(survivors: readonly number[], nodes: number): Promise<v
     });
     await opened.update({ bootstrapped: true });
     await opened.release();
-    await withStorage(dir, async ({ log, state }) => {
+    await withNode(node, async ({ log, state, writes }) => {
       const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
+      vi.spyOn(state, 'flush').mockImplementationOnce(writes.commit);
       await createInitialGroups(nodeId(node), plans, meta, log, state);
     });
   }
@@ -67,22 +78,17 @@ async function recordRestart(node: number, other: number): Promise<void> {
   await opened.release();
 }
 
-/** Appends entries to one node's metadata log, optionally marking them committed. */
-async function appendMetadataEntries(
-  node: number,
-  payloads: readonly EntryPayload[],
-  committed: boolean,
-): Promise<void> {
-  const { replicas } = await inspectSurvivor(nodeDir(node));
-  const meta = replicas.find(({ descriptor }) => descriptor.shard === META_GROUP);
-  if (meta === undefined) return expect.fail('no metadata replica');
-  const [entries, state] = toWalRecords(meta, payloads);
-  if (entries === undefined || state === undefined) return expect.fail('no records');
-  const records = committed ? [entries, state] : [entries];
-  await withStorage(nodeDir(node), ({ log }) => {
-    return new Promise<void>((resolve) => log.write(records, true, resolve));
+/** Appends an entry to one node's log, without committing it. */
+const append = (node: number, id: number, payload: EntryPayload | Buffer): Promise<void> =>
+  withNode(node, ({ log }) => {
+    const { group, replica, entries, lastCompacted } = log.restored.groups.get(groupId(id))!;
+    const { index, term } = entries.at(-1) ?? lastCompacted;
+    const bytes = Buffer.isBuffer(payload) ? payload : encodeEntry(payload);
+    const entry = { index: logIndex(index + 1), term, kind: 'normal', bytes } as const;
+    return new Promise((resolve) =>
+      log.write([{ kind: 'append', group, replica, entries: [entry] }], true, resolve),
+    );
   });
-}
 
 const command = (metaCommand: MetaCommand): EntryPayload => ({
   kind: 'meta',
@@ -90,61 +96,72 @@ const command = (metaCommand: MetaCommand): EntryPayload => ({
   commands: [encodeMetaCommand(metaCommand)],
 });
 
-/**
- * Formats the members and removed nodes in a node's cluster metadata, or returns null if it has
- * none.
- */
-async function membership(node: number): Promise<string | null> {
-  const { metadata } = await inspectSurvivor(nodeDir(node));
-  if (metadata === null) return null;
-  const members = metadata.nodes.map(({ id }) => id);
-  return `${members} without ${metadata.removedNodes}`;
-}
+const metadataOf = (node: number) =>
+  withNode(node, async (survivor) => {
+    const replay = new Replay(survivor, [survivor], []);
+    await replay.run();
+    return replay.metadata;
+  });
 
-it('is idempotent, and rejects a plan if a node has since joined or restarted', async () => {
+it('is idempotent, and rejects a plan if a node has restarted or the data has changed', async () => {
   await bootstrap([1], 3);
   const early = await planRecovery([nodeDir(1)]);
   await recordRestart(1, 2);
-  const restartedError = {
-    code: 'CONFLICT',
-    message: expect.stringContaining('lists node 2 as lost, but it has been up'),
-  };
-  await expect(applyPlan(early)).rejects.toMatchObject(restartedError);
+  await expect(applyPlan(early)).rejects.toThrow('node 2 has been up');
+  const later = await planRecovery([nodeDir(1)]);
+  await append(1, 1, { kind: 'time', timestamp: 1 as EpochMs });
+  await expect(applyPlan(later)).rejects.toThrow('the data has changed');
+  expect((await metadataOf(1)).removedNodes).toEqual([]);
+
   const plan = await planRecovery([nodeDir(1)]);
   await applyPlan(plan);
+  await append(1, META_GROUP, command({ op: 'set-balancing', on: false }));
   await applyPlan(plan);
-  expect(await membership(1)).toBe('1 without 2,3');
-
-  const { nextReplica } =
-    (await inspectSurvivor(nodeDir(1))).replicas[0]?.descriptor ?? expect.fail('a copy');
-  const placed = [4, 5].map((id, i) => ({ replica: replicaId(nextReplica + i), node: nodeId(id) }));
-  const steps = placed.map(({ replica }) => ({ op: 'add-voter', replica }) as const);
-  const joined = [4, 5].map((id) => command({ op: 'join-node', id, node: nodeInfo(id, `${id}`) }));
-  const changes: EntryPayload[] = [
-    { kind: 'config', change: { kind: 'change', steps, autoLeave: true }, placed },
-    { kind: 'config', change: { kind: 'leave' }, placed: [] },
-  ];
-  await appendMetadataEntries(1, [...joined, ...changes], true);
-  const joinedError = {
-    code: 'CONFLICT',
-    message: expect.stringContaining('node 4 would be lost'),
-  };
-  await expect(applyPlan(plan)).rejects.toMatchObject(joinedError);
-  expect(await membership(1)).toBe('1,4,5 without 2,3');
+  expect(await metadataOf(1)).toMatchObject({ removedNodes: [2, 3], balancing: false });
 });
 
 it('removes lost nodes even if the metadata group kept its quorum', async () => {
   await bootstrap([1, 2], 4);
   // A possibly committed entry must be kept, but not applied during planning.
-  await appendMetadataEntries(2, [command({ op: 'set-balancing', on: false })], false);
+  await append(2, META_GROUP, command({ op: 'set-balancing', on: false }));
   const plan = await planRecovery([1, 2].map(nodeDir));
-  const fates = [plan.meta, ...plan.shards].map(({ fate }) => fate);
-  expect(fates).toEqual(['whole', 'whole', 'kept', 'kept', 'whole']);
-  for (const _ of ['written', 'applied']) {
-    await applyPlan(plan);
-    expect([await membership(1), await membership(2)]).toEqual([null, '1,2 without 3,4']);
-    expect((await inspectSurvivor(nodeDir(2))).metadata?.balancing).toBe(false);
-  }
+  expect([plan.meta, ...plan.shards].map(({ fate }) => fate)).toEqual([
+    'whole',
+    'whole',
+    'kept',
+    'kept',
+    'whole',
+  ]);
+  expect((await metadataOf(1)).balancing).toBe(true);
+  await applyPlan(plan);
+  for (const node of [1, 2])
+    expect(await metadataOf(node)).toMatchObject({ removedNodes: [3, 4], balancing: false });
+});
+
+it('stops before an entry that cannot be decoded', async () => {
+  await bootstrap([1], 1);
+  for (const payload of [Buffer.of(8, 200), { kind: 'time', timestamp: 1 as EpochMs } as const])
+    await append(1, 1, payload);
+  const plan = await planRecovery([nodeDir(1)]);
+  expect(plan).toMatchObject({
+    shards: [{ fate: 'kept', index: 10 }],
+    failures: [{ shard: 1, index: 11, lastIndex: 12 }],
+  });
+  await applyPlan(plan);
+  await expect(planRecovery([nodeDir(1)])).rejects.toThrow('No recovery is needed');
+});
+
+it("uses a damaged replica's log but not its data, and refuses if it is the only copy", async () => {
+  await bootstrap([1, 2], 4);
+  await append(1, 1, { kind: 'time', timestamp: 1 as EpochMs });
+  await withNode(1, ({ state, writes }) => {
+    state.shard(groupId(1)).update({ state: 'quarantined' });
+    return writes.commit();
+  });
+  await expect(planRecovery([nodeDir(1)])).rejects.toThrow('replicas of shard 1 are damaged');
+  const plan = await planRecovery([1, 2].map(nodeDir));
+  expect(plan.shards[0]).toMatchObject({ fate: 'whole', nodes: [2], index: 11 });
+  await applyPlan(plan);
 });
 
 it('names a directory that lost its WAL, and can plan without it', async () => {
@@ -181,14 +198,8 @@ it('reports the transactions that the logs leave unfinished', async () => {
   const batches = [
     { requestId: null, replies: [], revision: revision(0), writes: [], clears: [], step },
   ];
-  const { replicas } = await inspectSurvivor(nodeDir(1));
-  const shard = replicas.find(({ descriptor }) => descriptor.shard === 1)!;
-  const records = toWalRecords(shard, [{ kind: 'writes', timestamp: 1 as EpochMs, batches }]);
-  await withStorage(
-    nodeDir(1),
-    ({ log }) => new Promise<void>((resolve) => log.write(records, true, resolve)),
-  );
-  const unfinished = await applyPlan(await planRecovery([nodeDir(1)]));
+  await append(1, 1, { kind: 'writes', timestamp: 1 as EpochMs, batches });
+  const { inDoubt: unfinished } = await planRecovery([nodeDir(1)]);
   expect(unfinished.toSorted((a, b) => a.outcome.localeCompare(b.outcome))).toEqual([
     { outcome: 'abort', keys: [{ database: 0, key: '{b}abandoned' }] },
     { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },

@@ -170,6 +170,7 @@ export class Flusher {
     const sealedShards: SealedShard[] = [];
     for (const shard of this.#replicas.shards.values())
       if (shard.needsFlush) sealedShards.push(sealShard(shard));
+    this.#replicas.resharded.clear();
     this.#overlay.nextFlush++;
     this.#overlay.flushingBytes = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
     this.#overlay.activeBytes = 0;

@@ -161,6 +161,8 @@ export class Follower {
     const observer: Partial<ReplicaObserver> = {
       onSoftState: noop,
       isMergeBlocked: () => this.mergeBlocked,
+      onApplyFailed: (shard, index, error) =>
+        this.replica.halt({ shard, index, reason: String(error) }),
       onFatal: (_group, error) => {
         this.fatal.push(String(error));
         this.replica.stop();

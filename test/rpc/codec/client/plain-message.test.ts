@@ -69,6 +69,7 @@ const shard: Complete<ClusterStatus['meta']> = {
       lag: 5,
       digest: { index: 6, value: 'ff' },
       quarantined: true,
+      applyFailure: { shard: 1, index: 5, reason: 'a bug' },
     },
   ],
   hottest: [
@@ -212,7 +213,7 @@ it('gives other clients typed fields', () => {
 
 it('keeps null, omitted and empty values apart', () => {
   const { hottest: _hottest, members, ...coldShard } = shard;
-  const { quarantined: _quarantined, ...member } = members[0]!;
+  const { quarantined: _quarantined, applyFailure: _failure, ...member } = members[0]!;
   const sparse: ClusterStatus = {
     cluster: { name: '', id: '', version: 0, health: 'ok', nextNode: 0 },
     meta: { ...coldShard, slots: [0, 0], leader: null, members: [{ ...member, digest: null }] },
