@@ -27,6 +27,8 @@ export interface ScenarioOptions {
   readonly options?: Partial<Options>;
   /** An observer in addition to the invariant checkers. */
   readonly watcher?: Watcher;
+  /** Turns the invariant checkers off, for a scenario that gives up committed entries. */
+  readonly rewritesHistory?: boolean;
   /** Runs before any node starts. */
   readonly before?: (scenario: Scenario) => void;
 }
@@ -67,7 +69,7 @@ export class Scenario {
     this.#invariants = new ScenarioInvariants((node, bytes) =>
       this.node(node).disk.holdsDurably(bytes, '.wal'),
     );
-    const { watchers } = this.#invariants;
+    const watchers = config.rewritesHistory ? [] : this.#invariants.watchers;
     this.cluster = new Cluster({
       seed,
       plan: () => ({ ...scenarioPlan(nodes, replicas, options), spreadLeaders }),

@@ -22,7 +22,7 @@ import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
-import type { EntryPayload } from '../../../src/kv/entry/types.js';
+import { ENTRY_VERSION, type EntryPayload } from '../../../src/kv/entry/types.js';
 import { applyPlan } from '../../../src/tools/recover/apply.js';
 import { planRecovery } from '../../../src/tools/recover/plan.js';
 import { Replay } from '../../../src/tools/recover/replay.js';
@@ -140,7 +140,10 @@ it('removes lost nodes even if the metadata group kept its quorum', async () => 
 
 it('stops before an entry that cannot be decoded', async () => {
   await bootstrap([1], 1);
-  for (const payload of [Buffer.of(8, 200), { kind: 'time', timestamp: 1 as EpochMs } as const])
+  for (const payload of [
+    Buffer.of(ENTRY_VERSION, 200),
+    { kind: 'time', timestamp: 1 as EpochMs } as const,
+  ])
     await append(1, 1, payload);
   const plan = await planRecovery([nodeDir(1)]);
   expect(plan).toMatchObject({

@@ -1,0 +1,320 @@
+/** `rkv recover`, and entries that no replica can apply. */
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { describeHealthProblem } from '../../../src/cli/status-view.js';
+import { epochMs, shardId } from '../../../src/common/ids.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import { createSplitRequest } from '../../../src/common/shard/split.js';
+import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
+import { apply, injectBug, openCluster, plan, replicasOf, settle } from '../recovery/harness.js';
+import { runRandomRecovery } from '../recovery/random.js';
+import { command } from './client.js';
+import { forEachSeed, type Scenario } from './scenario.js';
+
+const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
+const ALL = [1, 2, 3];
+
+const fill = (s: Scenario, value: string) =>
+  s.execute(command('mset', ...KEYS.flatMap((key) => [key, value])));
+
+async function expectFilled(s: Scenario, value: string): Promise<void> {
+  expect(await s.execute(command('mget', ...KEYS))).toBe(KEYS.map(() => value).join());
+  await fill(s, 'writable');
+}
+
+async function openFilled(options: Parameters<typeof openCluster>[0]): Promise<Scenario> {
+  const s = await openCluster(options);
+  await fill(s, 'old');
+  await s.advance(1_500);
+  return s;
+}
+
+const requestSplit = (s: Scenario, into = 2) =>
+  requestJob(s.cluster, { kind: 'split', args: { shard: 1, at: null, into } });
+
+async function move(s: Scenario, shard: number, from: number, to: number): Promise<void> {
+  requestJob(s.cluster, { kind: 'move', args: { shard, from, to } });
+  await s.until('the replica has moved', () =>
+    replicasOf(s).some(
+      ({ group, isLeader, descriptor }) =>
+        group === shard && isLeader && descriptor.members.every(({ node }) => node !== from),
+    ),
+  );
+  await s.advance(500);
+}
+
+function killAll(s: Scenario): void {
+  for (const { id } of s.cluster.nodes) s.kill(id);
+}
+
+async function recover(s: Scenario, survivors: readonly number[]) {
+  killAll(s);
+  const recovery = await plan(s, survivors);
+  await apply(s, recovery);
+  await s.start(...survivors);
+  return recovery;
+}
+
+/** Returns a key of the first or second of two shards. */
+const keyIn = (shard: number, suffix: string): string =>
+  KEYS.map((key) => key + suffix).find((key) => keyBucket(Buffer.from(key)) >> 7 === shard - 1)!;
+
+describe('after a loss of quorum', () => {
+  async function openWithoutNode1(): Promise<Scenario> {
+    const s = await openFilled({ nodes: 5 });
+    await s.makeLeader(3);
+    s.kill(1);
+    await s.advance(3_000);
+    return s;
+  }
+
+  it('takes a lost split child from a copy of its parent', async () => {
+    const s = await openWithoutNode1();
+    requestSplit(s);
+    await s.advance(2_000);
+    await move(s, 2, 1, 4);
+    await move(s, 2, 2, 5);
+    expect((await recover(s, [1, 2])).shards).toMatchObject([
+      { fate: 'whole', nodes: [1, 2] },
+      { fate: 'kept', nodes: [1] },
+    ]);
+    await expectFilled(s, 'old');
+  });
+
+  it('reports loss if the shard has moved away from the survivors', async () => {
+    const s = await openWithoutNode1();
+    await move(s, 1, 1, 4);
+    await move(s, 1, 2, 5);
+    await fill(s, 'new');
+    expect((await recover(s, [1, 2])).shards).toMatchObject([{ fate: 'kept', keys: 200 }]);
+    await expectFilled(s, 'old');
+  });
+
+  it('cuts stale copies to fit, and renames one whose ID has moved to other slots', async () => {
+    const s = await openFilled({ nodes: 5 });
+    requestSplit(s);
+    await s.advance(2_000);
+    s.kill(1);
+    await s.advance(4_000);
+    for (const shard of [1, 2]) await move(s, shard, 1, 4);
+    requestMerge(s.cluster, 2, 1);
+    await s.advance(3_000);
+    for (const at of [96, 64, 32]) {
+      requestJob(s.cluster, { kind: 'split', args: { shard: 2, at, into: 2 } });
+      await s.advance(1_000);
+    }
+    for (const shard of [2, 4]) await move(s, shard, 2, 5);
+    const { shards } = await recover(s, [1, 5]);
+    expect(shards.map(({ source, nodes }) => `${source?.shard} on ${nodes}`)).toEqual([
+      '2 on 5',
+      '1 on 1',
+      '4 on 5',
+      '1 on 1',
+      '2 on 1',
+    ]);
+    await expectFilled(s, 'old');
+  });
+
+  it('prefers a split child to one from a split that was overwritten', async () => {
+    const s = await openFilled({ nodes: 5 });
+    await s.makeLeader(1);
+    s.isolate(1);
+    const deposed = replicasOf(s).find(({ group }) => group === 1)!;
+    const request = createSplitRequest(deposed.descriptor, 128, shardId(2))!;
+    deposed.proposeInternal({ kind: 'split', timestamp: deposed.descriptor.clusterTime, request });
+    await s.advance(100);
+    s.kill(1);
+    await s.advance(4_000);
+    await fill(s, 'new');
+    s.reconnect(1);
+    requestSplit(s);
+    await s.advance(2_000);
+    await s.execute(command('set', keyIn(2, 'later'), 'x'));
+    await move(s, 1, 1, 4);
+    await move(s, 1, 2, 5);
+    expect(await recover(s, [1, 2])).toMatchObject({
+      shards: [
+        { fate: 'kept', nodes: [1] },
+        { fate: 'whole', nodes: [2] },
+      ],
+      failures: [],
+    });
+    expect([await s.get(keyIn(1, '')), await s.get(keyIn(2, ''))]).toEqual(['old', 'new']);
+  });
+
+  it('continues from one node that died during writes and splits', () =>
+    forEachSeed(3, async (seed) => {
+      const s = await openFilled({ seed });
+      requestSplit(s, 8);
+      for (let i = 0; replicasOf(s).length < 3 * (1 + seed) + 1; i++) {
+        s.send(command('set', `extra${i}`, 'x'));
+        await s.advance(10);
+      }
+      await recover(s, [1 + (seed % 3)]);
+      await expectFilled(s, 'old');
+    }));
+
+  it('reports loss in an intact shard that must abort an acknowledged transaction', async () => {
+    const s = await openCluster({ replicas: 1, options: { shards: 2 } });
+    await s.execute(command('mset', keyIn(1, ''), 'x', keyIn(2, ''), 'x'), s.node(3));
+    expect(await recover(s, [1, 3])).toMatchObject({
+      shards: [{ fate: 'kept' }, { fate: 'gone' }],
+      inDoubt: [{ outcome: 'abort' }],
+    });
+    expect(await s.get(keyIn(1, ''))).toBeNull();
+  });
+
+  it('removes the watch registrations of a shard that may have lost writes', async () => {
+    const s = await openFilled({});
+    const watches = () =>
+      replicasOf(s).flatMap(({ group, stateMachine }) =>
+        group === 1 ? stateMachine!.watches : [],
+      );
+    const { clusterTime, revision } = replicasOf(s).find(({ group }) => group === 1)!.descriptor;
+    for (const history of watches())
+      history.register({ selectors: ['\0pk'], expiresAt: epochMs(clusterTime + 60_000) }, revision);
+    await s.advance(1_500);
+    expect(watches()[0]?.selectorCount).toBe(1);
+    await recover(s, [1]);
+    expect(watches()[0]?.selectorCount).toBe(0);
+  });
+
+  it('survives a power cut at every step, and keeps a half-recovered node from starting', async () => {
+    let refusals = 0;
+    for (let effects = 1, isDone = false; !isDone; effects++) {
+      const s = await openCluster({ nodes: 4, replicas: 1 });
+      await s.set('key', 'value');
+      await s.advance(100);
+      killAll(s);
+      const recovery = await plan(s, [1, 2]);
+      isDone = await apply(s, recovery, { node: 2, from: 'change', effects, isPowerCut: true });
+      const { dataDir } = await s.node(2).lockOffline();
+      await dataDir.release();
+      if (dataDir.identity.recoveryPlan !== undefined) {
+        s.node(2).expectedFatalErrors.add('CONFLICT');
+        s.node(2).start();
+        await s.until('the node refuses to start', () => !s.node(2).up);
+        refusals++;
+        // The operator has lost the plan file.
+        expect((await plan(s, [1, 2])).shards).toEqual(recovery.shards);
+      } else isDone ||= refusals > 0;
+      await apply(s, recovery);
+      await s.start(1, 2);
+      expect(await s.get('key')).toBe('value');
+    }
+    expect(refusals).toBeGreaterThan(2);
+  });
+});
+
+describe('an entry that fails halfway on every replica', () => {
+  const [poison, healthy] = [keyIn(1, 'poison'), keyIn(2, 'healthy')];
+  const CASES = [
+    {
+      name: 'a write',
+      bug: 'write',
+      shard: 1,
+      trigger: (s: Scenario) => s.send(command('set', poison, 'x')),
+    },
+    {
+      name: 'a commit',
+      bug: 'write',
+      shard: 1,
+      trigger: (s: Scenario) => s.send(command('mset', poison, 'x', healthy, 'x')),
+    },
+    { name: 'a split', bug: 'split', shard: 1, trigger: requestSplit },
+    {
+      name: 'a merge',
+      bug: 'merge',
+      shard: 1,
+      trigger: (s: Scenario) => requestMerge(s.cluster, 1, 2),
+    },
+    {
+      name: 'a metadata command',
+      bug: 'metadata',
+      shard: 0,
+      trigger: (s: Scenario) =>
+        proposeMetaCommand(s.cluster, { op: 'set-keyspace-events', flags: 0 }),
+    },
+  ] as const;
+
+  async function halt({ bug, shard, trigger }: (typeof CASES)[number]) {
+    const s = await openFilled({ options: { shards: 2 } });
+    const fix = injectBug(s, bug);
+    onTestFinished(fix);
+    await fill(s, 'unflushed');
+    await s.advance(100);
+    trigger(s);
+    const halted = () =>
+      replicasOf(s).filter(({ group, applyFailure }) => group === shard && applyFailure);
+    await s.until('all replicas halt', () => halted().length === 3);
+    if (bug !== 'merge') await s.execute(command('set', keyIn(2, 'other'), 'x'));
+    await s.advance(3_000);
+    const { index } = halted()[0]!.applyFailure!;
+    const status = await settle(s, s.node(1).running!.grpc!.admin.status(1_000));
+    expect(describeHealthProblem(status!)).toMatch(
+      new RegExp(
+        `${shard === 0 ? 'metadata group' : 'shard 1'} cannot apply log entry ${index} .*rkv recover`,
+      ),
+    );
+    killAll(s);
+    await s.start(...ALL);
+    await s.until('they halt again', () => halted().length === 3);
+    await s.advance(1_500);
+    killAll(s);
+    return { s, fix, index };
+  }
+
+  it.each(CASES)('is applied by a fixed build: $name', async (entry) => {
+    const { s, fix } = await halt(entry);
+    fix();
+    await s.start(...ALL);
+    await expectFilled(s, 'unflushed');
+    if (entry.bug === 'write') expect(await s.get(poison)).toBe('x');
+    await s.converge();
+  });
+
+  it.each(CASES)('is given up by recovery: $name', async (entry) => {
+    const { s, index } = await halt(entry);
+    const { meta, shards, failures } = await recover(s, ALL);
+    expect(failures).toMatchObject(ALL.map((node) => ({ node, shard: entry.shard, index })));
+    expect([meta, ...shards][entry.shard]).toMatchObject({
+      fate: 'kept',
+      index: index - 1,
+      nodes: ALL,
+    });
+    await expectFilled(s, 'unflushed');
+    expect(await s.get(poison)).toBeNull();
+    await s.converge();
+  });
+
+  it.each([1, 2])('loses nothing if it hits side %i of an unflushed split', async (shard) => {
+    const s = await openFilled({ options: { flushAgeMs: 1_000 } });
+    const fix = injectBug(s, 'write');
+    onTestFinished(fix);
+    requestSplit(s);
+    await s.until('the child has a leader', () => s.leader(2) !== null);
+    await fill(s, 'unflushed');
+    s.send(command('set', keyIn(shard, 'poison'), 'x'));
+    await s.advance(5_000);
+    expect(replicasOf(s).some(({ group, applyFailure }) => group !== shard && applyFailure)).toBe(
+      true,
+    );
+    killAll(s);
+    fix();
+    await s.start(...ALL);
+    await expectFilled(s, 'unflushed');
+  });
+});
+
+describe('random histories', () => {
+  const [first = 1, last = first] = (process.env.RECOVERY_SEEDS ?? '1-36').split('-').map(Number);
+  it.each(Array.from({ length: last - first + 1 }, (_, i) => first + i))(
+    'seed %i',
+    async (seed) => {
+      await runRandomRecovery(
+        seed,
+        first === last ? (line) => process.stdout.write(`${line}\n`) : null,
+      );
+    },
+  );
+});
