@@ -19,6 +19,7 @@ import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
+import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
@@ -38,6 +39,7 @@ const SCENARIOS = [
   ...BULLMQ_SCENARIOS,
   ...GROWTH_SCENARIOS,
   TRANSACTION_SCENARIO,
+  LONG_COMMAND_SCENARIO,
   WATCH_SCENARIO,
   ZONE_SCENARIO,
   ...COLLECTION_SCENARIOS,
