@@ -20,7 +20,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/coordinator/event-loop-runner.ts',
-        find: 'if (txn.needsSnapshot)',
+        find: 'if (this.#txn.needsSnapshot)',
         replace: 'if (false)',
       },
     ],

@@ -69,7 +69,7 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
   const recorded = transcripts.flatMap(({ exchanges }) => exchanges).values();
   let unanswered: Uint8Array | null = null;
   let hasDiverged = false;
-  const callNow = (call: Call): Answer => {
+  const callBlocking = (call: Call): Answer => {
     const exchange = recorded.next().value;
     if (exchange === undefined) {
       unanswered ??= encodeMessage(call);
@@ -78,7 +78,7 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     hasDiverged ||= Buffer.compare(exchange.call, encodeMessage(call)) !== 0;
     return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
   };
-  const runner = new JobRunner({ callNow, exceedsMemory: () => false });
+  const runner = new JobRunner({ callBlocking, exceedsMemory: () => false });
   for (const { job } of transcripts) runner.run(decodeMessage(job.slice()));
   if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
   return unanswered;

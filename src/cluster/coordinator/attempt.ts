@@ -49,7 +49,7 @@ import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
 import type { LocalShard, Routing } from '../router/types.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
-import type { Fetch, Fetched, RemoteSource } from './remote-source.js';
+import type { Access, Fetch, Fetched, RemoteSource, SourceSettings } from './remote-source.js';
 import type { Resolver } from './resolver.js';
 import { type InDoubt, type Outcome, type Transaction, timedOut } from './transaction.js';
 
@@ -66,8 +66,8 @@ export interface AttemptOptions {
   /** Unique in the cluster. */
   readonly id: string;
   /** Whether the prepare logs an intent. For a read, it only confirms the grants. */
-  readonly isWrite: boolean;
-  /** When locks are staged, those of the keys that expire within this many milliseconds are. */
+  readonly logsIntent: boolean;
+  /** An attempt that stages locks does so for the keys that expire within this many milliseconds. */
   readonly stagingHorizonMs: number;
   /** Where a long command's progress is counted. */
   readonly progress?: { lockedKeys: number; stagedChunks: number; appliedChunks: number };
@@ -84,13 +84,13 @@ interface BucketState {
   logTime: EpochMs;
   keyCount: number;
   /** The earliest expiry that the shard had not logged when it read the key. */
-  firstExpiry: number;
+  pendingExpiry: number;
   /** The earliest expiry of anything that the handler sees alive, unless its lock is staged. */
   validUntil: number;
 }
 
-/** `acquire` opens keys or ranges for the first time. `repeat` names only what is locked already. */
-type Access = 'acquire' | 'repeat';
+type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };
+type PrepareDraft = PrepareItem & { weight: number; writes: IntentWrite[]; replies: IntentReply[] };
 
 const CONFLICT: Outcome = { kind: 'conflict' };
 const ALL_NAMES = { from: '', to: null };
@@ -137,9 +137,14 @@ export class Attempt {
     this.#isLong = kind === 'worker';
     if (kind === 'local-read' || kind === 'read') this.#now = deps.routing.clusterNow();
     else {
-      this.#stagesLocks = txn.stagesLocks || (this.#isLong && options.isWrite);
-      this.lockMode = options.isWrite || this.#stagesLocks ? 'exclusive' : 'shared';
+      this.#stagesLocks = txn.stagesLocks || (this.#isLong && options.logsIntent);
+      this.lockMode = options.logsIntent || this.#stagesLocks ? 'exclusive' : 'shared';
     }
+  }
+
+  get settings(): SourceSettings {
+    const { wallOffsetMs, keyspaceEvents, pageBytes } = this.#deps.routing;
+    return { wallOffsetMs: wallOffsetMs(), keyspaceEvents: keyspaceEvents(), pageBytes };
   }
 
   /** Ends the attempt with this outcome, unless it has failed already. */
@@ -159,6 +164,7 @@ export class Attempt {
     const shard = this.#localShard(item.bucket);
     if (shard === null || this.#stagesLocks || this.failure !== null) return null;
     const items = [item];
+    const oldRevision = this.#revision;
     let result: ReadItemResult | null | undefined;
     if (this.lockMode !== null) {
       const answer = shard.lockNow(this.#lockOperation(items, [], access));
@@ -169,8 +175,11 @@ export class Attempt {
     }
     if (!result) return null;
     const results = [access === 'acquire' ? this.#reconcileExpiry(item, result, 0) : result];
-    if (this.failure !== null || this.#isBehind(this.#bucket(item.bucket))) return null;
-    return { now: this.#now, revision: this.#revision, results };
+    if (this.failure === null && !this.#hasUnloggedExpiry(this.#bucket(item.bucket)))
+      return { now: this.#now, revision: this.#revision, results };
+    // A prefix of a group may commit without this key, under the revision that the handler has seen.
+    this.#revision = oldRevision;
+    return null;
   }
 
   /**
@@ -184,7 +193,7 @@ export class Attempt {
 
   /** Extends the lease of the buckets' grants, and updates their log times. */
   async renew(buckets: Iterable<number> = this.#buckets.keys()): Promise<void> {
-    await this.#read([], 'repeat', [...buckets]);
+    await this.#lockOrRead([], 'reread', [...buckets]);
   }
 
   /** Logs chunks in buckets that are locked. */
@@ -197,7 +206,7 @@ export class Attempt {
     }));
     await this.#send({ kind: 'stage', id, leaseMs: this.#txn.leaseMs, items }, (answer, staged) => {
       if (answer === null) return void this.fail(CONFLICT);
-      for (const { bucket, token } of staged) this.#onAnswer(bucket, token, answer.logTime);
+      for (const { bucket, token } of staged) this.#updateBucket(bucket, token, answer.logTime);
       if (progress) progress.stagedChunks += staged.length;
     });
   }
@@ -243,11 +252,11 @@ export class Attempt {
     const { revocation } = this.#txn;
     if (revocation !== null) return this.abort().then(() => revocation);
     const { resolver } = this.#deps;
-    const { id, isWrite, progress } = this.#options;
-    const identity = isWrite ? this.#identityForPrepare() : null;
+    const { id, logsIntent, progress } = this.#options;
+    const identity = logsIntent ? this.#identityForPrepare() : null;
     const items = this.#prepareItems(writes, identity ? this.#replies(identity, result) : []);
     const buckets = items.map(({ bucket }) => bucket);
-    const participants = isWrite ? Uint8Array.from(buckets) : null;
+    const participants = logsIntent ? Uint8Array.from(buckets) : null;
     const refusals: Refusal[] = [];
     let hasLostAnswer = false;
     const onLostResponse = (): void => {
@@ -281,21 +290,19 @@ export class Attempt {
       case 'start':
       case 'acquire':
         return this.#acquire(fetch);
-      case 'read':
-        return { results: await this.#read(fetch.items, 'repeat') };
+      case 'reread':
+        return { results: await this.#lockOrRead(fetch.items, 'reread') };
       case 'count-receivers':
         return { receivers: await this.#deps.pubsub.countReceivers(fetch.channels) };
       case 'query': {
-        await this.#read([], 'acquire', [], this.#newRanges([fetch.query]));
+        await this.#lockOrRead([], 'acquire', [], this.#newRanges([fetch.query]));
         if (this.failure !== null) return null;
-        const found = await runQuery(this.#deps.operations, fetch.query, {
-          deadline: () => this.#options.deadline(),
-          onPage: (keys) => {
-            this.#options.onListed(keys);
-            return this.failure === null;
-          },
+        const { deadline, onListed } = this.#options;
+        const listed = await runQuery(this.#deps.operations, fetch.query, deadline, (keys) => {
+          onListed(keys);
+          return this.failure === null;
         });
-        return { found };
+        return { listed };
       }
     }
   }
@@ -306,7 +313,7 @@ export class Attempt {
     const isStart = fetch.kind === 'start';
     const primary = isStart ? [this.#txn.request.work.primaryBucket] : [];
     const ranges = isStart ? this.#newRanges(fetch.queries) : [];
-    const raw = await this.#read(items, 'acquire', primary, ranges);
+    const raw = await this.#lockOrRead(items, 'acquire', primary, ranges);
     const horizon = this.#stagesLocks ? this.#lockedAt + stagingHorizonMs : 0;
     if (this.#stagesLocks && this.failure === null) await this.#stageLocks(items, raw, horizon);
     if (this.failure !== null) return null;
@@ -321,23 +328,17 @@ export class Attempt {
 
   /** Logs chunks without writes, which lock the keys that expire by `horizon` against readers. */
   #stageLocks(items: readonly ReadItem[], results: readonly ReadItemResult[], horizon: number) {
-    const chunks = new Map<number, { bucket: number; keys: KeyId[]; firstKeyExpiry?: EpochMs }>();
+    const chunks = new Map<number, ChunkDraft>();
     for (const [i, { bucket, key }] of items.entries()) {
       const { snapshot } = results[i] as ReadItemResult;
       const expiresAt = snapshot.expiresAt ?? (Infinity as EpochMs);
       if (firstExpiry(snapshot) > horizon || expiresAt <= this.#bucket(bucket).logTime) continue;
-      const chunk = chunks.get(bucket) ?? { bucket, keys: [] };
+      const chunk = chunks.get(bucket) ?? { bucket, keys: [], weight: 0, writes: NO_WRITES };
       chunks.set(bucket, chunk);
-      chunk.keys.push(key);
+      chunk.weight = chunk.keys.push(key);
       if (expiresAt <= (chunk.firstKeyExpiry ?? horizon)) chunk.firstKeyExpiry = expiresAt;
     }
-    return this.stage(
-      Array.from(chunks.values(), (each) => ({
-        ...each,
-        weight: each.keys.length,
-        writes: NO_WRITES,
-      })),
-    );
+    return this.stage([...chunks.values()]);
   }
 
   /** Returns the ranges that the queries need and that the attempt has not locked yet. */
@@ -360,7 +361,7 @@ export class Attempt {
    * @param buckets - Get a grant even if they have none of the keys.
    * @returns A result for each key, unless the attempt has failed.
    */
-  async #read(
+  async #lockOrRead(
     keys: readonly ReadItem[],
     access: Access,
     buckets: readonly number[] = [],
@@ -416,28 +417,14 @@ export class Attempt {
       access === 'acquire' && (this.#isLong || (isContended && this.#startedAt === null));
     const growsData = access === 'acquire' && request.work.growsData;
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
-    return {
-      kind: 'lock',
-      id,
-      leaseMs,
-      mode,
-      waits,
-      isLong,
-      waitingSince,
-      maxWaitMs,
-      growsData,
-      ranges,
-      items,
-    };
+    const waiting = { waits, waitingSince, maxWaitMs };
+    return { kind: 'lock', id, leaseMs, mode, isLong, growsData, ranges, items, ...waiting };
   }
 
-  #onLocked(
-    { logTime, grant }: OperationResults['lock'],
-    items: readonly LockItem[],
-    access: Access,
-  ) {
+  #onLocked(answer: OperationResults['lock'], items: readonly LockItem[], access: Access) {
+    const { logTime, grant } = answer;
     if (grant === null) this.fail(CONFLICT);
-    else for (const { bucket } of items) this.#onAnswer(bucket, grant.token, logTime);
+    else for (const { bucket } of items) this.#updateBucket(bucket, grant.token, logTime);
     if (grant !== null && access === 'acquire') {
       this.#revision = Math.max(this.#revision, grant.revision + 1) as Revision;
       this.#lockedAt = Math.max(this.#lockedAt, logTime);
@@ -447,15 +434,15 @@ export class Attempt {
 
   #onRead(answer: OperationResults['read-keys'], items: readonly ReadItem[]) {
     if (answer === null) this.fail(CONFLICT);
-    else for (const { bucket } of items) this.#onAnswer(bucket, '', answer.logTime);
+    else for (const { bucket } of items) this.#updateBucket(bucket, '', answer.logTime);
     return answer?.results ?? [];
   }
 
-  #onAnswer(bucket: number, token: string, logTime: EpochMs): void {
+  #updateBucket(bucket: number, token: string, logTime: EpochMs): void {
     if (this.#startedAt === null && logTime > this.#now) this.#now = logTime;
     const state = this.#buckets.get(bucket);
     if (state === undefined) {
-      const first = { token, logTime, keyCount: 0, firstExpiry: Infinity, validUntil: Infinity };
+      const first = { token, logTime, keyCount: 0, pendingExpiry: Infinity, validUntil: Infinity };
       this.#buckets.set(bucket, first);
     } else if (state.token !== token) {
       // The grant has been issued again, so the bucket's earlier locks were lost.
@@ -481,20 +468,21 @@ export class Attempt {
     state.keyCount++;
     if (expiresAt <= Math.min(now, state.logTime)) return result;
     // Readers may have seen an expiry that is still ahead of the handler's time. The next attempt locks
-    // the key before it fixes its time. A long command avoids starting over by hiding a whole key.
+    // the key before it fixes its time. A long command avoids starting over by treating the key as
+    // already expired, which is not possible for a single element.
     if (this.#isLong && expiresAt <= state.logTime)
       return { ...result, snapshot: { ...snapshot, expiresAt: now } };
     const expiry = firstExpiry(snapshot);
     if (expiry <= state.logTime && now < state.logTime) this.fail(CONFLICT);
-    state.firstExpiry = Math.min(state.firstExpiry, expiry);
+    state.pendingExpiry = Math.min(state.pendingExpiry, expiry);
     if (expiresAt > now && expiry > horizon)
       state.validUntil = Math.min(state.validUntil, Math.max(expiry, now + 1));
     return result;
   }
 
   /** Whether the handler would see an expiry that the bucket's shard has not reached yet. */
-  #isBehind({ logTime, firstExpiry }: BucketState): boolean {
-    return logTime < this.#now && firstExpiry <= this.#now;
+  #hasUnloggedExpiry({ logTime, pendingExpiry }: BucketState): boolean {
+    return logTime < this.#now && pendingExpiry <= this.#now;
   }
 
   /** A later request could otherwise see a key alive that this one has seen expired. */
@@ -503,7 +491,8 @@ export class Attempt {
     const deadline = this.#options.deadline();
     for (let polls = 0; this.failure === null; polls++) {
       const behind: number[] = [];
-      for (const [bucket, state] of this.#buckets) if (this.#isBehind(state)) behind.push(bucket);
+      for (const [bucket, state] of this.#buckets)
+        if (this.#hasUnloggedExpiry(state)) behind.push(bucket);
       if (behind.length === 0) return;
       if (this.lockMode === null || clock.monotonic() >= deadline) this.fail(CONFLICT);
       else if (polls > 0) await sleep(clock, LOG_TIME_BACKOFF.delayMs(polls - 1));
@@ -531,25 +520,15 @@ export class Attempt {
   }
 
   #prepareItems(writes: Execution['writes'], replies: readonly IntentReply[]): PrepareItem[] {
-    const isLongRead = this.#isLong && !this.#options.isWrite;
-    const items = new Map<
-      number,
-      PrepareItem & { weight: number; writes: IntentWrite[]; replies: IntentReply[] }
-    >();
-    for (const [bucket, state] of this.#buckets) {
-      let { validUntil } = state;
-      // A long read takes effect with its last lock. 0 makes the shard refuse it as `key-expired`.
-      if (isLongRead) validUntil = validUntil <= this.#lockedAt ? 0 : Infinity;
+    const isLongRead = this.#isLong && !this.#options.logsIntent;
+    const items = new Map<number, PrepareDraft>();
+    for (const [bucket, { token, keyCount, validUntil }] of this.#buckets) {
       // A long command's keys are in its chunks instead.
-      const weight = this.#isLong ? 0 : state.keyCount;
-      items.set(bucket, {
-        bucket,
-        token: state.token,
-        weight,
-        validUntil,
-        writes: [],
-        replies: [],
-      });
+      const weight = this.#isLong ? 0 : keyCount;
+      const item = { bucket, token, weight, validUntil, writes: [], replies: [] };
+      // A long read takes effect with its last lock. 0 makes the shard refuse it as `key-expired`.
+      if (isLongRead) item.validUntil = validUntil <= this.#lockedAt ? 0 : Infinity;
+      items.set(bucket, item);
     }
     const itemOf = (bucket: number) => must(items.get(bucket), 'a locked bucket');
     for (const [i, mutations] of writes.entries()) {

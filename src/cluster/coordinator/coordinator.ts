@@ -17,12 +17,10 @@ import { WorkerRunner } from '../long/worker-runner.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import type { AttemptDeps } from './attempt.js';
-import { attemptOnEventLoop } from './event-loop-runner.js';
-import { type Group, TransactionQueue, type Turn } from './group-commit.js';
+import { EventLoopRunner } from './event-loop-runner.js';
+import { TransactionQueue, type Turn } from './group-commit.js';
 import { toBucketKey } from './remote-source.js';
-import { type Identity, type Outcome, Transaction } from './transaction.js';
-
-const NO_ID: Identity = { kind: 'not-applied', clientId: null };
+import { type Identity, NO_ID, type Outcome, Transaction } from './transaction.js';
 
 function inheritedIdentity({ mayBeApplied, requestId, end }: Handover): Identity {
   if (!mayBeApplied) return { kind: 'not-applied', clientId: requestId };
@@ -41,7 +39,7 @@ export class Coordinator {
   constructor(deps: AttemptDeps, longCommands: LongCommands) {
     this.#deps = deps;
     this.#longCommands = longCommands;
-    this.#queue = new TransactionQueue(deps.routing, (group) => this.#runGroup(group));
+    this.#queue = new TransactionQueue(deps.routing, (group) => this.#run(group, false));
   }
 
   /**
@@ -54,7 +52,8 @@ export class Coordinator {
     const { work } = routed;
     const identity = work.isWrite ? inheritedIdentity(handover) : NO_ID;
     const request = { ...routed, deadline: handover.deadline };
-    const txn = new Transaction(routing, request, identity, this.#newSeed());
+    const seed = requestSeed(routing.clusterNow(), this.#sequence++);
+    const txn = new Transaction(routing, request, identity, seed);
     txn.waitingSince = handover.waitingSince;
     if (handover.reason === 'over-budget') txn.next({ kind: 'over-budget' });
     else {
@@ -68,18 +67,13 @@ export class Coordinator {
     return response;
   }
 
-  #runGroup({ request, memberIds, footprint, prepareBy }: Group): Promise<Result | RkvError> {
-    const txn = new Transaction(this.#deps.routing, request, NO_ID, this.#newSeed(), memberIds);
-    txn.footprint = footprint;
-    txn.prepareBy = prepareBy;
-    return this.#run(txn, false);
-  }
-
   /** The retry loop. `hasClientId` says whether a retry can also come from outside this node. */
   async #run(txn: Transaction, hasClientId: boolean): Promise<Result | RkvError> {
     let turn: Turn | null = null;
     let worker: WorkerRunner | null = null;
     for (;;) {
+      this.#attemptIdPrefix ??= this.#deps.routing.newSession();
+      const id = this.#attemptIdPrefix + (this.#sequence++).toString(36);
       let outcome: Outcome | null = null;
       // A group that the queue has formed runs in the turn of its first member.
       if (txn.mode.kind === 'locking' && txn.memberIds === null && turn === null) {
@@ -88,9 +82,9 @@ export class Coordinator {
         else outcome = waited;
       } else if (txn.mode.kind === 'worker') {
         worker ??= new WorkerRunner(this.#deps, this.#longCommands, txn, hasClientId);
-        outcome = await worker.attempt(this.#newAttemptId()).catch(toFailure);
+        outcome = await worker.attempt(id).catch(toFailure);
       }
-      outcome ??= await attemptOnEventLoop(this.#deps, txn, this.#newAttemptId()).catch(toFailure);
+      outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
       const transition = txn.next(outcome);
       // A long wait or run must not hold up the requests that are queued for the other keys.
@@ -104,14 +98,5 @@ export class Coordinator {
       }
       if (transition.delayMs > 0) await sleep(this.#deps.routing.clock, transition.delayMs);
     }
-  }
-
-  #newSeed(): number {
-    return requestSeed(this.#deps.routing.clusterNow(), this.#sequence++);
-  }
-
-  #newAttemptId(): string {
-    this.#attemptIdPrefix ??= this.#deps.routing.newSession();
-    return this.#attemptIdPrefix + (this.#sequence++).toString(36);
   }
 }

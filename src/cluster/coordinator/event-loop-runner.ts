@@ -5,10 +5,9 @@ import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { replyBytes, toRecorded } from '../../common/reply.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import { INLINE_VALUE_BYTES } from '../../kv/evaluation/remote-reads.js';
-import { commandsOf, isBlindWrite, type Request } from '../../kv/request.js';
+import { commandsOf, isBlindWrite } from '../../kv/request.js';
 import type { Execution } from '../../kv/txn/execute.js';
 import { mutationBytes } from '../../kv/txn/source.js';
-import type { Routing } from '../router/types.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import {
   EVENT_LOOP_LIMITS,
@@ -16,117 +15,103 @@ import {
   LONG_LEASE_MS,
   MAX_WHOLE_GROUP_RUNS,
 } from './limits.js';
-import { type Fetched, RemoteSource, type SourceSettings } from './remote-source.js';
+import { type Fetched, RemoteSource } from './remote-source.js';
 import { type Outcome, type Transaction, timedOut } from './transaction.js';
 
-const OVER_BUDGET: Outcome = { kind: 'over-budget' };
-
-export const sourceSettings = (routing: Routing): SourceSettings => ({
-  wallOffsetMs: routing.wallOffsetMs(),
-  keyspaceEvents: routing.keyspaceEvents(),
-  pageBytes: routing.pageBytes,
-});
-
 /** Makes one attempt, in any mode but `worker`. */
-export async function attemptOnEventLoop(
-  deps: AttemptDeps,
-  txn: Transaction,
-  id: string,
-): Promise<Outcome> {
-  const { clock } = deps.routing;
-  const now = clock.monotonic();
-  if (now >= txn.prepareBy) return { kind: 'failed', error: timedOut() };
-  const takesLocks = txn.mode.kind === 'locking' || txn.mode.kind === 'rejecting';
-  const leaseEnd = takesLocks ? now + txn.leaseMs : Infinity;
-  const deadline = (takesLocks ? Math.min(leaseEnd, txn.prepareBy) : txn.deadline) as MonoMs;
-  const outcome = await new EventLoopRunner(deps, txn, id, deadline).run();
-  const isTransient =
-    outcome.kind === 'failed' ? outcome.error.retryable : outcome.kind === 'conflict';
-  const endedAt = isTransient ? clock.monotonic() : now;
-  return endedAt >= leaseEnd && endedAt < txn.prepareBy ? { kind: 'lease-expired' } : outcome;
-}
-
 export class EventLoopRunner {
   readonly #deps: AttemptDeps;
   readonly #txn: Transaction;
-  readonly #deadline: MonoMs;
   readonly #attempt: Attempt;
   readonly #source: RemoteSource;
+  /** For everything before the prepare. */
+  readonly #deadline: MonoMs;
   #fetchedBytes = 0;
   #listedKeys = 0;
 
-  /** @param deadline - For everything before the prepare. */
-  constructor(deps: AttemptDeps, txn: Transaction, id: string, deadline: MonoMs) {
+  constructor(deps: AttemptDeps, txn: Transaction, id: string) {
     this.#deps = deps;
     this.#txn = txn;
-    this.#deadline = deadline;
     this.#attempt = new Attempt(deps, txn, {
       id,
-      isWrite: txn.request.work.isWrite,
+      logsIntent: txn.request.work.isWrite,
       stagingHorizonMs: LONG_LEASE_MS,
-      deadline: () => deadline,
+      deadline: () => this.#deadline,
       onListed: (keys) => {
         this.#listedKeys += keys.length;
         for (const { length } of keys) this.#fetchedBytes += length;
         this.#checkLimits();
       },
     });
-    this.#source = new RemoteSource(sourceSettings(deps.routing), {
+    this.#source = new RemoteSource(this.#attempt.settings, {
       pages: new Map(),
       inlineValueBytes: INLINE_VALUE_BYTES,
       firstReadAheadBytes: 1024,
-      minMissedKeys: 64,
+      baseMissedKeyLimit: 64,
       fetchLocally: (item, access) => this.#count(this.#attempt.fetchLocally(item, access)),
       findLocalPage: (tree, ref) => this.#attempt.findLocalPage(tree, ref),
     });
+    const now = deps.routing.clock.monotonic();
+    const leaseEnd = Math.min(now + txn.leaseMs, txn.prepareBy) as MonoMs;
+    this.#deadline = this.#attempt.lockMode === null ? txn.deadline : leaseEnd;
+    if (now >= txn.prepareBy) this.#attempt.fail({ kind: 'failed', error: timedOut() });
   }
 
   async run(): Promise<Outcome> {
-    const txn = this.#txn;
-    const attempt = this.#attempt;
-    const execution = await this.execute();
-    if (execution !== null) {
-      if (attempt.lockMode !== null)
-        return attempt.prepare(execution, execution.writes.length > 0, txn.deadline);
-      if (txn.needsSnapshot) await attempt.validate(this.#source);
-      return attempt.failure ?? { kind: 'committed', result: execution.result };
-    }
-    void attempt.abort();
-    return must(attempt.failure, 'the failure of the attempt');
+    const outcome = await this.#commit(await this.execute());
+    if (outcome.kind === 'committed') return outcome;
+    this.#txn.footprint = this.#source.footprint();
+    const now = this.#deps.routing.clock.monotonic();
+    const hasLeaseExpired = now >= this.#deadline && now < this.#txn.prepareBy;
+    const mayRetry =
+      outcome.kind === 'failed' ? outcome.error.retryable : outcome.kind === 'conflict';
+    return hasLeaseExpired && mayRetry ? { kind: 'lease-expired' } : outcome;
   }
 
   /** Runs the handler until it has all its data. Returns null if the attempt has failed. */
   async execute(): Promise<Execution | null> {
     const { routing, scheduler, runCommand } = this.#deps;
-    const [txn, attempt, source] = [this.#txn, this.#attempt, this.#source];
-    const { work } = txn.request;
-    const { mode, footprint } = txn;
+    const attempt = this.#attempt;
+    const source = this.#source;
+    const { mode, footprint, request, seed } = this.#txn;
     if (mode.kind === 'rejecting') {
       const started = await attempt.fetch({ kind: 'start', items: [], queries: [] });
       return started && { kind: 'ran', result: mode.result, writes: [] };
     }
-    const plan = () => source.firstFetches(footprint, readsValues(work) ? INLINE_VALUE_BYTES : 0);
+    const valueBytes = [...commandsOf(request.work)].every(isBlindWrite) ? 0 : INLINE_VALUE_BYTES;
+    const plan = () => source.firstFetches(footprint, valueBytes);
     let fetches = footprint.keys.length > ITEMS_PER_STEP ? await scheduler.runTimed(plan) : plan();
-    txn.footprint = source.footprint;
     for (let runs = 0; runs < EVENT_LOOP_LIMITS.runs; runs++) {
       this.#checkLimits();
       for (const fetch of fetches) {
         const fetched = this.#count(await attempt.fetch(fetch));
         if (fetched === null) return null;
-        if (!source.add(fetch, fetched)) return attempt.fail({ kind: 'conflict' });
+        const add = () => source.add(fetch, fetched);
+        const isUnchanged =
+          source.keyCount > ITEMS_PER_STEP ? await scheduler.runTimed(add) : add();
+        if (!isUnchanged) return attempt.fail({ kind: 'conflict' });
       }
       const run = await runCommand(() =>
         routing.clock.monotonic() < this.#deadline
-          ? source.run(work, txn.seed, routing.budget, runs >= MAX_WHOLE_GROUP_RUNS)
+          ? source.run(request.work, seed, routing.budget, runs >= MAX_WHOLE_GROUP_RUNS)
           : attempt.fail({ kind: 'conflict' }),
       );
       if (run === null || attempt.failure !== null) return null;
       if (run.kind === 'ran' && this.#fitsInLogEntry(run)) return run;
-      // Even if the run was speculative: the real data is unlikely to make it shorter.
+      // A speculative run counts as over budget too: the real data is unlikely to make it shorter.
       if (run.kind !== 'incomplete') break;
       fetches = source.nextFetches();
     }
-    return attempt.fail(OVER_BUDGET);
+    return attempt.fail({ kind: 'over-budget' });
+  }
+
+  async #commit(execution: Execution | null): Promise<Outcome> {
+    const attempt = this.#attempt;
+    if (execution === null) void attempt.abort();
+    else if (attempt.lockMode !== null)
+      return attempt.prepare(execution, execution.writes.length > 0, this.#txn.deadline);
+    else if (this.#txn.needsSnapshot) await attempt.validate(this.#source);
+    return attempt.failure ?? { kind: 'committed', result: must(execution, 'a result').result };
   }
 
   /** Counts an answer against the limits. Returns it, or null if the attempt has failed. */
@@ -140,14 +125,13 @@ export class EventLoopRunner {
   }
 
   #checkLimits(): void {
-    const { footprint, lockedBytes } = this.#source;
     const isOverBudget =
-      footprint.keys.length > EVENT_LOOP_LIMITS.keys ||
-      footprint.queries.length > EVENT_LOOP_LIMITS.queries ||
-      lockedBytes > EVENT_LOOP_LIMITS.lockedBytes ||
+      this.#source.keyCount > EVENT_LOOP_LIMITS.keys ||
+      this.#source.queries.length > EVENT_LOOP_LIMITS.queries ||
+      this.#source.lockedBytes > EVENT_LOOP_LIMITS.lockedBytes ||
       this.#fetchedBytes > EVENT_LOOP_LIMITS.fetchedBytes ||
       this.#listedKeys > EVENT_LOOP_LIMITS.listedKeys;
-    if (isOverBudget) this.#attempt.fail(OVER_BUDGET);
+    if (isOverBudget) this.#attempt.fail({ kind: 'over-budget' });
   }
 
   /** Whether the intent and its resolve would fit even if one shard had all the keys. */
@@ -156,13 +140,7 @@ export class EventLoopRunner {
     if (!request.work.isWrite) return true;
     // A member with its own ID stores its reply a second time.
     let bytes = (memberIds?.length ? 2 : 1) * replyBytes(toRecorded(result));
-    for (const mutations of writes)
-      for (const mutation of mutations) bytes += mutationBytes(mutation);
+    for (const own of writes) for (const mutation of own) bytes += mutationBytes(mutation);
     return INTENT_OVERHEAD_BYTES + this.#source.lockedBytes + bytes <= MAX_BATCH_BYTES;
   }
-}
-
-function readsValues(request: Request): boolean {
-  for (const command of commandsOf(request)) if (!isBlindWrite(command)) return true;
-  return false;
 }

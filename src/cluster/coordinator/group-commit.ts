@@ -7,21 +7,20 @@
  */
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { MonoMs } from '../../common/ids.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
-import { isSameRequest } from '../../common/request.js';
+import { isSameRequest, type RequestId } from '../../common/request.js';
 import type { KeyId } from '../../kv/locks/intent.js';
 import { type GroupMember, groupRequest, namedKeys, type Request } from '../../kv/request.js';
 import type { Routing } from '../router/types.js';
 import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
-import type { BucketKey, Footprint } from './remote-source.js';
-import type {
-  MemberId,
-  NotApplied,
-  Outcome,
+import {
+  type Environment,
+  type MemberId,
+  NO_ID,
+  type NotApplied,
+  type Outcome,
   Transaction,
-  TransactionRequest,
 } from './transaction.js';
 
 /** From this many running transactions on, requests that arrive together also share a commit. */
@@ -30,35 +29,30 @@ const MIN_RUNNING_TO_COMBINE = 2;
 /** A transaction's place at the head of the queues of its keys. */
 export interface Turn {
   readonly kind: 'turn';
-  /** Call exactly once. */
+  /** Idempotent. */
   end(): void;
 }
 
-/** Queued requests, combined into one. */
-export interface Group {
-  readonly request: TransactionRequest;
-  readonly memberIds: readonly MemberId[];
-  readonly footprint: Footprint;
-  readonly prepareBy: MonoMs;
-}
-
-type RunGroup = (group: Group) => Promise<Result | RkvError>;
+type RunGroup = (group: Transaction) => Promise<Result | RkvError>;
 
 /** A group commits under its own ID, and would miss the stored reply of a request in doubt. */
 type Groupable = Transaction & { readonly identity: NotApplied };
 
 /**
  * A member has not run if the group committed only a prefix that ends before it (`not-reached`), or
- * if the group wrote nothing and the member must run alone (`dissolved`).
+ * if the group wrote nothing (`run-alone`).
  */
-type MemberOutcome = Outcome | 'not-reached' | 'dissolved';
+type MemberOutcome = Outcome | 'not-reached' | 'run-alone';
+
+/** A retry also brings the undeclared keys that it has found. */
+const itemCount = ({ request, footprint }: Transaction): number =>
+  Math.max(request.work.argumentCount, footprint.keys.length);
 
 function isGroupable(txn: Transaction): txn is Groupable {
   const { identity } = txn;
   if (identity.kind === 'in-doubt') return false;
   const { work } = txn.request;
-  if (2 * work.bytes > GROUP_LIMITS.bytes || 2 * work.argumentCount > GROUP_LIMITS.argumentCount)
-    return false;
+  if (2 * work.bytes > GROUP_LIMITS.bytes || 2 * itemCount(txn) > GROUP_LIMITS.items) return false;
   // A client's ID needs a single result to store, and a key that makes its bucket a participant.
   return !identity.clientId || (work.kind !== 'group' && !namedKeys(work).next().done);
 }
@@ -67,75 +61,45 @@ function isGroupable(txn: Transaction): txn is Groupable {
 const membersOf = (request: Request): readonly GroupMember[] =>
   request.kind === 'group' ? request.members : [request];
 
-/** Collects the members of a group while its first member waits for its turn. */
-class GroupBuilder {
+/** A group that requests can join, while its first member waits for its turn. */
+class OpenGroup {
   /** The queue keys under which other requests can find it. */
   readonly keys = new NameSet();
-  readonly #first: Groupable;
-  readonly #firstOutcome: Promise<MemberOutcome>;
-  readonly #members: { txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
+  readonly members: { readonly txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
   #bytes = 0;
-  #argumentCount = 0;
+  #items = 0;
 
-  constructor(first: Groupable) {
-    this.#first = first;
-    this.#firstOutcome = this.add(first);
-  }
-
-  /** The group has its first member's deadline, and its reply counts against that user's quota. */
-  accepts({ request, deadline, identity: { clientId } }: Groupable): boolean {
+  /** The group has its first member's deadline, permissions and quotas. */
+  accepts(joiner: Groupable): boolean {
+    const { request, deadline, identity } = joiner;
+    const first = this.members[0]?.txn;
     return (
-      request.user === this.#first.request.user &&
-      request.authority === this.#first.request.authority &&
-      deadline >= this.#first.deadline &&
+      request.user === first?.request.user &&
+      request.authority === first?.request.authority &&
+      deadline >= (first?.deadline ?? 0) &&
       this.#bytes + request.work.bytes <= GROUP_LIMITS.bytes &&
-      this.#argumentCount + request.work.argumentCount <= GROUP_LIMITS.argumentCount &&
+      this.#items + itemCount(joiner) <= GROUP_LIMITS.items &&
       // A client's retry can arrive while its first try is still queued.
-      !(clientId && this.#members.some(({ txn }) => isSameRequest(clientId, txn.identity.clientId)))
+      !(identity.clientId && this.#includes(identity.clientId))
     );
   }
 
   add(txn: Groupable): Promise<MemberOutcome> {
     this.#bytes += txn.request.work.bytes;
-    this.#argumentCount += txn.request.work.argumentCount;
-    return new Promise((resolve) => this.#members.push({ txn, resolve }));
+    this.#items += itemCount(txn);
+    return new Promise((resolve) => this.members.push({ txn, resolve }));
   }
 
-  /** Runs the group if any request has joined it. Returns the first member's outcome. */
-  async run(runGroup: RunGroup): Promise<MemberOutcome> {
-    if (this.#members.length === 1) return 'dissolved';
-    const response = await runGroup(this.#build());
-    let offset = 0;
-    for (const { txn, resolve } of this.#members) {
-      resolve(memberOutcome(response, txn.request.work, offset));
-      offset += membersOf(txn.request.work).length;
-    }
-    return this.#firstOutcome;
-  }
-
-  #build(): Group {
-    const members: GroupMember[] = [];
-    const memberIds: MemberId[] = [];
-    const keys: BucketKey[] = [];
-    for (const { txn } of this.#members) {
-      const { work } = txn.request;
-      const requestId = txn.identity.clientId;
-      if (requestId)
-        memberIds.push({ index: members.length, requestId, bucket: work.primaryBucket });
-      members.push(...membersOf(work));
-      for (const key of txn.footprint.keys) keys.push(key);
-    }
-    const { deadline, prepareBy } = this.#first;
-    const request = { ...this.#first.request, work: groupRequest(members), deadline };
-    return { request, memberIds, footprint: { keys, queries: [] }, prepareBy };
+  #includes(id: RequestId): boolean {
+    return this.members.some(({ txn }) => isSameRequest(id, txn.identity.clientId));
   }
 }
 
 /** Extracts the outcome of the request whose results start at `offset` in the group's response. */
 function memberOutcome(response: Result | RkvError, work: Request, offset: number): MemberOutcome {
   if (response instanceof RkvError)
-    return response.kind === 'refused' ? 'dissolved' : { kind: 'failed', error: response };
-  if (!isGroupResult(response)) return 'dissolved';
+    return response.kind === 'refused' ? 'run-alone' : { kind: 'failed', error: response };
+  if (!isGroupResult(response)) return 'run-alone';
   const memberResults = response.memberResults.slice(offset, offset + membersOf(work).length);
   if (memberResults[0] === undefined) return 'not-reached';
   const result = work.kind === 'group' ? { memberResults } : fromRecorded(memberResults[0]);
@@ -143,25 +107,27 @@ function memberOutcome(response: Result | RkvError, work: Request, offset: numbe
 }
 
 export class TransactionQueue {
-  readonly #routing: Pick<Routing, 'clock' | 'route'>;
+  readonly #routing: Environment & Pick<Routing, 'route'>;
   readonly #runGroup: RunGroup;
   /** By key. Resolves when the last transaction that is queued for the key ends its turn. */
   readonly #tails = new NameMap<Promise<void>>();
   /** The groups that can still be joined, by key and by `#shardSetKey`. */
-  readonly #builders = new NameMap<GroupBuilder>();
-  #running = 0;
+  readonly #openGroups = new NameMap<OpenGroup>();
+  readonly #running = new Set<Turn>();
 
   /** @param runGroup - Must not reject. */
-  constructor(routing: Pick<Routing, 'clock' | 'route'>, runGroup: RunGroup) {
+  constructor(routing: Environment & Pick<Routing, 'route'>, runGroup: RunGroup) {
     this.#routing = routing;
     this.#runGroup = runGroup;
   }
 
   /** Returns the transaction's turn, at its deadline at the latest, or its outcome in a group. */
   async wait(txn: Transaction): Promise<Turn | Outcome> {
-    const keys = txn.footprint.keys.slice(0, MAX_QUEUED_KEYS).map(({ id }) => id);
-    const isLoaded = this.#running >= MIN_RUNNING_TO_COMBINE;
-    const joinKeys = isLoaded ? [...keys, this.#shardSetKey(txn)] : keys;
+    // Readers share their locks, so queueing only pays off if it lets them join a group.
+    const maxKeys = txn.request.work.isWrite || isGroupable(txn) ? MAX_QUEUED_KEYS : 0;
+    const keys = txn.footprint.keys.slice(0, maxKeys).map(({ id }) => id);
+    const isUnderLoad = this.#running.size >= MIN_RUNNING_TO_COMBINE;
+    const joinKeys = isUnderLoad ? [...keys, this.#shardSetKey(txn)] : keys;
     for (let joined = this.#join(txn, joinKeys); joined !== null; ) {
       const outcome = await joined;
       if (typeof outcome === 'object') return outcome;
@@ -169,15 +135,55 @@ export class TransactionQueue {
     }
 
     const { ahead, turn } = this.#enqueue(keys);
-    let builder: GroupBuilder | null = null;
-    if (ahead.size > 0) builder = await this.#collect(txn, keys, Promise.all(ahead));
-    else if (isLoaded)
-      builder = await this.#collect(txn, joinKeys, yieldToEventLoop(this.#routing.clock));
-    this.#running++;
-    const outcome = builder === null ? 'dissolved' : await builder.run(this.#runGroup);
+    if (ahead.size === 0 && !isUnderLoad) return this.#start(turn);
+    const { clock } = this.#routing;
+    const group = new OpenGroup();
+    const own = isGroupable(txn) ? this.#add(group, txn, ahead.size > 0 ? keys : joinKeys) : null;
+    await new Promise<unknown>((resolve) => {
+      const timer = clock.after(txn.deadline - clock.monotonic(), () => resolve(null));
+      const ready = ahead.size > 0 ? Promise.all(ahead) : yieldToEventLoop(clock);
+      void ready.then(resolve).then(() => timer.cancel());
+    });
+    for (const key of group.keys)
+      if (this.#openGroups.get(key) === group) this.#openGroups.delete(key);
+    this.#start(turn);
+    if (own === null || group.members.length === 1) return turn;
+    await this.#commit(group, txn, turn);
+    const outcome = await own;
     if (typeof outcome !== 'object') return turn;
     turn.end();
     return outcome;
+  }
+
+  #start(turn: Turn): Turn {
+    this.#running.add(turn);
+    return turn;
+  }
+
+  /** Runs the members as one transaction, and gives each its outcome. */
+  async #commit({ members }: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
+    const requests: GroupMember[] = [];
+    const memberIds: MemberId[] = [];
+    const offsets = members.map(({ txn: { request, identity } }) => {
+      const index = requests.length;
+      const bucket = request.work.primaryBucket;
+      if (identity.clientId) memberIds.push({ index, requestId: identity.clientId, bucket });
+      requests.push(...membersOf(request.work));
+      return index;
+    });
+    // Only a group in doubt waits for a long command. It must not hold up the queue meanwhile.
+    const onLong = (): void => {
+      turn.end();
+      for (const { txn } of members) txn.request.onLong?.();
+    };
+    const work = groupRequest(requests);
+    const request = { ...first.request, work, deadline: first.deadline, onLong };
+    const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
+    group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
+    group.prepareBy = first.prepareBy;
+    const response = await this.#runGroup(group);
+    for (const [i, { txn, resolve }] of members.entries())
+      resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
   }
 
   /**
@@ -192,10 +198,16 @@ export class TransactionQueue {
 
   /** Returns null if no group can take the transaction. */
   #join(txn: Transaction, keys: readonly KeyId[]): Promise<MemberOutcome> | null {
-    const builder = keys.map((key) => this.#builders.get(key)).find((each) => each !== undefined);
-    if (builder === undefined || !isGroupable(txn) || !builder.accepts(txn)) return null;
-    this.#register(builder, keys);
-    return builder.add(txn);
+    const group = keys.map((key) => this.#openGroups.get(key)).find((each) => each !== undefined);
+    return group && isGroupable(txn) && group.accepts(txn) ? this.#add(group, txn, keys) : null;
+  }
+
+  #add(group: OpenGroup, txn: Groupable, keys: readonly KeyId[]): Promise<MemberOutcome> {
+    for (const key of keys) {
+      group.keys.add(key);
+      this.#openGroups.set(key, group);
+    }
+    return group.add(txn);
   }
 
   #enqueue(keys: readonly KeyId[]): { ahead: Set<Promise<void>>; turn: Turn } {
@@ -211,31 +223,11 @@ export class TransactionQueue {
       this.#tails.set(key, ended);
     }
     const end = (): void => {
-      this.#running--;
+      this.#running.delete(turn);
       for (const key of keys) if (this.#tails.get(key) === ended) this.#tails.delete(key);
       onEnded();
     };
-    return { ahead, turn: { kind: 'turn', end } };
-  }
-
-  /** Waits for `ready` or the deadline. Other requests can join the transaction meanwhile. */
-  async #collect(txn: Transaction, keys: readonly KeyId[], ready: Promise<unknown>) {
-    const { clock } = this.#routing;
-    const builder = isGroupable(txn) ? new GroupBuilder(txn) : null;
-    if (builder !== null) this.#register(builder, keys);
-    await new Promise<unknown>((resolve) => {
-      const timer = clock.after(txn.deadline - clock.monotonic(), () => resolve(null));
-      void ready.then(resolve).then(() => timer.cancel());
-    });
-    for (const key of builder?.keys ?? [])
-      if (this.#builders.get(key) === builder) this.#builders.delete(key);
-    return builder;
-  }
-
-  #register(builder: GroupBuilder, keys: readonly KeyId[]): void {
-    for (const key of keys) {
-      builder.keys.add(key);
-      this.#builders.set(key, builder);
-    }
+    const turn: Turn = { kind: 'turn', end };
+    return { ahead, turn };
   }
 }

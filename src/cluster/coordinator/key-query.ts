@@ -8,9 +8,10 @@ import { BUCKETS } from '../../common/shard/slot.js';
 import { MAX_PATTERN_BYTES } from '../../common/users.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
 import { type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
+import type { OperationResults } from '../../kv/operation.js';
 import { decodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
 import type { KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/txn/source.js';
-import type { OperationClient } from '../router/operation-client.js';
+import type { OperationClient, RangeOperation } from '../router/operation-client.js';
 
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
@@ -22,8 +23,8 @@ const MAX_BOUND_BYTES = MAX_PATTERN_BYTES;
 
 /** Covers the keys whose creation or deletion could change the result. */
 export function lockedRange({ database, from, to }: KeyQuery): KeyIdRange {
-  const isLong = to !== null && to.length > MAX_BOUND_BYTES;
-  const end = isLong ? prefixRange(to.slice(0, MAX_BOUND_BYTES)).to : to;
+  const isTooLong = to !== null && to.length > MAX_BOUND_BYTES;
+  const end = isTooLong ? prefixRange(to.slice(0, MAX_BOUND_BYTES)).to : to;
   return [
     toKeyId({ database, key: from.slice(0, MAX_BOUND_BYTES) }),
     toKeyId(end === null ? { database: database + 1, key: '' } : { database, key: end }),
@@ -32,57 +33,55 @@ export function lockedRange({ database, from, to }: KeyQuery): KeyIdRange {
 
 export const rangeId = ([from, to]: KeyIdRange): string => `${from}\u0100${to}`;
 
-export interface QueryOptions {
-  /** The deadline of the next request to the shards. */
-  deadline(): MonoMs;
-  /** Called for each page of the result. Returns false to abandon the query. */
-  onPage(keys: readonly ByteKey[]): boolean;
-}
+type Broadcast = <Op extends RangeOperation>(work: Op) => Promise<OperationResults[Op['kind']][]>;
+type Pages = AsyncGenerator<{ readonly names: readonly Uint8Array[]; readonly hasMore: boolean }>;
 
-/** @throws {RkvError} If a shard is unavailable. */
+/**
+ * @param deadline - Returns the deadline of the next operation.
+ * @param onPage - Receives each page of the result. Returns false to abandon the query.
+ * @throws {RkvError} If a shard is unavailable.
+ */
 export async function runQuery(
   operations: OperationClient,
   query: KeyQuery,
-  options: QueryOptions,
+  deadline: () => MonoMs,
+  onPage: (keys: readonly ByteKey[]) => boolean,
 ): Promise<KeyQueryResult> {
-  if (query.walk !== undefined) return walkKeys(operations, query, query.walk, options);
-  if (!query.isCount) return listKeys(operations, query, options);
-  const operation = { kind: 'count-keys', database: query.database, buckets: ALL_BUCKETS } as const;
-  const counts = await operations.broadcast(operation, options.deadline());
-  return { keys: [], count: counts.reduce((sum, count) => sum + count, 0) };
+  const send: Broadcast = (work) => operations.broadcast(work, deadline());
+  const { database, walk, isCount } = query;
+  if (isCount) {
+    const counts = await send({ kind: 'count-keys', database, buckets: ALL_BUCKETS });
+    return { keys: [], count: counts.reduce((sum, count) => sum + count, 0) };
+  }
+  const result = { keys: [] as ByteKey[], hasMore: false };
+  for await (const page of walk ? walkKeys(send, query, walk) : listKeys(send, query)) {
+    const keys = page.names.map((name) => toByteKey(name));
+    if (!onPage(keys)) break;
+    result.keys.push(...keys);
+    result.hasMore = page.hasMore;
+  }
+  return result;
 }
 
 /** Visits one shard at a time. */
-async function walkKeys(
-  operations: OperationClient,
-  { database, from }: KeyQuery,
-  walk: KeyWalk,
-  { deadline, onPage }: QueryOptions,
-): Promise<KeyQueryResult> {
+async function* walkKeys(send: Broadcast, { database, from }: KeyQuery, walk: KeyWalk): Pages {
   const after = walk.after === null ? null : fromByteKey(walk.after);
   const prefix = fromByteKey(from);
-  const keys: ByteKey[] = [];
   let position: ScanPosition | null = { bucket: walk.bucket, after };
-  for (let { hash } = walk; position !== null && keys.length < walk.limit; hash = 0) {
-    const count = walk.limit - keys.length;
+  for (let { hash, limit: count } = walk; position !== null && count > 0; hash = 0) {
     const options: WalkOptions = { position, hash, count, prefix, type: null, slot: null };
     const buckets = { first: position.bucket, last: position.bucket };
-    const operation = { kind: 'walk-keys', database, options, buckets } as const;
-    const [next, names] = (await operations.broadcast(operation, deadline()))[0] as WalkReply;
-    const page = names.map((name) => toByteKey(name));
-    if (!onPage(page)) return { keys };
-    keys.push(...page);
+    const [reply] = await send({ kind: 'walk-keys', database, options, buckets });
+    const [next, names] = reply as WalkReply;
+    yield { names, hasMore: next !== null };
     position = next && decodePosition(next);
+    count -= names.length;
   }
-  return { keys, hasMore: position !== null };
 }
 
 /** Merges the pages of all shards. */
-async function listKeys(
-  operations: OperationClient,
-  { database, from, to, includesExpired = false }: KeyQuery,
-  { deadline, onPage }: QueryOptions,
-): Promise<KeyQueryResult> {
+async function* listKeys(send: Broadcast, query: KeyQuery): Pages {
+  const { database, from, to, includesExpired = false } = query;
   const options: ScanOptions = {
     from: fromByteKey(from),
     to: fromByteKey(to ?? ''),
@@ -92,21 +91,11 @@ async function listKeys(
     prefix: EMPTY_BYTES,
     cursor: null,
   };
-  const scan = {
-    kind: 'scan-keys',
-    database,
-    options,
-    includesExpired,
-    buckets: ALL_BUCKETS,
-  } as const;
-  const keys: ByteKey[] = [];
-  for (;;) {
-    const pages = await operations.broadcast(scan, deadline());
+  do {
+    const scan = { database, options, includesExpired, buckets: ALL_BUCKETS };
+    const pages = await send({ kind: 'scan-keys', ...scan });
     const [cursor, items] = mergePages(options, pages) as ScanReply;
-    const page = items.map(([key]) => toByteKey(key));
-    if (!onPage(page)) return { keys };
-    keys.push(...page);
-    if (cursor === null) return { keys };
+    yield { names: items.map(([key]) => key), hasMore: cursor !== null };
     options.cursor = cursor;
-  }
+  } while (options.cursor !== null);
 }

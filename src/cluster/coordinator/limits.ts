@@ -63,7 +63,7 @@ export const MAX_CHUNK_BYTES = 12 * MIB;
 export const MAX_STORED_REPLY_BYTES = 64 * KIB;
 
 /** For a group of queued requests. `bytes` is generous, since each script call counts its source. */
-export const GROUP_LIMITS = { bytes: 4 * MIB, argumentCount: EVENT_LOOP_LIMITS.keys / 4 } as const;
+export const GROUP_LIMITS = { bytes: 4 * MIB, items: EVENT_LOOP_LIMITS.keys / 4 } as const;
 /** Entering the queue cannot be time-sliced. Beyond this many keys, only the locks order requests. */
 export const MAX_QUEUED_KEYS = EVENT_LOOP_LIMITS.keys / 2;
 

@@ -54,11 +54,13 @@ export interface Footprint {
   readonly queries: readonly KeyQuery[];
 }
 
+/** `acquire` locks and reads new keys. `reread` gets values or pages of acquired ones. */
+export type Access = 'acquire' | 'reread';
+
 /** What a source asks of its attempt. It is plain data, so that a worker can send it. */
 export type Fetch =
-  /** `acquire` locks and reads new keys. `read` gets values or pages of acquired ones. */
   | { readonly kind: 'acquire'; readonly items: readonly ReadItem[] }
-  | { readonly kind: 'read'; readonly items: readonly ReadItem[] }
+  | { readonly kind: 'reread'; readonly items: readonly ReadItem[] }
   /** The last `acquire` before the first run. Also locks the queries' ranges, and fixes the time. */
   | { readonly kind: 'start'; readonly items: readonly ReadItem[]; readonly queries: KeyQuery[] }
   | { readonly kind: 'query'; readonly query: KeyQuery }
@@ -67,7 +69,7 @@ export type Fetch =
 export interface Fetched extends Pick<TxnSource, 'now' | 'revision'> {
   /** By item. */
   readonly results?: readonly ReadItemResult[];
-  readonly found?: KeyQueryResult;
+  readonly listed?: KeyQueryResult;
   /** By channel. */
   readonly receivers?: readonly number[];
 }
@@ -82,10 +84,10 @@ export interface SourceHost {
   readonly inlineValueBytes: number;
   /** The read-ahead of a large tree's first miss. It doubles with each round trip. */
   readonly firstReadAheadBytes: number;
-  /** A speculative run may miss at least this many keys. */
-  readonly minMissedKeys: number;
+  /** A speculative run ends after missing this many keys, plus some for each acquired key. */
+  readonly baseMissedKeyLimit: number;
   /** See `Attempt.fetchLocally` and `Attempt.findLocalPage`. */
-  fetchLocally?(item: ReadItem, access: 'acquire' | 'repeat'): Fetched | null;
+  fetchLocally?(item: ReadItem, access: Access): Fetched | null;
   findLocalPage?(tree: TreeRef, ref: PageRef): Page | null;
   /** Blocks until the data has arrived. Returns null to continue speculatively instead. */
   fetchBlocking?(fetch: Fetch): Fetched | null;
@@ -160,17 +162,19 @@ export class RemoteSource implements TxnSource {
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
   readonly pageBytes: number;
-  /** Everything that the attempt has asked for, in order of first use. */
-  readonly footprint = { keys: [] as RemoteKey[], queries: [] as KeyQuery[] };
+  /** The key queries that the attempt has sent. */
+  readonly queries: KeyQuery[] = [];
   /** The size of the footprint's keys in an intent. */
   lockedBytes = 0;
   readonly #host: SourceHost;
   readonly #keys = new NameMap<RemoteKey>();
+  /** In order of first use. */
+  readonly #keyList: RemoteKey[] = [];
   #acquiredCount = 0;
   /** By bucket and tree ID. */
   readonly #trees = new Map<string, RemoteTree>();
   /** By `queryId`. */
-  readonly #queries = new NameMap<KeyQueryResult>();
+  readonly #listings = new NameMap<KeyQueryResult>();
   /** The keys that queries have returned, and the position of each in that list. */
   readonly #listed: KeyId[] = [];
   readonly #listedAt = new NameMap<number>();
@@ -199,11 +203,20 @@ export class RemoteSource implements TxnSource {
     return this.#misses?.keys.size ?? 0;
   }
 
+  get keyCount(): number {
+    return this.#keyList.length;
+  }
+
+  /** Everything that the attempt has asked for. It does not keep the fetched data alive. */
+  footprint(): Footprint {
+    return { keys: this.#keyList.map(({ id, bucket }) => ({ id, bucket })), queries: this.queries };
+  }
+
   /** Returns what to fetch before the first run. */
   firstFetches({ keys, queries }: Footprint, maxValueBytes: number): Fetch[] {
     for (const { id, bucket } of keys) this.#key(id, bucket);
-    this.footprint.queries.push(...queries);
-    const items = this.footprint.keys.map((key) => toItem(key, maxValueBytes));
+    this.queries.push(...queries);
+    const items = this.#keyList.map((key) => toItem(key, maxValueBytes));
     const start: Fetch = { kind: 'start', items, queries: [...queries] };
     return [start, ...queries.map((query): Fetch => ({ kind: 'query', query }))];
   }
@@ -221,24 +234,24 @@ export class RemoteSource implements TxnSource {
       if (others.size > 0) items.push(pagesItem(key, others.values()));
     }
     // The missed values and pages may show that the new keys and the query are not needed.
-    if (items.length > 0) return [...fetches, { kind: 'read', items }];
+    if (items.length > 0) return [...fetches, { kind: 'reread', items }];
     if (keys.size > 0) fetches.push(this.#acquireFetch([...keys]));
     if (query !== null) {
-      this.footprint.queries.push(query);
+      this.queries.push(query);
       fetches.push({ kind: 'query', query });
     }
     return fetches;
   }
 
   /** Stores an answer. Returns false if a key has changed, which can only happen without locks. */
-  add(fetch: Fetch, { now, revision, results = [], found, receivers }: Fetched): boolean {
+  add(fetch: Fetch, { now, revision, results = [], listed, receivers }: Fetched): boolean {
     this.now = now;
     this.#revision = revision;
     if (fetch.kind === 'count-receivers') {
       for (const [i, id] of fetch.channels.entries()) this.#receivers.set(id, receivers?.[i] ?? 0);
     } else if (fetch.kind === 'query') {
-      this.#queries.set(queryId(fetch.query), must(found, 'the result of a query'));
-      for (const key of found?.keys ?? []) {
+      this.#listings.set(queryId(fetch.query), must(listed, 'the result of a query'));
+      for (const key of listed?.keys ?? []) {
         const id = toKeyId({ database: fetch.query.database, key });
         this.#listedAt.set(id, this.#listed.push(id) - 1);
       }
@@ -277,7 +290,7 @@ export class RemoteSource implements TxnSource {
 
   /** The acquired keys that the last run has read or written. */
   openedKeys(): readonly BucketKey[] {
-    return this.footprint.keys.filter((key) => key.snapshot && key.openedIn === this.#runCount);
+    return this.#keyList.filter((key) => key.snapshot && key.openedIn === this.#runCount);
   }
 
   /** Whether a later read of an acquired key shows that it has not been written in between. */
@@ -300,11 +313,12 @@ export class RemoteSource implements TxnSource {
 
   value(ref: KeyRef): Uint8Array {
     const key = this.#key(toKeyId(ref), ref.bucket);
-    if (key.value === null) this.#fetchLocally(toItem(key, MAX_BATCH_BYTES), 'repeat');
+    if (key.value === null) this.#fetchLocally(toItem(key, MAX_BATCH_BYTES), 'reread');
     if (key.value !== null) return key.value;
     const keys = this.#misses?.values.size ? [key] : this.#withFollowingValues(key);
     const items = keys.map((each) => toItem(each, MAX_BATCH_BYTES));
-    if (this.#fetchBlocking({ kind: 'read', items })) return must<Uint8Array>(key.value, 'a value');
+    if (this.#fetchBlocking({ kind: 'reread', items }))
+      return must<Uint8Array>(key.value, 'a value');
     for (const each of keys) this.#miss().values.add(each);
     return key.snapshot?.tree ? MISSED_TREE : EMPTY_BYTES;
   }
@@ -326,8 +340,8 @@ export class RemoteSource implements TxnSource {
 
   scanKeys(query: KeyQuery): KeyQueryResult {
     const id = queryId(query);
-    if (this.#queries.has(id) || (!this.#misses && this.#fetchBlocking({ kind: 'query', query })))
-      return this.#queries.get(id) as KeyQueryResult;
+    if (this.#listings.has(id) || (!this.#misses && this.#fetchBlocking({ kind: 'query', query })))
+      return this.#listings.get(id) as KeyQueryResult;
     this.#miss().query = query;
     throw INTERRUPTED;
   }
@@ -344,7 +358,7 @@ export class RemoteSource implements TxnSource {
     if (key === undefined) {
       key = { id, bucket, index: this.#keys.size, snapshot: null, value: null, openedIn: 0 };
       this.#keys.set(id, key);
-      this.footprint.keys.push(key);
+      this.#keyList.push(key);
       this.lockedBytes += LOCK_OVERHEAD_BYTES + id.length;
     }
     return key;
@@ -377,12 +391,13 @@ export class RemoteSource implements TxnSource {
     return this.#misses;
   }
 
-  #fetchLocally(item: ReadItem, access: 'acquire' | 'repeat'): boolean {
+  #fetchLocally(item: ReadItem, access: Access): boolean {
     const fetched = this.#host.fetchLocally?.(item, access);
-    return fetched ? this.add({ kind: 'read', items: [item] }, fetched) : false;
+    return fetched ? this.add({ kind: 'reread', items: [item] }, fetched) : false;
   }
 
   #fetchBlocking(fetch: Fetch): boolean {
+    if (this.#host.fetchBlocking && fetch.kind === 'query') this.queries.push(fetch.query);
     const fetched = this.#host.fetchBlocking?.(fetch);
     return fetched ? this.add(fetch, fetched) : false;
   }
@@ -401,7 +416,7 @@ export class RemoteSource implements TxnSource {
     for (const each of keys) missed.add(each);
     if (
       missed.size >=
-      this.#host.minMissedKeys + MISSED_KEYS_PER_ACQUIRED_KEY * this.#acquiredCount
+      this.#host.baseMissedKeyLimit + MISSED_KEYS_PER_ACQUIRED_KEY * this.#acquiredCount
     )
       throw INTERRUPTED;
   }
@@ -422,7 +437,7 @@ export class RemoteSource implements TxnSource {
   #withFollowingValues(key: RemoteKey): RemoteKey[] {
     const keys = [key];
     let bytes = 0;
-    for (const next of this.footprint.keys.slice(key.index + 1, key.index + MAX_READ_AHEAD_KEYS)) {
+    for (const next of this.#keyList.slice(key.index + 1, key.index + MAX_READ_AHEAD_KEYS)) {
       if (next.value !== null || !next.snapshot?.size) continue;
       bytes += next.snapshot.size;
       if (bytes > MAX_READ_AHEAD_BYTES) break;
@@ -440,7 +455,7 @@ export class RemoteSource implements TxnSource {
     const missed = this.#misses?.trees.get(tree);
     if (missed === undefined) {
       const first = this.#pageWithSiblings(tree, ref);
-      if (this.#fetchBlocking({ kind: 'read', items: [first] }))
+      if (this.#fetchBlocking({ kind: 'reread', items: [first] }))
         return must(this.#fetchedPage(tree, ref), 'a requested page');
       this.#miss().trees.set(tree, { first, others: new Map() });
     } else missed.others.set(ref.id, ref);
@@ -463,8 +478,10 @@ export class RemoteSource implements TxnSource {
     const at = refs.findIndex(({ id }) => id === ref.id);
     const siblings = at < 0 ? [] : [...refs.slice(at + 1), ...refs.slice(0, at).reverse()];
     const wanted = [ref, ...siblings.filter((each) => !this.#fetchedPage(tree, each))];
-    const { readAheadBytes } = tree;
-    tree.readAheadBytes = Math.min(2 * readAheadBytes, MAX_READ_AHEAD_BYTES);
+    // Moving on from a sibling leaf suggests a scan, and not a lookup.
+    const growth = siblings.some((each) => this.#fetchedPage(tree, each) === tree.lastLeaf) ? 8 : 1;
+    const readAheadBytes = Math.min(growth * tree.readAheadBytes, MAX_READ_AHEAD_BYTES);
+    tree.readAheadBytes = 2 * readAheadBytes;
     return pagesItem(tree.key, wanted, readAheadBytes);
   }
 }

@@ -96,13 +96,9 @@ export class Resolver {
    * Finds out whether an attempt has committed, and finishes it accordingly. Does nothing if that
    * depends on an unavailable shard.
    *
-   * @param isComplete - False if `buckets` may be only some of the participants.
+   * @param mayCommit - False if `buckets` may be only some of the participants.
    */
-  async recover(
-    id: string,
-    buckets: Uint8Array | readonly number[],
-    isComplete = true,
-  ): Promise<void> {
+  async recover(id: string, buckets: Iterable<number>, mayCommit = true): Promise<void> {
     if (this.#recovering.has(id)) return;
     this.#recovering.add(id);
     const items = toItems(buckets);
@@ -115,7 +111,7 @@ export class Resolver {
     );
     const { recoveries } = this.#routing.metrics;
     if (states.has('committed') || (hasAllAnswers && !states.has('missing'))) {
-      if (isComplete && (await this.commit(id, items))) recoveries.committed++;
+      if (mayCommit && (await this.commit(id, items))) recoveries.committed++;
     } else if (states.has('missing') && (await this.abort(id, buckets))) recoveries.aborted++;
     this.#recovering.delete(id);
   }
@@ -127,25 +123,18 @@ export class Resolver {
       for (const replica of replicas.values()) {
         const locks = replica.isLeader && !replica.unavailable && replica.stateMachine?.locks;
         if (!locks) continue;
-        for (const intents of locks.intents.values()) this.#check(intents);
-        // The coordinator of a long command renews only its grant.
+        const now = this.#routing.clusterNow();
+        const hasExpired = ({ expiresAt }: Intent | Chunk): boolean => expiresAt <= now;
+        for (const [id, intents] of locks.intents)
+          if (intents.every(hasExpired)) void this.recover(id, (intents[0] as Intent).participants);
+        // A running command renews only its grant, and not the leases of its chunks.
         for (const [id, chunks] of locks.chunks)
-          if (!locks.intents.has(id) && !replica.holdsGrant(id)) this.#check(chunks);
+          if (!locks.intents.has(id) && !replica.holdsGrant(id) && chunks.every(hasExpired))
+            void this.recover(id, new Set(chunks.map(({ bucket }) => bucket)), false);
       }
     };
     let timer = this.#routing.clock.after(SWEEP_INTERVAL_MS, sweep);
     return { stop: () => timer.cancel() };
-  }
-
-  /** @param locks - The intents or the chunks of one attempt in one shard. */
-  #check(locks: readonly (Intent | Chunk)[]): void {
-    const now = this.#routing.clusterNow();
-    if (locks.some(({ expiresAt }) => now < expiresAt)) return;
-    const prepared = locks.find(({ state }) => state === 'prepared' || state === 'committed');
-    const { id } = locks[0] as Intent | Chunk;
-    const buckets = locks.flatMap((lock) => (lock.state === 'chunk' ? lock.bucket : lock.buckets));
-    if (prepared !== undefined) void this.recover(id, (prepared as Intent).participants);
-    else void this.recover(id, [...new Set(buckets)], false);
   }
 
   #forget(): void {

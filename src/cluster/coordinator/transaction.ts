@@ -39,6 +39,7 @@ export interface InDoubt {
 }
 
 export type Identity = NotApplied | InDoubt;
+export const NO_ID: Identity = { kind: 'not-applied', clientId: null };
 
 /** A group's member that has a client's ID, and is also deduplicated in its own primary bucket. */
 export interface MemberId {
@@ -69,7 +70,7 @@ export type Transition =
 
 /** A request's ID is part of its `Identity` instead. */
 export type TransactionRequest = Omit<Routed, 'requestId'>;
-type Environment = Pick<Routing, 'clock' | 'clusterNow' | 'maxBusyMs' | 'metrics'>;
+export type Environment = Pick<Routing, 'clock' | 'clusterNow' | 'maxBusyMs' | 'metrics'>;
 
 /** Any result without `memberResults` makes a group's members run alone. No client sees it. */
 const DISSOLVED: Result = { reply: errorReply('CANCELLED', 'ERR the group was dissolved') };
@@ -103,8 +104,7 @@ export class Transaction {
   readonly #timeoutMs: number;
   #identity: Identity;
   #conflicts = 0;
-  #busyPolls = 0;
-  #busyDeadline: number | undefined;
+  #busy: { polls: number; readonly deadline: number } | null = null;
 
   constructor(
     environment: Environment,
@@ -176,6 +176,7 @@ export class Transaction {
       case 'over-budget':
         if (this.memberIds !== null) return this.#reject(DISSOLVED);
         this.mode = { kind: 'worker' };
+        this.#busy = null;
         this.leaseMs = LONG_LEASE_MS;
         this.request.onLong?.();
         return RETRY_NOW;
@@ -221,14 +222,14 @@ export class Transaction {
   /** The request polls without holding locks. The wait does not count against its timeout. */
   #waitForLongCommand(): Transition {
     const now = this.#now;
-    this.#busyDeadline ??= now + this.#environment.maxBusyMs;
-    if (now >= this.#busyDeadline) return this.#fail(BUSY);
-    if (this.#busyPolls === 0) this.request.onLong?.();
+    if (this.#busy === null) this.request.onLong?.();
+    this.#busy ??= { polls: 0, deadline: now + this.#environment.maxBusyMs };
+    if (now >= this.#busy.deadline) return this.#fail(BUSY);
     this.waitingSince ??= this.#environment.clusterNow();
     if (this.mode.kind === 'locking') this.mode = this.#firstMode();
     // Locking in parallel renews the reservations in all shards, and not only up to the busy one.
     this.isContended = false;
-    const delayMs = BUSY_BACKOFF.delayMs(this.#busyPolls++ / BUSY_POLLS_PER_DOUBLING);
+    const delayMs = BUSY_BACKOFF.delayMs(this.#busy.polls++ / BUSY_POLLS_PER_DOUBLING);
     this.#startTimeout(now + delayMs, this.#timeoutMs);
     return { kind: 'retry', delayMs };
   }

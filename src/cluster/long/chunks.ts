@@ -167,7 +167,7 @@ function* addKey(builder: ChunkBuilder, id: KeyId, mutation?: Mutation): Generat
   builder.add(id, { ...remaining, edits });
 }
 
-/** It must not expire before the remaining edits have been applied. */
+/** A partly written collection has no expiry until its last chunk has been applied. */
 const partial = (mutation: TreeMutation, edits: readonly TreeEdit[]): TreeMutation => ({
   ...mutation,
   edits,

@@ -23,9 +23,8 @@ import { type GroupMember, namedKeys } from '../../kv/request.js';
 import { type Budget, OVER_BUDGET } from '../../kv/txn/budget.js';
 import type { Execution } from '../../kv/txn/execute.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
-import { MAX_CHUNK_BYTES } from '../coordinator/limits.js';
+import { MAX_CHUNK_BYTES, MAX_RANGES } from '../coordinator/limits.js';
 import {
-  type BucketKey,
   type Fetch,
   type Fetched,
   MAX_READ_AHEAD_KEYS,
@@ -39,7 +38,7 @@ import type { Answer, Call, Job } from './protocol.js';
 /** The thread that runs the jobs. */
 export interface Thread {
   /** Blocks until the main thread has answered. */
-  callNow(call: Call): Answer;
+  callBlocking(call: Call): Answer;
   exceedsMemory(limitBytes: number): boolean;
 }
 
@@ -58,8 +57,8 @@ const TOO_MANY_RENAMES = errorReply(
 
 export class JobRunner {
   readonly #thread: Thread;
-  /** The last request, with the keys that it has declared or opened. */
-  #last: { readonly request: GroupMember; readonly keys: readonly BucketKey[] } | null = null;
+  /** The last job's request, and the source that knows which keys it has opened. */
+  #last: { readonly request: GroupMember; readonly source: RemoteSource } | null = null;
 
   constructor(thread: Thread) {
     this.#thread = thread;
@@ -67,20 +66,23 @@ export class JobRunner {
 
   /** Returns once the job has completed, or the main thread has ended it. */
   run(job: Job): void {
-    if (job.request !== null) {
-      const request = runToEnd(readWork(new ByteReader(job.request))) as GroupMember;
-      this.#last = { request, keys: Array.from(namedKeys(request), toBucketKey) };
-    }
-    const { request, keys } = must(this.#last, 'the request to repeat');
+    const request = job.request
+      ? (runToEnd(readWork(new ByteReader(job.request))) as GroupMember)
+      : must(this.#last, 'the request to repeat').request;
+    const { keys, queries } = job.request
+      ? { keys: Array.from(namedKeys(request), toBucketKey), queries: [] }
+      : must(this.#last, 'the request to repeat').source.footprint();
     const running = new RunningJob(job, this.#thread);
-    const fetches = running.source.firstFetches({ keys, queries: [] }, INLINE_VALUE_BYTES);
-    this.#last = { request, keys: running.source.footprint.keys };
-    const execution = running.execute(request, fetches);
+    this.#last = { request, source: running.source };
+    const footprint = { keys, queries: queries.slice(-MAX_RANGES) };
+    // A retry locks the queries' ranges in advance, but the handler may not repeat the queries.
+    const start = running.source.firstFetches(footprint, INLINE_VALUE_BYTES).slice(0, 1);
+    const execution = running.execute(request, start);
     if (execution !== null) running.sendOutput(execution);
   }
 }
 
-/** It is also the handler's budget, which limits memory and speculation but not time. */
+/** One job's state. As the handler's `Budget`, it limits memory and speculation, but not time. */
 class RunningJob implements Budget {
   readonly steps = STEPS_PER_MEMORY_CHECK;
   readonly bytes: number;
@@ -102,7 +104,7 @@ class RunningJob implements Budget {
       pages: new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory }),
       inlineValueBytes: INLINE_VALUE_BYTES,
       firstReadAheadBytes: 8 * 1024,
-      minMissedKeys: 16 * 1024,
+      baseMissedKeyLimit: 16 * 1024,
       fetchBlocking: (fetch) => this.#fetchDuringRun(fetch),
     });
   }
@@ -133,8 +135,8 @@ class RunningJob implements Budget {
     // Charging one more byte for each item counts the items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
     this.#call({ kind: 'output', encoded, bytes, itemCount, hasWrites: mutations.length > 0 });
-    const { isWrite, chunkEdits } = this.#job;
-    if (!isWrite) return;
+    const { logsIntent, chunkEdits } = this.#job;
+    if (!logsIntent) return;
     let chunks: NewChunk[] = [];
     let weight = 0;
     const keys = this.source.openedKeys();
@@ -163,8 +165,7 @@ class RunningJob implements Budget {
 
   onTooManyBytes(): never {
     // A speculative run is repeated instead, since it may need less with the real data.
-    if (this.source.missedKeyCount === 0)
-      this.#call({ kind: 'stop', error: this.#job.memoryLimit });
+    if (this.source.missedKeyCount === 0) this.#call({ kind: 'out-of-memory' });
     throw OVER_BUDGET;
   }
 
@@ -178,13 +179,12 @@ class RunningJob implements Budget {
   }
 
   #fetch(fetch: Fetch): Fetched | null {
-    if (this.#thread.exceedsMemory(this.bytes))
-      this.#call({ kind: 'stop', error: this.#job.memoryLimit });
+    if (this.#thread.exceedsMemory(this.bytes)) this.#call({ kind: 'out-of-memory' });
     return this.#call(fetch) as Fetched | null;
   }
 
   #call(call: Call): Answer {
-    const answer = this.#hasEnded ? null : this.#thread.callNow(call);
+    const answer = this.#hasEnded ? null : this.#thread.callBlocking(call);
     this.#hasEnded = answer === null;
     return answer;
   }

@@ -163,7 +163,7 @@ export class LongCommands {
   }
 
   /** The reply of a command that needs too much memory. */
-  get memoryLimit(): ErrorReply {
+  get memoryLimitError(): ErrorReply {
     const mib = Math.round(this.options.longCommandMemoryBytes / 1024 ** 2);
     return limitError(
       `the command exceeded its memory limit of ${mib} MiB`,
@@ -174,7 +174,7 @@ export class LongCommands {
   /** Returns the error for a command that needs this much of the main thread's heap, if that is too much. */
   checkHeap(bytes: number): ErrorReply | null {
     const { longCommandMemoryBytes, longCommandWorkers } = this.options;
-    if (bytes > longCommandMemoryBytes) return this.memoryLimit;
+    if (bytes > longCommandMemoryBytes) return this.memoryLimitError;
     if (bytes < MIN_CHECKED_HEAP_BYTES) return null;
     // Running out of heap would end the process. The other workers may need as much at the same time.
     const heap = getHeapStatistics();
@@ -207,7 +207,7 @@ export class LongCommands {
   async acquire(command: LongCommand): Promise<CommandWorker | null> {
     this.active.set(command.id, command);
     if (this.#isClosed) command.stop(SHUTTING_DOWN);
-    else await this.#waitForTurn(command);
+    else await this.#waitForWorker(command);
     return command.stoppedBy === null ? this.#takeWorker() : null;
   }
 
@@ -258,7 +258,7 @@ export class LongCommands {
     return worker;
   }
 
-  #waitForTurn(command: LongCommand): Promise<void> {
+  #waitForWorker(command: LongCommand): Promise<void> {
     const own = [...this.#queued.keys()].filter(({ user }) => user === command.user);
     const ownBytes = own.reduce((sum, { requestBytes }) => sum + requestBytes, 0);
     if (own.length >= MAX_QUEUED_PER_USER || ownBytes >= MAX_QUEUED_BYTES_PER_USER)
@@ -285,7 +285,7 @@ export class LongCommands {
     return new RkvError('OVERLOADED', `too many long commands are waiting for the ${limit}`);
   }
 
-  /** The shares keep runaway scripts from delaying other users, and other work of the same user. */
+  /** Worker quotas keep runaway scripts from delaying other users, and other work of the same user. */
   #admitNext(): void {
     const workers = this.options.longCommandWorkers;
     for (const [command, admit] of this.#queued) {

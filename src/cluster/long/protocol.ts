@@ -14,13 +14,11 @@ import type { Fetch, Fetched, SourceSettings } from '../coordinator/remote-sourc
 export interface Job extends SourceSettings {
   /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
   readonly request: Uint8Array | null;
-  /** Whether the attempt prepares, which even a read does if another try of its group may commit. */
-  readonly isWrite: boolean;
+  /** True for a write, and for a group's first read if another try of the group may commit. */
+  readonly logsIntent: boolean;
   readonly seed: number;
   readonly chunkEdits: number;
   readonly memoryBytes: number;
-  /** The reply if the run needs more than `memoryBytes`. */
-  readonly memoryLimit: ErrorReply;
 }
 
 /** The result of a handler that has completed. */
@@ -38,7 +36,8 @@ export type Call =
   | Fetch
   | Output
   | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] }
-  /** The command has exceeded a limit, and must end with this reply. */
+  | { readonly kind: 'out-of-memory' }
+  /** The command has exceeded another limit, and must end with this reply. */
   | { readonly kind: 'stop'; readonly error: ErrorReply };
 
 /** The data for a `Fetch`, or true for any other call. Null ends the job. */

@@ -29,7 +29,7 @@ function receive<Message extends Job | Answer>(): Message {
   }
 }
 
-function callNow(call: Call): Answer {
+function callBlocking(call: Call): Answer {
   const bytes = encodeMessage(call);
   port.postMessage(bytes, [bytes.buffer as ArrayBuffer]);
   return receive();
@@ -60,7 +60,7 @@ try {
   // A sandbox may forbid the system call.
 }
 
-const runner = new JobRunner({ callNow, exceedsMemory });
+const runner = new JobRunner({ callBlocking, exceedsMemory });
 for (;;) {
   runner.run(receive<Job>());
   port.postMessage(usedBytes());

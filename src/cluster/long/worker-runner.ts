@@ -20,7 +20,6 @@ import {
 import { readResultInSteps } from '../../kv/entry/reply.js';
 import type { GroupMember } from '../../kv/request.js';
 import { Attempt, type AttemptDeps } from '../coordinator/attempt.js';
-import { sourceSettings } from '../coordinator/event-loop-runner.js';
 import {
   LONG_OPERATION_TIMEOUT_MS,
   MAX_STORED_REPLY_BYTES,
@@ -81,16 +80,9 @@ export class WorkerRunner {
       if (this.#worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
-    const outcome = await this.#run(id, {
-      ...sourceSettings(routing),
-      request,
-      isWrite: this.#member.isWrite || this.#txn.mayHaveOtherTries,
-      seed: this.#txn.seed,
-      chunkEdits: this.#pool.options.chunkEdits,
-      memoryBytes: this.#pool.options.longCommandMemoryBytes,
-      memoryLimit: this.#pool.memoryLimit,
-    });
+    const outcome = await this.#run(id, request);
     if (outcome.kind !== 'committed') command.restart();
+    if (outcome.kind === 'stopped') command.stop(outcome.reply);
     // A lock request times out behind another long command.
     const hasTimedOut = outcome.kind === 'failed' && outcome.error.code === 'TIMEOUT';
     return hasTimedOut ? { kind: 'conflict' } : outcome;
@@ -103,17 +95,23 @@ export class WorkerRunner {
     return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
   }
 
-  async #run(id: string, job: Job): Promise<Outcome> {
+  async #run(id: string, request: Job['request']): Promise<Outcome> {
     const { clock } = this.#deps.routing;
     const command = this.#command;
     const worker = must(this.#worker, 'a worker');
-    const minTimeoutMs = Math.max(LONG_OPERATION_TIMEOUT_MS, this.#pool.options.requestTimeoutMs);
+    const {
+      requestTimeoutMs,
+      chunkEdits,
+      longCommandMemoryBytes: memoryBytes,
+    } = this.#pool.options;
+    const logsIntent = this.#member.isWrite || this.#txn.mayHaveOtherTries;
+    const minTimeoutMs = Math.max(LONG_OPERATION_TIMEOUT_MS, requestTimeoutMs);
     // The random part keeps two deadlocked commands from both timing out.
     const timeoutMs = minTimeoutMs + this.#random.below(minTimeoutMs);
     const deadline = () => (clock.monotonic() + timeoutMs) as MonoMs;
     const attempt = new Attempt(this.#deps, this.#txn, {
       id,
-      isWrite: job.isWrite,
+      logsIntent,
       stagingHorizonMs: this.#pool.timeLimit(command)[0] + STAGING_MS,
       progress: command,
       deadline,
@@ -122,6 +120,8 @@ export class WorkerRunner {
         this.#checkHeap(this.#listedBytes);
       },
     });
+    const { seed } = this.#txn;
+    const job = { ...attempt.settings, request, logsIntent, seed, chunkEdits, memoryBytes };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
       worker.terminate();
@@ -131,6 +131,7 @@ export class WorkerRunner {
     let output: Output | undefined;
     const serve = async (call: Call): Promise<Answer> => {
       if (call.kind === 'stop') command.stop(call.error);
+      else if (call.kind === 'out-of-memory') command.stop(this.#pool.memoryLimitError);
       else if (call.kind === 'output') output = this.#onOutput(call, job);
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
@@ -152,7 +153,7 @@ export class WorkerRunner {
     let result: Result | undefined;
     try {
       // A worker that ends without having been stopped has run out of memory.
-      if (!(await worker.run(job, serve))) command.stop(job.memoryLimit);
+      if (!(await worker.run(job, serve))) command.stop(this.#pool.memoryLimitError);
       if (attempt.failure === null) {
         result = await this.#resultToStore(id, must(output, "the handler's output"), job);
         await inFlight.stage;
@@ -174,20 +175,24 @@ export class WorkerRunner {
     return attempt.prepare({ result: result as Result, writes: [] }, hasWrites, deadline());
   }
 
-  #onOutput(output: Output, { isWrite }: Job): Output {
+  #onOutput(output: Output, { logsIntent }: Job): Output {
     this.#checkHeap(output.itemCount * ITEM_HEAP_BYTES);
-    if (isWrite && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
+    if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
       this.#command.stop(REPLY_NOT_STORABLE);
     this.#command.phase = 'staging';
     return output;
   }
 
   /** Only this node can need the reply to a request without a client's ID, so a large one stays here. */
-  async #resultToStore(id: string, { encoded, bytes }: Output, { isWrite }: Job): Promise<Result> {
+  async #resultToStore(
+    id: string,
+    { encoded, bytes }: Output,
+    { logsIntent }: Job,
+  ): Promise<Result> {
     const own = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
     const isGroup = this.#txn.request.work.kind === 'group';
     const result = isGroup ? { memberResults: [toRecorded(own)] } : own;
-    if (!isWrite || this.#hasClientId || bytes <= MAX_STORED_REPLY_BYTES) return result;
+    if (!logsIntent || this.#hasClientId || bytes <= MAX_STORED_REPLY_BYTES) return result;
     const reply = errorReply('REPLY_TOO_LARGE', `ERR the reply of attempt ${id} was not stored`);
     this.#unstored.set(reply.text, result);
     return { reply };

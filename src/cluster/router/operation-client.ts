@@ -18,7 +18,7 @@ const MAX_UNSCHEDULED_KEYS = 256;
 export const BYTES_PER_KEY = 128;
 
 export type ItemOperation = Extract<Operation, { items: unknown }>;
-type RangeOperation = Extract<Operation, { buckets: unknown }>;
+export type RangeOperation = Extract<Operation, { buckets: unknown }>;
 type Item = ItemOperation['items'][number];
 
 export interface SendOptions<Op extends ItemOperation> {

@@ -146,7 +146,8 @@ export class Participant {
     };
     if (held === undefined) locks.addGrant(grant);
     grant.expiresAt = expiresAt;
-    if (isLong && waits && waitingSince !== undefined) locks.reservations.release(waitingSince);
+    if (isLong && waits && waitingSince !== undefined)
+      locks.reservations.release(waitingSince, wants);
     for (const item of items)
       locks.extendGrant(grant, item.bucket, hasKey(item) ? item.key : undefined);
     for (const range of ranges) locks.grantRange(grant, range);

@@ -48,9 +48,16 @@ export class Reservations {
     if (own.covered.size > size) own.waiters.push({ wants, since });
   }
 
-  /** Ends a reservation early because its request has got its keys, unless it also covers others. */
-  release(since: EpochMs): void {
-    if (this.#bySince.get(since)?.waiters.length === 1) this.#bySince.delete(since);
+  /**
+   * Ends a reservation early, unless it also covers other locks.
+   *
+   * @param granted - The locks that its request has got. Omit it if the request has run.
+   */
+  release(since: EpochMs, granted?: LockScope): void {
+    const own = this.#bySince.get(since);
+    if (own?.waiters.length !== 1) return;
+    const names = granted ? new NameSet(lockNames(granted)) : own.covered;
+    if ([...own.covered].every((name) => names.has(name))) this.#bySince.delete(since);
   }
 
   expire(now: EpochMs): void {

@@ -66,7 +66,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   const routed = { work: toRequest(request), read: LINEARIZABLE, deadline };
   const txn = new Transaction(deps.routing, routed, { kind: 'not-applied', clientId: null }, 1);
   txn.mode = { kind: 'read' };
-  const { result, writes } = (await new EventLoopRunner(deps, txn, 'txn', deadline).execute())!;
+  const { result, writes } = (await new EventLoopRunner(deps, txn, 'txn').execute())!;
   return { reply: show(replyOf(result)), mutations: writes.flat(), ...fetched };
 }
 

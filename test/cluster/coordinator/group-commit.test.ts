@@ -1,21 +1,25 @@
-import { expect, it } from 'vitest';
-import {
-  type Group,
-  TransactionQueue,
-  type Turn,
-} from '../../../src/cluster/coordinator/group-commit.js';
+import { expect, it, vi } from 'vitest';
+import { TransactionQueue, type Turn } from '../../../src/cluster/coordinator/group-commit.js';
+import type { Transaction } from '../../../src/cluster/coordinator/transaction.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { errorReply, type Result } from '../../../src/common/reply.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
-import { inDoubt, MSET, newTransaction, type TransactionOptions, withClientId } from './support.js';
+import {
+  environment,
+  inDoubt,
+  MSET,
+  newTransaction,
+  type TransactionOptions,
+  withClientId,
+} from './support.js';
 
 /** Queues requests behind a running one. Returns the result or error of each, or `alone`. */
 async function runQueued(requests: TransactionOptions[], response: Result | RkvError) {
   const clock = manualClock();
-  const groups: Group[] = [];
-  const queue = new TransactionQueue({ clock, route: () => null }, async (group) => {
+  const groups: Transaction[] = [];
+  const queue = new TransactionQueue(environment(clock), async (group) => {
     groups.push(group);
     return response;
   });
@@ -71,4 +75,20 @@ it('lets the members run alone only if the group has not been applied', async ()
 it('does not queue a request behind itself if it names a key twice', async () => {
   const work = commandRequest(command('del', 'x', 'y', 'x'));
   expect((await runQueued([{ work }], TWO_REPLIES)).outcomes).toEqual(['alone']);
+});
+
+it('frees the queue, and tells every member, while a group in doubt waits for a long command', async () => {
+  const clock = manualClock();
+  const onLong = vi.fn();
+  const queue = new TransactionQueue(environment(clock), (group) => {
+    group.next({ kind: 'unknown', identity: inDoubt() });
+    group.next({ kind: 'busy' });
+    return new Promise(() => undefined);
+  });
+  const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+  for (const _ of [1, 2]) void queue.wait(newTransaction({ onLong }, clock));
+  const later = queue.wait(newTransaction({ user: 'ann' }, clock));
+  running.end();
+  expect((await later).kind).toBe('turn');
+  expect(onLong).toHaveBeenCalledTimes(2);
 });

@@ -39,18 +39,20 @@ export interface TransactionOptions extends Partial<TransactionRequest> {
   readonly memberIds?: readonly MemberId[];
 }
 
+export const environment = (clock: ReturnType<typeof manualClock>) => ({
+  clock,
+  clusterNow: () => (5000 + clock.monotonic()) as EpochMs,
+  maxBusyMs: MAX_BUSY_MS,
+  metrics: new CommitMetrics(),
+  route: () => null,
+});
+
 /** A transaction that has made no attempt yet. By default, it is a write without an ID. */
 export function newTransaction(options: TransactionOptions = {}, clock = manualClock()) {
   const { identity = { kind: 'not-applied', clientId: null }, memberIds, ...overrides } = options;
-  const environment = {
-    clock,
-    clusterNow: () => (5000 + clock.monotonic()) as EpochMs,
-    maxBusyMs: MAX_BUSY_MS,
-    metrics: new CommitMetrics(),
-  };
   const deadline = (clock.monotonic() + TIMEOUT_MS) as MonoMs;
   const request = { work: MSET, read: LINEARIZABLE, deadline, ...overrides };
-  const txn = new Transaction(environment, request, identity, 1, memberIds);
+  const txn = new Transaction(environment(clock), request, identity, 1, memberIds);
   txn.footprint = { keys: Array.from(namedKeys(request.work), toBucketKey), queries: [] };
   return txn;
 }
