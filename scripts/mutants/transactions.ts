@@ -42,9 +42,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/router/operation-client.ts',
-        find: 'sent.push(this.#sendGroup({ ...operation, items: group }, options)); return settleAll(sent);',
+        find: 'sent.push(this.#sendPart({ ...operation, items: part }, options)); return settleAll(sent);',
         replace:
-          "sent.push(handled(this.#sendGroup({ ...operation, items: group }, options))); return settleAll(operation.kind === 'prepare' ? sent.slice(0, -1) : sent);",
+          "sent.push(handled(this.#sendPart({ ...operation, items: part }, options))); return settleAll(operation.kind === 'prepare' ? sent.slice(0, -1) : sent);",
       },
     ],
     caughtBy: [scenario('does not reply before the last intent'), SEEDS],

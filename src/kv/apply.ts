@@ -44,11 +44,11 @@ export function applyBatches(
   let { revision } = state.descriptor;
   let expiredKeys = 0;
   for (const batch of batches) {
-    const { requestId, writes, clears, step } = batch;
+    const { requestId, writes, clears, extra } = batch;
     if (writes.length + clears.length > 0)
-      revision = Math.max(revision + 1, step?.keyRevision ?? 0) as Revision;
+      revision = Math.max(revision + 1, extra?.keyRevision ?? 0) as Revision;
     // The start of a restore raises the revision without writing a key.
-    else if (step?.keyRevision === batch.revision && batch.revision > revision)
+    else if (extra?.keyRevision === batch.revision && batch.revision > revision)
       revision = batch.revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
     // A rename makes one write depend on a key that another write of the batch replaces.
@@ -57,10 +57,10 @@ export function applyBatches(
       const tree = trees[i] ?? null;
       const value = tree?.value ?? newValue(state, write);
       watches.recordWrite(batch, write, tree ? watchedString(state, watches, write, tree) : value);
-      if (applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision))
+      if (applyWrite(state, write, value, tree, revision, extra?.keyRevision ?? revision))
         expiredKeys++;
     }
-    if (step !== undefined) for (const change of step.changes) locks.apply(change, state);
+    if (extra !== undefined) for (const change of extra.changes) locks.apply(change, state);
     for (const clear of clears) {
       state.clearDatabase(clear.database, revision, clear);
       watches.recordClear(clear, revision);

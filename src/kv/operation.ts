@@ -1,5 +1,5 @@
 /**
- * What nodes ask of a shard for their own purposes: the steps of cross-shard transactions, restores and
+ * What nodes ask of a shard for their own purposes: cross-shard transactions, restores and
  * watches. Like etcd's `InternalRaftRequest`, they form one union. They are routed, queued and retried
  * like requests, but are not in the command table, so no client can name them.
  *
@@ -89,7 +89,7 @@ export type Operation =
       /** If false, waits only for intents. */
       readonly waits: boolean;
       readonly ranges: readonly KeyIdRange[];
-      /** Of the request that takes the locks. The later steps must succeed even on a full disk. */
+      /** Of the request that takes the locks. The later operations must succeed even on a full disk. */
       readonly growsData: boolean;
       readonly isLong?: true | undefined;
       /** When a long command started, or when a short transaction first had to wait for one. */
@@ -205,7 +205,7 @@ export interface OperationResults {
     /** An earlier try of the request with this ID has committed. */
     | { readonly outcome: 'duplicate'; readonly requestId: RequestId; readonly result: Result }
     | { readonly outcome: 'refused'; readonly code: ErrorCode; readonly message: string };
-  /** Unless it is null, the step must be sent again. */
+  /** Unless it is null, the operation must be sent again. */
   resolve: { readonly endedChunks: number } | null;
   inquire: 'committed' | 'prepared' | 'missing';
   forget: null;
@@ -248,8 +248,8 @@ export type ShardWork = Request | Operation;
 export const isRequest = (work: ShardWork): work is Request =>
   work.kind === 'command' || work.kind === 'batch' || work.kind === 'once' || work.kind === 'group';
 
-/** Whether the work is a step of a cross-shard transaction. */
-export const isTransactionStep = ({ kind }: ShardWork): boolean =>
+/** Whether the work is an operation of a cross-shard transaction. */
+export const isTxnOperation = ({ kind }: ShardWork): boolean =>
   kind === 'lock' ||
   kind === 'stage' ||
   kind === 'prepare' ||

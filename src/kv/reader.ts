@@ -99,7 +99,7 @@ export class Reader {
     source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
     const logTime = this.#state.descriptor.clusterTime;
-    const result = source.attemptStep(() =>
+    const result = source.attemptOperation(() =>
       completed(read, { logTime, results: read.items.map((item) => reads.read(item)) }),
     );
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;

@@ -67,7 +67,7 @@ export type RouteResult =
   | { readonly kind: 'needs-coordinator' }
   /** Not applied. The request must run as a long command. */
   | { readonly kind: 'over-budget' }
-  /** Not applied. A long command holds its keys. All but a lock step have waited for `BUSY_AFTER_MS`. */
+  /** Not applied. A long command holds its keys. All but a lock operation have waited for `BUSY_AFTER_MS`. */
   | { readonly kind: 'busy' }
   /** A follower found a transaction's lock. Read at the leader, which waits for its release. */
   | { readonly kind: 'locked' }

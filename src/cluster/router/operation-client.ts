@@ -10,9 +10,9 @@ import type { Completed } from '../../kv/routing.js';
 import { SCAN_LIMITS, scatterGather } from './scatter-gather.js';
 import { type RoutingContext, ShardRequest, type ShardResponse } from './shard-request.js';
 
-/** Larger steps are divided, so that a shard can do other work in between. */
-const MAX_STEP_KEYS = 2048;
-/** A step with more keys is encoded, and its result processed, within the shared time slice. */
+/** Larger operations are divided into parts, so that a shard can do other work in between. */
+const MAX_PART_KEYS = 2048;
+/** A part with more keys is encoded, and its result processed, within the shared time slice. */
 const MAX_UNSCHEDULED_KEYS = 256;
 /** This many bytes of values are about as much work as a key. */
 export const BYTES_PER_KEY = 128;
@@ -92,17 +92,17 @@ export class OperationClient {
         byShard.get(shard)?.push(item) ?? byShard.set(shard, [item]);
       }
       const sent: Promise<void>[] = [];
-      for (const group of byShard.values())
-        sent.push(this.#sendGroup({ ...operation, items: group }, options));
+      for (const part of byShard.values())
+        sent.push(this.#sendPart({ ...operation, items: part }, options));
       return settleAll(sent);
     }
-    const grouping = runSliced(this.#scheduler, items.length, this.#groupByShard(items));
+    const dividing = runSliced(this.#scheduler, items.length, this.#divideByShard(items));
     const sent: Promise<void>[] = [];
-    for (const group of grouping instanceof Promise ? await grouping : grouping) {
-      const send = () => this.#sendGroup({ ...operation, items: group }, options);
+    for (const part of dividing instanceof Promise ? await dividing : dividing) {
+      const send = () => this.#sendPart({ ...operation, items: part }, options);
       if (options.isSequential && options.isCanceled?.()) return;
       if (options.isSequential) await send();
-      else if (isCostly(group)) await this.#scheduler.runTimed(() => sent.push(handled(send())));
+      else if (isCostly(part)) await this.#scheduler.runTimed(() => sent.push(handled(send())));
       else sent.push(handled(send()));
     }
     return settleAll(sent);
@@ -116,33 +116,33 @@ export class OperationClient {
     return { requestId, end: () => session.end(requestId) };
   }
 
-  *#groupByShard<T extends Item>(items: readonly T[]): Steps<T[][]> {
+  *#divideByShard<T extends Item>(items: readonly T[]): Steps<T[][]> {
     const byBucket = new Map<number, T[]>();
     yield* forEachInSteps(
       items,
       (item) => byBucket.get(item.bucket)?.push(item) ?? byBucket.set(item.bucket, [item]),
     );
-    const groups: T[][] = [];
+    const parts: T[][] = [];
     let shard: number | undefined;
     let keys = Infinity;
-    // The routes may change between steps. A group that then spans shards is regrouped when sent.
+    // The routes may change between steps. A part that then spans shards is divided again when sent.
     for (const [bucket, own] of [...byBucket].sort(([a], [b]) => a - b)) {
       const owner = this.#context.routing.route(bucket)?.group;
       for (const item of own) {
         keys += weight(item);
-        if (owner === shard && keys <= MAX_STEP_KEYS) groups.at(-1)?.push(item);
+        if (owner === shard && keys <= MAX_PART_KEYS) parts.at(-1)?.push(item);
         else {
-          groups.push([item]);
+          parts.push([item]);
           shard = owner;
           keys = weight(item);
         }
       }
       yield;
     }
-    return groups;
+    return parts;
   }
 
-  #sendGroup<Op extends ItemOperation>(work: Op, options: SendOptions<Op>): Promise<void> {
+  #sendPart<Op extends ItemOperation>(work: Op, options: SendOptions<Op>): Promise<void> {
     return new Promise((resolve, reject) => {
       const onResult = (result: unknown): void => {
         try {

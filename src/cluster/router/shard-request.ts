@@ -29,7 +29,7 @@ const RETRY_MS = 25;
  */
 const LOCAL_WAIT_MS = 1_000;
 
-/** Ends a transaction's lock or read step. The transaction releases its other locks, and tries again. */
+/** Ends a transaction's lock or read operation. The transaction releases its other locks, and tries again. */
 export const BUSY = new RkvError(
   'TIMEOUT',
   'a long command held the keys for too long (--long-command-timeout-ms)',
@@ -374,8 +374,8 @@ export class ShardRequest {
   #onBusy(): void {
     const { work, deadline, onLong } = this.#routed;
     const { clock, maxBusyMs } = this.#context.routing;
-    const isStep = work.kind === 'lock' || work.kind === 'read-keys';
-    if (isStep || this.#busyMs >= maxBusyMs) {
+    const isForAttempt = work.kind === 'lock' || work.kind === 'read-keys';
+    if (isForAttempt || this.#busyMs >= maxBusyMs) {
       this.#finish(this.#isOutcomeUnknown ? this.#deadlineError() : BUSY);
       return;
     }

@@ -65,8 +65,8 @@ class ChangeLog {
     this.#start = stateMachine.state.descriptor.revision;
   }
 
-  append({ revision, writes, clears, step }: WriteBatch): void {
-    const keyRevision = step?.keyRevision ?? revision;
+  append({ revision, writes, clears, extra }: WriteBatch): void {
+    const keyRevision = extra?.keyRevision ?? revision;
     const keys = writes
       .filter(isUserData)
       .map(({ key, database }): KeyChange => [key, database, keyRevision]);

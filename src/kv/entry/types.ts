@@ -90,8 +90,8 @@ export type LockChange =
   | { readonly kind: 'forget'; readonly id: string }
   | { readonly kind: 'restore'; readonly bucket: number; readonly marker: RestoreMarker };
 
-/** The additional effects of a batch that is only a step of a transaction, a group or a restore. */
-export interface Step {
+/** The additional effects of a batch that is only a part of a transaction, a group or a restore. */
+export interface ExtraEffects {
   readonly changes: readonly LockChange[];
   /** The revision of the written keys, equal in all shards. The shard's rises to at least this. */
   readonly keyRevision: Revision;
@@ -114,7 +114,7 @@ export interface WriteBatch {
   readonly revision: Revision;
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
-  readonly step?: Step;
+  readonly extra?: ExtraEffects;
   readonly watch?: WatchRegistration;
 }
 

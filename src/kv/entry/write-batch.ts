@@ -20,9 +20,9 @@ import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type {
   BucketReply,
   DatabaseClear,
+  ExtraEffects,
   KeyWrite,
   LockChange,
-  Step,
   TreeWrite,
   WatchRegistration,
   WriteBatch,
@@ -30,7 +30,7 @@ import type {
 
 // Flags of a batch.
 const HAS_REQUEST_ID = 1;
-const HAS_STEP = 2;
+const HAS_EXTRA = 2;
 const HAS_WATCH = 4;
 const HAS_WATCH_USER = 8;
 
@@ -49,9 +49,9 @@ const OTHER_KEY = 1;
 const NEW_TREE = 2;
 
 /** Returns an upper bound on the encoded size of a batch. */
-export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch): number {
+export function batchBytes({ replies, writes, clears, extra, watch }: WriteBatch): number {
   let bytes = 64 + 4 * clears.length;
-  if (step !== undefined) for (const change of step.changes) bytes += changeBytes(change);
+  if (extra !== undefined) for (const change of extra.changes) bytes += changeBytes(change);
   if (watch !== undefined)
     bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
@@ -72,7 +72,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
   for (const batch of batches) {
     out.byte(
       (batch.requestId ? HAS_REQUEST_ID : 0) |
-        (batch.step ? HAS_STEP : 0) |
+        (batch.extra ? HAS_EXTRA : 0) |
         (batch.watch ? HAS_WATCH : 0) |
         (batch.watch?.user === undefined ? 0 : HAS_WATCH_USER),
     );
@@ -91,7 +91,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
       out.byte(last);
       out.optionalVarint(database);
     }
-    if (batch.step !== undefined) writeStep(out, batch.step);
+    if (batch.extra !== undefined) writeExtra(out, batch.extra);
     if (batch.watch !== undefined) writeWatch(out, batch.watch);
   }
 }
@@ -100,7 +100,7 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
   const requestIds = new RequestIdReader(reader);
   return reader.list(() => {
     const flags = reader.byte();
-    if (flags > (HAS_REQUEST_ID | HAS_STEP | HAS_WATCH | HAS_WATCH_USER))
+    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | HAS_WATCH_USER))
       throw new MalformedRecord(`batch flags ${flags}`);
     const batch = {
       requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
@@ -109,8 +109,8 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
       writes: reader.list(readKey),
       clears: reader.list(readClear),
     };
-    const withStep = flags & HAS_STEP ? { ...batch, step: readStep(reader) } : batch;
-    return flags & HAS_WATCH ? { ...withStep, watch: readWatch(reader, flags) } : withStep;
+    const withExtra = flags & HAS_EXTRA ? { ...batch, extra: readExtra(reader) } : batch;
+    return flags & HAS_WATCH ? { ...withExtra, watch: readWatch(reader, flags) } : withExtra;
   });
 }
 
@@ -131,7 +131,7 @@ function changeBytes(change: LockChange): number {
   return 16 + change.id.length + ('buckets' in change ? change.buckets.length : 0);
 }
 
-function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
+function writeExtra(out: ByteWriter, { keyRevision, changes }: ExtraEffects): void {
   out.varint(keyRevision);
   out.varint(changes.length);
   for (const change of changes) {
@@ -155,7 +155,7 @@ function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
   }
 }
 
-const readStep = (reader: ByteReader): Step => ({
+const readExtra = (reader: ByteReader): ExtraEffects => ({
   keyRevision: revision(reader.varint()),
   changes: reader.list(readChange),
 });

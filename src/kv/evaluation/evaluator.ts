@@ -31,7 +31,7 @@ import type { Reservations } from '../locks/reservations.js';
 import {
   completed,
   isRequest,
-  isTransactionStep,
+  isTxnOperation,
   type LockItem,
   type Operation,
   type OperationOf,
@@ -54,15 +54,15 @@ import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js
 import { toKeyWrites } from './key-writes.js';
 import {
   type Blocked,
+  type Effects,
   effects,
   hasKey,
   Participant,
   type QueuedWaiter,
   type Refusal,
-  type StepEffects,
 } from './participant.js';
 import { ProposedState } from './proposed-state.js';
-import { RestoreSteps } from './restore-steps.js';
+import { RestoreOperations } from './restore-operations.js';
 import {
   type AttemptTime,
   type HandlerOutcome,
@@ -304,12 +304,12 @@ export class Evaluator {
   ): Evaluation {
     const { work } = source;
     if (this.#state.descriptor.mergeState.kind === 'frozen') return MOVED;
-    if (this.isPaused && !isTransactionStep(work)) return PAUSED;
+    if (this.isPaused && !isTxnOperation(work)) return PAUSED;
     if (work.kind === 'command' && work.spec.plan !== undefined)
       return this.#flush(work, requestId, source.now);
     if (isRequest(work)) return this.#run(source, work, requestId);
     if ('items' in work && !work.items.every(this.#owns)) return MOVED;
-    return source.attemptStep(() => this.#step(source, work, waiters)) as Evaluation;
+    return source.attemptOperation(() => this.#runOperation(source, work, waiters)) as Evaluation;
   }
 
   readonly #owns = ({ bucket }: { bucket: number }): boolean =>
@@ -342,7 +342,7 @@ export class Evaluator {
       writes: writes.map((mutations, i) => ({ revision: (revision + i) as Revision, mutations })),
       replies: requestId === null ? NOTHING : [{ requestId, bucket, result }],
     };
-    return this.#acceptStep(source, groupEffects, replied(result));
+    return this.#acceptEffects(source, groupEffects, replied(result));
   }
 
   /** Many calls of a runaway script would otherwise each use up a budget before they moved to a worker. */
@@ -378,9 +378,13 @@ export class Evaluator {
     return this.#proposed.replyBytes(owner) <= this.#sessions.freeBytes(owner);
   }
 
-  #step(source: ShardSource, operation: Operation, waiters: readonly QueuedWaiter[]): Evaluation {
+  #runOperation(
+    source: ShardSource,
+    operation: Operation,
+    waiters: readonly QueuedWaiter[],
+  ): Evaluation {
     const participant = new Participant(source, this.#locks);
-    const restore = new RestoreSteps(source, this.#locks, this.#state);
+    const restore = new RestoreOperations(source, this.#locks, this.#state);
     switch (operation.kind) {
       case 'lock': {
         const { items, mode, ranges } = operation;
@@ -393,34 +397,36 @@ export class Evaluator {
         // Waiting would keep the transaction's other shards from draining, so report a conflict.
         if (this.isPaused && mode !== 'shared' && !operation.isLong)
           return completed(operation, { logTime: source.now, grant: null });
-        const step = participant.lock(operation, waiters, this.#newToken);
-        if (step.kind !== 'effects') return step;
+        const planned = participant.lock(operation, waiters, this.#newToken);
+        if (planned.kind !== 'effects') return planned;
         // A range is scanned in the applied state, which must first catch up with the proposed one.
-        const needsLog = step.result.grant !== null && ranges.length > 0;
-        return needsLog ? this.#acceptStep(source, step) : completed(operation, step.result);
+        const needsLog = planned.result.grant !== null && ranges.length > 0;
+        return needsLog
+          ? this.#acceptEffects(source, planned)
+          : completed(operation, planned.result);
       }
       case 'stage':
-        return this.#acceptStep(source, participant.stage(operation));
+        return this.#acceptEffects(source, participant.stage(operation));
       case 'prepare':
-        return this.#acceptStep(
+        return this.#acceptEffects(
           source,
           participant.prepare(operation, (reply) => this.#checkReply(reply, source.now)),
         );
       case 'resolve': {
-        const step = participant.resolve(operation);
-        const needsLog = operation.isCommit || step.changes.length > 0;
-        return needsLog ? this.#acceptStep(source, step) : completed(operation, null);
+        const planned = participant.resolve(operation);
+        const needsLog = operation.isCommit || planned.changes.length > 0;
+        return needsLog ? this.#acceptEffects(source, planned) : completed(operation, null);
       }
       case 'inquire':
-        return this.#acceptStep(source, participant.inquire(operation));
+        return this.#acceptEffects(source, participant.inquire(operation));
       case 'forget':
-        return this.#acceptStep(source, participant.forget(operation));
+        return this.#acceptEffects(source, participant.forget(operation));
       case 'restore-start':
-        return this.#acceptStep(source, restore.start(operation));
+        return this.#acceptEffects(source, restore.start(operation));
       case 'restore-load':
-        return this.#acceptStep(source, restore.load(operation));
+        return this.#acceptEffects(source, restore.load(operation));
       case 'restore-end':
-        return this.#acceptStep(source, restore.end(operation));
+        return this.#acceptEffects(source, restore.end(operation));
       case 'watch-register':
         return this.#registerWatch(operation, source.now);
       case 'read-keys':
@@ -456,12 +462,12 @@ export class Evaluator {
    * Makes a batch for each request's writes, and for each reply. The first batch carries the other
    * effects. The coordinator, or the limits of a group, have bounded the size.
    */
-  #acceptStep(
+  #acceptEffects(
     source: ShardSource,
-    step: StepEffects,
-    outcome: Outcome = { kind: 'completed', result: step.result },
+    planned: Effects,
+    outcome: Outcome = { kind: 'completed', result: planned.result },
   ): Evaluated {
-    const { changes, writes = NOTHING, replies = NOTHING, clears = NOTHING, minRevision } = step;
+    const { changes, writes = NOTHING, replies = NOTHING, clears = NOTHING, minRevision } = planned;
     const batches: WriteBatch[] = [];
     let bytes = 0;
     const count = Math.max(writes.length, replies.length, Math.min(1, changes.length));
@@ -482,7 +488,7 @@ export class Evaluator {
         revision,
         writes: own === undefined ? NOTHING : toKeyWrites(own.mutations, source),
         clears,
-        step: { changes: i === 0 ? changes : NOTHING, keyRevision },
+        extra: { changes: i === 0 ? changes : NOTHING, keyRevision },
       });
       this.#proposed.add(fitted.batch);
       batches.push(fitted.batch);

@@ -1,5 +1,5 @@
 /**
- * A shard's side of a cross-shard transaction. The leader evaluates each step against its proposed
+ * A shard's side of a cross-shard transaction. The leader evaluates each operation against its proposed
  * state. Only a lock is answered at once; the others wait for their entry to be applied.
  *
  * @see docs/internals/transactions.md
@@ -56,7 +56,7 @@ export interface RequestWrites {
   readonly mutations: readonly Mutation[];
 }
 
-export interface StepEffects<Kind extends OperationKind = OperationKind> {
+export interface Effects<Kind extends OperationKind = OperationKind> {
   readonly kind: 'effects';
   readonly result: OperationResults[Kind];
   readonly changes: readonly LockChange[];
@@ -94,7 +94,7 @@ function delayedBy(scope: LockScope, waiters: readonly Waiter[]): readonly Waite
   );
 }
 
-/** Evaluates one step. It changes the grants itself, but only after it can no longer be interrupted. */
+/** Evaluates one operation. It changes the grants itself, but only after it can no longer be interrupted. */
 export class Participant {
   readonly #source: ShardSource;
   readonly #locks: LockTable;
@@ -110,7 +110,7 @@ export class Participant {
     operation: OperationOf<'lock'>,
     waiters: readonly QueuedWaiter[],
     newToken: () => string,
-  ): StepEffects<'lock'> | Blocked | typeof BUSY {
+  ): Effects<'lock'> | Blocked | typeof BUSY {
     const { id, leaseMs, mode, waits, ranges, isLong, waitingSince, items } = operation;
     const source = this.#source;
     const locks = this.#locks;
@@ -155,7 +155,7 @@ export class Participant {
     return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
 
-  stage({ id, leaseMs, items }: OperationOf<'stage'>): StepEffects<'stage'> {
+  stage({ id, leaseMs, items }: OperationOf<'stage'>): Effects<'stage'> {
     const { now } = this.#source;
     const grant = this.#heldGrant(id, items);
     if (grant === undefined) return this.#refuse(id, null);
@@ -172,7 +172,7 @@ export class Participant {
   prepare(
     { id, leaseMs, participants, items }: OperationOf<'prepare'>,
     checkReply: (reply: IntentReply) => Refusal | null,
-  ): StepEffects<'prepare'> {
+  ): Effects<'prepare'> {
     const { now } = this.#source;
     const buckets = items.map(({ bucket }) => bucket);
     if (this.#state(id, buckets) !== 'missing') return effects({ outcome: 'prepared' });
@@ -211,7 +211,7 @@ export class Participant {
     return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
   }
 
-  resolve({ id, isCommit, items }: OperationOf<'resolve'>): StepEffects<'resolve'> {
+  resolve({ id, isCommit, items }: OperationOf<'resolve'>): Effects<'resolve'> {
     this.#locks.revoke(id);
     const buckets = items.map(({ bucket }) => bucket);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
@@ -236,7 +236,7 @@ export class Participant {
     };
   }
 
-  inquire({ id, items }: OperationOf<'inquire'>): StepEffects<'inquire'> {
+  inquire({ id, items }: OperationOf<'inquire'>): Effects<'inquire'> {
     const state = this.#state(
       id,
       items.map(({ bucket }) => bucket),
@@ -244,7 +244,7 @@ export class Participant {
     return state === 'missing' ? this.#refuse(id, state) : effects(state);
   }
 
-  forget({ items }: OperationOf<'forget'>): StepEffects<'forget'> {
+  forget({ items }: OperationOf<'forget'>): Effects<'forget'> {
     const known = items.filter(({ id }) => this.#locks.intents.has(id));
     return effects(
       null,
@@ -288,7 +288,7 @@ export class Participant {
       : undefined;
   }
 
-  /** One step's worth of an attempt's first chunks in these buckets. */
+  /** One operation's worth of an attempt's first chunks in these buckets. */
   #nextChunks(id: string, buckets: readonly number[]): Chunk[] {
     const next: Chunk[] = [];
     let weight = 0;
@@ -303,9 +303,9 @@ export class Participant {
 
   /**
    * Applies the chunks whose buckets have one of the intents, and drops the others. The first such
-   * step leaves commit markers, so that even `rkv recover` cannot abort a half-applied collection.
+   * operation leaves commit markers, so that even `rkv recover` cannot abort a half-applied collection.
    */
-  #resolveChunks(chunks: readonly Chunk[], intents: readonly Intent[]): StepEffects<'resolve'> {
+  #resolveChunks(chunks: readonly Chunk[], intents: readonly Intent[]): Effects<'resolve'> {
     const { id } = chunks[0] as Chunk;
     const marked = new Set(
       this.#locks.intents

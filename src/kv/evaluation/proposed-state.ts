@@ -71,7 +71,7 @@ export class ProposedState {
       ?.find((record) => record.bucket === bucket)?.reply;
   }
 
-  add({ requestId, replies, revision, writes, step, watch }: WriteBatch): void {
+  add({ requestId, replies, revision, writes, extra, watch }: WriteBatch): void {
     if (watch !== undefined) {
       for (const id of watch.selectors) {
         if (!this.#selectors.has(id)) this.#selectorIndex.add(id);
@@ -85,7 +85,7 @@ export class ProposedState {
       this.#keys[database] ??= new NameMap();
       this.#keys[database].set(write.key, {
         type,
-        revision: step?.keyRevision ?? revision,
+        revision: extra?.keyRevision ?? revision,
         expiresAt,
         size: value.length,
         tree: result?.stats ?? null,

@@ -105,7 +105,7 @@ export class ShardSource implements TxnSource {
   }
 
   /**
-   * Starts an attempt on the latest state. Continue with `attempt` or `attemptStep`.
+   * Starts an attempt on the latest state. Continue with `attempt` or `attemptOperation`.
    *
    * @param locks - The locks to respect, if any.
    * @param revision - For a write, the revision that its keys get.
@@ -155,9 +155,9 @@ export class ShardSource implements TxnSource {
   }
 
   /** Like `attempt`, for an operation, which reads this source directly. */
-  attemptStep<T>(step: () => T): T | Interruption {
+  attemptOperation<T>(evaluate: () => T): T | Interruption {
     try {
-      return step();
+      return evaluate();
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
       if (thrown !== RESTORING) throw thrown;

@@ -241,7 +241,7 @@ export class WatchHistory {
 
   /** Call before the write is applied. `value` is the key's new value, or null if it is not reported. */
   recordWrite(
-    { revision, requestId, step }: WriteBatch,
+    { revision, requestId, extra }: WriteBatch,
     write: KeyWrite,
     value: Uint8Array | null,
   ): void {
@@ -251,12 +251,12 @@ export class WatchHistory {
     if (selectors.length === 0) return;
     for (const id of selectors) this.#lastRevisions.set(id, revision);
     const queue = this.#queueOf(selectors);
-    const keyRevision = step?.keyRevision ?? revision;
+    const keyRevision = extra?.keyRevision ?? revision;
     const old = this.#state.meta(write);
     const isExpired = (old?.expiresAt ?? Infinity) <= this.#state.descriptor.clusterTime;
     if (isExpired || (old != null && valueType === NONE)) {
       // The leader's own writes also remove a hash whose last field has expired.
-      const type = isExpired || (requestId === null && step === undefined) ? 'expire' : 'delete';
+      const type = isExpired || (requestId === null && extra === undefined) ? 'expire' : 'delete';
       this.#append(queue, revision, bucket, database, {
         type,
         key,

@@ -2,7 +2,7 @@
  * A leader's writes. Each one is queued, evaluated into a write batch, proposed as part of a log
  * entry, and answered when that entry is applied.
  *
- * The steps of cross-shard transactions are evaluated on arrival instead, so that locks are granted
+ * The operations of cross-shard transactions are evaluated on arrival instead, so that locks are granted
  * and released without waiting for a round. Their entries are proposed with the next one.
  *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
@@ -32,7 +32,7 @@ import type { Blocked, QueuedWaiter } from '../../kv/evaluation/participant.js';
 import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
 import {
   isRequest,
-  isTransactionStep,
+  isTxnOperation,
   type OperationOf,
   type OperationResults,
 } from '../../kv/operation.js';
@@ -68,8 +68,8 @@ export const MAX_PROPOSED_BYTES = 32 * 1024 * 1024;
 /** Evaluated writes that share a log entry. */
 interface WriteEntry {
   timestamp: EpochMs;
-  /** Whether it has only transaction steps, which may be applied at a later time than they saw. */
-  hasOnlySteps: boolean;
+  /** Whether it has only transaction operations, which may be applied at a later time than they saw. */
+  hasOnlyTxnOperations: boolean;
   /** The number of writes that a client is waiting for. */
   urgentCount: number;
   readonly batches: WriteBatch[];
@@ -187,7 +187,7 @@ export class WriteQueue {
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    if (isTransactionStep(pending.work) && this.#mayOvertake) {
+    if (isTxnOperation(pending.work) && this.#mayOvertake) {
       const { work, requestId, deadline, done } = pending;
       this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
       // This overtakes the writes that are waiting, so it is not among the prefetched ones.
@@ -412,7 +412,7 @@ export class WriteQueue {
     return descriptor.applied.index >= this.#barrier;
   }
 
-  /** Whether a step may be evaluated now. It must not overtake a write that it has just unblocked. */
+  /** Whether an operation may be evaluated now. It must not overtake a write that it has just unblocked. */
   get #mayOvertake(): boolean {
     if (this.#isEvaluating || this.#evaluator.isSuspended) return false;
     const { trusted } = this.#context.clusterClock;
@@ -472,13 +472,13 @@ export class WriteQueue {
     let entry = this.#unproposed.at(-1);
     if (
       entry === undefined ||
-      (entry.timestamp !== timestamp && !entry.hasOnlySteps) ||
+      (entry.timestamp !== timestamp && !entry.hasOnlyTxnOperations) ||
       entry.requests.length >= maxBatchCommands ||
       entry.bytes + bytes > maxBatchBytes
     ) {
       entry = {
         timestamp,
-        hasOnlySteps: true,
+        hasOnlyTxnOperations: true,
         urgentCount: 0,
         batches: [],
         requests: [],
@@ -494,7 +494,7 @@ export class WriteQueue {
     const { work, waitingSince } = pending;
     if (waitingSince !== undefined) this.#evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
-    entry.hasOnlySteps &&= isTransactionStep(work);
+    entry.hasOnlyTxnOperations &&= isTxnOperation(work);
     if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount++;
     for (const batch of batches) entry.batches.push(batch);
     entry.requests.push(pending);

@@ -309,7 +309,7 @@ function abortCommits({ machine: { locks, state } }: Copy, { bytes }: LogEntry):
     return;
   }
   if (payload.kind !== 'writes') return;
-  for (const change of payload.batches.flatMap(({ step }) => step?.changes ?? []))
+  for (const change of payload.batches.flatMap(({ extra }) => extra?.changes ?? []))
     if (change.kind === 'commit' && locks.intents.has(change.id) && !locks.chunks.has(change.id))
       locks.apply({ ...change, kind: 'abort' }, state);
 }

@@ -99,7 +99,7 @@ it.each([0, 1])('notices a creation whose revision is %d below that of the watch
     revision: revision(state.descriptor.revision + 1),
     writes: [write],
     clears: [],
-    step: { changes: [], keyRevision: revision(state.descriptor.revision - lag) },
+    extra: { changes: [], keyRevision: revision(state.descriptor.revision - lag) },
   };
   await driver.apply({ kind: 'writes', timestamp: epochMs(driver.time), batches: [batch] });
   expect(await driver.send(exec)).toBe(CHANGED);

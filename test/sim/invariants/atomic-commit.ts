@@ -32,8 +32,8 @@ export class AtomicCommit implements Invariant {
   onApplied(_node: NodeId, group: GroupId, { entry, result: { payload } }: Applied): void {
     if (payload?.kind !== 'writes' || entry.index <= (this.#appliedIndexes.get(group) ?? 0)) return;
     this.#appliedIndexes.set(group, entry.index);
-    for (const { step } of payload.batches)
-      for (const change of step?.changes ?? []) this.#onChange(change);
+    for (const { extra } of payload.batches)
+      for (const change of extra?.changes ?? []) this.#onChange(change);
   }
 
   #onChange(change: LockChange): void {

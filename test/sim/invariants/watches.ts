@@ -238,8 +238,8 @@ export class Watches implements Invariant {
     const { changes } = model;
     const old = model.partial === undefined ? changes.at(-1)?.write : undefined;
     model.partial = write.tree?.isPartial ? { chunks } : undefined;
-    const at = { revision: batch.step?.keyRevision ?? batch.revision, sequence: this.sequence };
-    const isPurge = batch.requestId === null && batch.step === undefined;
+    const at = { revision: batch.extra?.keyRevision ?? batch.revision, sequence: this.sequence };
+    const isPurge = batch.requestId === null && batch.extra === undefined;
     if (old?.expiresAt != null && old.expiresAt <= now) changes.push({ type: 'expire', ...at });
     else if (old !== undefined && write.type === NONE)
       changes.push({ type: isPurge ? 'expire' : 'delete', ...at });

@@ -220,9 +220,9 @@ export class Observer {
 
 function countBatches(coverage: Coverage, batches: readonly WriteBatch[]): void {
   if (batches.length === 0) coverage.hitKind('batch', 'none, for a duplicate or late request');
-  for (const { requestId, writes, clears, step } of batches) {
+  for (const { requestId, writes, clears, extra } of batches) {
     for (const write of writes) countTreeWrite(coverage, write);
-    if (step !== undefined)
+    if (extra !== undefined)
       coverage.hitKind('batch', requestId === null ? 'transaction step' : 'cross-shard commit');
     else if (requestId === null) {
       for (const { tree } of writes)

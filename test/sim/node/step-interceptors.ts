@@ -1,5 +1,5 @@
 /** Lets faults see and divert the steps of cross-shard commits. */
-import { isTransactionStep, type ShardWork } from '../../../src/kv/operation.js';
+import { isTxnOperation, type ShardWork } from '../../../src/kv/operation.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
@@ -56,7 +56,7 @@ export class StepInterceptors {
     const write = replica.write.bind(replica);
     replica.write = (pending) => {
       const { work } = pending;
-      if (isTransactionStep(work) && replica.isLeader) {
+      if (isTxnOperation(work) && replica.isLeader) {
         const id = 'id' in work ? work.id : null;
         const step = { name: stepName(work, replica), id, node, replica, pending, write };
         for (const intercept of this.active) if (intercept(step)) return;

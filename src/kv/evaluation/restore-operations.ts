@@ -1,6 +1,6 @@
 /**
  * A shard's side of a restore. From `restore-start` until the end, a bucket rejects clients, so all
- * of its keys are the restore's own. Steps may arrive late or twice.
+ * of its keys are the restore's own. Operations may arrive late or twice.
  *
  * @see docs/internals/backup.md
  */
@@ -17,10 +17,10 @@ import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import type { Mutation } from '../txn/source.js';
 import { LIST, STRING } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
-import { effects, type StepEffects } from './participant.js';
+import { type Effects, effects } from './participant.js';
 import type { ShardSource } from './shard-source.js';
 
-type RestoreEffects = StepEffects<'restore-start'>;
+type RestoreEffects = Effects<'restore-start'>;
 
 const putRestoreMarker = (bucket: number, marker: RestoreMarker): LockChange => ({
   kind: 'restore',
@@ -28,8 +28,8 @@ const putRestoreMarker = (bucket: number, marker: RestoreMarker): LockChange => 
   marker,
 });
 
-/** Evaluates one step. Changes nothing itself, so an interrupted step can run again. */
-export class RestoreSteps {
+/** Evaluates one operation. Changes nothing itself, so an interrupted operation can run again. */
+export class RestoreOperations {
   readonly #source: ShardSource;
   readonly #locks: LockTable;
   readonly #state: ShardState;
