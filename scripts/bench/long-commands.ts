@@ -7,7 +7,7 @@ import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 const TIMEOUT_MS = 600_000;
 const READERS = 6;
-const READ = "redis.call('get', KEYS[1]) for i = 1, 2e7 do end";
+const READ = "redis.call('get', KEYS[1]) for i = 1, 6e7 do end";
 /** The readers then stop, so that a starved write still completes. */
 const MAX_WRITE_WAIT_MS = 15_000;
 
