@@ -224,4 +224,37 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'regression: recovery ignores a copy from before a split',
+    edits: [
+      {
+        file: 'src/tools/recover/replay.ts',
+        find: 'this.#usedIds.add(group);',
+        replace:
+          'if (findLogs(this.#survivors, group).length === 0) return; this.#usedIds.add(group);',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/recovery.test.ts',
+        test: 'takes a lost split child from a copy of its parent',
+      },
+    ],
+  },
+  {
+    name: 'regression: recovery counts a destroyed replica toward a quorum',
+    edits: [
+      {
+        file: 'src/tools/recover/replay.ts',
+        find: 'Math.max(former, tombstones.get(group) ?? 0)',
+        replace: 'former',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/recovery.test.ts',
+        test: 'reports loss if the shard has moved away from the survivors',
+      },
+    ],
+  },
 ];
