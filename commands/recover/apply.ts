@@ -17,12 +17,15 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override flags = { yes: Flags.boolean({ description: 'Skip the confirmation prompt' }) };
 
   async run(): Promise<void> {
-    const [{ applyPlan }, { readPlan }, { checkLostNodesUnreachable, inDoubtReport, planTable }] =
-      await Promise.all([
-        import('../../src/tools/recover/apply.js'),
-        import('../../src/tools/recover/plan.js'),
-        import('../../src/cli/recover.js'),
-      ]);
+    const [
+      { applyPlan },
+      { readPlan },
+      { checkLostNodesUnreachable, inDoubtReport, planTable, warningsReport },
+    ] = await Promise.all([
+      import('../../src/tools/recover/apply.js'),
+      import('../../src/tools/recover/plan.js'),
+      import('../../src/cli/recover.js'),
+    ]);
     const plan = await readPlan(this.args.plan);
     await checkLostNodesUnreachable(plan);
     const table = await this.table();
@@ -35,7 +38,10 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     const nodes = plan.survivors.map(({ node }) => node);
     await this.print(
       { recovered: true, nodes, lost, inDoubt },
-      { text: () => `${inDoubtReport(inDoubt)}recovered: start node ${nodes.join(', ')}` },
+      {
+        text: () =>
+          `${inDoubtReport(inDoubt)}${warningsReport(plan)}recovered: start node ${nodes.join(', ')}`,
+      },
     );
   }
 

@@ -3,7 +3,7 @@
 import { connect } from '../client/connect.js';
 import { ERRORS, RkvError } from '../common/errors.js';
 import { groupName } from '../common/status.js';
-import type { InDoubtTransaction } from '../tools/recover/in-doubt.js';
+import type { InDoubtTransaction, ListedKey } from '../tools/recover/in-doubt.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
 import { formatSize } from './status-view.js';
 import type { Cell, TableRenderer } from './table.js';
@@ -40,10 +40,8 @@ const OUTCOME_TEXT: Readonly<Record<PlannedShard['fate'], string>> = {
   gone: 'no surviving replica: recreated empty',
 };
 
-export function planTable(
-  table: TableRenderer,
-  { cluster, lost, meta, shards, failures }: RecoveryPlan,
-): string {
+export function planTable(table: TableRenderer, plan: RecoveryPlan): string {
+  const { cluster, lost, meta, shards, failures } = plan;
   const rows = [meta, ...shards].map((shard): Cell[] => [
     shard.id === 0 ? 'meta' : shard.id,
     shard.id === 0 ? null : shard.slots.join('-'),
@@ -62,20 +60,32 @@ export function planTable(
       ? `node ${node}: its copy of ${groupName(shard)} is damaged and not used (${reason})\n`
       : `node ${node}: ${groupName(shard)} cannot apply log entry ${index}, so this copy gives up entries ${index} to ${lastIndex} (${reason})\n`,
   );
-  return `cluster ${cluster.name}: ${loss}\n${table(head, rows)}\n${stops.join('')}`;
+  return `cluster ${cluster.name}: ${loss}\n${table(head, rows)}\n${stops.join('')}${warningsReport(plan)}`;
 }
 
 const MAX_LISTED_KEYS = 10;
 
+function listKeys(keys: readonly ListedKey[]): string {
+  const names = keys
+    .slice(0, MAX_LISTED_KEYS)
+    .map(({ database, key }) => `${JSON.stringify(key)} (db ${database})`);
+  if (keys.length > names.length) names.push(`and ${keys.length - names.length} more`);
+  return names.join(', ');
+}
+
+/** One line per warning, or an empty string. */
+export function warningsReport({ warnings, droppedWrites }: RecoveryPlan): string {
+  const lines = [...warnings];
+  const deleted = droppedWrites.filter(({ isDeleted }) => isDeleted);
+  if (droppedWrites.length > 0)
+    lines.push(`Transactions lose their writes to these keys: ${listKeys(droppedWrites)}`);
+  if (deleted.length > 0) lines.push(`These half-written keys are deleted: ${listKeys(deleted)}`);
+  return lines.map((line) => `warning: ${line}\n`).join('');
+}
+
 /** One line per transaction, or an empty string. */
 export function inDoubtReport(transactions: readonly InDoubtTransaction[]): string {
   if (transactions.length === 0) return '';
-  const lines = transactions.map(({ outcome, keys }) => {
-    const names = keys
-      .slice(0, MAX_LISTED_KEYS)
-      .map(({ database, key }) => `${JSON.stringify(key)} (db ${database})`);
-    if (keys.length > names.length) names.push(`and ${keys.length - names.length} more`);
-    return `  ${outcome}: ${names.join(', ')}\n`;
-  });
+  const lines = transactions.map(({ outcome, keys }) => `  ${outcome}: ${listKeys(keys)}\n`);
   return `These transactions are resolved at startup. Check their keys, since a shard that lost writes may lack its part:\n${lines.join('')}`;
 }

@@ -241,11 +241,18 @@ function rewriteStore(replay: Replay, plan: RecoveryPlan, metadata: ClusterMetad
     if (descriptor.shard !== id) machine = split(replay, machine, range.first, id);
     // A resumed watch would not learn that some of its events were undone.
     if (shard.fate !== 'whole') machine.watches.register(UNREGISTER_ALL, descriptor.revision);
+    if (metadata.restore?.phase === 'finished') endRestore(machine);
     machine.state.update(fields);
   }
   new MetadataState(metadata).writeInitial(state.shard(META_GROUP));
   for (const group of [...state.descriptors.keys()])
     if (!planned.some(({ id }) => id === group)) state.drop(group);
+}
+
+/** Opens the buckets of a copy that has missed the end of a restore. */
+function endRestore({ locks, state }: StateMachine): void {
+  for (const [bucket, marker] of locks.restores)
+    locks.apply({ kind: 'restore', bucket, marker: { ...marker, hasEnded: true } }, state);
 }
 
 /** Moves the buckets from `at` upward, which may be all of them, to a new replica. */

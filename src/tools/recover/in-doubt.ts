@@ -1,18 +1,92 @@
 /**
- * Lists the cross-shard transactions that the recovered shards have not finished. The shards'
- * leaders resolve them after the restart, as they do after any crash.
+ * The cross-shard transactions and long commands that the recovered shards have not finished. The
+ * shards' leaders resolve them after the restart, as after any crash, unless recovery drops them.
  */
 import { fromByteKey } from '../../common/bytes.js';
-import { fromKeyId, type Intent } from '../../kv/locks/intent.js';
+import { NameSet } from '../../common/map-key.js';
+import { decodeEntry } from '../../kv/entry/codec.js';
+import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/locks/intent.js';
 import type { LockTable } from '../../kv/locks/lock-table.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { KeyRef } from '../../storage/store/types.js';
+import type { LogEntry } from '../../storage/wal/log.js';
+
+export interface ListedKey {
+  readonly database: number;
+  /** Decoded as UTF-8. */
+  readonly key: string;
+}
 
 export interface InDoubtTransaction {
   readonly outcome: 'commit' | 'abort';
-  /** The keys that it still has locked, as UTF-8. */
-  readonly keys: readonly { readonly database: number; readonly key: string }[];
+  /** The keys that it still has locked. */
+  readonly keys: readonly ListedKey[];
+}
+
+/** A key that a dropped transaction had yet to write. */
+export interface DroppedWrite extends ListedKey {
+  /** Whether the key was half written and is deleted. Otherwise it keeps its old value. */
+  readonly isDeleted: boolean;
+}
+
+const toListedKey = ({ database, key }: KeyRef): ListedKey => ({
+  database,
+  key: fromByteKey(key).toString(),
+});
+
+/**
+ * Drops this shard's part of the transactions that a failing entry commits, since the new leader
+ * would log the same writes and halt again. Commit markers stay, for the other participants.
+ */
+export async function dropTransactions(
+  { locks, state }: StateMachine,
+  entry: LogEntry,
+): Promise<DroppedWrite[]> {
+  const seen = new NameSet();
+  const dropped: DroppedWrite[] = [];
+  for (const id of committedBy(entry) ?? [...locks.intents.keys()]) {
+    const intents = locks.intents.get(id);
+    if (intents === undefined) continue;
+    const chunks = [...(locks.chunks.get(id) ?? [])];
+    for (const lock of [...intents, ...chunks]) {
+      for (const {
+        revision,
+        mutation: { kind, ref },
+      } of writesOf(lock)) {
+        if (seen.has(toKeyId(ref))) continue;
+        seen.add(toKeyId(ref));
+        // Only an earlier chunk can have given a locked key this revision. Its edits cannot be
+        // undone, and the tree is invalid without the rest: a sorted set's two indexes would differ.
+        if (kind === 'tree') await state.load([ref]);
+        const isDeleted = kind === 'tree' && state.meta(ref)?.revision === revision;
+        if (isDeleted) state.deleteKey(ref, state.descriptor.revision);
+        dropped.push({ ...toListedKey(ref), isDeleted });
+      }
+    }
+    for (const { sequence } of chunks) locks.apply({ kind: 'end-chunk', id, sequence }, state);
+    locks.apply({ kind: 'abort', id, buckets: intents.flatMap(({ buckets }) => buckets) }, state);
+  }
+  return dropped;
+}
+
+/** Returns the IDs of the attempts whose writes an entry applies, or null if it cannot be decoded. */
+function committedBy({ kind, bytes }: LogEntry): string[] | null {
+  try {
+    const payload = kind === 'normal' ? decodeEntry(bytes) : null;
+    if (payload?.kind !== 'writes') return [];
+    return payload.batches
+      .flatMap(({ extra }) => extra?.changes ?? [])
+      .flatMap((change) =>
+        change.kind === 'commit' || change.kind === 'end-chunk' ? change.id : [],
+      );
+  } catch {
+    return null;
+  }
 }
 
 /**
+ * Lists the unfinished transactions, each with the outcome that it will have.
+ *
  * @param tables - The locks of all recovered ranges.
  * @param isComplete - Whether a bucket has all of its committed entries.
  * @returns Also the buckets that will abort their part of a transaction that may have been
@@ -33,10 +107,7 @@ export function findInDoubt(
         outcome: missingBuckets(intents).length === 0 ? 'commit' : 'abort',
         keys: Array.from(
           new Set(intents.flatMap(({ keys }) => keys).concat(chunkedKeys(attempt))),
-          (id) => {
-            const { database, key } = fromKeyId(0, id);
-            return { database, key: fromByteKey(key).toString() };
-          },
+          (id) => toListedKey(fromKeyId(0, id)),
         ),
       }),
     )

@@ -6,21 +6,22 @@ import {
   type ClusterMetadata,
   findNode,
   mayVote,
+  NO_USERS,
 } from '../../cluster/metadata/cluster-metadata.js';
 import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
-import { revisionAfterRollback } from '../../common/backup.js';
+import { isUnfinished, revisionAfterRollback } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { LockTable } from '../../kv/locks/lock-table.js';
 import { assess, type Choice } from './assess.js';
-import { findInDoubt, type InDoubtTransaction } from './in-doubt.js';
+import { type DroppedWrite, findInDoubt, type InDoubtTransaction } from './in-doubt.js';
 import { Replay, type ReplayFailure } from './replay.js';
 import { type LockDir, type Survivor, withSurvivors } from './survivor.js';
 
-const FORMAT = 3;
+const FORMAT = 4;
 /** IDs, terms and epochs to skip, in case the lost nodes used them without any survivor knowing. */
 const ID_GAP = 1_000;
 
@@ -40,6 +41,9 @@ export interface RecoveryPlan {
   readonly shards: readonly PlannedShard[];
   readonly failures: readonly ReplayFailure[];
   readonly inDoubt: readonly InDoubtTransaction[];
+  readonly droppedWrites: readonly DroppedWrite[];
+  /** What the operator must do or check after the recovery. */
+  readonly warnings: readonly string[];
   /** The first values that the old cluster has not used. */
   readonly next: Readonly<Record<'shard' | 'replica' | 'term' | 'epoch' | 'revision', number>>;
 }
@@ -127,7 +131,7 @@ export function findUnfinishedPlan(survivors: readonly Survivor[]): RecoveryPlan
   return null;
 }
 
-/** Returns the plan for finished replays, and the best copy of the metadata. */
+/** Returns the plan for finished replays, and the metadata to continue from. */
 export function buildPlan(
   replays: readonly Replay[],
   failures: readonly ReplayFailure[],
@@ -149,11 +153,12 @@ export function buildPlan(
     [meta, ...shards].some(({ canServe }) => !canServe) ||
     failures.some(({ index }) => index !== null) ||
     survivors.some((survivor) => survivor.dataDir.identity.recoveryPlan !== undefined);
-  const { transactions, undoneBuckets } = findInDoubt(
-    shards.flatMap(({ copies: [copy], range }) =>
-      copy ? LockTable.copyOf([copy.machine.locks], range) : [],
-    ),
-    (bucket) => shards.some(({ range, isComplete }) => isComplete && contains(range, bucket)),
+  const locks = shards.flatMap(({ copies: [copy], range }) =>
+    copy ? LockTable.copyOf([copy.machine.locks], range) : [],
+  );
+  const repaired = repairRestore(repairUsers(metadata, survivors), locks);
+  const { transactions, undoneBuckets } = findInDoubt(locks, (bucket) =>
+    shards.some(({ range, isComplete }) => isComplete && contains(range, bucket)),
   );
   const next = findUnusedValues(replays, metadata, createdAt);
   const votersFirst = (holders: readonly Survivor[]): number[] => {
@@ -197,9 +202,55 @@ export function buildPlan(
     shards: shards.map(planShard),
     failures,
     inDoubt: transactions,
+    droppedWrites: [...new Set(shards.flatMap(({ copies: [copy] }) => copy?.droppedWrites ?? []))],
+    warnings: [...findWarnings(repaired, meta.isComplete, locks)],
     next,
   };
-  return { plan, metadata, isNeeded };
+  return { plan, metadata: repaired, isNeeded };
+}
+
+/** If the metadata predates the first user, an empty user table keeps access control on everywhere. */
+function repairUsers(metadata: ClusterMetadata, survivors: readonly Survivor[]): ClusterMetadata {
+  const hadUsers = survivors.some(({ dataDir }) => dataDir.identity.hasUsers);
+  return hadUsers ? { users: { ...NO_USERS, version: 1 }, ...metadata } : metadata;
+}
+
+/** Returns the ID of the latest restore that keeps a bucket closed to clients, or 0. */
+const findOpenRestore = (locks: readonly LockTable[]): number =>
+  Math.max(
+    0,
+    ...locks.flatMap(({ restores }) =>
+      [...restores.values()].map(({ id, hasEnded }) => (hasEnded ? 0 : id)),
+    ),
+  );
+
+/** Records a restore that only the shards consider unfinished, or no command could end it. */
+function repairRestore(metadata: ClusterMetadata, locks: readonly LockTable[]): ClusterMetadata {
+  const { restore } = metadata;
+  const open = findOpenRestore(locks);
+  if (open === 0 || (restore && restore.id >= open && restore.phase !== 'aborted')) return metadata;
+  const id = Math.max(open, restore?.id ?? 0);
+  return {
+    ...metadata,
+    restore: { id, backupId: 'unknown', phase: 'aborting', revision: 0, timeShiftMs: 0 },
+  };
+}
+
+function* findWarnings(
+  { users, restore }: ClusterMetadata,
+  isMetadataComplete: boolean,
+  locks: readonly LockTable[],
+): Generator<string> {
+  if (users?.records.length === 0)
+    yield 'All users are lost. Clients are rejected until a node starts with --admin-password-file.';
+  else if (!isMetadataComplete)
+    yield users === undefined
+      ? 'No survivor knows of any user, so access control is off. If it was on, start every node with --admin-password-file.'
+      : 'Recent changes to users and passwords may be undone. Check them with `rkv user list`.';
+  if (restore !== undefined && isUnfinished(restore))
+    yield 'A restore is unfinished. Run `rkv backup restore` again, or with --abort.';
+  else if (findOpenRestore(locks) > 0)
+    yield 'Some slots go back to the middle of a restore, so keys may be missing or incomplete. Consider restoring that backup instead.';
 }
 
 function checkMember(

@@ -25,6 +25,7 @@ import type { ConfChange, EntryId } from '../../raft/types.js';
 import { applyConfChange } from '../../raftstore/replica/conf-change.js';
 import { StoreFailed } from '../../storage/engine/ordered-store.js';
 import type { LogEntry, RestoredGroup } from '../../storage/wal/log.js';
+import { type DroppedWrite, dropTransactions } from './in-doubt.js';
 import type { Survivor } from './survivor.js';
 
 const PAGE_BYTES = 1024 * 1024;
@@ -43,6 +44,8 @@ export interface Copy {
   hasQuorum: boolean;
   /** Created by a split that may have been overwritten, so the group's logs may not belong to it. */
   readonly isTentative: boolean;
+  /** Set once the copy has stopped before a failing entry. */
+  droppedWrites?: readonly DroppedWrite[];
 }
 
 /** Why a copy cannot follow its log to the end. */
@@ -118,11 +121,11 @@ export class Replay {
   readonly #survivors: readonly Survivor[];
   readonly #failures: readonly ReplayFailure[];
   readonly #meta = new MetadataState(initialMetadata('', new Map(), [], 1));
-  /** The store may be about to delete the descriptors of these groups. */
+  /** IDs that a split child must not take: the store has such a replica, or is about to delete one. */
   readonly #usedIds: Set<GroupId>;
   #nextTemporaryId = 2 ** 31;
 
-  /** @param failures - Those of earlier replays, which this one stops short of. */
+  /** @param failures - What earlier replays ran into. This replay stops before each failure. */
   constructor(
     survivor: Survivor,
     survivors: readonly Survivor[],
@@ -212,7 +215,7 @@ export class Replay {
     const joinsAt = hasEntry(log, best.lastCompacted) ? best.lastCompacted.index : 0;
     for (const entry of must(entries, 'the entries of a stopped node')) {
       if (this.#stopsAt(group, entry.index)) {
-        abortCommits(copy, entry);
+        copy.droppedWrites ??= await dropTransactions(copy.machine, entry);
         break;
       }
       try {
@@ -295,23 +298,6 @@ export class Replay {
       isTentative: !isCertain,
     });
   }
-}
-
-/**
- * Drops the intents that a failed entry commits, or the new leader would log the same writes again.
- * A long command stays, since some of its chunks may have been applied.
- */
-function abortCommits({ machine: { locks, state } }: Copy, { bytes }: LogEntry): void {
-  let payload: EntryPayload;
-  try {
-    payload = decodeEntry(bytes);
-  } catch {
-    return;
-  }
-  if (payload.kind !== 'writes') return;
-  for (const change of payload.batches.flatMap(({ extra }) => extra?.changes ?? []))
-    if (change.kind === 'commit' && locks.intents.has(change.id) && !locks.chunks.has(change.id))
-      locks.apply({ ...change, kind: 'abort' }, state);
 }
 
 function applyConfig({ machine, descriptor }: Copy, payload: EntryPayload | null): void {

@@ -95,12 +95,22 @@ export const BUGS = ['write', 'metadata', 'split', 'merge'] as const;
 /**
  * Makes apply throw after it has changed the state: on writing a key that ends in `poison`, on the
  * `set-keyspace-events` command, or on a split or merge from the log. Returns a function that fixes the bug.
+ *
+ * @param minTreeBytes - Limits the `write` bug to collections that have grown to this size.
  */
-export function injectBug({ cluster }: Scenario, kind: (typeof BUGS)[number]): () => void {
+export function injectBug(
+  { cluster }: Scenario,
+  kind: (typeof BUGS)[number],
+  minTreeBytes = 0,
+): () => void {
   for (const node of cluster.nodes) node.mayHalt = true;
   switch (kind) {
     case 'write':
-      return throwAfter(ShardStore.prototype, 'putKey', ({ key }) => key.endsWith('poison'));
+      return throwAfter(
+        ShardStore.prototype,
+        'putKey',
+        ({ key }, { tree }) => key.endsWith('poison') && (tree?.bytes ?? 0) >= minTreeBytes,
+      );
     case 'metadata':
       return throwAfter(MetadataState.prototype, 'apply', (command) =>
         Buffer.from(command).includes('set-keyspace-events'),

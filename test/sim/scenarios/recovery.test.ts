@@ -1,10 +1,12 @@
 /** `rkv recover`, and entries that no replica can apply. */
 
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { warningsReport } from '../../../src/cli/recover.js';
 import { describeHealthProblem } from '../../../src/cli/status-view.js';
-import { epochMs, shardId } from '../../../src/common/ids.js';
+import { epochMs, META_GROUP, shardId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
+import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
 import { apply, injectBug, openCluster, plan, replicasOf, settle } from '../recovery/harness.js';
 import { runRandomRecovery } from '../recovery/random.js';
@@ -54,6 +56,21 @@ async function recover(s: Scenario, survivors: readonly number[]) {
   await s.start(...survivors);
   return recovery;
 }
+
+const apiOf = (s: Scenario, node: number) => s.node(node).running!.grpc!;
+
+/** Calls a node's API, and runs the simulation until the call ends. */
+const call = (
+  s: Scenario,
+  node: number,
+  run: (api: ReturnType<typeof apiOf>) => Promise<unknown>,
+) =>
+  settle(
+    s,
+    new Promise((resolve) =>
+      s.node(node).running!.process.receive('request', () => resolve(run(apiOf(s, node)))),
+    ),
+  );
 
 /** Returns a key of the first or second of two shards. */
 const keyIn = (shard: number, suffix: string): string =>
@@ -179,6 +196,63 @@ describe('after a loss of quorum', () => {
     expect(watches()[0]?.selectorCount).toBe(0);
   });
 
+  /** Leaves node 1's stale metadata as the only usable copy, with no log that continues it. */
+  async function loseMetadataOfNode2(s: Scenario): Promise<void> {
+    await s.advance(1_500);
+    const { lifecycle, replicas } = s.node(2).running!.raftStore!;
+    s.isolate(2);
+    lifecycle.remove(META_GROUP, replicas.get(META_GROUP)!.self, 'test');
+    await s.advance(500);
+    killAll(s);
+    s.reconnect(2);
+  }
+
+  it('keeps access control on if the users are lost, even on a node that never saw one', async () => {
+    const s = await openWithoutNode1();
+    const addAdmin = () =>
+      call(s, 2, ({ auth }) => auth.users.import('test', [{ ...IMPLICIT_USER, name: 'admin' }]));
+    await addAdmin();
+    await loseMetadataOfNode2(s);
+    const recovery = await recover(s, [1, 2]);
+    for (const node of [1, 2]) expect(apiOf(s, node).auth.anonymous().isAuthenticated).toBe(false);
+    expect(warningsReport(recovery)).toMatch(/All users are lost.*--admin-password-file/);
+    await s.advance(3_000);
+    await addAdmin();
+    await s.until('node 1 accepts logins', () => apiOf(s, 1).auth.isReady);
+  });
+
+  it('warns that access control is off if no survivor knows of a user', async () => {
+    expect(warningsReport(await recover(await openCluster({}), [1]))).toContain(
+      'access control is off',
+    );
+  });
+
+  it.each(['finished', 'aborted', 'unknown'] as const)(
+    'serves from a copy in the middle of a restore that is %s in the metadata',
+    async (phase) => {
+      const s = await openCluster({ nodes: 5 });
+      await s.makeLeader(3);
+      if (phase === 'unknown') s.kill(1);
+      await call(s, 3, ({ admin }) =>
+        admin.restore.start({ backupId: 'ab', revision: 1, wallOffsetMs: 0 }, 5_000),
+      );
+      await s.advance(500);
+      s.kill(1);
+      if (phase === 'unknown') await loseMetadataOfNode2(s);
+      else
+        await call(s, 4, ({ admin: { restore } }) =>
+          phase === 'aborted'
+            ? restore.abort(5_000)
+            : restore.finish(1, async () => undefined, 5_000),
+        );
+      await s.advance(500);
+      const recovery = await recover(s, [1, phase === 'unknown' ? 2 : 4]);
+      if (phase !== 'finished') await call(s, 1, ({ admin }) => admin.restore.abort(10_000));
+      await fill(s, 'writable');
+      expect(warningsReport(recovery)).toContain(phase === 'finished' ? 'incomplete' : '--abort');
+    },
+  );
+
   it('survives a power cut at every step, and keeps a half-recovered node from starting', async () => {
     let refusals = 0;
     for (let effects = 1, isDone = false; !isDone; effects++) {
@@ -286,6 +360,35 @@ describe('an entry that fails halfway on every replica', () => {
     expect(await s.get(poison)).toBeNull();
     await s.converge();
   });
+
+  it.each(['first', 'later'])(
+    'is not logged again if it is a %s chunk of a long command',
+    async (chunk) => {
+      const s = await openFilled({
+        options: { shards: 2, shortCommandSteps: 3000, pageBytes: 64, chunkEdits: 16 },
+      });
+      await s.execute(command('zadd', poison, '0', 'old'));
+      await s.advance(1_500);
+      onTestFinished(injectBug(s, 'write', chunk === 'first' ? 0 : 1_000));
+      s.send(command('zadd', poison, ...KEYS.flatMap((key) => ['1', key])));
+      await s.until(
+        'all replicas halt',
+        () => replicasOf(s).filter(({ applyFailure }) => applyFailure).length === 3,
+      );
+      const recovery = await recover(s, ALL);
+      await s.advance(15_000);
+      expect(replicasOf(s).some(({ applyFailure }) => applyFailure)).toBe(false);
+      expect(await s.execute(command('zrange', poison, '0', '-1'))).toBe(
+        chunk === 'first' ? 'old' : '',
+      );
+      expect(recovery.droppedWrites).toEqual([
+        { database: 0, key: poison, isDeleted: chunk === 'later' },
+      ]);
+      expect(warningsReport(recovery).includes(`deleted: "${poison}"`)).toBe(chunk === 'later');
+      await expectFilled(s, 'old');
+      await s.converge();
+    },
+  );
 
   it.each([1, 2])('loses nothing if it hits side %i of an unflushed split', async (shard) => {
     const s = await openFilled({ options: { flushAgeMs: 1_000 } });

@@ -178,7 +178,7 @@ it('names a directory that lost its WAL, and can plan without it', async () => {
   expect((await planRecovery([nodeDir(1)])).lost.map(({ node }) => node)).toEqual([2, 3, 4]);
 });
 
-it('reports the transactions that the logs leave unfinished', async () => {
+it('reports the transactions that the logs leave unfinished, and drops those that an undecodable entry may commit', async () => {
   await bootstrap([1], 3);
   const intent = (key: string, participants: readonly number[]) =>
     ({
@@ -197,9 +197,9 @@ it('reports the transactions that the logs leave unfinished', async () => {
       },
     }) as const;
   const changes = [intent('{b}decided', []), intent('{b}abandoned', [1])];
-  const step = { changes, keyRevision: revision(0) };
+  const extra = { changes, keyRevision: revision(0) };
   const batches = [
-    { requestId: null, replies: [], revision: revision(0), writes: [], clears: [], step },
+    { requestId: null, replies: [], revision: revision(0), writes: [], clears: [], extra },
   ];
   await append(1, 1, { kind: 'writes', timestamp: 1 as EpochMs, batches });
   const { inDoubt: unfinished } = await planRecovery([nodeDir(1)]);
@@ -207,4 +207,6 @@ it('reports the transactions that the logs leave unfinished', async () => {
     { outcome: 'abort', keys: [{ database: 0, key: '{b}abandoned' }] },
     { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },
   ]);
+  await append(1, 1, Buffer.of(ENTRY_VERSION, 200));
+  expect((await planRecovery([nodeDir(1)])).inDoubt).toEqual([]);
 });
