@@ -73,6 +73,7 @@ it.each<[keyof typeof REQUESTS, Outcome['kind'][], string]>([
   ['write', ['over-budget'], 'worker'],
   ['write', ['over-budget', 'conflict'], 'worker'],
   ['write', ['over-budget', 'key-expired'], 'worker'],
+  ['write', ['over-budget', 'busy'], 'worker'],
   ['write', ['over-budget', 'unknown'], 'worker'],
   ['write', ['over-budget', 'failed'], 'NO_LEADER'],
   ['write', ['over-budget', 'stopped'], 'canceled'],
