@@ -125,7 +125,8 @@ export class Client {
   /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
     this.#finalOperations = finalOperations(this.id, this.#workload, shards, this.#deps);
-    if (this.#inFlight.size === 0) this.#scheduleBatch();
+    // A client that is still waiting for the cluster time starts them once it has arrived.
+    if (this.#inFlight.size === 0 && this.#clockOffset !== null) this.#scheduleBatch();
   }
 
   #later(ms: number, run: () => void): SimEvent {
