@@ -21,7 +21,6 @@ nodes:
     labels: { region: local, zone: b }
     ports: auto
 
-shards: 4
 replicas: 3
 
 options:

@@ -7,8 +7,8 @@ name: example
 # A number, or a list when the nodes differ (see cluster-three-zones.yaml).
 nodes: 3
 
-# Initial shard count and replication factor.
-shards: 4
+# Initial shard count and replication factor. auto is one shard, or enough to use every node.
+shards: auto
 replicas: 3
 
 # level (on disk) or memory (data is lost when the cluster stops).

@@ -104,9 +104,9 @@ tlsPeerNames: rkv-node
 # true or false · --tls-client-auth · RKV_TLS_CLIENT_AUTH
 tlsClientAuth: false
 
-# Initial number of shards. Use `rkv shard split` and `merge` to change it later.
-# an integer from 1 to 256 · immutable · --shards · RKV_SHARDS
-shards: 4
+# Initial number of shards. auto is one, or enough to use every node. See `rkv shard split`.
+# an integer from 1 to 256, or auto · immutable · --shards · RKV_SHARDS
+shards: auto
 
 # Replicas per shard in a new cluster. Must be odd; reduced if there are too few nodes.
 # an integer from 1 to 7 · --replicas · RKV_REPLICAS

@@ -20,7 +20,10 @@ export const nameFlag = Flags.string({
 /** Flags shared by `cluster up` and `cluster run`. */
 export const startFlags = {
   nodes: Flags.integer({ char: 'n', description: 'Number of nodes [default: 3]' }),
-  shards: Flags.integer({ description: 'Initial number of shards [default: 4]' }),
+  shards: Flags.string({
+    description:
+      'Initial number of shards; auto is one, or enough to use every node [default: auto]',
+  }),
   replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
   engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
   secure: Flags.boolean({

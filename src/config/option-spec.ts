@@ -24,7 +24,8 @@ export interface IntSpec extends BaseSpec {
   readonly unit: Unit;
   readonly min: number;
   readonly max: number;
-  readonly default: number;
+  /** An option whose default is `auto` also accepts that word. */
+  readonly default: number | 'auto';
 }
 
 export interface BoolSpec extends BaseSpec {
@@ -59,7 +60,7 @@ export type OptionSpec = IntSpec | BoolSpec | EnumSpec | TextSpec | AddressSpec;
 export type OptionValue = string | number | boolean | null;
 
 export type ValueOf<R extends OptionSpec> = R extends IntSpec
-  ? number
+  ? number | Extract<R['default'], 'auto'>
   : R extends BoolSpec
     ? boolean
     : R extends EnumSpec

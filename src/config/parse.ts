@@ -18,6 +18,7 @@ export function parseOption(name: OptionName, raw: OptionValue, source: string):
   };
   switch (spec.type) {
     case 'int':
+      if (raw === 'auto' && spec.default === 'auto') return raw;
       return parseInteger(spec, raw) ?? fail(describeRange(spec));
     case 'bool':
       if (raw === true || raw === 'true' || raw === '1') return true;
@@ -66,7 +67,7 @@ export function describeRange(spec: IntSpec): string {
       return `a duration from ${spec.min}ms to ${spec.max}ms`;
     case 'MiB':
     case 'count':
-      return `an integer from ${spec.min} to ${spec.max}`;
+      return `an integer from ${spec.min} to ${spec.max}${spec.default === 'auto' ? ', or auto' : ''}`;
   }
 }
 

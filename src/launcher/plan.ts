@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
+import { shardsNeeded } from '../common/shard/bootstrap.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import type { OptionName } from '../config/specs/index.js';
 import { clusterDir, DEFAULT_CLUSTER } from './home.js';
@@ -153,10 +154,12 @@ function resolveDataDir(
   return join(spec.dataDir === null ? dir : resolve(spec.dataDir), `node-${node.id}`);
 }
 
-/** Explicitly set options override the recorded ones. */
+/** Explicitly set options override the recorded ones, except the initial shard count. */
 function mergeOptions(record: ClusterRecord, spec: ClusterSpec): ClusterPlan['options'] {
   const merged: Record<string, Options[OptionName]> = { ...record.options };
-  for (const name of spec.explicitOptions) merged[name] = spec.options[name];
+  for (const name of spec.explicitOptions) {
+    if (name !== 'shards') merged[name] = spec.options[name];
+  }
   return merged;
 }
 
@@ -194,15 +197,17 @@ export function requireMatchingSpec(record: ClusterRecord, spec: ClusterSpec): v
   if (spec.explicitNodes === 'list' && actual.join(' ') !== requested.join(' ')) {
     throwMismatch('nodes', actual.join(' '), requested.join(' '), nodeHint());
   }
-  for (const name of ['shards', 'replicas', 'engine', 'leaseReads'] as const) {
+  const shards =
+    recorded.shards === 'auto' ? shardsNeeded(actual.length, recorded.replicas) : recorded.shards;
+  const requestedShards = spec.options.shards;
+  if (requestedShards !== 'auto' && requestedShards !== shards) {
+    const command =
+      requestedShards > shards ? `shard split ${requestedShards}` : 'shard merge INTO FROM';
+    throwMismatch('shards', shards, requestedShards, resizeHint(command));
+  }
+  for (const name of ['replicas', 'engine', 'leaseReads'] as const) {
     if (!spec.explicitOptions.includes(name) || spec.options[name] === recorded[name]) continue;
-    const hint =
-      name === 'shards'
-        ? resizeHint(
-            spec.options.shards > recorded.shards ? 'shard split ID' : 'shard merge INTO FROM',
-          )
-        : 'another --name, or delete the cluster and its data: rkv cluster down --wipe --name ' +
-          `${record.name}`;
+    const hint = `another --name, or delete the cluster and its data: rkv cluster down --wipe --name ${record.name}`;
     throwMismatch(name, recorded[name], spec.options[name], hint);
   }
   const first = record.nodes.find(({ id }) => (findNodeSpec(spec, id)?.ports ?? null) === null);

@@ -38,7 +38,7 @@ export interface ClusterSpec {
 export interface SpecFlags {
   readonly name?: string | undefined;
   readonly nodes?: number | undefined;
-  readonly shards?: number | undefined;
+  readonly shards?: number | string | undefined;
   readonly replicas?: number | undefined;
   readonly engine?: string | undefined;
   readonly ports?: string | undefined;

@@ -335,8 +335,7 @@ export class Supervisor {
    * Waits for the readiness probe. Rejects if a `required` node fails or the cluster is stopped.
    */
   async #waitUntilServing(deadline: number, required: readonly SupervisedNode[]): Promise<void> {
-    const { shards } = resolvePlanOptions(this.#plan);
-    this.#onProgress(`checking reads and writes on ${shards} shards`);
+    this.#onProgress('checking reads and writes on every shard');
     const { name } = this.#plan;
     const serving = waitUntilServing({
       name,

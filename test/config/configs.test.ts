@@ -28,6 +28,6 @@ describe('configs', () => {
   it.each(files.filter((name) => !SERVER_FILES.includes(name)))('%s loads', async (name) => {
     const spec = await loadClusterSpec({ file: join(CONFIGS, name), env: {} });
     expect(spec.nodes).toHaveLength(name === 'cluster-three-zones.yaml' ? 5 : 3);
-    expect(spec.options.shards).toBe(4);
+    expect(spec.options.shards).toBe('auto');
   });
 });

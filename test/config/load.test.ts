@@ -48,7 +48,7 @@ describe('precedence', () => {
 
   it('takes an empty variable as not set', async () => {
     const { options } = await loadOptions({ env: { RKV_SHARDS: '' } });
-    expect(options.shards).toBe(4);
+    expect(options.shards).toBe('auto');
   });
 
   it('reads sizes and times with units', async () => {
@@ -76,8 +76,8 @@ describe('validation', () => {
     ['shards: 4\nshards: 5\n', ':2: Map keys must be unique'],
     ['- 1\n', ": expected 'name: value' lines"],
     ['shards:\n  - 1\n', ':1: shards takes one value, not a list or map'],
-    ['\nshards: 257\n', ":2: shards must be an integer from 1 to 256, not '257'"],
-    ['shards: 4.5\n', ":1: shards must be an integer from 1 to 256, not '4.5'"],
+    ['\nshards: 257\n', ":2: shards must be an integer from 1 to 256, or auto, not '257'"],
+    ['shards: 4.5\n', ":1: shards must be an integer from 1 to 256, or auto, not '4.5'"],
     ['engine: rocks\n', ":1: engine must be one of level, memory, not 'rocks'"],
     ['leaseReads: yes please\n', ":1: leaseReads must be true or false, not 'yes please'"],
     ['listenGrpc: "7410"\n', ":1: listenGrpc must be an address like 127.0.0.1:7410, not '7410'"],
@@ -156,9 +156,9 @@ describe('options of an embedded node', () => {
   });
 
   it.each([
-    [{ shards: 0 }, "startNode: shards must be an integer from 1 to 256, not '0'"],
-    [{ shards: 3.5 }, "startNode: shards must be an integer from 1 to 256, not '3.5'"],
-    [{ shards: null }, "startNode: shards must be an integer from 1 to 256, not 'null'"],
+    [{ shards: 0 }, "startNode: shards must be an integer from 1 to 256, or auto, not '0'"],
+    [{ shards: 3.5 }, "startNode: shards must be an integer from 1 to 256, or auto, not '3.5'"],
+    [{ shards: null }, "startNode: shards must be an integer from 1 to 256, or auto, not 'null'"],
     [{ tickMs: -5 }, "startNode: tickMs must be a duration from 5ms to 1000ms, not '-5'"],
     [{ shard: 4 }, "startNode: unknown option 'shard'; did you mean 'shards'?"],
     [{ frobnicate: 4 }, "startNode: unknown option 'frobnicate'"],
@@ -182,7 +182,7 @@ describe('option specs', () => {
   it('have defaults inside their own bounds', () => {
     for (const name of OPTION_NAMES) {
       const spec = optionSpec(name);
-      if (spec.type === 'int') {
+      if (spec.type === 'int' && spec.default !== 'auto') {
         expect(spec.default, name).toBeGreaterThanOrEqual(spec.min);
         expect(spec.default, name).toBeLessThanOrEqual(spec.max);
       }
@@ -203,10 +203,14 @@ describe('option specs', () => {
 
   it('make the election timeout immutable only with lease reads', () => {
     const fixed = { slots: 16_384, buckets: 256, keyFormat: 1 };
-    expect(immutableOptions(defaultOptions())).toEqual({ ...fixed, shards: 4, leaseReads: false });
+    expect(immutableOptions(defaultOptions())).toEqual({
+      ...fixed,
+      shards: 'auto',
+      leaseReads: false,
+    });
     expect(immutableOptions(defaultOptions({ leaseReads: true }))).toEqual({
       ...fixed,
-      shards: 4,
+      shards: 'auto',
       leaseReads: true,
       electionMs: 1000,
     });

@@ -274,11 +274,16 @@ export class Sandbox {
     return child;
   }
 
-  /** Starts a detached cluster and waits until it is ready. */
+  /**
+   * Starts a detached cluster and waits until it is ready. A new cluster has four shards, so that
+   * tests cover the cross-shard paths, unless `args` has `--shards`.
+   */
   async up(args: readonly string[] = [], name = this.newName()): Promise<LocalCluster> {
     const ports = this.#names.has(name) ? [] : ['--base-port', `${await this.#newBase()}`];
+    const shards = this.#names.has(name) || args.includes('--shards') ? [] : ['--shards', '4'];
     this.#names.add(name);
-    const result = await this.rkv(['cluster', 'up', '--name', name, '-d', ...ports, ...args]);
+    const flags = [...ports, ...shards, ...args];
+    const result = await this.rkv(['cluster', 'up', '--name', name, '-d', ...flags]);
     if (result.code !== 0) {
       throw new Error(`cluster up exited ${result.code}: ${result.stderr}${result.stdout}`);
     }

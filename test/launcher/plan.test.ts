@@ -63,14 +63,20 @@ describe('an existing cluster', () => {
   it.each<[string, SpecFlags, string]>([
     ['more nodes', { nodes: 5 }, 'rkv node add --cluster default'],
     ['fewer nodes', { nodes: 3 }, 'rkv node remove 4 --cluster default'],
-    ['more shards', { shards: 8 }, 'rkv shard split ID --cluster default'],
-    ['fewer shards', { shards: 2 }, 'rkv shard merge INTO FROM --cluster default'],
+    ['more shards', { shards: 8 }, 'rkv shard split 8 --cluster default'],
+    ['fewer shards', { shards: 1 }, 'rkv shard merge INTO FROM --cluster default'],
   ])('suggests the right command when asked for %s', async (_, flags, command) => {
     const record = await existingCluster(null, { nodes: 4 });
     const hint = `rkv cluster up -d --name default && ${command}`;
     await expect(plan(null, flags, record)).rejects.toMatchObject({ details: { hint } });
     const running = { ...record, supervisor: identifyProcess(process.pid) };
     await expect(plan(null, flags, running)).rejects.toMatchObject({ details: { hint: command } });
+  });
+
+  it('keeps its immutable shard option when asked for an equivalent one', async () => {
+    expect((await plan(null, { shards: 1 }, await existingCluster(null))).options).toEqual({});
+    const sharded = await existingCluster(null, { shards: 4 });
+    expect((await plan('shards: auto\n', {}, sharded)).options).toEqual({ shards: 4 });
   });
 
   it('suggests a new cluster when asked for fewer nodes than replicas', async () => {

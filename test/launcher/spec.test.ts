@@ -18,7 +18,7 @@ const load = async (text: string | null, flags: SpecFlags = {}, env = {}) => {
 };
 
 describe('cluster spec', () => {
-  it('defaults to three nodes, four shards and three replicas', async () => {
+  it('defaults to three nodes, an automatic shard count and three replicas', async () => {
     const spec = await load(null);
     expect(spec).toMatchObject({
       name: 'default',
@@ -27,7 +27,7 @@ describe('cluster spec', () => {
       notes: [],
     });
     expect(spec.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
-    expect(spec.options).toMatchObject({ shards: 4, replicas: 3, engine: 'level' });
+    expect(spec.options).toMatchObject({ shards: 'auto', replicas: 3, engine: 'level' });
     expect(spec.explicitOptions).toEqual([]);
   });
 

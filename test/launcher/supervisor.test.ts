@@ -48,7 +48,7 @@ describe('start', () => {
     expect(home.progress).toEqual([
       'starting 3 nodes',
       ...[1, 2, 3].map((up) => expect.stringMatching(`^node \\d is up \\(${up} of 3\\)$`)),
-      expect.stringMatching(/^checking reads and writes on \d+ shards$/),
+      'checking reads and writes on every shard',
     ]);
     expect(JSON.parse(await readFile(home.clusterPath('ready'), 'utf8'))).toEqual(view);
     expect(await readFile(home.clusterPath('env'), 'utf8')).toBe(

@@ -34,12 +34,17 @@ import type { MetadataState } from '../metadata/metadata-state.js';
 
 export const DESCRIPTOR_FORMAT = 1;
 
-/** The metadata of a new cluster. Every bootstrap node computes the same value. */
+/**
+ * The metadata of a new cluster. Every bootstrap node computes the same value.
+ *
+ * @param isAutoSharded - The operator chose no shard count, so the balancer may merge the shards.
+ */
 export function initialMetadata(
   clusterName: string,
   peers: ReadonlyMap<NodeId, string>,
   plans: readonly GroupPlan[],
   replicationFactor: number,
+  isAutoSharded = false,
 ): ClusterMetadata {
   const nodes = [...peers.keys()].sort((a, b) => a - b);
   const shards = plans.filter((plan) => plan.group !== META_GROUP);
@@ -80,7 +85,7 @@ export function initialMetadata(
     jobs: [],
     nextJob: 1,
     balancing: true,
-    autoSplitBoundaries: [],
+    autoSplitBoundaries: isAutoSharded ? shards.slice(1).map(({ range }) => range.first) : [],
     merges: [],
     nextAttempt: 1,
     merged: [],

@@ -23,6 +23,10 @@ export function effectiveReplicationFactor(nodes: number, requestedFactor: numbe
   return Math.max(1, Math.min(requestedFactor, odd));
 }
 
+/** The fewest shards that give each of `nodes` nodes a replica, at `replicas` replicas per shard. */
+export const shardsNeeded = (nodes: number, replicas: number): number =>
+  Math.min(BUCKETS, Math.max(1, Math.ceil(nodes / replicas)));
+
 const members = (nodes: readonly NodeId[], voters: number): Member[] =>
   nodes.map((node, i) => ({
     replica: replicaId(i + 1),
@@ -32,10 +36,10 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
     demoted: false,
   }));
 
-/** Plans the metadata group (1, 3 or 5 voters; other nodes are learners) and `shards` shards. */
+/** Plans the metadata group (1, 3 or 5 voters; other nodes are learners) and the shards. */
 export function initialGroups(
   nodes: readonly NodeId[],
-  shards: number,
+  requestedShards: number | 'auto',
   requestedFactor: number,
 ): readonly GroupPlan[] {
   const sorted = [...nodes].sort((a, b) => a - b);
@@ -44,12 +48,16 @@ export function initialGroups(
     { group: META_GROUP, range: { first: 0, last: 0 }, members: members(sorted, metaVoters) },
   ];
   const factor = effectiveReplicationFactor(sorted.length, requestedFactor);
+  const isAuto = requestedShards === 'auto';
+  const shards = isAuto ? shardsNeeded(sorted.length, requestedFactor) : requestedShards;
+  // The fewest shards reach every node only if each starts on the node after the previous one's last.
+  const stride = isAuto ? factor : 1;
   for (let i = 0; i < shards; i++) {
     const first = Math.floor((i * BUCKETS) / shards);
     const last = Math.floor(((i + 1) * BUCKETS) / shards) - 1;
     const chosen = Array.from(
       { length: factor },
-      (_, n) => sorted[(i + n) % sorted.length] as NodeId,
+      (_, n) => sorted[(i * stride + n) % sorted.length] as NodeId,
     );
     plans.push({ group: shardId(i + 1), range: { first, last }, members: members(chosen, factor) });
   }

@@ -10,9 +10,9 @@ export const CONSENSUS_OPTIONS = {
     unit: 'count',
     min: 1,
     max: 256,
-    default: 4,
+    default: 'auto',
     immutable: true,
-    help: 'Initial number of shards. Use `rkv shard split` and `merge` to change it later.',
+    help: 'Initial number of shards. auto is one, or enough to use every node. See `rkv shard split`.',
   },
   replicas: {
     type: 'int',

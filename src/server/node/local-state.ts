@@ -39,9 +39,10 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
   closers.push(() => storage.close());
   await dataDir.persistBoot();
   const bootstrapNodes = nodeOptions.bootstrap ?? new Map([[self, options.listenPeer]]);
-  const plans = initialGroups([...bootstrapNodes.keys()], options.shards, options.replicas);
+  const { clusterName, shards, replicas } = options;
+  const plans = initialGroups([...bootstrapNodes.keys()], shards, replicas);
   const meta = new MetadataState(
-    initialMetadata(options.clusterName, bootstrapNodes, plans, options.replicas),
+    initialMetadata(clusterName, bootstrapNodes, plans, replicas, shards === 'auto'),
   );
   if (!dataDir.identity.bootstrapped) return { storage, diskSpace, meta, bootstrapPlans: plans };
   if (storage.state.descriptors.has(META_GROUP)) {

@@ -21,7 +21,7 @@ export interface Configuration {
 }
 
 const DEFAULT_NODES = 3;
-const DEFAULT_SHARDS = 4;
+const DEFAULT_SHARDS = 1;
 
 export function toConfiguration(status: ClusterStatus, options: NodeOptionValues): Configuration {
   const { nodes, shards } = status;

@@ -200,7 +200,7 @@ describe('openDataDir rejects', () => {
     [
       'a different immutable option',
       { immutableOptions: immutableOptions(defaultOptions({ shards: 8 })) },
-      'a cluster created with shards 4, not 8',
+      'a cluster created with shards auto, not 8',
     ],
   ])('%s, leaving lock and boot count alone', async (_, changes, message) => {
     await initialize();

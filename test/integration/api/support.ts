@@ -57,6 +57,7 @@ export function useNode(options: Partial<Options> = {}) {
         listenRedisCluster: 'off',
         dataDir,
         engine: 'memory',
+        shards: 4,
         balanceMs: 0,
         ...options,
       },

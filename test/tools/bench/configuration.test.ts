@@ -3,7 +3,7 @@ import { type Configuration, deviations } from '../../../src/tools/bench/configu
 
 const DEFAULT: Configuration = {
   nodes: 3,
-  shards: 4,
+  shards: 1,
   votersPerShard: [3],
   leadersPerNode: [4, 0, 0],
   engines: ['level'],

@@ -41,7 +41,7 @@ function fakeStatus(nodes: number, sync = true): ClusterStatus {
       engine: 'level',
       sync,
     })),
-    shards: [1, 2, 3, 4].map((id) => ({ id, members: voters })),
+    shards: [{ id: 1, members: voters }],
   } as unknown as ClusterStatus;
 }
 
