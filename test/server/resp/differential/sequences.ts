@@ -47,6 +47,8 @@ function randomCommand(prng: Prng): Tokens {
   if (roll === 0 && !template.includes('<sample>')) tokens.pop();
   if (roll === 1) tokens.push('{t}missing');
   if (roll === 2) tokens[1 + prng.below(tokens.length - 1)] = '{t}missing';
+  // Without ABSTTL, the time 1 is a TTL of one millisecond, and later replies depend on timing.
+  if (tokens[0] === 'restore' && tokens[2] === '1' && !tokens.includes('ABSTTL')) tokens[2] = '0';
   return tokens;
 }
 
