@@ -27,6 +27,7 @@ import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { TRANSACTION_SCENARIO } from './bench/transactions.js';
 import { WATCH_SCENARIO } from './bench/watch.js';
+import { WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
@@ -34,6 +35,7 @@ import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
+  WEB_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
   APPLICATION_SCENARIO,
   ...BULLMQ_SCENARIOS,

@@ -12,9 +12,12 @@ export interface RespServer {
   settle(): Promise<void>;
 }
 
-/** A default cluster, reached through node 1. */
-export async function startRkv({ scope, root }: BenchContext): Promise<RespServer> {
-  const cluster = await TempCluster.start(scope, { root });
+/** Three nodes, reached through node 1. `args` are for `rkv cluster up`. */
+export async function startRkv(
+  { scope, root }: BenchContext,
+  args: readonly string[] = [],
+): Promise<RespServer> {
+  const cluster = await TempCluster.start(scope, { root, args });
   await cluster.waitForBalancedLeaders();
   const pids = await cluster.pids();
   return { port: await cluster.redisPort(), pids, settle: () => waitUntilIdle(pids) };
