@@ -90,6 +90,12 @@ export const ERRORS = {
     5,
     'a delayed duplicate of a request that has already completed',
   ),
+  REPLY_LOST: spec(
+    'refused',
+    true,
+    5,
+    'a pipelined read lost its reply; the commands behind it may have run',
+  ),
   TXN_CONFLICT: spec('refused', true, 5, 'an interactive transaction conflicted on every attempt'),
   INCONCLUSIVE: spec('refused', true, 5, 'the check was inconclusive'),
   OUTCOME_UNKNOWN: spec(

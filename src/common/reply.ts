@@ -1,5 +1,5 @@
 /** Command replies. They follow the RESP3 data model, and every API is built on them. */
-import { type ErrorCode, RkvError } from './errors.js';
+import { ERRORS, type ErrorCode, RkvError } from './errors.js';
 
 /**
  * The result of a command. The common shapes are plain values, so they need no allocation:
@@ -33,6 +33,8 @@ export interface ErrorReply {
   readonly code: ErrorCode;
   /** Redis's error text in latin1, including its prefix (`ERR`, `WRONGTYPE`). */
   readonly text: string;
+  /** Only in an `omittedReply`. */
+  readonly checksum?: number;
 }
 
 /**
@@ -143,6 +145,15 @@ export const errorReply = (code: ErrorCode, text: string): ErrorReply => ({
   code,
   text,
 });
+
+/** Unlike TRYAGAIN, it makes no promise about the commands behind the read. */
+export const REPLY_LOST = errorReply('REPLY_LOST', `REPLYLOST ${ERRORS.REPLY_LOST.help}`);
+
+/** Stands for a read's reply in a deduplication record. Unless that is recovered, it is `REPLY_LOST`. */
+export const omittedReply = (checksum: number): ErrorReply => ({ ...REPLY_LOST, checksum });
+
+export const isOmitted = (recorded: RecordedResult): recorded is Required<ErrorReply> =>
+  typeof recorded === 'object' && (recorded as ErrorReply | null)?.checksum !== undefined;
 
 export const isArrayReply = (reply: RecordedResult | undefined): reply is readonly Reply[] =>
   Array.isArray(reply);

@@ -67,7 +67,7 @@ export interface BatchRequest extends Summary {
  */
 export interface GroupRequest extends Summary {
   readonly kind: 'group';
-  /** No keyspace-wide or pub/sub commands. */
+  /** No keyspace-wide commands. The router takes out PUBLISH before a shard sees the group. */
   readonly members: readonly GroupMember[];
 }
 
@@ -240,6 +240,15 @@ export function* toRequestInSteps(command: Command): Steps<GroupMember> {
     throw error instanceof CommandError ? replyError(error.reply) : error;
   }
 }
+
+export const isPublishRequest = (
+  request: Request,
+): request is CommandRequest & { readonly name: 'publish' | 'spublish' } =>
+  request.kind === 'command' && request.spec.group === 'pubsub';
+
+/** Groups do not nest, and any other request is like a group of one. */
+export const membersOf = (request: Request): readonly GroupMember[] =>
+  request.kind === 'group' ? request.members : [request];
 
 /** Lazily lists the commands that a request runs. */
 export function* commandsOf(request: Request): Generator<CommandRequest, void, undefined> {

@@ -6,6 +6,7 @@
  *
  * @see docs/internals/transactions.md
  */
+
 import { must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
@@ -34,6 +35,7 @@ import type {
   ReadItem,
   ReadItemResult,
 } from '../../kv/operation.js';
+import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Execution } from '../../kv/txn/execute.js';
 import { type KeyQuery, mutationBytes } from '../../kv/txn/source.js';
 import type { TreeRef } from '../../storage/store/types.js';
@@ -510,8 +512,10 @@ export class Attempt {
     return { kind: 'in-doubt', requestId, release: end };
   }
 
-  #replies({ requestId }: InDoubt, result: Result): IntentReply[] {
-    const replies = [{ requestId, bucket: this.#txn.request.work.primaryBucket, result }];
+  #replies({ requestId }: InDoubt, fullResult: Result): IntentReply[] {
+    const { work } = this.#txn.request;
+    const result = toStoredResult(work, fullResult);
+    const replies = [{ requestId, bucket: work.primaryBucket, result }];
     for (const { index, ...member } of this.#txn.memberIds ?? []) {
       const own = isGroupResult(result) ? result.memberResults[index] : undefined;
       if (own !== undefined) replies.push({ ...member, result: fromRecorded(own) });

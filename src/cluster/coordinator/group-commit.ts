@@ -11,7 +11,13 @@ import { NameMap, NameSet } from '../../common/map-key.js';
 import { fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
 import { isSameRequest, type RequestId } from '../../common/request.js';
 import type { KeyId } from '../../kv/locks/intent.js';
-import { type GroupMember, groupRequest, namedKeys, type Request } from '../../kv/request.js';
+import {
+  type GroupMember,
+  groupRequest,
+  membersOf,
+  namedKeys,
+  type Request,
+} from '../../kv/request.js';
 import type { Routing } from '../router/types.js';
 import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
 import {
@@ -56,10 +62,6 @@ function isGroupable(txn: Transaction): txn is Groupable {
   // A client's ID needs a single result to store, and a key that makes its bucket a participant.
   return !identity.clientId || (work.kind !== 'group' && !namedKeys(work).next().done);
 }
-
-/** A pipeline is a group already. Groups do not nest, so its members join one by one. */
-const membersOf = (request: Request): readonly GroupMember[] =>
-  request.kind === 'group' ? request.members : [request];
 
 /** A group that requests can join, while its first member waits for its turn. */
 class OpenGroup {

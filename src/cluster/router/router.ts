@@ -13,7 +13,7 @@ import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
 import {
   type ChannelMessage,
-  fromRecorded,
+  type GroupResult,
   isArrayReply,
   isErrorReply,
   isGroupResult,
@@ -33,12 +33,14 @@ import {
   type StepRunner,
   type Steps,
 } from '../../common/steps.js';
-import { isPublish, parseMessage } from '../../kv/commands/publish.js';
+import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
 import {
   type CommandRequest,
   type GroupMember,
-  type GroupRequest,
+  groupRequest,
+  isPublishRequest,
+  membersOf,
   namedKeys,
   type Request,
 } from '../../kv/request.js';
@@ -50,11 +52,13 @@ import { Resolver } from '../coordinator/resolver.js';
 import type { LongCommands } from '../long/long-commands.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { OperationClient } from './operation-client.js';
+import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { SCAN_LIMITS, scatterGather } from './scatter-gather.js';
-import { type Handover, RoutingContext, ShardRequest } from './shard-request.js';
+import { RoutingContext, ShardRequest } from './shard-request.js';
 import type { Routed, RoutedResponse, Router, Routing } from './types.js';
 
 type Done = (response: RoutedResponse) => void;
+type OnResult = (result: Result | RkvError) => void;
 
 const NO_BUCKETS: readonly number[] = [];
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
@@ -91,14 +95,31 @@ export class ShardRouter implements Router {
 
   execute(original: Routed, done: Done): void {
     const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
+    const { work } = routed;
+    const finish: OnResult = (result) => this.#finish(routed, result, done);
+    if (isPublishRequest(work)) void this.#publishNow(work).then(done);
+    else if (work.kind === 'command' && work.spec.plan !== undefined)
+      this.#executeKeyspaceWide(routed, work, done);
+    else if (work.kind === 'group' && work.members.some(isPublishRequest)) {
+      const members = work.members.filter((member) => !isPublishRequest(member));
+      if (members.length === 0) finish({ memberResults: [] });
+      else this.#run({ ...routed, work: groupRequest(members) }, finish);
+    } else this.#run(routed, finish);
+  }
+
+  /** Runs a request in its shards, without publishing its messages. */
+  #run(routed: Routed, onComplete: OnResult): void {
     const { work: request } = routed;
-    const command = request.kind === 'command' ? request : null;
-    if (command?.spec.group === 'pubsub') void this.#publishNow(command).then(done);
-    else if (command?.spec.plan !== undefined) this.#executeKeyspaceWide(routed, command, done);
-    else if (request.kind !== 'group' && isTooLargeToForward(request)) {
+    const done: OnResult = (result) => {
+      if (result instanceof RkvError || !hasOmittedReply(result)) onComplete(result);
+      else void recoverReads(routed, result, this.#runAsync).then(onComplete);
+    };
+    if (request.kind !== 'group' && isTooLargeToForward(request)) {
       const { requestId, deadline } = routed;
       const parent = { requestId, deadline, mayBeApplied: false, end: () => undefined };
-      this.#coordinate(routed, { kind: 'handover', reason: 'over-budget', ...parent }, done);
+      void this.#coordinator
+        .execute(routed, { kind: 'handover', reason: 'over-budget', ...parent })
+        .then(done);
     } else if (request.argumentCount > ITEMS_PER_STEP) {
       // Sending gets a step of its own, because it may encode every argument.
       void this.#scheduler
@@ -107,39 +128,47 @@ export class ShardRouter implements Router {
           this.#scheduler.runTimed(() => this.#send(routed, request.primaryBucket, buckets, done)),
         );
     } else {
-      const hasOneKey = command !== null && command.keyIndexes.length <= 1;
+      const hasOneKey = request.kind === 'command' && request.keyIndexes.length <= 1;
       const buckets = hasOneKey ? NO_BUCKETS : runToEnd(bucketsOf(request));
       this.#send(routed, request.primaryBucket, buckets, done);
     }
   }
 
-  #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: Done): void {
+  readonly #runAsync = (routed: Routed): Promise<Result | RkvError> =>
+    new Promise((done) => this.#run(routed, done));
+
+  #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: OnResult): void {
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
       if (response instanceof RkvError || response.kind !== 'handover')
-        this.#finish(routed, response as Replied | RkvError, done);
-      else this.#coordinate(routed, response, done);
+        done(response as Replied | RkvError);
+      else void this.#coordinator.execute(routed, response).then(done);
     }).run();
-  }
-
-  #coordinate(routed: Routed, parent: Handover, done: Done): void {
-    void this.#coordinator
-      .execute(routed, parent)
-      .then((result) => this.#finish(routed, result, done));
   }
 
   #finish(routed: Routed, result: Result | RkvError, done: Done): void {
     if (result instanceof RkvError) done(result);
-    else if (!isGroupResult(result)) {
-      if (result.messages === undefined && result.keyReport === undefined) done(result.reply);
-      else void this.#publishCommitted(routed, routed.work, 0, result).then(done);
-    } else if (!result.memberResults.some(isResult)) done(result.memberResults as readonly Reply[]);
-    else {
-      const { members } = routed.work as GroupRequest;
-      const replies = result.memberResults.map((own, i) =>
-        this.#publishCommitted(routed, members[i] as Request, i, fromRecorded(own)),
+    else if (isGroupResult(result)) this.#finishGroup(routed, result, done);
+    else if (result.messages === undefined && result.keyReport === undefined) done(result.reply);
+    else void this.#publishCommitted(routed, routed.work, 0, result).then(done);
+  }
+
+  /** Publishes in the order of the members, up to the first that has not run. PUBLISH has no result yet. */
+  #finishGroup(routed: Routed, { memberResults }: GroupResult, done: Done): void {
+    const replies: (Reply | Promise<Reply>)[] = [];
+    let next = 0;
+    for (const member of membersOf(routed.work)) {
+      if (isPublishRequest(member)) {
+        replies.push(this.#publishNow(member));
+        continue;
+      }
+      const own = memberResults[next++];
+      if (own === undefined) break;
+      replies.push(
+        isResult(own) ? this.#publishCommitted(routed, member, replies.length, own) : own,
       );
-      void Promise.all(replies).then(done);
     }
+    if (replies.some((reply) => reply instanceof Promise)) void Promise.all(replies).then(done);
+    else done(replies as Reply[]);
   }
 
   #executeKeyspaceWide(routed: Routed, command: CommandRequest, done: Done): void {
@@ -152,7 +181,12 @@ export class ShardRouter implements Router {
       return;
     }
     if (plan.kind === 'bucket') {
-      this.#send({ ...routed, work: { ...command, buckets: undefined } }, plan.bucket, [], done);
+      this.#send(
+        { ...routed, work: { ...command, buckets: undefined } },
+        plan.bucket,
+        [],
+        (result) => this.#finish(routed, result, done),
+      );
       return;
     }
     const { buckets: requested = ALL_BUCKETS } = command;
@@ -197,7 +231,7 @@ export class ShardRouter implements Router {
     if (request.kind !== 'batch' || !isArrayReply(reply)) return reply;
     const countByChannel = new Map(messages.map((message, i) => [channelId(message), counts[i]]));
     return request.members.map((member, i) =>
-      member.kind === 'command' && isPublish(member.name) && !isErrorReply(reply[i])
+      isPublishRequest(member) && !isErrorReply(reply[i])
         ? (countByChannel.get(channelId(parseMessage(member.name, member.args))) ?? 0)
         : (reply[i] as Reply),
     );

@@ -4,6 +4,7 @@
  */
 import { unreachable } from '../../common/assert.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
+import { crc32 } from '../../common/checksum.js';
 import { isErrorCode } from '../../common/errors.js';
 import {
   type ChannelMessage,
@@ -12,12 +13,14 @@ import {
   fixedDoubleReply,
   isArrayReply,
   isGroupResult,
+  isOmitted,
   isResult,
   type KeyReport,
   MAX_REPLY_DEPTH,
   mapReply,
   NULL_ARRAY,
   OK,
+  omittedReply,
   pairsReply,
   type Recorded,
   type RecordedResult,
@@ -53,6 +56,7 @@ const TAG = {
   fixedDouble: 17,
   result: 21,
   group: 22,
+  omitted: 23,
 } as const;
 
 export function writeReply(out: ByteWriter, reply: RecordedResult): void {
@@ -64,6 +68,9 @@ export function writeReply(out: ByteWriter, reply: RecordedResult): void {
   } else if (isArrayReply(reply)) {
     out.byte(TAG.array);
     writeItems(out, reply);
+  } else if (isOmitted(reply)) {
+    out.byte(TAG.omitted);
+    out.varint(reply.checksum);
   } else if (!isResult(reply)) writeTagged(out, reply);
   else if (isGroupResult(reply)) {
     out.byte(TAG.group);
@@ -180,6 +187,8 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
       if (!isErrorCode(code)) throw new UnknownEntryError(`error code ${code}`);
       return errorReply(code, reader.text());
     }
+    case TAG.omitted:
+      return omittedReply(reader.varint());
     case TAG.double:
       return doubleReply(reader.double());
     case TAG.fixedDouble:
@@ -233,6 +242,13 @@ export function encodeReply(reply: RecordedResult): Buffer {
   writer.byte(REPLY_VERSION);
   writeReply(writer, reply);
   return writer.finish();
+}
+
+/** The CRC-32 of a reply's encoding. */
+export function replyChecksum(reply: Reply): number {
+  writer.reset();
+  writeReply(writer, reply);
+  return crc32(writer.buffer.subarray(0, writer.offset));
 }
 
 /** Equivalent to `out.bytes(encodeReply(reply))`, without the intermediate copy. */

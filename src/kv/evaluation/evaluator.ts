@@ -49,6 +49,7 @@ import { type Completed, type RouteResult, replied } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
+import { toStoredResult } from '../sessions/stored-result.js';
 import type { StateMachine } from '../state-machine-types.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
 import { toKeyWrites } from './key-writes.js';
@@ -329,7 +330,8 @@ export class Evaluator {
       return blockedOnKeys(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
     if (attempt.kind !== 'ran') return attempt as Evaluation;
     const { result, writes } = attempt;
-    const reply = toRecorded(result);
+    const stored = toStoredResult(request, result);
+    const reply = toRecorded(stored);
     if (!this.#canRecord(requestId, reply, source.now)) return this.#sessionsFull();
     // The reply is recorded even if nothing changed: a delayed duplicate might find different data.
     if (writes.length <= 1) {
@@ -340,7 +342,7 @@ export class Evaluator {
     const groupEffects = {
       ...effects(null),
       writes: writes.map((mutations, i) => ({ revision: (revision + i) as Revision, mutations })),
-      replies: requestId === null ? NOTHING : [{ requestId, bucket, result }],
+      replies: requestId === null ? NOTHING : [{ requestId, bucket, result: stored }],
     };
     return this.#acceptEffects(source, groupEffects, replied(result));
   }

@@ -2,13 +2,12 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
 import { groupRequest, toRequest } from '../../../src/kv/request.js';
 import { KEYS, readCommand, writeCommand } from '../arbitraries.js';
-import { command, Driver, show } from '../driver.js';
+import { command, Driver } from '../driver.js';
 
 const group = (...commands: Command[]) => groupRequest(commands.map(toRequest));
 
@@ -24,14 +23,11 @@ it('gives the same replies, revisions and stored data as separate requests', asy
       const drivers = await Promise.all([Driver.open(), Driver.open(), Driver.open()]);
       const [leader, follower, model] = drivers;
       for (const [first, others] of all) {
-        const expected: Reply[] = [];
-        for (const each of [first, ...others]) {
-          const { payload, commit } = await model.propose(each);
-          expected.push(payload.batches[0]!.replies[0]!.reply as Reply);
-          await commit();
-        }
+        const expected: string[] = [];
+        for (const each of [first, ...others])
+          expected.push((await model.send(group(each))).slice(1, -1));
         const { reply, payload, commit } = await leader.propose(group(first, ...others));
-        expect(reply).toBe(show(expected));
+        expect(reply).toBe(`[${expected.join(', ')}]`);
         await Promise.all([commit(), follower.apply(payload)]);
       }
       for (const { state } of [leader, follower]) expect(state.digest()).toBe(model.state.digest());

@@ -19,6 +19,8 @@ export type Command = readonly (string | number)[];
 
 /** One key in each quarter of the slots. */
 export const ORDERED_KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
+/** Missing keys, which make the reply of an MGET too large to be logged. */
+const PADDING_KEYS = Array<string>(9).fill('order:missing');
 const MAX_PAUSE_MS = 800;
 /** Roughly the duration of a write, so that reads overlap it. */
 const MAX_RACE_MS = 20;
@@ -79,7 +81,7 @@ export class PipelineWorkload {
       return this.#rng.pick<Command[]>([
         [set],
         [set],
-        [set],
+        [['MGET', ...PADDING_KEYS, key], set],
         [set, ['GETBIT', key, bit]],
         [['MULTI'], set, ['EXEC']],
         // A local command makes the transaction a barrier.
@@ -97,6 +99,9 @@ export class PipelineWorkload {
     for (const [i, reply] of replies.entries()) {
       if (commands[i]?.[0] === 'GETBIT' && reply.kind === 'integer' && Number(reply.value) !== 1)
         cluster.fail(this.#order.name, `pipeline ${bit} did not read its own write`);
+      const before = commands[i]?.[0] === 'MGET' && reply.kind === 'array' && reply.items.at(-1);
+      if (before && before.kind === 'bulk' && (before.bytes[bit >> 3] ?? 0) & (0x80 >> (bit & 7)))
+        cluster.fail(this.#order.name, `a read of pipeline ${bit} saw the write behind it`);
     }
   }
 
