@@ -291,7 +291,7 @@ describe('a leader that dies', () => {
           expect(reply).toBeGreaterThan(last);
           last = reply;
         } else expect(reply).toMatch(/^-(UNKNOWNOUTCOME|CLUSTERDOWN|TRYAGAIN) /);
-      } else if (reply !== null) expect(reply).toMatch(/^-(CLUSTERDOWN|TRYAGAIN) /);
+      } else if (reply !== null) expect(reply).toMatch(/^-(CLUSTERDOWN|TRYAGAIN|REPLYLOST) /);
     });
     const value = Number(await client.call('GET', key));
     expect(value).toBeGreaterThanOrEqual(acknowledged);

@@ -9,13 +9,11 @@
 
 import { keyBucket } from '../../common/shard/slot.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
+import { planWait } from '../../kv/commands/blocking.js';
 import { MAX_GROUP_BYTES, MAX_GROUP_MEMBERS, type Request } from '../../kv/request.js';
 import type { Mode } from './client.js';
 import type { PendingCommand } from './pending-command.js';
 import type { Ordering, RegisteredCommand } from './registry.js';
-
-/** This many consecutive reads are worth a round of their own, in which they need no locks. */
-const MIN_READ_RUN = 16;
 
 /** Returns how a data command or a transaction is ordered on its connection. */
 export function orderingOf(
@@ -24,6 +22,7 @@ export function orderingOf(
   request: Request,
 ): Ordering {
   if (request.kind !== 'command') return 'sequential';
+  if (request.spec.flags.includes('blocking') && planWait(request) !== null) return 'barrier';
   if (ordering !== 'by-bucket') return ordering;
   if (mode === 'standalone') return 'sequential';
   const { keyIndexes, args, primaryBucket } = request;
@@ -68,17 +67,11 @@ export class Lane {
     if (first.nextInLane === null || first.runsAlone) return [first];
     const group: PendingCommand[] = [];
     let bytes = 0;
-    let trailingReads = 0;
     for (let next = this.head; next !== null; next = next.nextInLane) {
-      const request = next.request as Request;
-      bytes += request.bytes;
+      bytes += (next.request as Request).bytes;
       const isFull = bytes > MAX_GROUP_BYTES || group.length === this.#maxMembers;
       if (next !== first && (isFull || next.runsAlone)) break;
-      if (request.isWrite && trailingReads >= MIN_READ_RUN) break;
       group.push(next);
-      trailingReads = request.isWrite ? 0 : trailingReads + 1;
-      if (trailingReads === MIN_READ_RUN && group.length > trailingReads)
-        return group.slice(0, -trailingReads);
     }
     return group;
   }

@@ -3,7 +3,8 @@
  *
  * Data commands wait in lanes (see lane.ts), which send them in groups. A barrier (a blocking,
  * keyspace-wide or multi-step local command) waits for all earlier commands and holds back later
- * ones. So does a command whose `Ordering` differs from that of the running commands.
+ * ones. A command whose `Ordering` differs from that of the running commands waits in the same way,
+ * and then joins its lane.
  *
  * If the cluster fails to run a command, the commands behind it are refused, since they would
  * otherwise take effect without it or before it. Commands that only change the connection's state,
@@ -14,7 +15,7 @@ import { Waiter } from '../../cluster/blocking/waiter.js';
 import type { Routed, RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
+import { errorReply, isArrayReply, REPLY_LOST, type Reply } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Steps } from '../../common/steps.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
@@ -25,6 +26,7 @@ import {
   commandRequest,
   type GroupMember,
   groupRequest,
+  isPublishRequest,
   type Request,
 } from '../../kv/request.js';
 import { CHANGED } from '../auth/caller.js';
@@ -112,6 +114,8 @@ export class Pipeline {
   #mayBlock = true;
   /** Shared by all running commands. */
   #ordering: Ordering = 'sequential';
+  /** Until this `sequential` command completes, `by-bucket` commands join its lane. */
+  #lastSequential: PendingCommand | null = null;
   #hasFailed = false;
   /** The first command's large reply is being encoded. No request is sent until its size is known. */
   #isEncoding = false;
@@ -349,24 +353,27 @@ export class Pipeline {
     pending.request = request as Request;
     this.#track(pending, pending.request);
     this.#append(pending);
-    const ordering = orderingOf(this.#client.mode, entry, pending.request);
-    if (this.#running === 0) this.#ordering = ordering;
-    if (ordering === 'barrier' || ordering !== this.#ordering || this.#paused) {
-      this.#barrier = pending;
-      this.#maybeRunBarrier();
-      return;
-    }
+    if (!this.#paused && this.#joinLane(pending)) return;
+    this.#barrier = pending;
+    this.#maybeRunBarrier();
+  }
+
+  /** Returns false if the command is a barrier, or cannot overlap the running commands. */
+  #joinLane(pending: PendingCommand): boolean {
+    const request = pending.request as Request;
+    const own = orderingOf(this.#client.mode, pending.entry, request);
+    if (own === 'barrier') return false;
+    // Otherwise, alternating between the two orderings would cost a round per command.
+    const ordering = this.#lastSequential === null ? own : 'sequential';
+    if (this.#running > 0 && ordering !== this.#ordering) return false;
+    if (own === 'sequential') this.#lastSequential = pending;
+    this.#ordering = ordering;
     this.#running++;
-    if (ordering === 'publish') {
-      this.#execute(pending);
-      return;
-    }
     const lane =
-      ordering === 'sequential'
-        ? this.#sequentialLane
-        : this.#laneOf(pending.request.primaryBucket);
+      ordering === 'sequential' ? this.#sequentialLane : this.#laneOf(request.primaryBucket);
     if (lane.head === null) this.#readyLanes.push(lane);
     lane.push(pending);
+    return true;
   }
 
   #track(pending: PendingCommand, request: Request): void {
@@ -413,9 +420,12 @@ export class Pipeline {
     if (this.#shouldDrop(lane, group, response)) lane.isThrottled = true;
     else if (group.length === 1 || mayHaveApplied(response)) {
       lane.onResponse(group.length, group.length);
-      // The reads of a group have no outcome to be unsure about.
-      for (const { request } of group)
-        this.#complete(lane.shift(), group.length === 1 || request?.isWrite ? response : SKIPPED);
+      this.#checkForFailure(response);
+      for (const { request } of group) {
+        // A read has no outcome to be unsure about, but the writes behind it may have run.
+        const isRead = !request?.isWrite && !isPublishRequest(request as Request);
+        this.#complete(lane.shift(), isRead && group.length > 1 ? REPLY_LOST : response);
+      }
       if (isFailure(response)) while (lane.head !== null) this.#complete(lane.shift(), SKIPPED);
     } else if (response instanceof RkvError || !isArrayReply(response)) {
       // Nothing was applied. Alone, each command gets as far as its own shard allows.
@@ -516,6 +526,7 @@ export class Pipeline {
     // A reply that is written at once is never buffered.
     if (pending !== this.#head) pending.resultBytes = resultBytes(result);
     if (pending !== this.#barrier) this.#running--;
+    if (pending === this.#lastSequential) this.#lastSequential = null;
     this.#finish(pending);
   }
 
@@ -588,6 +599,11 @@ export class Pipeline {
   #maybeRunBarrier(): void {
     const barrier = this.#barrier;
     if (barrier === null || this.#barrierRunning || this.#paused || this.#head !== barrier) return;
+    if (barrier.request !== null && this.#joinLane(barrier)) {
+      this.#barrier = null;
+      this.#listener.onProgress();
+      return;
+    }
     this.#barrierRunning = true;
     const { spec } = barrier.entry;
     if (spec.kind === 'local' && barrier.request === null) {

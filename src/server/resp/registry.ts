@@ -46,10 +46,9 @@ import type { RespLimits, RespLogger, RespNodeView } from './types.js';
  *
  * - `sequential`: after the previous command, or in one group with it.
  * - `by-bucket`: on the cluster port, sequential among the commands on the bucket of its keys.
- * - `publish`: immediately, since pub/sub itself keeps the order.
- * - `barrier`: alone.
+ * - `barrier`: alone. A command that may block is also a barrier.
  */
-export type Ordering = 'sequential' | 'by-bucket' | 'publish' | 'barrier';
+export type Ordering = 'sequential' | 'by-bucket' | 'barrier';
 
 export interface RegisteredCommand {
   readonly spec: RespSpec;
@@ -73,9 +72,8 @@ export interface RegisteredCommand {
 }
 
 function orderingOf(spec: RespSpec): Ordering {
-  if (spec.kind !== 'data' || spec.flags.includes('blocking')) return 'barrier';
-  if (spec.group === 'pubsub') return 'publish';
-  if (spec.hasUndeclaredKeys) return 'sequential';
+  if (spec.kind !== 'data') return 'barrier';
+  if (spec.group === 'pubsub' || spec.hasUndeclaredKeys) return 'sequential';
   return (spec.keys ?? spec.movableKeys) === undefined ? 'barrier' : 'by-bucket';
 }
 

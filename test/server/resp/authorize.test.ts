@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { REDIS } from '../../../src/kv/access/categories.js';
+import { MAX_GROUP_MEMBERS } from '../../../src/kv/request.js';
 import { CHANGED } from '../../../src/server/auth/caller.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
@@ -319,8 +320,8 @@ describe('revocation', () => {
 
   it('rejects pipelined commands that were still queued', async () => {
     const { router, client } = await openSlow();
-    // The long run of reads is a group of its own, so the writes wait.
-    const reads = Array<string[]>(16).fill(['GET', 'app:1']);
+    // The reads fill a group, so the writes wait.
+    const reads = Array<string[]>(MAX_GROUP_MEMBERS).fill(['GET', 'app:1']);
     const replies = client.pipeline([...reads, ['SET', 'app:1', 'v'], ['SET', 'app:2', 'v']]);
     await expect.poll(() => router.held.length).toBe(1);
     await run(admin, 'ACL SETUSER app resetkeys %R~app:*');

@@ -131,14 +131,16 @@ describe('a pipeline', () => {
     );
   });
 
-  it('keeps a long run of reads out of the writes around it', async () => {
+  it.each([
+    ['a long run of reads', repeat(20, 'GET a'), repeat(20, 'get')],
+    ['PUBLISH', ['PUBLISH c m', 'SPUBLISH c m'], ['publish', 'spublish']],
+    ['XREAD without BLOCK', ['XREAD STREAMS s 0'], ['xread']],
+    ['WAIT or UNWATCH', ['WAIT 1 0', 'WAITAOF 1 1 0', 'UNWATCH'], []],
+  ])('does not end a group at %s', async (_title, lines, names) => {
     const { fake, client } = await open('manual');
-    const gets = repeat(20, 'GET a');
-    const replies = client.pipeline(split('INCR a', ...gets, 'INCR a', 'GET a'));
-    await serve(fake, 'incr');
-    await serve(fake, repeat(20, 'get').join(' '));
-    await serve(fake, 'incr get');
-    expect(await replies).toEqual([1, ...repeat(20, '1'), 2, '2']);
+    const replies = client.pipeline(split('INCR a', ...lines, 'INCR a'));
+    await serve(fake, ['incr', ...names, 'incr'].join(' '));
+    expect((await replies).at(-1)).toBe(2);
   });
 
   it('limits the members and bytes of a group', async () => {
@@ -158,15 +160,6 @@ describe('a pipeline', () => {
     await serve(fake, 'incr incr incr incr incr', [0]);
     for (const names of ['incr', 'incr incr', 'incr']) await serve(fake, names);
     expect(await replies).toEqual([0, ...counted(4)]);
-  });
-
-  it('publishes only after the writes before it', async () => {
-    const { fake, client } = await open('manual');
-    const replies = client.pipeline(split('SET a 1', 'SET b 1', 'PUBLISH c m', 'SET a 2'));
-    await serve(fake, 'set set');
-    await serve(fake, 'publish', 0);
-    await serve(fake, 'set');
-    expect(await replies).toEqual(['+OK', '+OK', 0, '+OK']);
   });
 
   it('runs the members of a rejected group singly', async () => {
@@ -239,7 +232,7 @@ describe('after a failure', () => {
     const { fake, client } = await open('manual');
     const replies = client.pipeline(split('SET a 1', 'GET a', 'SET b 1'));
     await serve(fake, 'set get set', UNKNOWN);
-    expect(await replies).toEqual([unknown, skipped, unknown]);
+    expect(await replies).toEqual([unknown, expect.stringMatching(/^-REPLYLOST/), unknown]);
   });
 
   it('the commands before an unavailable shard have run, and those behind it have not', async () => {
@@ -322,6 +315,19 @@ describe('on the cluster port', () => {
     await serve(fake, 'set incr mget');
     await serve(fake, 'mget');
     expect(await replies).toEqual(['+OK', null, 2, [null, '2'], [null, '2']]);
+  });
+
+  it('commands follow a PUBLISH into its group, and later return to their buckets', async () => {
+    const { fake, client } = await open('manual', {}, 'clusterAddress');
+    const mixed = client.pipeline(
+      split('INCR b', 'PUBLISH c m', 'INCR f', 'PUBLISH c m', 'INCR b'),
+    );
+    await serve(fake, 'incr');
+    await serve(fake, 'publish incr publish incr');
+    expect(await mixed).toEqual([1, 0, 1, 0, 2]);
+    client.send('GET b\r\nGET f\r\n');
+    await until(() => fake.router.held.length > 0);
+    expect(inFlight(fake)).toEqual(['get', 'get']);
   });
 
   it('a failure stops only the commands of its bucket', async () => {

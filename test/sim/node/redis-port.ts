@@ -36,7 +36,9 @@ export function openRedisPort(
         for (let reply = parser.next(); reply !== undefined; reply = parser.next()) onReply(reply);
       },
     };
-    return new Connection(context, socket as unknown as Socket, 'standalone');
+    const connection = new Connection(context, socket as unknown as Socket, 'standalone');
+    context.clients.add(connection.client);
+    return connection;
   };
 }
 

@@ -168,7 +168,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     complexity: 'O(1)',
     summary: "Returns the number of replicas that have this connection's writes.",
     differs: WAIT_DIFFERS,
-    isBarrier: true,
     handle: wait,
   },
   {
@@ -181,7 +180,6 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     complexity: 'O(1)',
     summary: "Returns the number of nodes that have fsynced this connection's writes.",
     differs: WAIT_DIFFERS,
-    isBarrier: true,
     handle: waitAof,
   },
   {

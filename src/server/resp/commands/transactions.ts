@@ -269,7 +269,6 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     since: '2.2.0',
     complexity: 'O(1)',
     summary: 'Unwatches all keys.',
-    isBarrier: true,
     handle: ({ client, out }) => {
       client.unwatch();
       out.ok();
