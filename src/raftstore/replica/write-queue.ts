@@ -35,6 +35,7 @@ import {
   isTxnOperation,
   type OperationOf,
   type OperationResults,
+  type ShardWork,
 } from '../../kv/operation.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
@@ -70,7 +71,7 @@ interface WriteEntry {
   timestamp: EpochMs;
   /** Whether it has only transaction operations, which may be applied at a later time than they saw. */
   hasOnlyTxnOperations: boolean;
-  /** The number of writes that a client is waiting for. */
+  /** The `requestCount` of the writes that a client is waiting for. */
   urgentCount: number;
   readonly batches: WriteBatch[];
   /** Null once that request has timed out. */
@@ -113,6 +114,9 @@ const QUEUED_OVERHEAD_BYTES = 48;
 const requestBytes = ({ work, isOvertaking }: QueuedWrite): number =>
   isOvertaking ? 0 : QUEUED_OVERHEAD_BYTES + (isRequest(work) ? work.bytes : valueBytes(work));
 
+/** Counting a group as one would make a few busy connections look like light load, which is not batched. */
+const requestCount = (work: ShardWork): number => (work.kind === 'group' ? work.members.length : 1);
+
 /** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
 const endsWithClear = (entry: WriteEntry | undefined): boolean =>
   (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
@@ -124,6 +128,8 @@ export class WriteQueue {
   readonly #evaluator: Evaluator;
   #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
+  /** The `requestCount` of the writes that were queued since the last turn. */
+  #newRequests = 0;
   /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
   readonly #parked: ParkedWrite[] = [];
   #parkedBytes = 0;
@@ -170,7 +176,9 @@ export class WriteQueue {
     const { limits, scheduler } = this.#context;
     const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
-    let queued = mayEvaluate ? this.#waiting.length : Number(hasBlockedReads);
+    let queued = mayEvaluate
+      ? Math.max(this.#waiting.length, this.#newRequests)
+      : Number(hasBlockedReads);
     let bytes = mayEvaluate ? this.#waitingBytes : 0;
     for (const entry of this.#unproposed) {
       queued += entry.urgentCount;
@@ -206,6 +214,7 @@ export class WriteQueue {
     if (this.#waiting.length >= maxWaitingRequests || isOverBytes) return false;
     this.#waiting.push(pending);
     this.#waitingBytes = bytes;
+    this.#newRequests += requestCount(pending.work);
     return true;
   }
 
@@ -265,6 +274,7 @@ export class WriteQueue {
   evaluate(count = Infinity): void {
     if (this.#waiting.length === 0 || !this.#canEvaluate) return;
     this.#isEvaluating = true;
+    if (count === Infinity) this.#newRequests = 0;
     try {
       this.#evaluateWaiting(count, this.time());
     } finally {
@@ -495,7 +505,7 @@ export class WriteQueue {
     if (waitingSince !== undefined) this.#evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
     entry.hasOnlyTxnOperations &&= isTxnOperation(work);
-    if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount++;
+    if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount += requestCount(work);
     for (const batch of batches) entry.batches.push(batch);
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
