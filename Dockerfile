@@ -1,6 +1,6 @@
 # docker build -t rkv .
-# Any Debian-based image with Node.js 20.19 or later and npm will do.
-ARG BASE_IMAGE=docker.io/library/node:22-bookworm-slim
+# Any Debian-based image with Node.js 20.19 or later and npm will do. CI tests the version below.
+ARG BASE_IMAGE=docker.io/library/node:24-bookworm-slim
 FROM $BASE_IMAGE AS build
 WORKDIR /src
 COPY package.json package-lock.json ./

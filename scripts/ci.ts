@@ -1,20 +1,23 @@
 /**
  * Runs every static check and both test tiers, continuing after failures, and prints the totals.
- * Called by .ci/run with a directory for the test reports.
+ * Called by .ci/run with a directory for the test reports, and one that has the image's `node`.
  */
-import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
+const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
 
 function npmRun(script: string, ...args: string[]): boolean {
+  const label = `${script} (Node.js ${execFileSync('node', ['--version']).toString().trim()})`;
+  console.log(`Running ${label}`);
   const { status } = spawnSync('npm', ['run', script, '--', ...args], { stdio: 'inherit' });
-  if (status !== 0) failedScripts.push(script);
+  if (status !== 0) failedScripts.push(label);
   return status === 0;
 }
 
@@ -22,12 +25,12 @@ for (const check of ['check:types', 'check:lint', 'check:unused']) {
   totals[npmRun(check) ? 'passed' : 'failed'] += 1;
 }
 
-for (const tier of ['test', 'test:integration']) {
-  const path = join(reportDir, `${tier}.json`);
+function runTier(tier: string): void {
+  const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
   const ok = npmRun(tier, '--reporter=default', '--reporter=json', `--outputFile.json=${path}`);
   if (!existsSync(path)) {
     totals.failed += 1;
-    continue;
+    return;
   }
   const report: JsonTestResults = JSON.parse(readFileSync(path, 'utf8'));
   totals.passed += report.numPassedTests;
@@ -35,6 +38,11 @@ for (const tier of ['test', 'test:integration']) {
   totals.failed += Math.max(report.numFailedTests, ok ? 0 : 1);
   totals.skipped += report.numPendingTests + report.numTodoTests;
 }
+
+runTier('test');
+process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
+runTier('test');
+runTier('test:integration');
 
 for (const script of failedScripts) console.log(`Failed: npm run ${script}`);
 const skipped = totals.skipped > 0 ? `, ${totals.skipped} skipped` : '';

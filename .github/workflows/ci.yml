@@ -23,7 +23,23 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: '20.19' # The oldest supported version.
+          node-version: '20.19' # The oldest supported version. The script adds the image's.
       - uses: mamba-org/setup-micromamba@v2 # For test tools from conda-forge.
       # Root is needed to install packages and to mount the file systems of the full-disk tests.
       - run: sudo env "PATH=$PATH" .ci/run
+
+  versions:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    strategy:
+      fail-fast: false
+      matrix:
+        node: ['20.19', '22', '24', '26']
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm ci && npm test

@@ -36,7 +36,7 @@ jobs:
     runs-on: ubuntu-latest
     strategy:
       matrix:
-        node: ['20.19', '22', '24']
+        node: ['20.19', '22', '24', '26']
     steps:
       - uses: actions/setup-node@v4
         with:
