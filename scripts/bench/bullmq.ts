@@ -1,4 +1,4 @@
-/** BullMQ's throughput with all keys in one shard (a hash tag), and spread over four. */
+/** BullMQ's throughput with and without a hash tag. */
 import { execa } from 'execa';
 import { installSubproject } from '../lib/subproject.js';
 import { onRespServers, type RespServer, startRkv } from './resp-servers.js';
@@ -65,6 +65,13 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
     description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
     // Kvrocks 2.14 cannot run BullMQ: it rejects `XADD ... MAXLEN ~`.
     ...onRespServers(runWorkloads, ['Redis']),
+  },
+  {
+    name: 'bullmq-sharded',
+    description: 'the same BullMQ jobs on four shards',
+    async *run(context) {
+      yield* runWorkloads(await startRkv(context, ['--shards', '4']), context.quick);
+    },
   },
   {
     name: 'bullmq-retained',

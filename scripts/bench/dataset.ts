@@ -10,7 +10,7 @@ export const VALUE_BYTES = 128;
 const TYPE_CYCLE = 25;
 const STRINGS_PER_CYCLE = 20;
 const PIPELINE_DEPTH = 250;
-const DEFAULT_SHARDS = 4;
+const QUARTERS = 4;
 const TIMEOUT_MS = 60_000;
 const YEAR_SECONDS = 365 * 86_400;
 
@@ -51,16 +51,16 @@ function mergeSets(commands: readonly CommandArgs[]): CommandArgs[] {
 
 /**
  * Creates the keys numbered from `from` up to `to`, through the Redis port at `address`. Each
- * pipeline stays within one of the four initial shards, which avoids cross-shard commits.
+ * pipeline stays within a quarter of the slots, which avoids cross-shard commits with four shards.
  */
 export async function loadKeys(address: string, from: number, to: number): Promise<void> {
-  const pending = Array.from({ length: DEFAULT_SHARDS }, (): CommandArgs[] => []);
+  const pending = Array.from({ length: QUARTERS }, (): CommandArgs[] => []);
   let next = from;
   function nextPipeline(): CommandArgs[] | undefined {
     while (next < to) {
       const command = createKey(next++);
       const bucket = keyBucket(Buffer.from(command[1] as string));
-      const commands = pending[Math.floor((bucket * DEFAULT_SHARDS) / BUCKETS)]!;
+      const commands = pending[Math.floor((bucket * QUARTERS) / BUCKETS)]!;
       if (commands.push(command) === PIPELINE_DEPTH) return mergeSets(commands.splice(0));
     }
     return pending.find((commands) => commands.length > 0)?.splice(0);
@@ -83,5 +83,5 @@ export async function loadKeys(address: string, from: number, to: number): Promi
       connection.close();
     }
   }
-  await Promise.all(Array.from({ length: 2 * DEFAULT_SHARDS }, runClient));
+  await Promise.all(Array.from({ length: 2 * QUARTERS }, runClient));
 }

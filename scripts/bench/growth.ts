@@ -103,13 +103,15 @@ async function operation(
 const countKeys = async (cluster: TempCluster): Promise<number> =>
   (await cluster.status()).shards.reduce((sum, { keys }) => sum + keys, 0);
 
-/** Splits a shard, adds a node, and copies the data to a new cluster through a backup. */
+/** Splits the keyspace, adds a node, and copies the data to a new cluster through a backup. */
 export async function* administer(
   { scope, root }: BenchContext,
   cluster: TempCluster,
 ): AsyncGenerator<Sample> {
   const keys = await countKeys(cluster);
-  yield await operation('Split a shard', cluster, () => cluster.rkv('shard', 'split', '4'));
+  yield await operation('Split into four shards', cluster, () =>
+    cluster.rkv('shard', 'split', '4'),
+  );
   yield await operation('Add a fourth node', cluster, async () => {
     await cluster.rkv('node', 'add');
     const isEven = async () => {

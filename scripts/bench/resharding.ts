@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client, JobRequest, JobStatus } from '../../src/index.js';
-import { type ClusterOptions, TempCluster, UNTHROTTLED } from '../lib/cluster.js';
+import { type ClusterOptions, FOUR_SHARDS, TempCluster, UNTHROTTLED } from '../lib/cluster.js';
 import { timeMs, waitFor } from '../lib/process.js';
 import {
   type BenchContext,
@@ -78,7 +78,7 @@ async function underVerifiedLoad(
 }
 
 async function* reshard(context: BenchContext): AsyncGenerator<Sample> {
-  const { cluster, client } = await startWithoutBalancer(context, { nodes: 4 });
+  const { cluster, client } = await startWithoutBalancer(context, { nodes: 4, args: FOUR_SHARDS });
   const cycles = context.quick ? 2 : 20;
   const metrics = await underVerifiedLoad(cluster, async () => {
     for (let cycle = 0; cycle < cycles; cycle++) {
@@ -114,7 +114,11 @@ async function* split(context: BenchContext): AsyncGenerator<Sample> {
 }
 
 async function startForMoves(context: BenchContext, env: NodeJS.ProcessEnv = {}) {
-  const { cluster, client } = await startWithoutBalancer(context, { nodes: 4, env });
+  const { cluster, client } = await startWithoutBalancer(context, {
+    nodes: 4,
+    args: FOUR_SHARDS,
+    env,
+  });
   await cluster.preload(context.quick ? 4_000 : 200_000, MOVE_VALUE_BYTES);
   await cluster.waitUntilIdle();
   return { cluster, client };

@@ -98,8 +98,8 @@ async function* rkvOverResp(
   await cluster.waitForBalancedLeaders();
   const { shards } = await cluster.status();
   assert(
-    shards.length === 4 && shards.every(({ members }) => members.length === 3),
-    'Expected four shards with three replicas each. Unset any RKV_* variables.',
+    shards.every(({ members }) => members.length === 3),
+    'Expected three replicas of each shard. Unset any RKV_* variables.',
   );
   const nodes = await cluster.runningNodes();
   const port = Number(nodes[0]?.addresses.redis?.split(':')[1]);

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { createHistogram } from 'node:perf_hooks';
 import { recordLatency } from '../../src/tools/bench/latency.js';
-import { TempCluster } from '../lib/cluster.js';
+import { FOUR_SHARDS, TempCluster } from '../lib/cluster.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
@@ -37,7 +37,7 @@ async function findShardTags(cluster: TempCluster): Promise<string[]> {
   const client = await cluster.connect();
   const tags = Array.from({ length: 1000 }, (_, i) => `{${i}}`);
   const tagByShard = new Map(tags.map((tag) => [client.shardOf(tag), tag]));
-  assert(tagByShard.size === 4, 'Expected four shards. Unset any RKV_* variables.');
+  assert(tagByShard.size === 4, 'Expected four shards.');
   return [...tagByShard.values()];
 }
 
@@ -73,7 +73,7 @@ async function measure(
 }
 
 async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
+  const cluster = await TempCluster.start(scope, { root, args: FOUR_SHARDS });
   await cluster.waitForBalancedLeaders();
   const tags = await findShardTags(cluster);
   const nodes = await cluster.runningNodes();

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client, MemberStatus } from '../../src/index.js';
 import { Resharder } from '../../src/tools/chaos/resharder.js';
-import { TempCluster, UNTHROTTLED } from '../lib/cluster.js';
+import { FOUR_SHARDS, TempCluster, UNTHROTTLED } from '../lib/cluster.js';
 import { keyInBuckets } from '../lib/keys.js';
 import { killPid, waitFor } from '../lib/process.js';
 import type { Scope } from '../lib/scope.js';
@@ -188,7 +188,11 @@ async function killLoop(
 ): Promise<string> {
   // A replica move needs a fourth node as its target.
   const { durationMs, fillMb, reshard, nodes = reshard ? 4 : 3 } = options;
-  const cluster = await TempCluster.start(scope, { nodes, env: fillMb > 0 ? UNTHROTTLED : {} });
+  const cluster = await TempCluster.start(scope, {
+    nodes,
+    args: FOUR_SHARDS,
+    env: fillMb > 0 ? UNTHROTTLED : {},
+  });
   if (fillMb > 0) {
     await cluster.preload(Math.ceil((fillMb * 1e6) / FILL_VALUE_BYTES), FILL_VALUE_BYTES);
     await cluster.waitUntilIdle();

@@ -87,6 +87,7 @@ export class NodeProcess {
     this.#args = [
       `--node-id=${spec.id}`,
       `--data-dir=${spec.dataDir}`,
+      '--shards=4',
       `--replicas=${members.length}`,
       `--bootstrap=${members.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join(',')}`,
       `--listen-grpc=${spec.grpcAddress}`,

@@ -17,6 +17,9 @@ export const UNTHROTTLED = {
   RKV_SNAPSHOT_BYTES_PER_SECOND: String(2 ** 30),
 };
 
+/** Arguments of `rkv cluster up` for scenarios that need several shards. */
+export const FOUR_SHARDS = ['--shards', '4'];
+
 export interface ClusterOptions {
   /** The built source tree to run. Defaults to this repository. */
   readonly root?: string;

@@ -1,4 +1,4 @@
-/** Runs real libraries with default settings and no hash tags, on three nodes and four shards. */
+/** Runs real libraries with default settings and no hash tags, on three nodes. */
 import { execa } from 'execa';
 import { beforeAll, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
@@ -10,10 +10,14 @@ const sandbox = useSandbox('all');
 let cwd: string;
 let ports: string[];
 
+async function startCluster(shards: string): Promise<string[]> {
+  const { nodes } = await sandbox.up(['-n', '3', '--shards', shards]);
+  return nodes.map(({ addresses }) => addresses.redis!.split(':')[1]!);
+}
+
 beforeAll(async () => {
   cwd = await installSubproject('test/applications');
-  const { nodes } = await sandbox.up(['-n', '3', '--shards', '4']);
-  ports = nodes.map(({ addresses }) => addresses.redis!.split(':')[1]!);
+  ports = await startCluster('4');
 });
 
 // The programs make their own assertions, and execa rejects with their output if one fails.
@@ -26,6 +30,13 @@ it.for(['bullmq', 'rate-limiter-flexible', 'redlock', 'keyv', 'socket.io'])(
     })`${process.execPath} libraries.js ${library} ${ports}`;
   },
 );
+
+it('runs BullMQ and a rate limiter on one shard', async ({ signal }) => {
+  const run = execa({ cwd, cancelSignal: signal });
+  const ports = await startCluster('1');
+  for (const library of ['bullmq', 'rate-limiter-flexible'])
+    await run`${process.execPath} libraries.js ${library} ${ports}`;
+});
 
 it.skipIf(!canRun(PYTHON, ['-c', 'import celery, redis']))('runs Celery', async ({ signal }) => {
   await execa({

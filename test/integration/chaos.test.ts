@@ -297,6 +297,14 @@ describe('disk and clock faults', () => {
   });
 });
 
+it('stays linearizable with one shard', async () => {
+  const { name } = await sandbox.up(['--proxied', '--shards', '1']);
+  const args = ['chaos', '--name', name, '--via', 'redis', '--duration', '10s', '--seed', '8'];
+  const result = await sandbox.rkv([...args, '--verify', '--json']);
+  expect(result.stderr).toBe('');
+  expectLinearizable(JSON.parse(result.stdout) as Report, result.code);
+});
+
 describe('a cluster that is not proxied', () => {
   it('accepts only process faults, and exits 2 for invalid flags', async () => {
     const cluster = await sandbox.up(['-n', '1']);

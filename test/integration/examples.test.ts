@@ -54,7 +54,7 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
 const PLAYERS = 100_000;
 
 it('leaderboard keeps every score and rank while its leader is killed', async () => {
-  const inOwnCluster = [process.execPath, 'bin/run.js', 'cluster', 'run', '-n', '3', '--'];
+  const inOwnCluster = [process.execPath, 'bin/run.js', 'cluster', 'run', '--shards', '4', '--'];
   const example = [...TSX, 'examples/leaderboard/main.ts', String(PLAYERS)];
   const { code, output } = await run(...inOwnCluster, ...example);
   expect(code, output).toBe(0);

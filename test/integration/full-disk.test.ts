@@ -221,8 +221,8 @@ it('delays a move until the target has enough space', {
   const file = sandbox.path('cluster.yaml');
   const dirs = [sandbox.path('roomy'), join(disk, 'data')];
   const nodes = dirs.map((dataDir, i) => ({ id: i + 1, dataDir }));
-  await writeFile(file, JSON.stringify({ nodes, shards: 1, replicas: 1 }));
-  const cluster = await sandbox.up(['-f', file]);
+  await writeFile(file, JSON.stringify({ nodes, replicas: 1 }));
+  const cluster = await sandbox.up(['-f', file, '--shards', '1']);
   const on = ['--cluster', cluster.name];
   const { shards } = await sandbox.json<ClusterStatus>(['status', ...on]);
   // The shard may have started on the small disk.

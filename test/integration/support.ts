@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -232,9 +233,21 @@ export class Sandbox {
     return join(this.#root, ...parts);
   }
 
-  #environment(extra: RunOptions['env']): NodeJS.ProcessEnv {
+  /** Gives a cluster that `rkv serve` creates four shards, like `up`. Other nodes inherit the count. */
+  #shardsForServe(args: readonly string[]): NodeJS.ProcessEnv {
+    if (args[0] !== 'serve' || args.includes('--join')) return {};
+    const dataDir = args[args.indexOf('--data-dir') + 1]!;
+    return existsSync(join(dataDir, 'node.json')) ? {} : { RKV_SHARDS: '4' };
+  }
+
+  #environment(args: readonly string[], extra: RunOptions['env']): NodeJS.ProcessEnv {
     const { RKV_ENDPOINTS: _endpoints, RKV_CLUSTER: _cluster, ...outer } = process.env;
-    const own = { ...this.env, RKV_HOME: this.home, TMPDIR: this.temp };
+    const own = {
+      ...this.#shardsForServe(args),
+      ...this.env,
+      RKV_HOME: this.home,
+      TMPDIR: this.temp,
+    };
     return { ...outer, ...own, NO_COLOR: '1', ...extra };
   }
 
@@ -242,7 +255,7 @@ export class Sandbox {
   async rkv(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
     const child = spawn(process.execPath, [RUN, ...args], {
       cwd: this.#root,
-      env: this.#environment(options.env),
+      env: this.#environment(args, options.env),
       stdio: ['pipe', 'pipe', 'pipe'],
     });
     return collect(child, options, `rkv ${args.join(' ')}`);
@@ -265,7 +278,7 @@ export class Sandbox {
     const [command = '', ...rest] = [...(options.wrapper ?? []), ...words];
     const child = spawn(command, rest, {
       cwd: this.#root,
-      env: this.#environment(options.env),
+      env: this.#environment(args, options.env),
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     this.#children.add(child);

@@ -248,7 +248,7 @@ function swarmPlan(rng: Rng): Plan {
  * are unaffected. Leaders start together in those seeds and in another quarter. Another eighth has
  * tiny limits.
  */
-export function planForSeed(seed: number, rng: Rng): Plan {
+function shardedPlan(seed: number, rng: Rng): Plan {
   if (seedKind(seed) === 'swarm') return swarmPlan(rng);
   if (seedKind(seed) === 'transactions') return transactionPlan(seed, rng);
   const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
@@ -278,6 +278,19 @@ export function planForSeed(seed: number, rng: Rng): Plan {
       ]),
     },
   };
+}
+
+/**
+ * Ordinary and swarm seeds start with one shard from this offset on. Transaction seeds never do,
+ * because their faults wait for cross-shard commits.
+ */
+export const ONE_SHARD_OFFSET = 500_000_000;
+
+export function planForSeed(seed: number, rng: Rng): Plan {
+  const plan = shardedPlan(seed, rng);
+  const kind = seedKind(seed);
+  if (kind === 'transactions' || seed - FIRST_SEED[kind] < ONE_SHARD_OFFSET) return plan;
+  return { ...plan, options: { ...plan.options, shards: 1 } };
 }
 
 export const nodeOptions = (plan: Plan, node: number): Options =>

@@ -10,7 +10,7 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
 import { runSeeds } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import { FIRST_SEED, seedKind } from './plan.js';
+import { FIRST_SEED, ONE_SHARD_OFFSET, seedKind } from './plan.js';
 import { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** Seeds that once found a bug. Add every new one. */
@@ -104,4 +104,18 @@ describe('the simulator', () => {
     ).toEqual([]);
     expect(ordinarySeeds).toBeGreaterThanOrEqual(MIN_SEEDS);
   }, 300_000);
+
+  it('finds no violation in clusters that start with one shard', async () => {
+    const oneShard = (first: number, length: number) =>
+      Array.from({ length }, (_, i) => first + ONE_SHARD_OFFSET + 1 + i);
+    const seeds = [...oneShard(FIRST_SEED.ordinary, 8), ...oneShard(FIRST_SEED.swarm, 40)];
+    const outcomes: string[] = [];
+    const crash = await runSeeds(file, {
+      seeds,
+      workers: availableParallelism(),
+      onResult: (result) => outcomes.push(result.violation === null ? 'ok' : formatFailure(result)),
+    });
+    expect(crash).toBeNull();
+    expect(outcomes).toEqual(seeds.map(() => 'ok'));
+  });
 });

@@ -5,7 +5,7 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure } from '../../scripts/sim/report.js';
 import { runSeeds, type WorkerResult } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import { FIRST_SEED } from './plan.js';
+import { FIRST_SEED, ONE_SHARD_OFFSET } from './plan.js';
 
 it('violates no invariant in the first few seeds of each kind', async () => {
   const bundlePath = await bundleSimulator();
@@ -13,6 +13,7 @@ it('violates no invariant in the first few seeds of each kind', async () => {
   const seeds = [
     ...FIXED_SEEDS.slice(0, 3),
     ...[1, 2, 3, 4].flatMap((n) => [FIRST_SEED.transactions + n, FIRST_SEED.swarm + n]),
+    FIRST_SEED.swarm + ONE_SHARD_OFFSET + 1,
   ];
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {

@@ -75,7 +75,6 @@ export async function startSingleNode(sandbox: Sandbox, env = {}): Promise<Ports
   const child = sandbox.start(
     [
       ...['serve', '--data-dir', sandbox.path(`alone-${randomUUID()}`), '--engine', 'memory'],
-      ...['--shards', '4'],
       ...listeners.flatMap((listener) => [`--listen-${listener}`, '127.0.0.1:0']),
     ],
     { env },
