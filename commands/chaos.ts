@@ -23,9 +23,9 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     'Injects every supported fault type unless you select some. Partition, delay, slow-disk ' +
     'and clock faults require "cluster up --proxied". All faults are cleared on exit. With ' +
     '--verify, exits with 0 if the history is linearizable, 8 on a violation and 5 if ' +
-    'inconclusive.';
+    'inconclusive. Cross-shard commits are tested only with several shards, or with --reshard.';
   static override examples = [
-    '<%= config.bin %> cluster up -n 3 -d --proxied && <%= config.bin %> chaos --duration 60s --verify',
+    '<%= config.bin %> cluster up -n 3 --shards 4 -d --proxied && <%= config.bin %> chaos --duration 60s --verify',
     '<%= config.bin %> chaos --kill --pause --seed 7 --record history.jsonl',
     '<%= config.bin %> chaos --rate kill=20 --rate partition=10',
     '<%= config.bin %> chaos --via redis --verify',

@@ -43,6 +43,13 @@ expect_output OK set meanwhile yes
 expect_exit 0 cluster restart 2
 expect_exit 0 health
 
+expect_output 1 shard split 1                # a new cluster has one shard
+expect_output "1 2 3 4" shard split 4
+expect_output "1 2 3 4" shard split 4        # repeating it changes nothing
+expect_exit 7 shard split 2                  # there are more shards already
+expect_exit 0 mset user:1 d user:2 e user:4 f
+expect_output 4 scan --prefix user: --count-only -o raw
+
 expect_exit 0 cluster down                   # keeps the data
 expect_exit 3 get counter
 expect_exit 0 cluster up -d

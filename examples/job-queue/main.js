@@ -1,5 +1,5 @@
 /**
- * Processes BullMQ jobs while every node is killed in turn and a shard is split, then checks that
+ * Processes BullMQ jobs while every node is killed in turn and the keyspace is split, then checks that
  * each acknowledged job completed. Run it with `npm start`, which provides a temporary cluster.
  */
 import { execFile } from 'node:child_process';
@@ -11,7 +11,7 @@ import { Queue, Worker } from 'bullmq';
 const RKV = fileURLToPath(new URL('../../bin/run.js', import.meta.url));
 const FAULTS = [
   ['cluster kill 2', 'cluster restart 2'],
-  ['shard split 1'],
+  ['shard split 4'],
   // BullMQ is connected to node 1, and reconnects when it is back.
   ['cluster kill 1', 'cluster restart 1'],
   ['cluster kill 3', 'cluster restart 3'],

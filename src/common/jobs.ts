@@ -1,15 +1,20 @@
 /** Job types exposed by the admin APIs, and their validation. The field names are public API. */
 import { RkvError } from './errors.js';
+import { BUCKETS } from './shard/slot.js';
 
 /**
  * A long-running cluster operation to start. Shards and nodes are given by ID. `move` relocates one
  * replica between nodes, and `drain` moves all replicas off a node.
  */
 export type JobRequest =
-  /** Splits at slot `at` (the new shard's first), or into `into` equal parts if `at` is null. */
+  /**
+   * Splits a shard at slot `at` (the new shard's first), or into `into` equal parts if `at` is null.
+   * If `shard` is null, divides the whole keyspace into `into` shards of about equally many slots;
+   * that is idempotent, and a `CONFLICT` if there are more shards already.
+   */
   | {
       readonly kind: 'split';
-      readonly shard: number;
+      readonly shard: number | null;
       readonly at: number | null;
       readonly into: number;
     }
@@ -70,6 +75,13 @@ function parseIntegerList(value: unknown, description: string): readonly number[
   return malformed(`${description} as a list of at most 1000 integers`);
 }
 
+function parseKeyspaceSplit(fields: Fields): JobRequest {
+  if (fields.at !== null) return malformed('the shard to split at that slot');
+  const into = parseInteger(fields.into, 'a number of shards');
+  if (into < 1 || into > BUCKETS) return malformed(`a number of shards from 1 to ${BUCKETS}`);
+  return { kind: 'split', shard: null, at: null, into };
+}
+
 /**
  * Validates the shape and throws `USAGE`. The metadata group checks that shards and nodes exist.
  */
@@ -78,6 +90,7 @@ function parseJobRequest(value: unknown): JobRequest {
   const fields = value as Fields;
   switch (fields.kind) {
     case 'split':
+      if (fields.shard === null) return parseKeyspaceSplit(fields);
       return {
         kind: 'split',
         shard: parseInteger(fields.shard, 'a shard'),

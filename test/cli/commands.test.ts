@@ -54,5 +54,5 @@ it('an invalid numeric argument is a usage error', async () => {
       }
     }
   }
-  expect(checked).toContain('shard/split.ts id 0');
+  expect(checked).toContain('shard/split.ts count 0');
 });

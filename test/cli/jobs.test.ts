@@ -35,25 +35,30 @@ const usage = { stdout: '', code: 2 };
 
 describe('shard split', () => {
   it('waits for the job and prints the resulting shard IDs', async () => {
-    expect(await run(ShardSplit, '4')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
+    expect(await run(ShardSplit, '--shard', '4')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
     expect(node.jobs.started).toEqual([{ kind: 'split', shard: 4, at: null, into: 2 }]);
   });
 
+  it('divides the keyspace if given a count', async () => {
+    expect(await run(ShardSplit, '2')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
+    expect(node.jobs.started).toEqual([{ kind: 'split', shard: null, at: null, into: 2 }]);
+  });
+
   it('prints the same JSON shape with and without --no-wait', async () => {
-    expect((await run(ShardSplit, '4', '-o', 'json')).stdout).toBe(
+    expect((await run(ShardSplit, '--shard', '4', '-o', 'json')).stdout).toBe(
       `${JSON.stringify({ job: done })}\n`,
     );
     node.jobs.states = [fakeJob()];
-    expect((await run(ShardSplit, '4', '--no-wait')).stdout).toMatchInlineSnapshot(`
+    expect((await run(ShardSplit, '--shard', '4', '--no-wait')).stdout).toMatchInlineSnapshot(`
       "{"job":{"id":12,"kind":"split","state":"running","step":"splits shard 4 at slot 14336","progress":0,"etaMs":null,"bytesDone":0,"bytesTotal":0,"maxBytesPerSecond":null,"shards":[4,5],"error":null}}
       "
     `);
   });
 
   it('accepts an aligned slot, or rounds with --round', async () => {
-    await run(ShardSplit, '4', '--at', '14336');
-    await run(ShardSplit, '4', '--at', '14330', '--round');
-    await run(ShardSplit, '4', '--into', '4');
+    await run(ShardSplit, '--shard', '4', '--at', '14336');
+    await run(ShardSplit, '--shard', '4', '--at', '14330', '--round');
+    await run(ShardSplit, '--shard', '4', '--into', '4');
     expect(node.jobs.started).toEqual([
       { kind: 'split', shard: 4, at: 14_336, into: 2 },
       { kind: 'split', shard: 4, at: 14_336, into: 2 },
@@ -62,21 +67,23 @@ describe('shard split', () => {
   });
 
   it('rejects invalid arguments with exit code 2 and starts no job', async () => {
-    const unaligned = await run(ShardSplit, '4', '--at', '14330');
+    const unaligned = await run(ShardSplit, '--shard', '4', '--at', '14330');
     expect(unaligned).toMatchObject(usage);
     expect(unaligned.stderr).toBe(
       'rkv: slot 14330 is not a multiple of 64 (try: --at 14336 or --round)\n',
     );
-    expect(await run(ShardSplit, '4', '--at', '64', '--into', '3')).toMatchObject(usage);
-    expect(await run(ShardSplit, '4', '--into', '1')).toMatchObject(usage);
-    expect(await run(ShardSplit, '4', '--round')).toMatchObject(usage);
+    expect(await run(ShardSplit, '--shard', '4', '--at', '64', '--into', '3')).toMatchObject(usage);
+    expect(await run(ShardSplit, '--shard', '4', '--into', '1')).toMatchObject(usage);
+    expect(await run(ShardSplit, '--shard', '4', '--round')).toMatchObject(usage);
+    for (const flag of ['--shard', '--at', '--into'])
+      expect(await run(ShardSplit, '4', flag, '64')).toMatchObject(usage);
     expect(await run(ShardSplit)).toMatchObject(usage);
     expect(node.jobs.started).toEqual([]);
   });
 
   it('reports the error from the cluster', async () => {
     node.jobs.states = [new RkvError('NOT_FOUND', 'there is no shard 9')];
-    expect(await run(ShardSplit, '9')).toEqual({
+    expect(await run(ShardSplit, '--shard', '9')).toEqual({
       stdout: '',
       stderr: 'rkv: there is no shard 9\n',
       code: 1,
@@ -165,7 +172,7 @@ describe('waiting for a job', () => {
 
   it('explains how to resume after a timeout', async () => {
     node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'no leader')];
-    expect(await run(ShardSplit, '4', '--timeout', '200ms')).toEqual({
+    expect(await run(ShardSplit, '--shard', '4', '--timeout', '200ms')).toEqual({
       stdout: '',
       stderr:
         'rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12)\n',

@@ -263,6 +263,14 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await page.getByRole('row', { name: /split done/i }).waitFor();
   });
 
+  it('divides the keyspace evenly', async () => {
+    await page.keyboard.press('2');
+    await region('Shards').getByText('Divide keyspace').click();
+    await page.getByLabel('Number of shards').fill('4');
+    await confirm('Divide');
+    await region('Shard map').getByText('12288–16383').waitFor();
+  });
+
   it('lists a runaway script and stops it', async () => {
     await page.keyboard.press('5');
     await page.getByText('No long commands').waitFor();

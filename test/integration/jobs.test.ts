@@ -102,9 +102,9 @@ describe('jobs on four nodes', () => {
 
   it('rejects invalid jobs with the right exit code', async () => {
     const refusals: [number, ...string[]][] = [
-      [1, 'shard', 'split', '9'],
-      [2, 'shard', 'split', '4', '--at', '14337'],
-      [7, 'shard', 'split', '4', '--at', '64'],
+      [1, 'shard', 'split', '--shard', '9'],
+      [2, 'shard', 'split', '--shard', '4', '--at', '14337'],
+      [7, 'shard', 'split', '--shard', '4', '--at', '64'],
       [1, 'shard', 'move', '1', '--from', '1', '--to', '9'],
       [7, 'shard', 'move', '1', '--from', '1', '--to', '2'],
       [7, 'shard', 'create', '--slots', '4032-4159'],
@@ -153,7 +153,10 @@ describe('jobs on four nodes', () => {
   it('split, move and create under load: no error, nothing lost', async () => {
     const writers = startWriters(client, 8);
     await waitFor('some writes', () => writers.acknowledged.size > 100);
-    expect(await cluster.rkv('shard', 'split', '4')).toMatchObject({ code: 0, stdout: '4 5\n' });
+    expect(await cluster.rkv('shard', 'split', '--shard', '4')).toMatchObject({
+      code: 0,
+      stdout: '4 5\n',
+    });
     expect(await shard(5)).toMatchObject({ slots: [14_336, 16_383] });
     const args = ['shard', 'move', '1', '--from', '1', '--to', '4'];
     expect(

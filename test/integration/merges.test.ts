@@ -45,7 +45,7 @@ it('merges shards without errors, lost writes or duplicate increments', async ()
       stdout: `shard ${from} merged into shard ${into}\n`,
     });
   }
-  await sandbox.json(['shard', 'split', '1', '--cluster', name, '--timeout', '60s']);
+  await sandbox.json(['shard', 'split', '--shard', '1', '--cluster', name, '--timeout', '60s']);
   await writers.stop();
   counted.stopped = true;
   await counting;

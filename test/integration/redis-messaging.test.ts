@@ -174,7 +174,7 @@ describe('blocking commands', () => {
     void doomed.call(['blpop', ...keys, '0']);
     await waitForBlocked(keys.length + 1);
     for (const command of [
-      'shard split 1',
+      'shard split --shard 1',
       'node add',
       'shard move 2 --from 1 --to 4',
       'shard transfer 2 --to 2',

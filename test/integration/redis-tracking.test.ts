@@ -217,7 +217,7 @@ describe('node-redis', () => {
     };
     const faults = {
       none: () => pause(1000),
-      split: () => job('split', '1'),
+      split: () => job('split', '--shard', '1'),
       merge: () => job('merge', ...halves),
       partition: () => injectFault(at, { kind: 'partition', links, clog: false, forMs: 3000 }),
       async kill() {

@@ -45,7 +45,16 @@ it('splits shards without errors, lost writes or duplicate increments', async ()
   const writers = startWriters(client, 8);
   const counting = startCounting(client);
   for (const shard of [4, 1, 2, 3, 4, 1]) {
-    await sandbox.json(['shard', 'split', String(shard), '--cluster', name, '--timeout', '60s']);
+    await sandbox.json([
+      'shard',
+      'split',
+      '--shard',
+      String(shard),
+      '--cluster',
+      name,
+      '--timeout',
+      '60s',
+    ]);
   }
   await writers.stop();
   await counting.stop();

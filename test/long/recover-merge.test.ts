@@ -28,7 +28,7 @@ const dirOf = (node: number): string => `${cluster.dir}/node-${node}`;
 async function start(nodes: number): Promise<void> {
   cluster = await sandbox.up(['-n', `${nodes}`, '--shards', '1', '--proxied']);
   client = await connectToCluster(cluster);
-  await sandbox.json(['shard', 'split', '1', ...on()]);
+  await sandbox.json(['shard', 'split', '--shard', '1', ...on()]);
   const writers = startWriters(client, 4);
   await waitFor('some writes', () => writers.acknowledged.size > 300);
   await writers.stop();
@@ -63,7 +63,7 @@ async function expectRecovery(survivors: readonly number[]): Promise<void> {
   cluster = await sandbox.up([], cluster.name);
   client = await connectToCluster(cluster);
   expect(await findLostWrites(client, written)).toEqual([]);
-  await sandbox.json(['shard', 'split', '1', ...on()]);
+  await sandbox.json(['shard', 'split', '--shard', '1', ...on()]);
   const { shards } = await client.admin.status();
   const [first, ...others] = [...shards].sort((a, b) => a.slots[0] - b.slots[0]);
   for (const { id } of others) {

@@ -64,7 +64,7 @@ it('uses a pre-split replica for the slots that no newer replica covers', async 
   const other = [1, 2, 3, 4, 5].find((id) => !first?.members.some(({ node }) => node === id)) ?? 0;
   // Node `old` misses the splits, and the second quarter moves to a new node.
   await rkv('cluster', 'kill', `${old}`, ...name());
-  const split = await rkv('shard', 'split', '1', '--into', '4', ...on);
+  const split = await rkv('shard', 'split', '--shard', '1', '--into', '4', ...on);
   expect(split).toMatchObject({ code: 0, stderr: '' });
   const move = ['shard', 'move', '4', '--from', `${one}`, '--to', `${other}`];
   expect(await rkv(...move, ...on)).toMatchObject({ code: 0, stderr: '' });

@@ -27,7 +27,14 @@ import {
   isTransientLearner,
 } from '../metadata/shard-placement.js';
 import { failJobsWaitingForNode, lifecycleDuringJob, markFailed } from './job-commands.js';
-import { affectedShards, checkPlan, nextStep, planSplitPoints, type Step } from './job-kinds.js';
+import {
+  affectedShards,
+  checkPlan,
+  isKeyspaceSplit,
+  nextStep,
+  planSplitPoints,
+  type Step,
+} from './job-kinds.js';
 import { beginMerge, clearFinishedMerges, findMerge } from './merges.js';
 
 /** Number of most recently finished jobs kept as history. */
@@ -154,8 +161,10 @@ function beginJob(
   }
   const rejection = checkPlan(metadata, job);
   if (rejection !== null) return markFailed(metadata, job, rejection.message);
+  if (undoesOperatorSplit(metadata, job))
+    return markFailed(metadata, job, 'an operator has chosen the boundary between these shards');
   const splitPoints = planSplitPoints(metadata, job);
-  const started = withJob(endConflictingJobs(metadata, job), {
+  const started = withJob(endConflictingJobs(claimBoundaries(metadata, job, splitPoints), job), {
     ...job,
     state: 'running',
     shards,
@@ -165,6 +174,13 @@ function beginJob(
   const ready =
     lifecycle === null ? started : withLifecycle(started, lifecycle.node, lifecycle.lifecycle);
   return advanceJob(ready, { ...job, state: 'running', shards, splitPoints });
+}
+
+/** The balancer may have planned its merge before a keyspace split claimed the boundary. */
+function undoesOperatorSplit(metadata: ClusterMetadata, job: JobRecord): boolean {
+  if (job.kind !== 'merge' || !isAutomaticJob(job)) return false;
+  const starts = findShards(metadata, job.shards).map(({ range }) => range.first);
+  return !metadata.autoSplitBoundaries.includes(Math.max(...starts));
 }
 
 /** Ends other jobs that could never finish once this one runs. */
@@ -197,7 +213,11 @@ function keepQueued(
 }
 
 /** Takes the job's next step, unless a shard leader is still working on the previous one. */
-function advanceJob(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
+function advanceJob(metadata: ClusterMetadata, record: JobRecord): ClusterMetadata {
+  // A keyspace split also merges shards away, and must not list those in its result.
+  const job = isKeyspaceSplit(record)
+    ? { ...record, shards: affectedShards(metadata, record) }
+    : record;
   if (findBusyShard(metadata, job.shards) !== undefined) return metadata;
   const step = nextStep(metadata, job);
   switch (step.do) {
@@ -239,21 +259,18 @@ function applyStep(
   });
   const text = `splitting shard ${shard.id} at slot ${step.at * SLOTS_PER_BUCKET}`;
   const next = withJob(withSplit, { ...job, shards: [...shards, child], step: text });
-  return {
-    ...next,
-    nextShard: child + 1,
-    autoSplitBoundaries: updateAutoBoundaries(metadata, job, step.at),
-  };
+  return { ...next, nextShard: child + 1 };
 }
 
 /** The most recent split at a boundary determines whether the balancer may merge across it. */
-function updateAutoBoundaries(
-  { autoSplitBoundaries }: ClusterMetadata,
+function claimBoundaries(
+  metadata: ClusterMetadata,
   job: JobRecord,
-  at: number,
-): readonly number[] {
-  const others = autoSplitBoundaries.filter((candidate) => candidate !== at);
-  return isAutomaticJob(job) ? [...others, at].sort((a, b) => a - b) : others;
+  splitPoints: readonly number[],
+): ClusterMetadata {
+  const boundaries = metadata.autoSplitBoundaries.filter((at) => !splitPoints.includes(at));
+  if (isAutomaticJob(job)) boundaries.push(...splitPoints);
+  return { ...metadata, autoSplitBoundaries: boundaries.sort((a, b) => a - b) };
 }
 
 /**

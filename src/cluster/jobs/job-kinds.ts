@@ -5,8 +5,9 @@
 
 import { assert } from '../../common/assert.js';
 import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
 import { areAdjacent } from '../../common/shard/merge.js';
-import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import { BUCKETS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import {
   type ClusterMetadata,
   findNode,
@@ -177,13 +178,83 @@ function placementStep(
   return { do: 'place', shard: shard.id, desired };
 }
 
+const bucketCount = ({ first, last }: BucketRange): number => last - first + 1;
+
+const evenSplitPoints = (range: BucketRange, parts: number): number[] =>
+  Array.from(
+    { length: parts - 1 },
+    (_, i) => range.first + Math.floor(((i + 1) * bucketCount(range)) / parts),
+  );
+
+export const isKeyspaceSplit = (job: JobPlan): boolean =>
+  job.kind === 'split' && job.args.shard === null;
+
+function checkKeyspaceSplit({ shards, jobs }: ClusterMetadata, count: number): Rejection | null {
+  // A keyspace split that moves boundaries has surplus shards until it is done. They must not
+  // prevent a concurrent request, or a repeat after a failure.
+  const last = jobs.findLast((job) => isKeyspaceSplit(job) && job.splitPoints.length > 0);
+  const isUnderway =
+    last !== undefined &&
+    last.state !== 'done' &&
+    shards.every(({ id }) => last.shards.includes(id));
+  if (shards.length <= count || (isUnderway && last.splitPoints.length < count)) return null;
+  return conflict(
+    `the keyspace already has ${shards.length} shards, more than ${count}; split one shard with ` +
+      '`rkv shard split --shard ID`, or reduce their number with `rkv shard merge`',
+  );
+}
+
+/** A boundary stays if it is within this fraction of a shard's width of its ideal position. */
+const BOUNDARY_TOLERANCE = 0.1;
+
+/**
+ * Divides by slots, not by stored bytes: keys hash evenly over the slots, whereas the first few keys
+ * of a cluster say nothing about later ones.
+ */
+function keyspaceSplitPoints({ shards }: ClusterMetadata, count: number): number[] {
+  const boundaries = shards.map(({ range }) => range.first);
+  const tolerance = (BUCKETS / count) * BOUNDARY_TOLERANCE;
+  return evenSplitPoints({ first: 0, last: BUCKETS - 1 }, count).map(
+    (ideal) => boundaries.find((at) => Math.abs(at - ideal) <= tolerance) ?? ideal,
+  );
+}
+
+/** Splits at every point, and then merges across all other boundaries. */
+function nextKeyspaceStep(metadata: ClusterMetadata, splitPoints: readonly number[]): Step {
+  const shards = metadata.shards.toSorted((a, b) => a.range.first - b.range.first);
+  if (shards.reduce((sum, { range }) => sum + bucketCount(range), 0) < BUCKETS)
+    return { do: 'wait', reason: 'waiting for a new shard to report its slots' };
+  // Starting at the lowest point numbers the new shards in slot order.
+  const splitStep = nextSplitStep(shards, splitPoints.toReversed());
+  if (splitStep !== null) return splitStep;
+  const surplus = shards.findIndex(({ range }, i) => i > 0 && !splitPoints.includes(range.first));
+  const [left, right] = [shards[surplus - 1], shards[surplus]];
+  if (left === undefined || right === undefined) return { do: 'finish' };
+  // The narrower shard is the source, because its data may have to be copied to other nodes.
+  return bucketCount(left.range) < bucketCount(right.range)
+    ? mergeStep(metadata, right, left)
+    : mergeStep(metadata, left, right);
+}
+
+function mergeStep(metadata: ClusterMetadata, target: ShardRecord, source: ShardRecord): Step {
+  // Each target replica absorbs the source replica on its node, so the shards must be colocated.
+  const placements = currentPlacement(target);
+  // Fail to avoid a deadlock: the replace job is queued behind this one.
+  const lost = placements.find(({ node }) => isBeingReplaced(metadata.jobs, node));
+  if (lost !== undefined) return { do: 'fail', reason: `node ${lost.node} has lost its disk` };
+  return isPlaced(source, placements)
+    ? { do: 'merge', target: target.id, source: source.id }
+    : placementStep(metadata, source, placements);
+}
+
 const split: JobHandler<'split'> = {
   check(metadata, { shard: id, at, into }) {
+    if (id === null) return checkKeyspaceSplit(metadata, into);
     const shard = findShard(metadata, id);
     if (shard === undefined) return notFound(`shard ${id}`);
     const { first, last } = shard.range;
     if (at === null) {
-      const buckets = last - first + 1;
+      const buckets = bucketCount(shard.range);
       if (into >= 2 && into <= buckets) return null;
       return conflict(
         `shard ${id} has only ${buckets} x 64 slots and cannot be split into ${into} shards`,
@@ -196,19 +267,16 @@ const split: JobHandler<'split'> = {
       `slot ${firstSlot(at)} is not in shard ${id}, which has ${formatSlots(shard.range)}`,
     );
   },
-  shards: (_, { shard }) => [shard],
+  shards: ({ shards }, { shard }) => (shard === null ? shards.map(({ id }) => id) : [shard]),
   splitPoints(metadata, { shard: id, at, into }) {
+    if (id === null) return keyspaceSplitPoints(metadata, into);
     if (at !== null) return [at];
     const shard = findShard(metadata, id);
     assert(shard !== undefined, 'the shard must exist when its split starts');
-    const { first, last } = shard.range;
-    const buckets = last - first + 1;
-    return Array.from(
-      { length: into - 1 },
-      (__, i) => first + Math.floor(((i + 1) * buckets) / into),
-    );
+    return evenSplitPoints(shard.range, into);
   },
   next(metadata, { shard: id }, splitPoints, shards) {
+    if (id === null) return nextKeyspaceStep(metadata, splitPoints);
     if (findShard(metadata, id) === undefined) return missingShardStep(id);
     // An earlier split that was canceled too late may have moved some split points to another
     // shard.
@@ -435,14 +503,7 @@ const merge: JobHandler<'merge'> = {
       );
       return isMerged ? { do: 'finish' } : missingShardStep(source);
     }
-    // Each target replica absorbs the source replica on its node, so the shards must be colocated.
-    const placements = currentPlacement(into);
-    // Fail to avoid a deadlock: the replace job is queued behind this one.
-    const lost = placements.find(({ node }) => isBeingReplaced(metadata.jobs, node));
-    if (lost !== undefined) return { do: 'fail', reason: `node ${lost.node} has lost its disk` };
-    return isPlaced(from, placements)
-      ? { do: 'merge', target, source }
-      : placementStep(metadata, from, placements);
+    return mergeStep(metadata, into, from);
   },
 };
 

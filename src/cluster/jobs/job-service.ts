@@ -188,7 +188,7 @@ export class JobService {
 
   async #status(job: JobRecord, metadata: ClusterMetadata): Promise<JobStatus> {
     const { clock, raftStore } = this.#cluster;
-    const isCopying = job.state === 'running' && job.kind !== 'split';
+    const isCopying = job.state === 'running' && (job.kind !== 'split' || job.args.shard === null);
     const reports = isCopying ? await collectReports(this.#cluster, REPORT_TIMEOUT_MS) : new Map();
     const copied = jobCopyProgress(metadata, job, reports);
     const queued = queuedBytes(metadata, job, reports);

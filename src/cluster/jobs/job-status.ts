@@ -176,8 +176,10 @@ export function countSteps(metadata: ClusterMetadata, job: JobRecord): StepsDone
   const firstBuckets = new Set(metadata.shards.map((shard) => shard.range.first));
   const splitsDone = job.splitPoints.filter((at) => firstBuckets.has(at)).length;
   switch (job.kind) {
-    case 'split':
-      return { done: splitsDone, total: Math.max(1, job.splitPoints.length) };
+    case 'split': {
+      const mergesLeft = job.args.shard === null ? firstBuckets.size - 1 - splitsDone : 0;
+      return { done: splitsDone, total: Math.max(1, job.splitPoints.length + mergesLeft) };
+    }
     case 'create':
       return {
         done: splitsDone,

@@ -130,8 +130,10 @@ function finishCommitted(metadata: ClusterMetadata, merge: MergeRecord): Cluster
   const { attempt, target, source, frozen } = merge;
   const replicas = frozen?.members.map(({ replica }) => replica) ?? [];
   const merged = [...metadata.merged, { shard: source, into: target, attempt, replicas }];
+  const job = findJob(metadata, merge.job);
   return {
-    ...metadata,
+    // Each merge of a keyspace split gets the full number of attempts.
+    ...(job?.kind === 'split' ? withJob(metadata, { ...job, tries: 0 }) : metadata),
     shards: metadata.shards.filter(({ id }) => id !== source),
     merged: merged.slice(-MAX_MERGED_HISTORY),
   };

@@ -214,7 +214,8 @@ export const upsertById = <T extends { readonly id: number }>(items: readonly T[
 /** Arguments of each job kind. Positions are buckets, not slots. */
 export interface JobArgsByKind {
   readonly split: {
-    readonly shard: number;
+    /** Null divides the whole keyspace into `into` shards. */
+    readonly shard: number | null;
     /** First bucket of the new shard, or null to split into `into` equal parts. */
     readonly at: number | null;
     readonly into: number;

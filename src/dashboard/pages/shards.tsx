@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import { BUCKETS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { ShardStatus } from '../../common/status.js';
 import { post } from '../api.js';
 import { replicaState, ShardMap } from '../components/shard-map.js';
@@ -76,6 +76,24 @@ function SplitDialog({ shard, onClose }: ActionProps) {
   );
 }
 
+const DivideDialog = ({ shards, onClose }: { shards: number; onClose(): void }) => (
+  <ConfirmDialog
+    title="Divide the keyspace?"
+    action="Divide"
+    onClose={onClose}
+    onConfirm={(fields) => post('shards/split', { into: Number(fields.get('into')) })}
+  >
+    <p class="muted">
+      Makes shards of about equal size, which the balancer never merges. More shards can use more
+      nodes, but requests that span them cost more.
+    </p>
+    <label>
+      Number of shards
+      <input name="into" type="number" min={shards} max={BUCKETS} required />
+    </label>
+  </ConfirmDialog>
+);
+
 const TransferDialog = ({ shard, onClose }: ActionProps) => (
   <ConfirmDialog
     title={`Transfer leadership of shard ${shard.id}?`}
@@ -105,11 +123,19 @@ export function ShardsPage({ status }: Cluster) {
   const [action, setAction] = useState<{ Dialog: typeof SplitDialog; shard: ShardStatus } | null>(
     null,
   );
+  const [isDividing, setDividing] = useState(false);
   useEffect(() => document.getElementById(`shard-${selected}`)?.focus(), [selected]);
   return (
     <>
       <ShardMap status={status} />
-      <Card title="Shards">
+      <Card
+        title="Shards"
+        aside={
+          <button type="button" class="button" onClick={() => setDividing(true)}>
+            Divide keyspace
+          </button>
+        }
+      >
         <Table columns={COLUMNS}>
           {status.shards.map((shard) => (
             <tr
@@ -151,6 +177,9 @@ export function ShardsPage({ status }: Cluster) {
           ))}
         </Table>
       </Card>
+      {isDividing && (
+        <DivideDialog shards={status.shards.length} onClose={() => setDividing(false)} />
+      )}
       {action && <action.Dialog shard={action.shard} onClose={() => setAction(null)} />}
     </>
   );

@@ -92,6 +92,7 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
   ...rules('user', '', ['PUT /v1/kv/:key', 'DELETE /v1/kv/:key', 'GET /metrics']),
   ...rules('admin', 'POST /v1/shards', [
     '',
+    '/split',
     '/:id/split',
     '/:id/merge',
     '/:id/move',

@@ -164,6 +164,19 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
 
   app.route({
     method: 'POST',
+    url: '/v1/shards/split',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'splitKeyspace',
+      summary: 'Divide the keyspace into shards of about equal size',
+      body: strict({ into: integer('Number of shards, from the current number to 256.') }),
+    },
+    handler: (request, reply) =>
+      startJob(request, reply, { kind: 'split', shard: null, at: null, ...request.body }),
+  });
+
+  app.route({
+    method: 'POST',
     url: '/v1/shards/:id/split',
     schema: {
       ...STARTS_JOB,

@@ -150,12 +150,19 @@ export class ModelLeaders {
     let current = metadata;
     for (let before: ClusterMetadata | null = null; before !== current; ) {
       before = current;
-      for (const id of [...this.shards.keys()]) {
-        while (this.step(id, current));
-        const commitRequest = this.commitRequest(id);
-        if (commitRequest !== null) current = apply(current, commitRequest).metadata;
-        if (this.shards.has(id)) current = apply(current, this.report(id)).metadata;
-      }
+      current = this.round(current, apply);
+    }
+    return current;
+  }
+
+  /** Steps and reports every shard once. */
+  round(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
+    let current = metadata;
+    for (const id of [...this.shards.keys()]) {
+      while (this.step(id, current));
+      const commitRequest = this.commitRequest(id);
+      if (commitRequest !== null) current = apply(current, commitRequest).metadata;
+      if (this.shards.has(id)) current = apply(current, this.report(id)).metadata;
     }
     return current;
   }

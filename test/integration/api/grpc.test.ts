@@ -84,6 +84,8 @@ it.each([
   ['Kv/Get', 'INVALID_ARGUMENT', 'USAGE', { read: 9 }],
   ['Kv/Scan', 'INVALID_ARGUMENT', 'USAGE', { database: 255 }],
   ['Admin/StartJob', 'INVALID_ARGUMENT', 'USAGE', { job: { split: { shard: 1, at: 65 } } }],
+  ['Admin/StartJob', 'INVALID_ARGUMENT', 'USAGE', { job: { split: {} } }],
+  ['Admin/StartJob', 'INVALID_ARGUMENT', 'USAGE', { job: { split: { at: 64, into: 4 } } }],
   ['Admin/StartJob', 'NOT_FOUND', 'NOT_FOUND', { job: { drain: { node: 9 } } }],
 ])('%# %s fails with %s and %s, and writes nothing', async (method, expected, code, request) => {
   const key = bytes('bad');

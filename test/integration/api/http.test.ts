@@ -173,6 +173,8 @@ describe('bad input', () => {
     [403, 'NOT_ALLOWED', 'GET /v1/kv/bad', '', { 'sec-fetch-site': 'cross-site' }],
     [403, 'NOT_ALLOWED', 'PUT /v1/kv/bad', 'v', { 'sec-fetch-site': 'same-origin', host: 'evil' }],
     [404, 'NOT_FOUND', 'GET /v1/kv/bad'],
+    [400, 'USAGE', 'POST /v1/shards/split', { into: 257 }],
+    [409, 'CONFLICT', 'POST /v1/shards/split', { into: 3 }],
     [404, 'NOT_FOUND', 'POST /v1/shards/99/split'],
     [404, 'NOT_FOUND', 'POST /v1/jobs/99/cancel'],
     [404, 'USAGE', 'GET /v2/kv'],
@@ -263,6 +265,7 @@ describe('administration', () => {
     expect(await shardCount()).toBe(5);
     await runJob('POST /v1/shards/1/merge', { source: job.shards[1] });
     expect(await shardCount()).toBe(4);
+    expect((await runJob('POST /v1/shards/split', { into: 4 })).shards).toEqual([1, 2, 3, 4]);
     await runJob('POST /v1/shards', { slots: [0, 63] });
     expect((await http('GET /v1/status')).json.shards[0].slots).toEqual([0, 63]);
     expect((await http('GET /v1/nodes')).json.nodes[0].addresses.http).toBe(node.http);

@@ -1,10 +1,10 @@
 /** Shard merges while nodes crash, lag and rejoin. */
 import { expect, it } from 'vitest';
 import { decodeMetaCommand } from '../../../src/cluster/metadata/metadata-state.js';
-import { type GroupId, groupId } from '../../../src/common/ids.js';
+import { type GroupId, groupId, META_GROUP } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { proposeMetaCommand, requestMerge } from '../jobs.js';
+import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
 import type { Watcher } from '../node/observer.js';
 import { type Attempt, command } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
@@ -62,6 +62,28 @@ it(
     await scenario.converge();
     for (const node of [1, 2, 3]) expect(replicaOn(scenario, node, SOURCE)).toBeUndefined();
   },
+  SCENARIO_TIMEOUT_MS,
+);
+
+it(
+  'turns three shards on different nodes into four equal ones, through a power cut',
+  () =>
+    forEachSeed(3, async (seed) => {
+      const scenario = await openWithData({ seed, nodes: 4, replicas: 3, options: { shards: 3 } });
+      const plan = { kind: 'split', args: { shard: null, at: null, into: 4 } } as const;
+      const request = () => requestJob(scenario.cluster, plan, 'divide');
+      // Node 3 has a replica of every shard.
+      const starts = () =>
+        [...scenario.node(3).running!.raftStore!.replicas.values()]
+          .filter(({ group, stateMachine }) => group !== META_GROUP && stateMachine !== null)
+          .map(({ descriptor }) => descriptor.range.first)
+          .sort((a, b) => a - b);
+      await retryUntil(scenario, request, 'shards split', () => starts().length >= 3 + seed);
+      for (const node of [1, 2, 3, 4]) scenario.cutPower(node);
+      await scenario.start(1, 2, 3, 4);
+      await scenario.until('they are equal', () => starts().join() === '0,64,128,192', 60_000);
+      await expectAllKeys(scenario);
+    }),
   SCENARIO_TIMEOUT_MS,
 );
 

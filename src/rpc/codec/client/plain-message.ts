@@ -19,7 +19,7 @@ const NULLABLE: Readonly<Record<string, readonly string[]>> = {
   MemberStatus: ['digest'],
   NodeStatus: ['version', 'pid', 'uptimeMs'],
   ShardStatus: ['leader'],
-  SplitJob: ['at'],
+  SplitJob: ['shard', 'at'],
 };
 
 /** Converts a value whose shape protobuf cannot express to the fields of a message, and back. */
