@@ -107,6 +107,11 @@ export class PendingRequests {
     return this.#replica.unavailable ? null : this.#reads.readNow(read);
   }
 
+  /** Whether proposed writes are waiting to be applied. */
+  get hasWritesInFlight(): boolean {
+    return this.#writes?.hasEntriesInFlight ?? false;
+  }
+
   holdsGrant(id: string): boolean {
     return this.#writes?.holdsGrant(id) ?? false;
   }

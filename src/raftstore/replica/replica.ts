@@ -333,7 +333,10 @@ export class Replica implements ReplicaHandle {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
     const entries = ready.entries.map((meta) => this.#cache.take(meta));
     const spare = this.#context.outbox.findSpare(ready.messages, this.descriptor);
-    for (const message of ready.messages) this.#sender.send(message, spare.includes(message));
+    for (const message of ready.messages) {
+      if (message.kind === 'timeout-now') this.#handOver(message, this.#context.clock.monotonic());
+      else this.#sender.send(message, spare.includes(message));
+    }
     const records = toWalRecords(ready, this, entries, (keepsAbove) =>
       this.#acceptSnapshot(keepsAbove),
     );
@@ -342,6 +345,20 @@ export class Replica implements ReplicaHandle {
     else this.#context.scheduler.write(records, ready.mustSync, () => this.#onDurable(inFlight));
     if (ready.committed !== null) this.#applier.onCommitted(ready.committed.to);
     for (const state of ready.reads) this.#requests.onReadState(state);
+  }
+
+  /**
+   * Completes a leadership transfer once the writes in flight have been answered, because only this
+   * leader has the replies of their reads. The wait is limited, since its disk may have failed.
+   */
+  #handOver(timeoutNow: Message, since: number): void {
+    const { clock, limits } = this.#context;
+    if (this.#requests.hasWritesInFlight && clock.monotonic() - since < limits.electionMs / 4)
+      clock.after(1, () => this.#handOver(timeoutNow, since));
+    else if (!this.#stopped) {
+      this.#sender.send(timeoutNow);
+      this.wake();
+    }
   }
 
   #onDurable(inFlight: PendingReady): void {

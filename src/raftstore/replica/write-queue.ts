@@ -13,6 +13,7 @@
 import { assert } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
+import { replyBytes } from '../../common/reply.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
 import {
@@ -79,7 +80,7 @@ interface WriteEntry {
   readonly outcomes: Outcome[];
   /** Encoded size. */
   bytes: number;
-  /** Also counts patched values and changed pages. */
+  /** Also counts patched values, changed pages and replies. */
   memory: number;
   encoded: Uint8Array | null;
   id: EntryId | null;
@@ -159,6 +160,10 @@ export class WriteQueue {
     this.#evaluator = new Evaluator(stateMachine, id);
     // For a new leader, the log ends with the first entry of its term.
     this.#barrier = replica.raft.status().lastIndex;
+  }
+
+  get hasEntriesInFlight(): boolean {
+    return this.#inFlight.length > 0;
   }
 
   /** Whether Raft has rejected an entry. It is offered again without waiting for a turn. */
@@ -477,7 +482,8 @@ export class WriteQueue {
 
   #hold(pending: PendingWrite, { outcome, batches, bytes }: Evaluated, timestamp: EpochMs): void {
     const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
-    let memory = bytes;
+    // A reply is copied into its response, and all that complete together must fit the peer's queue.
+    let memory = bytes + (outcome.kind === 'reply' ? 2 * replyBytes(outcome) : 0);
     for (const { writes } of batches) for (const write of writes) memory += unloggedBytes(write);
     let entry = this.#unproposed.at(-1);
     if (
