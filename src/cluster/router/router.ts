@@ -9,6 +9,7 @@
 
 import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
+import type { MonoMs } from '../../common/ids.js';
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
 import {
@@ -60,6 +61,7 @@ import type { Routed, RoutedResponse, Router, Routing } from './types.js';
 type Done = (response: RoutedResponse) => void;
 type OnResult = (result: Result | RkvError) => void;
 
+const MIN_REPEAT_TIMEOUT_MS = 1000;
 const NO_BUCKETS: readonly number[] = [];
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
@@ -112,7 +114,7 @@ export class ShardRouter implements Router {
     const { work: request } = routed;
     const done: OnResult = (result) => {
       if (result instanceof RkvError || !hasOmittedReply(result)) onComplete(result);
-      else void recoverReads(routed, result, this.#runAsync).then(onComplete);
+      else void recoverReads(routed, result, this.#repeat).then(onComplete);
     };
     if (request.kind !== 'group' && isTooLargeToForward(request)) {
       const { requestId, deadline } = routed;
@@ -134,8 +136,12 @@ export class ShardRouter implements Router {
     }
   }
 
-  readonly #runAsync = (routed: Routed): Promise<Result | RkvError> =>
-    new Promise((done) => this.#run(routed, done));
+  /** The request may have outlived its deadline while it waited for a long command. */
+  readonly #repeat = (routed: Routed): Promise<Result | RkvError> => {
+    const earliest = this.#context.routing.clock.monotonic() + MIN_REPEAT_TIMEOUT_MS;
+    const deadline = Math.max(routed.deadline, earliest) as MonoMs;
+    return new Promise((done) => this.#run({ ...routed, deadline }, done));
+  };
 
   #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: OnResult): void {
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {

@@ -15,8 +15,9 @@ import {
   type SingleResult,
   toRecorded,
 } from '../../common/reply.js';
+import { keyBucket } from '../../common/shard/slot.js';
 import { replyChecksum } from '../entry/reply.js';
-import type { GroupMember, GroupRequest, Request } from '../request.js';
+import { type GroupMember, type GroupRequest, namedKeys, type Request } from '../request.js';
 
 /** Storing a reply of this size costs no more than computing its checksum. */
 const MAX_STORED_BYTES = 128;
@@ -38,15 +39,21 @@ export function toStoredResult(request: Request, result: Result): Result {
   const writtenLater = new Set<number>();
   for (let i = memberResults.length - 1; i >= 0; i--) {
     const member = members[i] as GroupMember;
-    const bucket = member.primaryBucket;
-    if (mayWrite(member)) writtenLater.add(bucket);
+    const buckets = bucketsOf(member);
+    if (mayWrite(member)) for (const bucket of buckets) writtenLater.add(bucket);
     else {
-      const maxBytes = writtenLater.has(bucket) ? MAX_STORED_BYTES_BEFORE_WRITE : MAX_STORED_BYTES;
+      const mayChange = buckets.some((bucket) => writtenLater.has(bucket));
+      const maxBytes = mayChange ? MAX_STORED_BYTES_BEFORE_WRITE : MAX_STORED_BYTES;
       memberResults[i] = shorten(memberResults[i] as Recorded<SingleResult>, maxBytes);
     }
   }
   return { memberResults };
 }
+
+const bucketsOf = (member: GroupMember): number[] =>
+  member.kind === 'command' && member.keyIndexes.length <= 1
+    ? [member.primaryBucket]
+    : Array.from(namedKeys(member), ({ key }) => keyBucket(key));
 
 const shorten = (own: Recorded<SingleResult>, maxBytes: number): Recorded<SingleResult> =>
   isResult(own) || isErrorReply(own) || replyBytes(own) <= maxBytes

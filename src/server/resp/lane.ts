@@ -10,7 +10,12 @@
 import { keyBucket } from '../../common/shard/slot.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import { planWait } from '../../kv/commands/blocking.js';
-import { MAX_GROUP_BYTES, MAX_GROUP_MEMBERS, type Request } from '../../kv/request.js';
+import {
+  isPublishRequest,
+  MAX_GROUP_BYTES,
+  MAX_GROUP_MEMBERS,
+  type Request,
+} from '../../kv/request.js';
 import type { Mode } from './client.js';
 import type { PendingCommand } from './pending-command.js';
 import type { Ordering, RegisteredCommand } from './registry.js';
@@ -67,10 +72,13 @@ export class Lane {
     if (first.nextInLane === null || first.runsAlone) return [first];
     const group: PendingCommand[] = [];
     let bytes = 0;
+    // Messages follow a group's commit. Those that wait for no command go before the writes behind them.
+    const onlyPublishes = isPublishRequest(first.request as Request);
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
       const isFull = bytes > MAX_GROUP_BYTES || group.length === this.#maxMembers;
       if (next !== first && (isFull || next.runsAlone)) break;
+      if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);
     }
     return group;

@@ -148,7 +148,7 @@ export class Pipeline {
     return this.#head === null;
   }
 
-  /** Whether commands are being refused after a failure. Only on the standard port. */
+  /** Whether commands are being refused after a failure. A bucket's lane fails by itself instead. */
   get hasFailed(): boolean {
     return this.#hasFailed;
   }
@@ -420,7 +420,7 @@ export class Pipeline {
     if (this.#shouldDrop(lane, group, response)) lane.isThrottled = true;
     else if (group.length === 1 || mayHaveApplied(response)) {
       lane.onResponse(group.length, group.length);
-      this.#checkForFailure(response);
+      if (isFailure(response) && lane === this.#sequentialLane) this.#hasFailed = true;
       for (const { request } of group) {
         // A read has no outcome to be unsure about, but the writes behind it may have run.
         const isRead = !request?.isWrite && !isPublishRequest(request as Request);
@@ -429,7 +429,9 @@ export class Pipeline {
       if (isFailure(response)) while (lane.head !== null) this.#complete(lane.shift(), SKIPPED);
     } else if (response instanceof RkvError || !isArrayReply(response)) {
       // Nothing was applied. Alone, each command gets as far as its own shard allows.
-      for (const pending of group) pending.runsAlone = true;
+      const isFull = response instanceof RkvError && response.code === 'FULL';
+      const growing = isFull ? group.filter(({ request }) => request?.growsData) : [];
+      for (const pending of growing.length > 0 ? growing : group) pending.runsAlone = true;
     } else {
       lane.onResponse(group.length, response.length);
       for (const reply of response) this.#complete(lane.shift(), reply);

@@ -189,12 +189,12 @@ describe('a pipeline', () => {
 
   it('still deletes when the disk is full', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline(split('INCR a', 'DEL a'));
+    const replies = client.pipeline(split('INCR a', 'DEL a', 'GET a'));
     const full = new RkvError('FULL', 'no space');
-    await serve(fake, 'incr del', full);
+    await serve(fake, 'incr del get', full);
     await serve(fake, 'incr', full);
-    await serve(fake, 'del');
-    expect(await replies).toEqual([expect.stringMatching(/^-OOM/), 0]);
+    await serve(fake, 'del get');
+    expect(await replies).toEqual([expect.stringMatching(/^-OOM/), 0, null]);
   });
 
   it('replies to 10,000 commands in order, with one request in flight', async () => {
@@ -323,11 +323,20 @@ describe('on the cluster port', () => {
       split('INCR b', 'PUBLISH c m', 'INCR f', 'PUBLISH c m', 'INCR b'),
     );
     await serve(fake, 'incr');
-    await serve(fake, 'publish incr publish incr');
+    await serve(fake, 'publish');
+    await serve(fake, 'incr publish incr');
     expect(await mixed).toEqual([1, 0, 1, 0, 2]);
     client.send('GET b\r\nGET f\r\n');
     await until(() => fake.router.held.length > 0);
     expect(inFlight(fake)).toEqual(['get', 'get']);
+  });
+
+  it('a failure behind a PUBLISH stops the next command on its key', async () => {
+    const { fake, client } = await open('manual', { inFlight: 2 }, 'clusterAddress');
+    const replies = client.pipeline(split('PUBLISH c m', 'SET b 1', 'APPEND b 2'));
+    await serve(fake, 'publish');
+    await serve(fake, 'set', UNKNOWN);
+    expect(await replies).toEqual([0, unknown, skipped]);
   });
 
   it('a failure stops only the commands of its bucket', async () => {

@@ -101,20 +101,31 @@ describe.each([1, 4])('with %i shards', (shards) => {
     expect(heard.slice(1)).toEqual(['1', '2', '3'].map((text) => ['message', 'c', text]));
   });
 
-  it.each([3, 5])('leadership transfers among %i replicas lose no reply', async (nodes) => {
-    const scenario = await open(shards, { nodes });
-    await scenario.set('a', MEDIUM.repeat(5));
-    for (let round = 1; round <= 20; round++) {
-      const { process, raftStore } = scenario.leader(1)!.running!;
-      const to = scenario.node(1 + (round % nodes)).id;
-      process.schedule(round % 4, 'transfer', () => {
-        for (const group of scenario.cluster.groupIds) raftStore?.transferLeader(group, to);
-      });
-      const [before] = await call(scenario, 1, ['GET a', 'APPEND a x', 'INCR b']);
-      expect(before).toHaveLength(5 * MEDIUM.length + round - 1);
-      await scenario.makeLeader(to);
-    }
+  it('a leadership transfer loses no reply while the commit is slow', async () => {
+    const scenario = await open(shards);
+    await scenario.set('a', LARGE);
+    const disks = [1, 3].map((id) => scenario.node(id).disk);
+    for (const { faults } of disks) faults.hangs = true;
+    const replies = send(scenario, 1, ['GET a', 'DEL a b']);
+    const { process, raftStore } = scenario.node(1).running!;
+    process.schedule(10, 'transfer', () => {
+      for (const group of scenario.cluster.groupIds)
+        raftStore?.transferLeader(group, scenario.node(2).id);
+    });
+    await scenario.advance(50);
+    for (const disk of disks) disk.unhang();
+    await scenario.until('node 2 leads', () => scenario.leader()?.id === 2 && replies.length === 2);
+    expect(replies).toEqual([LARGE, 1]);
   });
+});
+
+it('a burst of large reads through a follower loses no reply', async () => {
+  const scenario = await open(1);
+  await scenario.set('a', LARGE.repeat(9));
+  const all = Array.from({ length: 50 }, () => send(scenario, 3, ['GET a', 'INCR n']));
+  send(scenario, 3, ['DEL a']);
+  await scenario.until('all are answered', () => all.every(({ length }) => length === 2));
+  expect(all.filter(([read]) => String(read).startsWith('-'))).toEqual([]);
 });
 
 describe('if the response is lost with the leader', () => {
@@ -138,7 +149,7 @@ describe('if the response is lost with the leader', () => {
       ['GET changed', expect.stringMatching(/^-REPLYLOST/)],
       ['STRLEN changed', MEDIUM.length],
       ['GET taken', MEDIUM],
-      ['GETDEL taken', MEDIUM],
+      ['DEL missing taken', 1],
       ['PUBLISH c m', 0],
       ['INCR n', 1],
       ['GET changed', 'new'],
