@@ -30,6 +30,8 @@ import type { ReplicaLifecycle } from './replica-lifecycle.js';
 export interface MergeEvent {
   readonly target: Descriptor;
   readonly source: GroupId;
+  readonly sourceRange: Descriptor['range'];
+  readonly sourceStateMachine: Replica['stateMachine'];
   /** Whether this node leads the target. */
   readonly isLeader: boolean;
 }
@@ -117,6 +119,7 @@ export class MergeApplier {
     const { group: mergedInto, descriptor, isLeader } = target;
     this.#context.logEvent('shards merged', { group: mergedInto, source: group });
     const replica = replicas.get(group);
+    const sourceStateMachine = replica?.stateMachine ?? null;
     replicas.delete(group);
     replica?.stop();
     replica?.close().catch((error: unknown) => this.#context.onFatal(error));
@@ -127,7 +130,13 @@ export class MergeApplier {
       tombstone.mergedInto === group ? { ...tombstone, mergedInto, index } : tombstone,
     );
     this.#pendingTombstones = [...inherited, { group, replica: source.replica, mergedInto, index }];
-    const event = { target: { ...descriptor }, source: group, isLeader };
+    const event = {
+      target: { ...descriptor },
+      source: group,
+      sourceRange: request.range,
+      sourceStateMachine,
+      isLeader,
+    };
     for (const listener of this.#listeners) listener(event);
   }
 

@@ -25,6 +25,10 @@ interface ShardVersion {
   readonly revision: number;
 }
 
+/** The revision up to which the changes of some buckets have been reported, or -1. */
+export type BucketProgress = BucketRange & { readonly revision: number };
+
+type Request = ShardVersion & { readonly progress: readonly BucketProgress[] };
 type Response<Changes> = ShardVersion & { readonly range: BucketRange } & Changes;
 
 /** One kind of changes: how a leader finds them, and what a node does with them. */
@@ -32,12 +36,18 @@ interface ChangeKind<Changes> {
   /** The name of the peer method. */
   readonly method: string;
   /** @param revision - Null if the requester is new, or the shard has split or merged since. */
-  since(stateMachine: StateMachine, revision: number | null): Changes;
+  since(
+    stateMachine: StateMachine,
+    revision: number | null,
+    progress: readonly BucketProgress[],
+  ): Changes;
+  /** Passed to the leader's `since`, so that it can continue across a split or merge. */
+  progress?(): readonly BucketProgress[];
   isEmpty(changes: Changes): boolean;
   /** The functions to call on the next change. */
   listeners(stateMachine: StateMachine): Set<() => void>;
   /** Returns whether to pause before the next request. */
-  onChanges(range: BucketRange, changes: Changes): boolean | Promise<boolean>;
+  onChanges(range: BucketRange, changes: Response<Changes>): boolean | Promise<boolean>;
 }
 
 interface Subscription {
@@ -59,7 +69,7 @@ export class ChangeNotifier<Changes> {
   readonly #deps: ChangeNotifierDeps;
   readonly #kind: ChangeKind<Changes>;
   readonly #subscriptions = new Map<GroupId, Subscription>();
-  readonly #awaitChanges: RemoteCall<ShardVersion, Response<Changes> | null>;
+  readonly #awaitChanges: RemoteCall<Request, Response<Changes> | null>;
   /** Ends each request that is waiting at this node. */
   readonly #waiting = new Set<() => void>();
   #isActive = false;
@@ -68,8 +78,8 @@ export class ChangeNotifier<Changes> {
   constructor(deps: ChangeNotifierDeps, kind: ChangeKind<Changes>) {
     this.#deps = deps;
     this.#kind = kind;
-    this.#awaitChanges = deps.messenger.define(kind.method, (version: ShardVersion) =>
-      this.#serve(version),
+    this.#awaitChanges = deps.messenger.define(kind.method, (request: Request) =>
+      this.#serve(request),
     );
     deps.routing.onChange(() => this.#followRouting());
   }
@@ -142,7 +152,8 @@ export class ChangeNotifier<Changes> {
     if (leader === null) return null;
     const response = await new Promise<Response<Changes> | null | undefined>((resolve, reject) => {
       subscription.interrupt = () => resolve(undefined);
-      this.#awaitChanges(leader, subscription.version).then(resolve, reject);
+      const progress = this.#kind.progress?.() ?? [];
+      this.#awaitChanges(leader, { ...subscription.version, progress }).then(resolve, reject);
     });
     return response ?? null;
   }
@@ -157,10 +168,11 @@ export class ChangeNotifier<Changes> {
     });
   }
 
-  async #serve(known: ShardVersion): Promise<Response<Changes> | null> {
+  async #serve(known: Request): Promise<Response<Changes> | null> {
     const changes = this.#changesSince(known);
     const stateMachine = this.#deps.raftStore.replicas.get(known.group)?.stateMachine;
-    if (!stateMachine || changes === null || !this.#kind.isEmpty(changes)) return changes;
+    if (!stateMachine || changes?.rangeEpoch !== known.rangeEpoch || !this.#kind.isEmpty(changes))
+      return changes;
     const listeners = this.#kind.listeners(stateMachine);
     await new Promise<void>((resolve) => {
       const finish = (): void => {
@@ -177,7 +189,7 @@ export class ChangeNotifier<Changes> {
   }
 
   /** Returns null unless this node leads the shard and has caught up with the requester. */
-  #changesSince(known: ShardVersion): Response<Changes> | null {
+  #changesSince(known: Request): Response<Changes> | null {
     const { raftStore, routing } = this.#deps;
     const { group } = known;
     const replica = raftStore.replicas.get(group);
@@ -186,6 +198,12 @@ export class ChangeNotifier<Changes> {
     if (this.#isClosed || routing.isIsolated() || mergeState.kind === 'frozen') return null;
     if (rangeEpoch < known.rangeEpoch || revision < known.revision) return null;
     const from = rangeEpoch === known.rangeEpoch ? known.revision : null;
-    return { group, rangeEpoch, revision, range, ...this.#kind.since(replica.stateMachine, from) };
+    return {
+      group,
+      rangeEpoch,
+      revision,
+      range,
+      ...this.#kind.since(replica.stateMachine, from, known.progress),
+    };
   }
 }

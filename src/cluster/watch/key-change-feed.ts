@@ -1,19 +1,27 @@
 /**
  * Tells a node the name of every key that changes in the cluster, or that it may have missed some.
- * A leader lists the keys that it applies, in memory, for as long as any node asks for them.
+ * Every replica lists the keys that it applies, in memory, for as long as any node asks for them, so
+ * that a new leader can continue where the old one stopped.
  *
  * @see docs/internals/messaging.md
  */
 import { partitionPoint } from '../../common/binary-search.js';
-import type { ByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import type { Timer } from '../../common/clock.js';
-import type { GroupId } from '../../common/ids.js';
+import { type GroupId, META_GROUP } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
-import type { BucketRange } from '../../common/shard/descriptor.js';
-import { BUCKETS } from '../../common/shard/slot.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
-import { ChangeNotifier, type ChangeNotifierDeps, MAX_SILENCE_MS } from './change-notifier.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { RemoteCall } from '../peers/messenger.js';
+import {
+  type BucketProgress,
+  ChangeNotifier,
+  type ChangeNotifierDeps,
+  MAX_SILENCE_MS,
+} from './change-notifier.js';
 
 /** `revision` is the key's new revision, so the three values identify one write. */
 export type KeyChange = readonly [key: ByteKey, database: number, revision: number];
@@ -23,6 +31,8 @@ export interface KeyChangeListener {
   onChanges(changes: readonly KeyChange[]): Promise<void>;
   /** Any key may have changed, because a database was cleared or changes were lost. */
   onAllChanged(reason: 'cleared' | 'lost'): void;
+  /** Changes were lost in these buckets, but not in the others. */
+  onBucketsLost(buckets: ReadonlySet<number>): void;
 }
 
 interface KeyChanges {
@@ -34,6 +44,8 @@ interface KeyChanges {
 interface LoggedBatch extends KeyChanges {
   readonly keys: readonly KeyChange[];
   readonly revision: number;
+  /** The buckets of the shard that applied it. */
+  readonly range: BucketRange;
   readonly bytes: number;
 }
 
@@ -54,15 +66,28 @@ class ChangeLog {
   readonly stateMachine: StateMachine;
   readonly listeners = new Set<() => void>();
   wasRead = true;
-  readonly #batches: LoggedBatch[] = [];
+  /** In revision order. */
+  #batches: LoggedBatch[] = [];
   #bytes = 0;
-  /** The log has every change above this revision. */
-  #start: number;
+  /** By bucket. The log has every change above this revision. */
+  readonly #starts = new Float64Array(BUCKETS);
   #revisionAtLastSweep = 0;
 
   constructor(stateMachine: StateMachine) {
     this.stateMachine = stateMachine;
-    this.#start = stateMachine.state.descriptor.revision;
+    this.#starts.fill(stateMachine.state.descriptor.revision);
+  }
+
+  /** Takes over buckets in a split or merge, with their changes if the previous owner has a log. */
+  inherit(range: BucketRange, from: ChangeLog | undefined): void {
+    const { first, last } = range;
+    this.#starts.fill(this.stateMachine.state.descriptor.revision, first, last + 1);
+    if (from === undefined) return;
+    this.#starts.set(from.#starts.subarray(first, last + 1), first);
+    const batches = new Set([...this.#batches, ...from.#batches]);
+    this.#batches = [...batches].sort((a, b) => a.revision - b.revision);
+    this.#bytes = this.#batches.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#trim();
   }
 
   append({ revision, writes, clears, extra }: WriteBatch): void {
@@ -74,21 +99,42 @@ class ChangeLog {
     if (keys.length === 0 && !hasClear) return;
     let bytes = CHANGE_OVERHEAD_BYTES;
     for (const [key] of keys) bytes += CHANGE_OVERHEAD_BYTES + key.length;
-    this.#batches.push({ revision, keys, hasClear, bytes });
+    const { range } = this.stateMachine.state.descriptor;
+    this.#batches.push({ revision, range, keys, hasClear, bytes });
     this.#bytes += bytes;
-    if (this.#bytes > MAX_LOG_BYTES) this.#dropWhile(() => this.#bytes > 0.75 * MAX_LOG_BYTES);
+    this.#trim();
     for (const listener of this.listeners) listener();
   }
 
-  since(revision: number | null): KeyChanges {
-    this.wasRead = true;
-    if (revision === null || revision < this.#start) return { keys: null, hasClear: false };
+  /** A bucket's revisions keep rising through splits and merges, so `progress` holds in any shard. */
+  since(progress: readonly BucketProgress[]): KeyChanges {
+    const { range, revision: current } = this.stateMachine.state.descriptor;
     const all = this.#batches;
-    const batches = all.slice(partitionPoint(all.length, (i) => all[i]!.revision <= revision));
-    return {
-      keys: batches.flatMap(({ keys }) => keys),
-      hasClear: batches.some(({ hasClear }) => hasClear),
-    };
+    let keys: KeyChange[] = [];
+    let hasClear = false;
+    for (const { revision, ...known } of progress) {
+      const part = {
+        first: Math.max(known.first, range.first),
+        last: Math.min(known.last, range.last),
+      };
+      if (part.first > part.last || revision >= current) continue;
+      if (this.#starts.subarray(part.first, part.last + 1).some((start) => start > revision))
+        return { keys: null, hasClear: false };
+      const batches = all.slice(partitionPoint(all.length, (i) => all[i]!.revision <= revision));
+      const isInPart = ([key]: KeyChange) => contains(part, keyBucket(fromByteKey(key)));
+      keys = keys.concat(
+        batches.flatMap((batch) =>
+          contains(part, batch.range.first) && contains(part, batch.range.last)
+            ? batch.keys
+            : batch.keys.filter(isInPart),
+        ),
+      );
+      hasClear ||= batches.some(
+        (batch) =>
+          batch.hasClear && batch.range.first <= part.last && part.first <= batch.range.last,
+      );
+    }
+    return { keys, hasClear };
   }
 
   sweep(): void {
@@ -97,37 +143,69 @@ class ChangeLog {
     this.wasRead = false;
   }
 
+  #trim(): void {
+    if (this.#bytes > MAX_LOG_BYTES) this.#dropWhile(() => this.#bytes > 0.75 * MAX_LOG_BYTES);
+  }
+
   #dropWhile(shouldDrop: (batch: LoggedBatch) => boolean): void {
     let count = 0;
     for (const batch of this.#batches) {
       if (!shouldDrop(batch)) break;
       this.#bytes -= batch.bytes;
-      this.#start = batch.revision;
       count++;
     }
-    this.#batches.splice(0, count);
+    const dropped = new Map(this.#batches.splice(0, count).map((it) => [it.range, it.revision]));
+    for (const [{ first, last }, revision] of dropped)
+      for (let i = first; i <= last; i++) this.#starts[i] = Math.max(this.#starts[i]!, revision);
   }
+}
+
+interface KeyChangeFeedDeps extends ChangeNotifierDeps {
+  readonly raftStore: Pick<RaftStore, 'replicas' | 'splits' | 'mergeApplier'>;
 }
 
 export class KeyChangeFeed {
   readonly #deps: ChangeNotifierDeps;
   readonly #notifier: ChangeNotifier<KeyChanges>;
   readonly #logs = new Map<GroupId, ChangeLog>();
+  readonly #keepLogs: RemoteCall<null, null>;
   #sweepTimer: Timer | null = null;
   #listener: KeyChangeListener | null = null;
   #silenceTimer: Timer | null = null;
   /** By bucket instead of shard, because this node's routing table may lack the child of a split. */
   readonly #respondedAt = new Float64Array(BUCKETS);
+  /** By bucket. See `BucketProgress`. */
+  readonly #revisions = new Float64Array(BUCKETS);
   #onStarted: (() => void) | null = null;
 
-  constructor(deps: ChangeNotifierDeps) {
+  constructor(deps: KeyChangeFeedDeps) {
     this.#deps = deps;
     this.#notifier = new ChangeNotifier<KeyChanges>(deps, {
       method: 'awaitKeyChanges',
-      since: (stateMachine, revision) => this.#logOf(stateMachine).since(revision),
+      since: (stateMachine, _, progress) => this.#logOf(stateMachine).since(progress),
+      progress: () => this.#progress(),
       listeners: (stateMachine) => this.#logOf(stateMachine).listeners,
       isEmpty: ({ keys, hasClear }) => keys?.length === 0 && !hasClear,
-      onChanges: (range, changes) => this.#onChanges(range, changes),
+      onChanges: (range, changes) => this.#onChanges(range, changes.revision, changes),
+    });
+    const { replicas, splits, mergeApplier } = deps.raftStore;
+    this.#keepLogs = deps.messenger.define('keepKeyChanges', () => {
+      for (const { group, stateMachine } of replicas.values())
+        if (group !== META_GROUP && stateMachine !== null) this.#logOf(stateMachine);
+      return null;
+    });
+    splits.onSplit(({ parent, child }) => {
+      const log = this.#existingLog(replicas.get(parent.shard)?.stateMachine);
+      const stateMachine = replicas.get(child.shard)?.stateMachine;
+      // A child that came from a snapshot may be past the split.
+      if (log && stateMachine?.state.descriptor.revision === parent.revision)
+        this.#logOf(stateMachine).inherit(child.range, log);
+    });
+    mergeApplier.onMerge(({ target, sourceRange, sourceStateMachine }) => {
+      const log = this.#logs.get(target.shard);
+      log?.inherit(sourceRange, this.#existingLog(sourceStateMachine));
+      // The waiting requests now also cover the source's buckets.
+      for (const listener of log?.listeners ?? []) listener();
     });
   }
 
@@ -139,6 +217,7 @@ export class KeyChangeFeed {
   follow(listener: KeyChangeListener): Promise<void> {
     this.#listener = listener;
     this.#respondedAt.fill(-Infinity);
+    this.#revisions.fill(-1);
     this.#keepFollowing();
     return new Promise((resolve) => {
       this.#onStarted = resolve;
@@ -168,12 +247,31 @@ export class KeyChangeFeed {
   #keepFollowing(): void {
     const { clock, routing } = this.#deps;
     this.#notifier.setActive(true);
+    const voters = routing.firstBuckets().flatMap((bucket) => routing.route(bucket)?.nodes ?? []);
+    for (const node of new Set(voters)) void this.#keepLogs(node, null);
     this.#silenceTimer = clock.after(SILENCE_CHECK_MS, () => {
-      const silenceMs = clock.monotonic() - Math.min(...this.#respondedAt);
+      const dueAt = routing.isIsolated() ? Infinity : clock.monotonic() - MAX_SILENCE_MS;
       this.#keepFollowing();
-      if (silenceMs > MAX_SILENCE_MS || routing.isIsolated()) this.#listener?.onAllChanged('lost');
+      this.#reportLoss((bucket) => this.#respondedAt[bucket]! < dueAt);
       this.#finishStart();
     });
+  }
+
+  #reportLoss(isLost: (bucket: number) => boolean): void {
+    const buckets = new Set([...this.#revisions.keys()].filter(isLost));
+    if (buckets.size === BUCKETS) this.#listener?.onAllChanged('lost');
+    else if (buckets.size > 0) this.#listener?.onBucketsLost(buckets);
+  }
+
+  #progress(): BucketProgress[] {
+    const runs: BucketProgress[] = [];
+    for (let first = 0, last = 0; last < BUCKETS; last++) {
+      const revision = this.#revisions[last]!;
+      if (last + 1 < BUCKETS && this.#revisions[last + 1] === revision) continue;
+      runs.push({ first, last, revision });
+      first = last + 1;
+    }
+    return runs;
   }
 
   #finishStart(): void {
@@ -181,23 +279,33 @@ export class KeyChangeFeed {
     this.#onStarted = null;
   }
 
-  async #onChanges({ first, last }: BucketRange, { keys, hasClear }: KeyChanges): Promise<boolean> {
+  async #onChanges(
+    range: BucketRange,
+    revision: number,
+    { keys, hasClear }: KeyChanges,
+  ): Promise<boolean> {
+    const { first, last } = range;
+    for (let i = first; i <= last; i++)
+      this.#revisions[i] = Math.max(this.#revisions[i]!, revision);
     this.#respondedAt.fill(this.#deps.clock.monotonic(), first, last + 1);
-    if (keys === null || hasClear) this.#listener?.onAllChanged(hasClear ? 'cleared' : 'lost');
+    if (hasClear) this.#listener?.onAllChanged('cleared');
+    else if (keys === null) this.#reportLoss((bucket) => contains(range, bucket));
     if (this.#onStarted !== null && !this.#respondedAt.includes(-Infinity)) this.#finishStart();
     if (keys?.length) await this.#listener?.onChanges(keys);
     return (keys?.length ?? 0) >= BUSY_RESPONSE_KEYS;
   }
 
+  /** A snapshot replaces the state machine, and changes keys without applying their writes. */
+  #existingLog(stateMachine: StateMachine | null | undefined): ChangeLog | undefined {
+    const log = stateMachine ? this.#logs.get(stateMachine.state.descriptor.shard) : undefined;
+    return log?.stateMachine === stateMachine ? log : undefined;
+  }
+
   #logOf(stateMachine: StateMachine): ChangeLog {
-    const { shard: group } = stateMachine.state.descriptor;
-    let log = this.#logs.get(group);
-    // A snapshot replaces the state machine, and changes keys without applying their writes.
-    if (log?.stateMachine !== stateMachine) {
-      log = new ChangeLog(stateMachine);
-      this.#logs.set(group, log);
-      this.#scheduleSweep();
-    }
+    const log = this.#existingLog(stateMachine) ?? new ChangeLog(stateMachine);
+    log.wasRead = true;
+    this.#logs.set(stateMachine.state.descriptor.shard, log);
+    this.#scheduleSweep();
     return log;
   }
 

@@ -12,10 +12,11 @@ import type {
   KeyChangeListener,
 } from '../../cluster/watch/key-change-feed.js';
 import { partitionPoint } from '../../common/binary-search.js';
-import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { mapKey, NameMap, NameSet } from '../../common/map-key.js';
 import { bulk } from '../../common/reply.js';
+import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
 import {
   forEachInSteps,
   ITEMS_PER_STEP,
@@ -126,6 +127,8 @@ export class Tracking implements KeyChangeListener {
   /** Orders the starts of commands, the arrivals of changes, and flushes. */
   #sequence = 0;
   #lastFlush = 0;
+  /** By bucket. */
+  readonly #lastLosses = new Float64Array(BUCKETS);
   #lastTick = 0;
   /** The last change that `#lastChanges` has evicted. */
   #lastForgotten = 0;
@@ -265,6 +268,28 @@ export class Tracking implements KeyChangeListener {
     void this.#deps.scheduler.runSteps(forEachInSteps(trackers, (each) => this.#flushOnce(each)));
   }
 
+  onBucketsLost(buckets: ReadonlySet<number>): void {
+    for (const bucket of buckets) this.#lastLosses[bucket] = ++this.#sequence;
+    const { scheduler } = this.#deps;
+    // The keys that a BCAST client has cached are unknown.
+    const broadcast = [...this.trackers.values()].filter(({ isBroadcast }) => isBroadcast);
+    void scheduler.runSteps(forEachInSteps(broadcast, (tracker) => this.flush(tracker)));
+    void scheduler.runSteps(
+      forEachInSteps(this.table.keys(), (key) => {
+        if (buckets.has(keyBucket(fromByteKey(key)))) this.#drop(key);
+      }),
+    );
+  }
+
+  /** Invalidates a key for all of its readers. */
+  #drop(key: ByteKey): void {
+    for (const id of this.table.readersOf(key)) {
+      this.table.delete(key, id);
+      const tracker = this.trackers.get(id);
+      if (tracker !== undefined) this.#send(tracker, [key]);
+    }
+  }
+
   /** Each shard reports a FLUSHDB, but one message is enough until the client reads again. */
   #flushOnce(tracker: Tracker): void {
     const wasFlushed = this.#deps.clock.monotonic() - tracker.flushedAt < TICK_MS;
@@ -304,7 +329,8 @@ export class Tracking implements KeyChangeListener {
       const key = toByteKey(name);
       const last = this.#lastChanges.peek(mapKey(key));
       const mayBeStale =
-        Math.max(this.#lastFlush, this.#lastForgotten) > sequence ||
+        Math.max(this.#lastFlush, this.#lastForgotten, this.#lastLosses[keyBucket(name)]!) >
+          sequence ||
         (last !== undefined && last.sequence > sequence && !this.#isOwn(tracker, last.change));
       tracker.flushedAt = -Infinity;
       if (!tracker.isBroadcast) this.table.add(key, tracker.id);
@@ -329,11 +355,7 @@ export class Tracking implements KeyChangeListener {
     if (!isAbove(1)) return;
     let count = 0;
     yield* forEachInSteps(this.table.keys(), (key) => {
-      for (const id of this.table.readersOf(key)) {
-        this.table.delete(key, id);
-        const tracker = this.trackers.get(id);
-        if (tracker !== undefined) this.#send(tracker, [key]);
-      }
+      this.#drop(key);
       return isAbove(0.999) && ++count < maxCount;
     });
   }
