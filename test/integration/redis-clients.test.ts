@@ -158,6 +158,16 @@ describe('node-redis', () => {
   });
 });
 
+// Before any restart, after which the masters list overlapping keys.
+describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : SKIP_REASONS.python, () => {
+  it('runs test/server/resp/differential/client.py', async () => {
+    await waitUntilBalanced();
+    const script = join(PROJECT, 'test', 'server', 'resp', 'differential', 'client.py');
+    const ports = [portOf('redis', 2), portOf('redisCluster', 2)].map(String);
+    expect(await runProgram(PYTHON, [script, ...ports])).toBe('python ok\n');
+  });
+});
+
 describe('a node that is killed', () => {
   it('is reconnected to by its clients, with acknowledged writes intact', async () => {
     const io = new Redis(portOf('redis', 3));
@@ -236,15 +246,6 @@ describe('replayed client handshakes', () => {
       }
       client.close();
     }
-  });
-});
-
-describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : SKIP_REASONS.python, () => {
-  it('runs test/server/resp/differential/client.py', async () => {
-    await waitUntilBalanced();
-    const script = join(PROJECT, 'test', 'server', 'resp', 'differential', 'client.py');
-    const ports = [portOf('redis', 2), portOf('redisCluster', 2)].map(String);
-    expect(await runProgram(PYTHON, [script, ...ports])).toBe('python ok\n');
   });
 });
 

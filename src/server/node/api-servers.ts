@@ -2,6 +2,7 @@
 
 import type { ClusterContext } from '../../cluster/context.js';
 import type { LongCommands } from '../../cluster/long/long-commands.js';
+import type { Messenger } from '../../cluster/peers/messenger.js';
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { Routing } from '../../cluster/router/types.js';
 import { Sentinel } from '../../cluster/sentinel.js';
@@ -15,6 +16,7 @@ import type { Admin } from '../admin.js';
 import type { GrpcServerLimits } from '../grpc/types.js';
 import type { HttpLimits, HttpServer, HttpServerOptions } from '../http/types.js';
 import { KvService } from '../kv-service.js';
+import { SlotMaps } from '../resp/slot-maps.js';
 import {
   type RespLimits,
   type RespNodeView,
@@ -39,6 +41,7 @@ interface Services
   readonly readiness: Readiness;
   readonly keyspaceEvents: KeyspaceEventSetting;
   readonly longCommands: LongCommands;
+  readonly messenger: Messenger;
   readonly routing: Routing;
   readonly local: LocalState;
   readonly link: PeerLink;
@@ -75,6 +78,9 @@ export async function startApiServers(
   // Also without a Redis port, since this node may become the metadata leader.
   const sentinel = new Sentinel(cluster);
   closers.push(() => sentinel.close());
+  const node = createNodeView(cluster, services, metrics.expiry, sentinel);
+  const slotMaps = new SlotMaps(node, services.messenger, clock, !context.dataDir.fresh);
+  services.routing.onChange(() => slotMaps.onTopologyChange());
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
@@ -84,7 +90,8 @@ export async function startApiServers(
     blocking,
     pubsub,
     keyChanges: services.keyChanges,
-    node: createNodeView(cluster, services, metrics.expiry, sentinel),
+    node,
+    slotMaps,
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: respLimits(options),

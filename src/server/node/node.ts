@@ -273,6 +273,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const readiness = new Readiness(cluster, auth, admin, bootstrapPlans !== null);
   const watches = new WatchApi(watch, clock);
   const servers = await startApiServers(context, cluster, {
+    messenger,
     router,
     routing,
     blocking,

@@ -1,8 +1,9 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import { totalmem } from 'node:os';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
-import { connectedReplicas, redisNodeId } from './topology.js';
+import { connectedReplicas, currentSlotMap, isInShare, redisNodeId } from './topology.js';
 import type { LocalStats } from './types.js';
 import { REDIS_VERSION } from './types.js';
 
@@ -231,16 +232,21 @@ const cluster = ({ client }: InfoRequest): Fields => [
   ['cluster_enabled', client.mode === 'cluster' ? 1 : 0],
 ];
 
-/** Counts only the shards that have a replica on this node. */
-function keyspace({ localStats }: InfoRequest): Fields {
+/** Counts the local replicas. Cluster clients add up the masters, so they get only this node's share. */
+function keyspace({ localStats, client, context: { node } }: InfoRequest): Fields {
+  let { shards } = localStats;
+  if (client.mode === 'cluster') {
+    const map = currentSlotMap(node);
+    const own = node
+      .shards()
+      .filter(({ firstSlot }) => isInShare(map, node.nodeId, firstSlot / SLOTS_PER_BUCKET));
+    shards = shards.filter(({ id }) => own.some((shard) => shard.id === id));
+  }
   const fields: [string, string][] = [];
-  const databases = localStats.shards[0]?.keys.length ?? 0;
+  const databases = shards[0]?.keys.length ?? 0;
   for (let database = 0; database < databases; database++) {
-    const keys = localStats.shards.reduce((sum, shard) => sum + (shard.keys[database] ?? 0), 0);
-    const expires = localStats.shards.reduce(
-      (sum, shard) => sum + (shard.expires[database] ?? 0),
-      0,
-    );
+    const keys = shards.reduce((sum, shard) => sum + (shard.keys[database] ?? 0), 0);
+    const expires = shards.reduce((sum, shard) => sum + (shard.expires[database] ?? 0), 0);
     if (keys > 0) fields.push([`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]);
   }
   return fields;

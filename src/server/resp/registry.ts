@@ -36,6 +36,7 @@ import {
 import type { InputQuota } from './input-quota.js';
 import type { ClientPause } from './pause.js';
 import type { Settings } from './settings.js';
+import type { SlotMaps } from './slot-maps.js';
 import type { Slowlog } from './slowlog.js';
 import type { RespStats } from './stats.js';
 import type { Tracking } from './tracking.js';
@@ -173,6 +174,7 @@ export interface RespContext {
   /** Rate-limited log for warnings that clients can trigger. */
   readonly clientLog: RateLimitedLog;
   readonly node: RespNodeView;
+  readonly slotMaps: SlotMaps;
   readonly limits: RespLimits;
   readonly registry: CommandRegistry;
   readonly clients: Clients;

@@ -26,11 +26,11 @@ import { Connection } from './connection.js';
 import { InputQuota } from './input-quota.js';
 import { LARGE_REQUEST_LIMITS } from './large-request.js';
 import { ClientPause } from './pause.js';
+import { checkRedirect } from './redirect.js';
 import { CommandRegistry, type RespContext } from './registry.js';
 import { Settings } from './settings.js';
 import { Slowlog } from './slowlog.js';
 import { RespStats } from './stats.js';
-import { checkRedirect } from './topology.js';
 import { Tracking } from './tracking.js';
 import { DEFAULT_RESP_LIMITS, type RespServer, type RespServerOptions } from './types.js';
 
@@ -168,6 +168,7 @@ export function createContext(options: RespServerOptions): RespContext {
     logger,
     clientLog: new RateLimitedLog(clock, logger),
     node,
+    slotMaps: options.slotMaps,
     limits,
     registry: new CommandRegistry(RESP_SPECS),
     clients,
@@ -190,7 +191,7 @@ export function createContext(options: RespServerOptions): RespContext {
     debugCommand: options.debugCommand,
     startedAt: clock.monotonic(),
     draining: false,
-    checkRedirect: (client, entry, args) => checkRedirect(node, client, entry, args),
+    checkRedirect: (client, entry, args) => checkRedirect(options, client, entry, args),
     onDisconnect(client) {
       clients.remove(client);
       monitors.delete(client);

@@ -4,11 +4,44 @@
  * host or the address that the client connected to.
  */
 import { isWildcard, splitAddress } from '../../common/address.js';
-import type { BucketRange } from '../../common/shard/descriptor.js';
-import { BUCKETS, keySlot, SLOTS_PER_BUCKET, slotToBucket } from '../../common/shard/slot.js';
-import type { Client } from './client.js';
-import { keyIndexes, type RegisteredCommand } from './registry.js';
-import type { RespNodeView, RespPeerInfo, RespShardInfo } from './types.js';
+import { BUCKETS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+
+/** One node's view of the shards and nodes. */
+export interface Topology {
+  readonly nodeId: number;
+  readonly clusterId: string;
+  shards(): readonly RespShardInfo[];
+  nodes(): readonly RespPeerInfo[];
+  /** The last known leader of the bucket's shard. */
+  leaderOf(bucket: number): number | null;
+  /** Whether this node hosts a voter of the bucket's shard. */
+  hasVoter(bucket: number): boolean;
+}
+
+export interface RespShardInfo {
+  readonly id: number;
+  readonly firstSlot: number;
+  readonly lastSlot: number;
+  readonly rangeEpoch: number;
+  readonly leader: number | null;
+  /** Nodes that hold a voter. */
+  readonly nodes: readonly number[];
+}
+
+interface RespPeerInfo {
+  readonly id: number;
+  /** host:port, or null if the listener is disabled or not yet known. */
+  readonly redis: string | null;
+  readonly redisCluster: string | null;
+  /** The host of the node's peer address, if known. */
+  readonly host: string | null;
+  readonly alive: boolean;
+  /**
+   * When the peer connection was established, in Unix milliseconds. Null if disconnected or for
+   * this node.
+   */
+  readonly connectedAt: number | null;
+}
 
 export interface Endpoint {
   readonly node: number;
@@ -29,11 +62,11 @@ const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
 
 type Listener = 'redis' | 'redisCluster';
 /** The address that the client connected to. */
-type Via = Pick<Client, 'localAddress'>;
+type Via = { readonly localAddress: string };
 
 /** Returns null if the node's listener is disabled or not yet known. */
-function advertisedEndpoint(
-  node: RespNodeView,
+export function advertisedEndpoint(
+  node: Topology,
   peer: RespPeerInfo,
   client: Via,
   listener: Listener = 'redisCluster',
@@ -53,11 +86,7 @@ function advertisedEndpoint(
   };
 }
 
-export function endpoints(
-  node: RespNodeView,
-  client: Via,
-  listener?: Listener,
-): Map<number, Endpoint> {
+export function endpoints(node: Topology, client: Via, listener?: Listener): Map<number, Endpoint> {
   const result = new Map<number, Endpoint>();
   for (const peer of node.nodes()) {
     const endpoint = advertisedEndpoint(node, peer, client, listener);
@@ -67,7 +96,10 @@ export function endpoints(
 }
 
 /** The replicas that ROLE and INFO list: the other reachable nodes that hold a voter. */
-export function connectedReplicas(node: RespNodeView, client: Client): Endpoint[] {
+export function connectedReplicas(
+  node: Topology,
+  client: Via & { readonly mode: string },
+): Endpoint[] {
   const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
   const all = endpoints(node, client, client.mode === 'cluster' ? 'redisCluster' : 'redis');
   return [...all.values()].filter(
@@ -102,7 +134,7 @@ export function mergeAdjacent<T extends SlotRun>(
 }
 
 /** Returns the shards in slot order, omitting those with no advertised node. */
-export function slotRanges(node: RespNodeView, client: Client): SlotRange[] {
+export function slotRanges(node: Topology, client: Via): SlotRange[] {
   const byNode = endpoints(node, client);
   const ranges: SlotRange[] = [];
   for (const shard of [...node.shards()].sort((a, b) => a.firstSlot - b.firstSlot)) {
@@ -116,70 +148,46 @@ export function slotRanges(node: RespNodeView, client: Client): SlotRange[] {
   return ranges;
 }
 
-export const ALL_BUCKETS: readonly BucketRange[] = [{ first: 0, last: BUCKETS - 1 }];
-
 /**
- * Returns the buckets that a keyspace-wide command covers on this node. Cluster clients query every
- * master and combine the replies, so each node covers only its advertised slots. The range
- * containing `cursorBucket` is included even if its leader changed, so that a running SCAN finishes
- * it.
- */
-export function visibleBuckets(
-  node: RespNodeView,
-  client: Client,
-  cursorBucket?: number,
-): readonly BucketRange[] {
-  if (client.mode === 'standalone') return ALL_BUCKETS;
-  const owned = slotRanges(node, client)
-    .map(({ shard: { firstSlot, lastSlot }, endpoints: [master] }) => ({
-      first: Math.floor(firstSlot / SLOTS_PER_BUCKET),
-      last: Math.floor(lastSlot / SLOTS_PER_BUCKET),
-      isOwn: master?.node === node.nodeId,
-    }))
-    .filter(
-      ({ first, last, isOwn }) =>
-        isOwn || (cursorBucket !== undefined && first <= cursorBucket && cursorBucket <= last),
-    );
-  return mergeAdjacent(owned, () => true);
-}
-
-/** Returns null if the command has no keys or spans several slots. */
-function commonSlot(
-  entry: RegisteredCommand,
-  args: readonly Uint8Array[],
-): ReturnType<typeof keySlot> | null {
-  if (entry.singleKeyIndex >= 0) return keySlot(args[entry.singleKeyIndex] as Uint8Array);
-  const indexes = keyIndexes(entry, args);
-  const first = indexes?.[0];
-  if (indexes === null || first === undefined) return null;
-  const slot = keySlot(args[first] as Uint8Array);
-  return indexes.every((i) => keySlot(args[i] as Uint8Array) === slot) ? slot : null;
-}
-
-/**
- * Redirects cluster clients to a key's leader with MOVED. Cross-slot commands are served locally,
- * as on the standalone listener.
+ * Reports each node as a master or a replica, never both. redis-py and node-redis keep the first
+ * role they see and send DBSIZE, KEYS and SCAN only to masters. redis-py also demotes a master when
+ * one of its replicas leads a slot.
  *
- * Returns the MOVED error, or null to serve the command here. A client with watched keys is never
- * redirected: it would continue on another connection, whose EXEC would ignore the WATCH.
+ * Replicas therefore exist only while one node leads every shard, since clients would otherwise know
+ * no other node to fail over to. Returns that node, if there is one.
  */
-export function checkRedirect(
-  node: RespNodeView,
-  client: Client,
-  entry: RegisteredCommand,
-  args: readonly Uint8Array[],
-): string | null {
-  if (client.mode === 'standalone' || client.watched !== null) return null;
-  // Every node serves every shard channel.
-  if (entry.spec.group === 'pubsub') return null;
-  const slot = commonSlot(entry, args);
-  if (slot === null) return null;
-  const bucket = slotToBucket(slot);
-  const leader = node.leaderOf(bucket);
-  // If the leader is unknown, the router waits for one until the request's deadline.
-  if (leader === null || leader === node.nodeId) return null;
-  if (client.readonlyReads && !entry.writes && node.hasVoter(bucket)) return null;
-  const peer = node.nodes().find((candidate) => candidate.id === leader);
-  const endpoint = peer === undefined ? null : advertisedEndpoint(node, peer, client);
-  return endpoint === null ? null : `MOVED ${slot} ${endpoint.host}:${endpoint.port}`;
+export function soleMaster(ranges: readonly SlotRange[]): Endpoint | undefined {
+  const master = ranges[0]?.endpoints[0];
+  return ranges.every(({ endpoints: [first] }) => first?.node === master?.node)
+    ? master
+    : undefined;
 }
+
+/** Returns undefined unless the node is reported as a replica. */
+export function masterOf(ranges: readonly SlotRange[], node: number): Endpoint | undefined {
+  const master = soleMaster(ranges);
+  const isVoter = ranges.some(({ shard }) => shard.nodes.includes(node));
+  return isVoter && master?.node !== node ? master : undefined;
+}
+
+/** The roles that CLUSTER SLOTS assigns, as node IDs. */
+export interface SlotMap {
+  /** By bucket. */
+  readonly masters: readonly number[];
+  readonly replicas: readonly number[];
+}
+
+/** A bucket with no advertised node goes to a neighbor's master, so that some node lists its keys. */
+export function currentSlotMap(node: Topology): SlotMap {
+  // The address affects only the endpoints' hosts.
+  const ranges = slotRanges(node, { localAddress: 'localhost:1' });
+  const masters = new Array<number>(BUCKETS).fill(node.nodeId);
+  for (const [i, { shard, endpoints: members }] of ranges.entries())
+    masters.fill(members[0]!.node, i === 0 ? 0 : shard.firstSlot / SLOTS_PER_BUCKET);
+  const replicas = node.nodes().flatMap(({ id }) => (masterOf(ranges, id) ? [id] : []));
+  return { masters, replicas };
+}
+
+/** Whether a node of a Redis Cluster with this map would hold the bucket's keys. */
+export const isInShare = ({ masters, replicas }: SlotMap, node: number, bucket: number): boolean =>
+  masters[bucket] === node || replicas.includes(node);

@@ -15,6 +15,8 @@ import type { Options } from '../../config/options.js';
 import type { AccessControl } from '../auth/access-control.js';
 import type { RequestScheduler } from '../scheduler.js';
 import type { RequestLimits } from './codec/request-parser.js';
+import type { SlotMaps } from './slot-maps.js';
+import type { Topology } from './topology.js';
 
 export interface RespLimits extends RequestLimits {
   /**
@@ -81,49 +83,16 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
 };
 
 /** This node's identity and its view of the cluster, for INFO, CLUSTER and SENTINEL. */
-export interface RespNodeView {
-  readonly nodeId: number;
-  readonly clusterId: string;
+export interface RespNodeView extends Topology {
   readonly release: string;
   readonly keyspaceEvents: KeyspaceEventSetting;
   readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
   readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;
-  shards(): readonly RespShardInfo[];
-  nodes(): readonly RespPeerInfo[];
-  /** The last known leader of the bucket's shard. */
-  leaderOf(bucket: number): number | null;
-  /** Whether this node hosts a voter of the bucket's shard. */
-  hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
   readonly longCommands: Pick<LongCommandService, 'killScripts' | 'list'>;
   localStats(): LocalStats;
   /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;
-}
-
-export interface RespShardInfo {
-  readonly id: number;
-  readonly firstSlot: number;
-  readonly lastSlot: number;
-  readonly rangeEpoch: number;
-  readonly leader: number | null;
-  /** Nodes that hold a voter. */
-  readonly nodes: readonly number[];
-}
-
-export interface RespPeerInfo {
-  readonly id: number;
-  /** host:port, or null if the listener is disabled or not yet known. */
-  readonly redis: string | null;
-  readonly redisCluster: string | null;
-  /** The host of the node's peer address, if known. */
-  readonly host: string | null;
-  readonly alive: boolean;
-  /**
-   * When the peer connection was established, in Unix milliseconds. Null if disconnected or for
-   * this node.
-   */
-  readonly connectedAt: number | null;
 }
 
 export interface LocalStats {
@@ -168,6 +137,7 @@ export interface RespServerOptions {
   readonly metrics?: ApiMetrics;
   readonly logger: RespLogger;
   readonly node: RespNodeView;
+  readonly slotMaps: SlotMaps;
   /** Enables the DEBUG command. */
   readonly debugCommand: boolean;
   /** Overrides of the default limits. */

@@ -1,20 +1,26 @@
-/** The standard Redis port of a simulated process: the real connection code on a simulated socket. */
+/** The Redis ports of a simulated process: the real connection code on a simulated socket. */
 import type { Socket } from 'node:net';
+import type { Mode } from '../../../src/server/resp/client.js';
 import { Connection } from '../../../src/server/resp/connection.js';
 import { createContext } from '../../../src/server/resp/server.js';
 import type { RespServerOptions } from '../../../src/server/resp/types.js';
 import { ReplyParser } from '../../server/resp/support/reply-parser.js';
 import type { RespValue } from '../../server/resp/support/resp-value.js';
 
+/** A simulated node advertises a cluster port only with this value of `listenRedisCluster`. */
+export const SIMULATED_CLUSTER_PORT = '127.0.0.1:4';
+
 /**
  * Returns a function that opens a connection, whose replies are passed to `onReply`. Large replies also
  * need `defer`, which schedules the completion of a write.
  */
-export function openRedisPort(
-  options: RespServerOptions,
-): (onReply: (reply: RespValue) => void, defer?: (written: () => void) => void) => Connection {
+export function openRedisPort(options: RespServerOptions) {
   const context = createContext(options);
-  return (onReply, defer) => {
+  const connect = (
+    onReply: (reply: RespValue) => void,
+    defer?: (written: () => void) => void,
+    mode: Mode = 'standalone',
+  ): Connection => {
     const parser = new ReplyParser();
     const socket = {
       remoteAddress: 'client',
@@ -36,10 +42,11 @@ export function openRedisPort(
         for (let reply = parser.next(); reply !== undefined; reply = parser.next()) onReply(reply);
       },
     };
-    const connection = new Connection(context, socket as unknown as Socket, 'standalone');
+    const connection = new Connection(context, socket as unknown as Socket, mode);
     context.clients.add(connection.client);
     return connection;
   };
+  return Object.assign(connect, { context });
 }
 
 export type RedisPort = ReturnType<typeof openRedisPort>;

@@ -29,6 +29,7 @@ import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
 import { GcTracker, hasFlushedRecords } from './gc-tracker.js';
 import type { Observer, Running } from './observer.js';
+import { SIMULATED_CLUSTER_PORT } from './redis-port.js';
 
 export interface SimNodeDeps {
   readonly id: number;
@@ -333,7 +334,9 @@ export class SimNode {
       },
       startRespServer: async (options) => {
         running.resp = options;
-        return { address: null, clusterAddress: null, close: async () => undefined };
+        const clusterAddress =
+          options.listenCluster === SIMULATED_CLUSTER_PORT ? `sim-${this.id}:4` : null;
+        return { address: null, clusterAddress, close: async () => undefined };
       },
       observer: this.deps.observer.instrument(this.id, running),
     };

@@ -5,17 +5,21 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { unwrapReply, type WalkReply } from '../../../common/reply.js';
+import { contains } from '../../../common/shard/descriptor.js';
 import { keySlot, SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
 import { decodePosition, encodePosition, type ScanPosition } from '../../../kv/scan-cursor.js';
 import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import {
   type Endpoint,
   endpoints,
+  masterOf,
   mergeAdjacent,
   redisNodeId,
   type SlotRange,
   slotRanges,
+  soleMaster,
 } from '../topology.js';
+import { listedBuckets } from './keyspace.js';
 import { NOT_AN_INTEGER } from './parse.js';
 import type { ReplyOut } from './spec.js';
 import { type LocalSpecInit, localSpecBuilder, withHelp } from './spec-builders.js';
@@ -29,18 +33,11 @@ function parseSlot(arg: Uint8Array | undefined): number | null {
   return value === null || value < 0n || value >= BigInt(SLOTS) ? null : Number(value);
 }
 
-/** Cluster clients may add up the replies of all masters, so a node reports only its own slots. */
-function hasSlot({ context: { node }, client }: LocalCall, slot: number): boolean {
-  if (client.mode === 'standalone') return true;
-  const ranges = slotRanges(node, client);
-  const range = ranges.find(({ shard }) => shard.firstSlot <= slot && slot <= shard.lastSlot);
-  return range?.endpoints[0]?.node === node.nodeId || masterOf(ranges, node.nodeId) !== undefined;
-}
-
 /** Returns up to `limit` keys of the slot. Uses database 0, as Redis Cluster does. */
 async function scanSlot(call: LocalCall, slot: number, limit: number): Promise<Uint8Array[]> {
-  if (!hasSlot(call, slot)) return [];
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
+  const listed = await listedBuckets(call, 'keys');
+  if (!listed.some((range) => contains(range, bucket))) return [];
   const found: Uint8Array[] = [];
   let from: ScanPosition | null = { bucket, after: null };
   while (from !== null && from.bucket === bucket && found.length < limit) {
@@ -94,29 +91,8 @@ function writeEndpoint({ host, port, id }: Endpoint, out: ReplyOut): void {
 
 const nodeIds = (members: readonly Endpoint[]): number[] => members.map(({ node }) => node);
 
-/**
- * Reports each node as a master or a replica, never both. redis-py and node-redis keep the first
- * role they see and send DBSIZE, KEYS and SCAN only to masters. redis-py also demotes a master when
- * one of its replicas leads a slot.
- *
- * Replicas therefore exist only while one node leads every shard, since clients would otherwise know
- * no other node to fail over to. Returns that node, if there is one.
- */
-function soleMaster(ranges: readonly SlotRange[]): Endpoint | undefined {
-  const master = ranges[0]?.endpoints[0];
-  return ranges.every(({ endpoints: [first] }) => first?.node === master?.node)
-    ? master
-    : undefined;
-}
-
-/** Returns undefined unless the node is reported as a replica. */
-function masterOf(ranges: readonly SlotRange[], node: number): Endpoint | undefined {
-  const master = soleMaster(ranges);
-  const isVoter = ranges.some(({ shard }) => shard.nodes.includes(node));
-  return isVoter && master?.node !== node ? master : undefined;
-}
-
 function slots({ context, client, out }: LocalCall): void {
+  context.slotMaps.onAdvertised();
   const shardRanges = slotRanges(context.node, client);
   const hasReplicas = soleMaster(shardRanges) !== undefined;
   const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
@@ -165,6 +141,7 @@ function writeShard({ shard, endpoints: members }: SlotRange, out: ReplyOut): vo
 }
 
 function shards({ context, client, out }: LocalCall): void {
+  context.slotMaps.onAdvertised();
   const ranges = slotRanges(context.node, client);
   out.array(ranges.length);
   for (const range of ranges) writeShard(range, out);
@@ -172,6 +149,7 @@ function shards({ context, client, out }: LocalCall): void {
 
 /** The fields of each line of CLUSTER NODES. */
 function nodeLines({ context, client }: LocalCall): (readonly (string | number)[])[] {
+  context.slotMaps.onAdvertised();
   const shardRanges = slotRanges(context.node, client);
   const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
     first: shard.firstSlot,

@@ -26,7 +26,7 @@ import {
 } from '../../../kv/scan-cursor.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
-import { ALL_BUCKETS, visibleBuckets } from '../topology.js';
+import { ALL_BUCKETS } from '../slot-maps.js';
 
 /**
  * The keys of recent SCAN cursors, so that a scan can resume without searching by hash. This is only
@@ -75,6 +75,10 @@ interface KeyPage {
 interface ScanCall extends LocalCall {
   readonly buckets: readonly BucketRange[];
 }
+
+/** Returns the buckets whose keys this node lists for the client. */
+export const listedBuckets = async ({ client, context }: LocalCall, command: 'scan' | 'keys') =>
+  client.mode === 'cluster' ? context.slotMaps.bucketsToList(command) : ALL_BUCKETS;
 
 interface KeyFilter {
   readonly type: Uint8Array | null;
@@ -172,15 +176,14 @@ class KeyCollector {
 }
 
 async function scan(call: LocalCall): Promise<void> {
-  const { args, client, context, out } = call;
+  const { args, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
   const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
   const filter = { type, prefix: literalPrefix(pattern ?? EMPTY_BYTES) };
   const found = new KeyCollector(call, pattern);
   // A cursor that rkv cannot have issued ends the scan.
   const start = resolveCursor(call, cursor);
-  const cursorBucket = cursor === 0 ? undefined : start?.position.bucket;
-  const scanCall = { ...call, buckets: visibleBuckets(context.node, client, cursorBucket) };
+  const scanCall = { ...call, buckets: await listedBuckets(call, 'scan') };
   let position = start && clampToBuckets(scanCall.buckets, start.position);
   let hash = position === start?.position ? start.hash : 0;
   // Two keys in a bucket can hash to the same cursor. Never end a page on the second one.
@@ -215,9 +218,9 @@ async function cursorWouldRewind(
 }
 
 async function keys(call: LocalCall): Promise<void> {
-  const { args, client, context, out } = call;
+  const { args, context, out } = call;
   const found = new KeyCollector(call, args[0] as Uint8Array);
-  const scanCall = { ...call, buckets: visibleBuckets(context.node, client) };
+  const scanCall = { ...call, buckets: await listedBuckets(call, 'keys') };
   const filter = { type: null, prefix: literalPrefix(args[0] as Uint8Array) };
   let from = clampToBuckets(scanCall.buckets, { bucket: 0, after: null });
   while (from !== null) {
@@ -231,7 +234,7 @@ async function keys(call: LocalCall): Promise<void> {
 
 async function dbsize({ client, context, out, route }: LocalCall): Promise<void> {
   const command: Command = { name: 'dbsize', database: client.database, args: [] };
-  const ranges = visibleBuckets(context.node, client);
+  const ranges = client.mode === 'cluster' ? await context.slotMaps.bucketsToCount() : ALL_BUCKETS;
   const results = await Promise.all(
     ranges.map((buckets) => route(commandRequest({ ...command, buckets }))),
   );

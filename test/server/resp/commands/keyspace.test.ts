@@ -7,9 +7,9 @@ import { keyBucket, keySlot } from '../../../../src/common/shard/slot.js';
 import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { cacheCursor } from '../../../../src/server/resp/commands/keyspace.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
-import type { RespShardInfo } from '../../../../src/server/resp/types.js';
+import type { RespShardInfo } from '../../../../src/server/resp/topology.js';
 import { bytes, Driver } from '../../../kv/driver.js';
-import { SHARDS, serverOptions } from '../support/fake-server.js';
+import { SHARDS, serverOptions, slotMapsOf } from '../support/fake-server.js';
 import { RespClient } from '../support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
@@ -50,6 +50,7 @@ async function connectTo(router: Router, nodeId = 1, shards = SHARDS, limits = {
   const server = await startRespServer({
     ...options,
     node,
+    slotMaps: slotMapsOf(node),
     limits: { ...options.limits, ...limits },
   });
   const connect = async (address: string | null): Promise<RespClient> => {
@@ -178,7 +179,7 @@ describe('a range whose leader changes during a cluster scan', () => {
     const router: Router = {
       execute(request, done) {
         execute(request, done);
-        shards[0] = { ...(SHARDS[0] as RespShardInfo), leader: 2 };
+        shards[0] = { ...(SHARDS[0] as RespShardInfo), leader: 3 };
       },
     };
     const { cluster } = await connectTo(router, 1, shards);
@@ -187,8 +188,8 @@ describe('a range whose leader changes during a cluster scan', () => {
         ? await scanAll(cluster, ['COUNT', '100'])
         : ((await cluster.call('KEYS', '*')) as string[]);
     expect(found.sort()).toEqual(keys.filter((key) => keySlot(bytes(key)) < 8192).sort());
-    // A new scan finds the range on its new leader instead.
-    expect(await scanAll(cluster, [])).toEqual([]);
+    // The client may not know the new leader yet.
+    expect((await scanAll(cluster, ['COUNT', '1000'])).sort()).toEqual(found);
   });
 });
 

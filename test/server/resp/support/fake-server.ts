@@ -15,12 +15,13 @@ import { type Reply, replyBytes } from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
 import type { Request } from '../../../../src/kv/request.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
+import { SlotMaps } from '../../../../src/server/resp/slot-maps.js';
+import type { RespShardInfo } from '../../../../src/server/resp/topology.js';
 import type {
   RespLimits,
   RespNodeView,
   RespServer,
   RespServerOptions,
-  RespShardInfo,
 } from '../../../../src/server/resp/types.js';
 import { RequestScheduler } from '../../../../src/server/scheduler.js';
 import { longBudget, MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
@@ -186,6 +187,15 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
   };
 }
 
+/** Slot maps of a node whose peers are all reachable, and have advertised the same maps. */
+export function slotMapsOf(node: RespNodeView): SlotMaps {
+  const messenger: Messenger = new Messenger(node.nodeId as NodeId, {
+    call: (_, method, body) => new Promise((respond) => messenger.serve(method, body, respond)),
+  });
+  const nodes = () => node.nodes().map((peer) => ({ ...peer, alive: true }));
+  return new SlotMaps({ ...node, nodes }, messenger, systemClock, false);
+}
+
 /** Server options for one of the three nodes. */
 export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   listen: '127.0.0.1:0',
@@ -198,6 +208,7 @@ export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => 
   logger: quiet,
   auth: memoryAccessControl().auth,
   node: fakeNode(nodeId),
+  slotMaps: slotMapsOf(fakeNode(nodeId)),
   debugCommand: false,
 });
 
