@@ -30,6 +30,8 @@ const MAX_ERROR_CODES = 128;
 export class ApiMetrics extends LatencyHistogram {
   /** The part of `count` from clients that send each request to its shard's leader. */
   followingRequests = 0;
+  /** Writes that were received, but not run because the server closed their connection. */
+  droppedWrites = 0;
   /** Error counts by code. */
   readonly errors = new Map<string, number>();
 

@@ -146,6 +146,11 @@ export const METRICS: readonly MetricDefinition[] = [
     },
   ),
   counter(
+    'rkv_dropped_writes_total',
+    'Redis writes and publishes that did not run because the server closed their connection. A lower bound for long pipelines.',
+    perNode(({ metrics }) => metrics.api.resp.droppedWrites),
+  ),
+  counter(
     'rkv_forwarded_requests_total',
     'Commands forwarded to another node.',
     perNode(({ peers }) => peers.forwardedCommands),

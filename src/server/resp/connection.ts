@@ -5,6 +5,8 @@
  * Commands stop running while too many are in flight or the client is not reading replies. Many
  * clients send a whole pipeline before they read, so in the second case the socket is still read
  * and the requests are buffered, which is usually far cheaper than buffering their replies.
+ *
+ * A connection outlives its socket until the commands that the client sent before closing have run.
  */
 
 import type { Socket } from 'node:net';
@@ -20,6 +22,7 @@ import { WORK_PER_TURN } from './input-quota.js';
 import { isLargeRequest, LargeRequest } from './large-request.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
+import { resolveCommand } from './resolve.js';
 import type { PushItem } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
@@ -41,6 +44,9 @@ const CHARGE_UNIT_BYTES = 4096;
 
 const unpackedBytes = ({ bytes, argc }: Command): number =>
   bytes.length + argc * ARGUMENT_OVERHEAD_BYTES;
+
+/** Bounds the parsing that only serves to count dropped writes, to a few thousand commands. */
+const MAX_COUNTING_WORK = 64 * WORK_PER_TURN;
 
 const LOGIN_TIMEOUT_MS = 10_000;
 /** The request limits are those of Redis. The output limit prevents CVE-2025-21605. */
@@ -84,10 +90,21 @@ export class Connection implements ClientControl {
   #draining = false;
   /** The client has finished sending, but still receives its replies. */
   #halfClosed = false;
+  #isSocketClosed = false;
+  /** The server has ended the connection, so its queued commands do not outlive the socket. */
+  #isDestroyed = false;
   #closed = false;
+  /** Null once it has been called. */
+  #onReleased: (() => void) | null;
   readonly #flush = (): void => this.#onIterationEnd();
 
-  constructor(context: RespContext, socket: Socket, mode: Mode) {
+  constructor(
+    context: RespContext,
+    socket: Socket,
+    mode: Mode,
+    onReleased = (): void => undefined,
+  ) {
+    this.#onReleased = onReleased;
     this.#context = context;
     this.#socket = socket;
     this.#parser = new RequestParser(context.limits);
@@ -117,7 +134,7 @@ export class Connection implements ClientControl {
   }
 
   get #flushedBytes(): number {
-    return this.#socket.writableLength + this.#outputBytes;
+    return this.#isSocketClosed ? 0 : this.#socket.writableLength + this.#outputBytes;
   }
 
   get idle(): boolean {
@@ -195,9 +212,12 @@ export class Connection implements ClientControl {
 
   onEnd(): void {
     this.#halfClosed = true;
-    // A client that has exited looks the same, and must not be given an element.
-    this.#pipeline.stopBlocking();
+    this.#pipeline.onInputEnd();
     this.#pump();
+  }
+
+  onWriteError(): void {
+    this.#pipeline.mute();
   }
 
   onDrain(): void {
@@ -219,8 +239,37 @@ export class Connection implements ClientControl {
     this.destroy();
   }
 
-  onClose(): void {
+  /** @param unread - Input that has not been passed to `onData`. */
+  onClose(unread: readonly Buffer[] = []): void {
+    this.#isSocketClosed = true;
+    this.#output = [];
+    this.#outputBytes = 0;
+    for (const chunk of unread) this.#parser.push(chunk);
+    if (this.#isDestroyed || (this.idle && (this.#draining || !this.#parser.hasInput))) {
+      this.#release();
+      return;
+    }
+    this.#pipeline.mute();
+    this.#scheduleFlush();
+    this.onEnd();
+  }
+
+  #countDroppedInput(): void {
+    const { registry, stats } = this.#context;
+    const parser = this.#parser;
+    parser.work = 0;
+    while (parser.next(MAX_COUNTING_WORK)) {
+      const entry = resolveCommand(registry, parser.command);
+      if (typeof entry !== 'string') stats.onDropped(entry);
+    }
+  }
+
+  #release(): void {
+    if (this.#onReleased === null) return;
+    this.#onReleased();
+    this.#onReleased = null;
     this.#closed = true;
+    if (this.client.caller.isAuthenticated) this.#countDroppedInput();
     this.slot.release();
     this.#parser.close();
     this.#loginTimer?.cancel();
@@ -239,7 +288,9 @@ export class Connection implements ClientControl {
     // Do not run commands that are already buffered.
     this.#draining = true;
     this.#pipeline.stopBlocking();
-    this.#socket.destroy();
+    this.#isDestroyed = true;
+    if (this.#isSocketClosed) this.#context.atIterationEnd(() => this.#release());
+    else this.#socket.destroy();
   }
 
   #evict(reason: string): void {
@@ -392,10 +443,10 @@ export class Connection implements ClientControl {
     if (this.#closed) return;
     const bytes = this.#out.pendingBytes;
     if (bytes > 0) this.#send(bytes);
+    if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.#resume();
+    else if (this.#isSocketClosed) this.#release();
     // Close both directions, or a client that never disconnects would keep its connection slot.
-    if (this.#draining && this.#pipeline.idle && this.#outputBytes === 0)
-      this.#socket.destroySoon();
-    else this.#resume();
+    else this.#socket.destroySoon();
   }
 
   #resume(): void {
@@ -404,8 +455,9 @@ export class Connection implements ClientControl {
   }
 
   #send(bytes: number): void {
-    this.#context.stats.outputBytes += bytes;
     const chunks = this.#out.take();
+    if (this.#isSocketClosed) return;
+    this.#context.stats.outputBytes += bytes;
     if (!this.#isWritingInSteps && this.#socket.writableLength + bytes <= MAX_DIRECT_WRITE_BYTES) {
       this.#write(chunks);
       return;

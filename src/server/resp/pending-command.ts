@@ -44,6 +44,7 @@ export class PendingCommand {
   nextInLane: PendingCommand | null = null;
   /** Set if its group was refused, or if its permissions must be checked again. */
   runsAlone = false;
+  wasRouted = false;
   /** The commands of an EXEC that has a `request`. */
   queued: readonly QueuedCommand[] | null = null;
   /** Set for a request of a client that has CLIENT TRACKING on. */

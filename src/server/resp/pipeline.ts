@@ -112,6 +112,8 @@ export class Pipeline {
   #paused = false;
   #closed = false;
   #mayBlock = true;
+  #hasInputEnded = false;
+  #isMuted = false;
   /** Shared by all running commands. */
   #ordering: Ordering = 'sequential';
   /** Until this `sequential` command completes, `by-bucket` commands join its lane. */
@@ -179,8 +181,23 @@ export class Pipeline {
     this.#client.waiter?.cancel(ABANDONED);
   }
 
+  /** A client that has finished sending may have exited, and must not be given an element. */
+  onInputEnd(): void {
+    this.#hasInputEnded = true;
+    this.stopBlocking();
+  }
+
+  /** Further commands get no reply, so those that only read are skipped. */
+  mute(): void {
+    this.#isMuted = true;
+    this.onInputEnd();
+  }
+
   /** Discards pending commands and any later results. */
   close(): void {
+    for (let pending = this.#head; pending !== null; pending = pending.next)
+      if (pending.request !== null && !pending.wasRouted)
+        this.#context.stats.onDropped(pending.entry);
     this.stopBlocking();
     this.#closed = true;
     this.#head = null;
@@ -195,7 +212,7 @@ export class Pipeline {
 
     client.lastActiveAt = arrivedAt;
     const off = client.reply === 'off';
-    let silent = off;
+    let silent = off || this.#isMuted;
     if (client.reply === 'skip') {
       client.reply = 'on';
       silent = true;
@@ -218,6 +235,8 @@ export class Pipeline {
     client.lastCommand = entry.fullName;
     const { spec, fullName: name, nameTokens } = entry;
     const isQueued = client.transaction !== null && !RUNS_IN_MULTI.has(name);
+    if (this.#isMuted && !isQueued && spec.flags.includes('readonly') && spec.group !== 'scripting')
+      return;
     const args = isQueued ? parsed.retainedArgs(nameTokens) : parsed.args(nameTokens);
     const { transaction } = client;
     const { database } = transaction ?? client;
@@ -240,7 +259,7 @@ export class Pipeline {
     // These commands can turn replies back on, in which case they reply themselves.
     const reenablesReplies =
       entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
-    pending.silent = silent && !reenablesReplies;
+    pending.silent = this.#isMuted || (silent && !reenablesReplies);
     if (this.#context.pause.active && this.#context.pause.blocks(entry)) this.#waitForUnpause();
     if (request !== null) this.#startData(pending, request);
     else if (spec.kind === 'local') this.#startLocal(pending, spec);
@@ -489,6 +508,7 @@ export class Pipeline {
       done(denial ?? SKIPPED);
       return;
     }
+    for (const command of commands) command.wasRouted = true;
     const { router, clock, limits, auth } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
@@ -623,7 +643,7 @@ export class Pipeline {
     const plan = planWait(pending.request as CommandRequest);
     if (plan === null || this.#hasFailed) this.#execute(pending);
     else if (this.#mayBlock) void this.#wait(pending, plan);
-    else this.#abandon();
+    else this.#abandon(pending);
   }
 
   async #wait(pending: PendingCommand, plan: WaitPlan): Promise<void> {
@@ -641,11 +661,18 @@ export class Pipeline {
     // Time spent blocked counts as neither idle time nor latency.
     client.lastActiveAt = this.#context.clock.monotonic();
     if (waiter.isBlocked) pending.arrivedAt = client.lastActiveAt;
-    if (result === ABANDONED) this.#abandon();
+    if (result === ABANDONED) this.#abandon(pending);
     else this.#onResult(pending, result);
   }
 
-  #abandon(): void {
+  #abandon(pending: PendingCommand): void {
+    if (this.#hasInputEnded) {
+      // The writes behind it still run. Their replies would be mistaken for the missing one.
+      this.mute();
+      pending.silent = true;
+      this.#onResult(pending, null);
+      return;
+    }
     this.close();
     this.#client.control.endWhenSent();
   }

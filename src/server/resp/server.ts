@@ -38,6 +38,26 @@ const CLOSE_POLL_MS = 10;
 const NO_TLS_ERROR = '-ERR this port does not use TLS\r\n';
 const KEEPALIVE_MS = 60_000;
 
+/**
+ * Discards a socket's output from its first failed write on. Node.js would destroy the socket, and with
+ * it the commands that the client sent before it closed and that are still in the kernel's buffer.
+ */
+function surviveWriteErrors(socket: Socket, onError: () => void): void {
+  const write = socket._write.bind(socket);
+  const writev = socket._writev!.bind(socket);
+  let hasFailed = false;
+  const guard = (done: () => void) => (error?: Error | null) => {
+    if (error) {
+      hasFailed = true;
+      process.nextTick(onError);
+    }
+    done();
+  };
+  socket._write = (chunk, encoding, done) =>
+    hasFailed ? done() : write(chunk, encoding, guard(done));
+  socket._writev = (chunks, done) => (hasFailed ? done() : writev(chunks, guard(done)));
+}
+
 class Listener {
   readonly connections = new Set<Connection>();
   readonly #context: RespContext;
@@ -59,7 +79,10 @@ class Listener {
       socket.destroySoon();
       return;
     }
-    const connection = new Connection(this.#context, socket, this.#mode);
+    const connection = new Connection(this.#context, socket, this.#mode, () =>
+      this.connections.delete(connection),
+    );
+    surviveWriteErrors(socket, () => connection.onWriteError());
     this.connections.add(connection);
     clients.add(connection.client);
     socket.once('data', (chunk: Buffer) => {
@@ -73,8 +96,11 @@ class Listener {
     socket.on('timeout', () => connection.onTimeout());
     socket.on('end', () => connection.onEnd());
     socket.on('close', () => {
-      this.connections.delete(connection);
-      connection.onClose();
+      // A paused socket keeps the input that it read before a reset.
+      socket.removeAllListeners('data');
+      const unread: Buffer[] = [];
+      for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) unread.push(chunk);
+      connection.onClose(unread);
     });
   }
 

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { ApiMetrics } from '../../common/metrics.js';
 import { isArrayReply, type Reply } from '../../common/reply.js';
+import { isPublish } from '../../kv/commands/publish.js';
+import type { CommandInfo } from './commands/spec.js';
 
 const NO_TRAFFIC = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
@@ -66,6 +68,12 @@ export class RespStats {
   onRejected(text: string): void {
     this.#metrics.observe(0);
     this.onError(text);
+  }
+
+  /** Call for a command that never runs because its connection was closed. */
+  onDropped({ writes, fullName, spec }: CommandInfo): void {
+    if (spec.flags.includes('blocking')) return;
+    if (writes || fullName === 'exec' || isPublish(fullName)) this.#metrics.droppedWrites++;
   }
 
   /** @param code - The rkv error code behind the reply, if there is one. */

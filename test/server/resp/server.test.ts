@@ -172,8 +172,7 @@ describe('RespServer', () => {
       String(await other.call('CLIENT', 'LIST'))
         .trim()
         .split('\n').length;
-    while ((await clients()) > 1) await new Promise((resolve) => setImmediate(resolve));
-    for (const held of [...fake.router.held]) held.finish();
+    while ((await clients()) > 1) fake.router.held[0]?.finish();
     expect(await other.call('PING')).toBe('+PONG');
   });
 
