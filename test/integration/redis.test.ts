@@ -186,6 +186,25 @@ describe('standalone and cluster clients', () => {
   }, 30_000);
 });
 
+it('runs all writes and publishes of a client that closes without reading', async () => {
+  const subscriber = await RespClient.connect(address('redis', 2));
+  const reader = await RespClient.connect(address('redis', 2));
+  const writer = await RespClient.connect(address('redis', 1));
+  await subscriber.call('SUBSCRIBE', 'tail');
+  await reader.call('RPUSH', 'tail:list', 'x');
+  const commands = 'INCR tail\r\nPUBLISH tail m\r\n'.repeat(1000);
+  // The first BLPOP holds back the rest until the server has seen the close.
+  writer.socket.write(
+    `${commands}BLPOP tail:none 0\r\nBLPOP tail:list 0\r\nPUBLISH tail m\r\n`,
+    () => writer.close(),
+  );
+  await waitFor('every message', () => subscriber.bufferedReplies === 1001);
+  expect(await reader.call('GET', 'tail')).toBe('1000');
+  expect(await reader.call('LLEN', 'tail:list')).toBe(1);
+  subscriber.close();
+  reader.close();
+});
+
 describe('integers near the 64-bit limits', () => {
   it('are exact, and an overflow changes nothing', async () => {
     const client = await RespClient.connect(address('redis', 2));
