@@ -36,6 +36,8 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
   // WAL and store files are accessible to the owner only.
   process.umask(0o077);
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  // Node defines this global as an accessor, which V8 calls at every use. It inlines a plain value.
+  Object.defineProperty(globalThis, 'Buffer', { value: Buffer, writable: true });
   const exitReason = waitForExitReason();
   let node: RunningNode;
   let starting = true;
