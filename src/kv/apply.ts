@@ -25,9 +25,9 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
   for (const { writes } of batches) {
     for (const write of writes) {
       const { patches, tree } = write;
-      requests.push(patches === null ? write : { ...write, need: 'value' });
+      requests.push(patches === null ? write : { need: 'value', ...write });
       if (tree?.base.kind === 'key' && tree.result === undefined)
-        requests.push({ ...tree.base.ref, need: 'value' });
+        requests.push({ need: 'value', ...tree.base.ref });
     }
   }
   return requests;

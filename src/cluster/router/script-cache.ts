@@ -129,12 +129,15 @@ export class ScriptCache implements Router {
     this.#refresh(scripts, commands, routed.deadline, done, () => {
       const scriptIdentity =
         user === '' && permissions === null ? undefined : { user, permissions };
-      const rewrite = (request: GroupMember): GroupMember => ({
-        ...(request.kind === 'batch'
-          ? batchRequest(this.#expand(scripts, functions, request.members), request)
-          : (this.#expand(scripts, functions, [request])[0] as BatchMember)),
-        scriptIdentity,
-      });
+      const rewrite = (request: GroupMember): GroupMember => {
+        const expanded =
+          request.kind === 'batch'
+            ? batchRequest(this.#expand(scripts, functions, request.members), request)
+            : (this.#expand(scripts, functions, [request])[0] as BatchMember);
+        return expanded.scriptIdentity === scriptIdentity
+          ? expanded
+          : { ...expanded, scriptIdentity };
+      };
       const rewritten =
         work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
       // The permissions are forwarded with each member.

@@ -114,8 +114,8 @@ export interface WriteBatch {
   readonly revision: Revision;
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
-  readonly extra?: ExtraEffects;
-  readonly watch?: WatchRegistration;
+  readonly extra?: ExtraEffects | undefined;
+  readonly watch?: WatchRegistration | undefined;
 }
 
 export type EntryPayload =

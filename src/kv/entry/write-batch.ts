@@ -102,15 +102,15 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
     const flags = reader.byte();
     if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | HAS_WATCH_USER))
       throw new MalformedRecord(`batch flags ${flags}`);
-    const batch = {
+    return {
       requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
       replies: reader.list(readBucketReply),
       revision: revision(reader.varint()),
       writes: reader.list(readKey),
       clears: reader.list(readClear),
+      extra: flags & HAS_EXTRA ? readExtra(reader) : undefined,
+      watch: flags & HAS_WATCH ? readWatch(reader, flags) : undefined,
     };
-    const withExtra = flags & HAS_EXTRA ? { ...batch, extra: readExtra(reader) } : batch;
-    return flags & HAS_WATCH ? { ...withExtra, watch: readWatch(reader, flags) } : withExtra;
   });
 }
 

@@ -271,7 +271,7 @@ export class ShardSource implements TxnSource {
     const { range } = this.#state.descriptor;
     const requests = this.#declaredKeys()
       .filter(({ bucket }) => contains(range, bucket))
-      .map((ref) => ({ ...ref, need: 'value' }) as const);
+      .map((ref) => ({ need: 'value', ...ref }) as const);
     const loaded =
       this.#state.load(requests, MAX_LOADED_BYTES) ?? yieldToEventLoop(this.#state.clock);
     return this.#interrupt({ kind: 'loading', loaded });

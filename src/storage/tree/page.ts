@@ -52,8 +52,11 @@ export interface ValuePage {
 
 export type Page = TreePage | ValuePage;
 
-/** The part of a tree that is stored in its key's record. */
-export interface TreeRoot {
+/**
+ * The part of a tree that is stored in its key's record. A class, because V8 migrates each new object
+ * of a literal once one of its integer fields has held a double.
+ */
+export class TreeRoot {
   readonly page: TreePage;
   readonly count: number;
   /** Size of the elements' names and values. */
@@ -63,19 +66,29 @@ export interface TreeRoot {
   readonly nextPageId: number;
   /** The size above which a leaf is split. Fixed, so that every replica splits alike. */
   readonly pageBytes: number;
+
+  constructor(
+    page: TreePage,
+    count: number,
+    bytes: number,
+    version: number,
+    nextPageId: number,
+    pageBytes: number,
+  ) {
+    this.page = page;
+    this.count = count;
+    this.bytes = bytes;
+    this.version = version;
+    this.nextPageId = nextPageId;
+    this.pageBytes = pageBytes;
+  }
 }
 
 export const DEFAULT_PAGE_BYTES = 1024;
 export const EMPTY_LEAF: TreePage = { kind: 'leaf', version: 0, cells: '' };
 
-export const emptyRoot = (pageBytes: number): TreeRoot => ({
-  page: EMPTY_LEAF,
-  count: 0,
-  bytes: 0,
-  version: 0,
-  nextPageId: 0,
-  pageBytes,
-});
+export const emptyRoot = (pageBytes: number): TreeRoot =>
+  new TreeRoot(EMPTY_LEAF, 0, 0, 0, 0, pageBytes);
 
 export const isValueRef = ({ count }: PageRef): boolean => count === 0;
 
@@ -281,5 +294,6 @@ export function decodeTreeValue(value: Uint8Array): { root: TreeRoot; header: Ui
   const nextPageId = reader.varint();
   const pageBytes = reader.varint();
   const page = readPage(reader) as TreePage;
-  return { root: { page, count, bytes, version, nextPageId, pageBytes }, header: reader.bytes() };
+  const root = new TreeRoot(page, count, bytes, version, nextPageId, pageBytes);
+  return { root, header: reader.bytes() };
 }

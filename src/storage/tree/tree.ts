@@ -34,7 +34,7 @@ import {
   splitPage,
   summarize,
   type TreePage,
-  type TreeRoot,
+  TreeRoot,
   type ValuePage,
   valueRef,
 } from './page.js';
@@ -340,16 +340,16 @@ export class Tree {
   finish(): TreeChange {
     this.#closeLeaf();
     const base = this.#base;
-    const root: TreeRoot = {
-      page: this.#root,
-      count: this.#count,
-      bytes: this.#bytes,
-      version: this.edits.length === 0 ? base.version : this.#version,
-      nextPageId: this.#nextPageId,
-      pageBytes: base.pageBytes,
-    };
+    const version = this.edits.length === 0 ? base.version : this.#version;
     return {
-      root,
+      root: new TreeRoot(
+        this.#root,
+        this.#count,
+        this.#bytes,
+        version,
+        this.#nextPageId,
+        base.pageBytes,
+      ),
       pages: this.#written,
       firstNewPageId: base.nextPageId,
       unlinked: this.#unlinked,
