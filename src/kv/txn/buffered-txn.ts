@@ -3,7 +3,7 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
-import { mapKey } from '../../common/map-key.js';
+import { NameMap } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import {
   type ChannelMessage,
@@ -65,9 +65,10 @@ export class BufferedTxn implements Txn, KeyOwner {
   #random: Prng | null = null;
   #retainedBytes = 0;
   #messages: ChannelMessage[] | null = null;
-  /** Most commands open one key, and need no map. */
-  #firstKey: BufferedKey | null = null;
-  #otherKeys: Map<string, BufferedKey> | null = null;
+  /** In the order in which they were opened. */
+  readonly #keys: BufferedKey[] = [];
+  /** By database and name. Omits the first key, so that most commands need no map. */
+  readonly #keysByName: (NameMap<BufferedKey> | undefined)[] = [];
   #listing: KeyListing | null = null;
   #reporter: KeyReporter | null = null;
 
@@ -169,22 +170,18 @@ export class BufferedTxn implements Txn, KeyOwner {
   key(name: Uint8Array, database = this.database): Key {
     this.charge(KEY_STEPS + nameSteps(name));
     const key = toByteKey(name);
-    const first = this.#firstKey;
-    if (first === null) {
-      this.#firstKey = new BufferedKey(this, { bucket: keyBucket(name), database, key });
-      this.#listing?.onOpened(this.#firstKey);
-      return this.#firstKey;
-    }
-    if (first.ref.key === key && first.ref.database === database) return first;
-    this.#otherKeys ??= new Map();
-    const id = mapKey(String.fromCharCode(database) + key);
-    let opened = this.#otherKeys.get(id);
-    if (opened === undefined) {
+    const first = this.#keys[0];
+    if (first?.ref.key === key && first.ref.database === database) return first;
+    const known = this.#keysByName[database]?.get(key);
+    if (known !== undefined) return known;
+    const opened = new BufferedKey(this, { bucket: keyBucket(name), database, key });
+    if (first !== undefined) {
       this.retain(OPEN_KEY_BYTES + name.length);
-      opened = new BufferedKey(this, { bucket: keyBucket(name), database, key });
-      this.#otherKeys.set(id, opened);
-      this.#listing?.onOpened(opened);
+      this.#keysByName[database] ??= new NameMap();
+      this.#keysByName[database].set(key, opened);
     }
+    this.#keys.push(opened);
+    this.#listing?.onOpened(opened);
     return opened;
   }
 
@@ -216,10 +213,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #keyListing(): KeyListing {
-    this.#listing ??= new KeyListing(
-      this,
-      this.#firstKey === null ? [] : [this.#firstKey, ...(this.#otherKeys?.values() ?? [])],
-    );
+    this.#listing ??= new KeyListing(this, [...this.#keys]);
     return this.#listing;
   }
 
@@ -259,9 +253,6 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #collectMutations(): readonly Mutation[] {
-    const first = this.#firstKey?.mutation() ?? null;
-    if (this.#otherKeys === null) return first === null ? NO_MUTATIONS : [first];
-    const others = Array.from(this.#otherKeys.values(), (key) => key.mutation());
-    return [first, ...others].filter((mutation) => mutation !== null);
+    return this.#keys.map((key) => key.mutation()).filter((mutation) => mutation !== null);
   }
 }

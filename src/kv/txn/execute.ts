@@ -12,7 +12,6 @@ import {
 } from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
-import { toKeyId } from '../locks/intent.js';
 import type { GroupRequest, Request } from '../request.js';
 import { leafBytesFor, toTreeResult } from '../tree-write.js';
 import { type Budget, OVER_BUDGET } from './budget.js';
@@ -139,10 +138,10 @@ class GroupOverlay implements TxnSource {
   readonly keyspaceEvents: number;
   readonly pageBytes: number;
   readonly #source: TxnSource;
-  /** By `KeyId`. Null if deleted. */
-  readonly #keys = new NameMap<WrittenKey | null>();
+  /** By database and name. Null if deleted. */
+  readonly #keys: (NameMap<WrittenKey | null> | undefined)[] = [];
   /** By bucket and tree ID, then by page ID. */
-  readonly #pages = new Map<string, Map<number, Page>>();
+  readonly #pages = new Map<number, Map<string, Map<number, Page>>>();
   /** How many lists of `writes` are in `#keys`. */
   #indexed = 0;
 
@@ -173,9 +172,7 @@ class GroupOverlay implements TxnSource {
   }
 
   page(tree: TreeRef, ref: PageRef): Page {
-    return (
-      this.#pages.get(`${tree.bucket}:${tree.id}`)?.get(ref.id) ?? this.#source.page(tree, ref)
-    );
+    return this.#pages.get(tree.bucket)?.get(tree.id)?.get(ref.id) ?? this.#source.page(tree, ref);
   }
 
   absence(ref: KeyRef): Absence {
@@ -200,10 +197,13 @@ class GroupOverlay implements TxnSource {
       const offset = this.#indexed++;
       const mutations = this.writes[offset] as readonly Mutation[];
       const keys = mutations.map((mutation, i) => this.#toKey(mutation, offset, i));
-      for (const [i, key] of keys.entries())
-        this.#keys.set(toKeyId((mutations[i] as Mutation).ref), key);
+      for (const [i, written] of keys.entries()) {
+        const { database, key } = (mutations[i] as Mutation).ref;
+        this.#keys[database] ??= new NameMap();
+        this.#keys[database].set(key, written);
+      }
     }
-    return this.#keys.get(toKeyId(ref));
+    return this.#keys[ref.database]?.get(ref.key);
   }
 
   #toKey(mutation: Mutation, offset: number, index: number): WrittenKey | null {
@@ -219,10 +219,10 @@ class GroupOverlay implements TxnSource {
         : ({ kind: 'key', ref: mutation.base } as const);
     const result = toTreeResult(this, { ...mutation, base }, header, change);
     if (result.change.pages.size > 0) {
-      const treeKey = `${ref.bucket}:${result.stats.id}`;
-      const pages = this.#pages.get(treeKey) ?? new Map<number, Page>();
+      const trees = this.#pages.get(ref.bucket) ?? new Map<string, Map<number, Page>>();
+      const pages = trees.get(result.stats.id) ?? new Map<number, Page>();
       for (const [pageId, page] of result.change.pages) if (page !== null) pages.set(pageId, page);
-      this.#pages.set(treeKey, pages);
+      this.#pages.set(ref.bucket, trees.set(result.stats.id, pages));
     }
     return new WrittenKey(this.#source, offset, mutation, result.value, result.stats);
   }

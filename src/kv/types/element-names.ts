@@ -10,6 +10,7 @@ import type { EpochMs } from '../../common/ids.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
 
 const POSITION_BYTES = 5;
+const POSITIONS = 256 ** POSITION_BYTES;
 const SUFFIX_BYTES = 2;
 const EXPIRY_BYTES = 8;
 
@@ -20,9 +21,7 @@ export const EXPIRY_INDEX_FROM: ByteKey = '\x01';
 
 /** The lower bound of members at this position. 2^40 and above map to the end of the range. */
 export const positionName = (position: number): ByteKey =>
-  position >= 256 ** POSITION_BYTES
-    ? MEMBERS_TO
-    : MEMBERS_FROM + encodeUint(position, POSITION_BYTES);
+  position >= POSITIONS ? MEMBERS_TO : MEMBERS_FROM + encodeUint(position, POSITION_BYTES);
 
 export function memberName(member: Uint8Array): ByteKey {
   const suffixAt = member.length - SUFFIX_BYTES;
@@ -30,7 +29,7 @@ export function memberName(member: Uint8Array): ByteKey {
   let hash = 0x811c9dc5 | 0;
   for (let i = 0; i < suffixAt; i++) hash = Math.imul(hash ^ (member[i] as number), 0x01000193);
   const suffix = ((member[suffixAt] ?? 0) << 8) | (member[suffixAt + 1] ?? 0);
-  return positionName((mix32(hash) >>> 8) * 256 ** SUFFIX_BYTES + suffix) + toByteKey(member);
+  return positionName((mix32(hash) >>> 8) * (1 << (8 * SUFFIX_BYTES)) + suffix) + toByteKey(member);
 }
 
 export const memberText = (name: ByteKey): ByteKey => name.slice(1 + POSITION_BYTES);

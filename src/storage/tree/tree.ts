@@ -124,13 +124,14 @@ interface Checkpoint {
 const takesName = ({ lowerBound, upperBound }: OpenLeaf, name: ByteKey): boolean =>
   lowerBound <= name && (upperBound === null || name < upperBound);
 
-/** Returns a cursor whose next cell is the leaf's element at `index`. */
+/** Returns a cursor whose next cell is the leaf's element at `index`, and moves the hint there. */
 function cursorBefore(leaf: OpenLeaf, index: number): CellCursor {
   const { cells, count, hintIndex, hintOffset } = leaf;
   if (index === count) return new CellCursor(cells, cells.length);
   const usesHint = hintIndex <= index;
   const cell = new CellCursor(cells, usesHint ? hintOffset : 0);
-  cell.skip(usesHint ? index - hintIndex : index);
+  leaf.hintOffset = cell.skip(usesHint ? index - hintIndex : index);
+  leaf.hintIndex = index;
   return cell;
 }
 
