@@ -3,7 +3,7 @@
  * hand-written protobuf codecs. Varints are unsigned LEB128, from 0 to 2^53 − 1.
  */
 import { assert } from './assert.js';
-import { asBuffer, putLatin1 } from './bytes.js';
+import { asBuffer, copyRange, putLatin1 } from './bytes.js';
 import { RkvError } from './errors.js';
 
 const INITIAL_BYTES = 64 * 1024;
@@ -163,9 +163,7 @@ export class ByteWriter {
   finish(): Buffer {
     const { buffer, offset } = this;
     if (!this.#isGrowable) return offset === buffer.length ? buffer : buffer.subarray(0, offset);
-    const copy = Buffer.allocUnsafe(offset);
-    buffer.copy(copy, 0, 0, offset);
-    return copy;
+    return copyRange(buffer, 0, offset);
   }
 }
 

@@ -14,6 +14,14 @@ export function putLatin1(to: Buffer, offset: number, text: ByteKey): void {
   else for (let i = 0; i < text.length; i++) to[offset + i] = text.charCodeAt(i);
 }
 
+/** Copies a range, which must lie within `source`. */
+export function copyRange(source: Buffer, start: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  if (length > 2 * SHORT_STRING) source.copy(bytes, 0, start, start + length);
+  else for (let i = 0; i < length; i++) bytes[i] = source[start + i] as number;
+  return bytes;
+}
+
 export function fromByteKey(key: ByteKey): Buffer {
   const bytes = Buffer.allocUnsafe(key.length);
   putLatin1(bytes, 0, key);

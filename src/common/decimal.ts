@@ -1,7 +1,7 @@
 /**
  * Parses and formats canonical decimal integers. As in Redis, `+` and leading zeros are invalid.
  */
-import { toByteKey } from './bytes.js';
+import { fromByteKey, toByteKey } from './bytes.js';
 
 export const INT64_MIN = -(2n ** 63n);
 export const INT64_MAX = 2n ** 63n - 1n;
@@ -39,5 +39,4 @@ export function parseSafeInteger(text: Uint8Array, min: number): number | null {
   return Number.isSafeInteger(number) && number >= min ? number : null;
 }
 
-export const formatInteger = (value: bigint | number): Buffer =>
-  Buffer.from(value.toString(), 'latin1');
+export const formatInteger = (value: bigint | number): Buffer => fromByteKey(value.toString());

@@ -21,7 +21,7 @@ export function formatDouble(value: number, isFixed = false): string {
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isInteger(value) && Math.abs(value) <= MAX_PLAIN_INTEGER)
-    return BigInt(value).toString();
+    return String(Number.isSafeInteger(value) ? value : BigInt(value));
   const sign = value < 0 ? '-' : '';
   const [mantissa = '', exponent = ''] = Math.abs(value).toExponential().split('e');
   return sign + formatDigits(mantissa.replace('.', ''), Number(exponent));

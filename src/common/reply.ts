@@ -1,4 +1,5 @@
 /** Command replies. They follow the RESP3 data model, and every API is built on them. */
+import { fromByteKey } from './bytes.js';
 import { ERRORS, type ErrorCode, RkvError } from './errors.js';
 
 /**
@@ -130,7 +131,7 @@ export const OK = 'OK';
 export const NULL_ARRAY: Reply = { kind: 'null-array' };
 
 /** A bulk string from latin1 text. */
-export const bulk = (text: string): Buffer => Buffer.from(text, 'latin1');
+export const bulk = (text: string): Buffer => fromByteKey(text);
 export const doubleReply = (value: number): Reply => ({ kind: 'double', value });
 export const fixedDoubleReply = (value: number): Reply => ({
   kind: 'double',

@@ -1,4 +1,5 @@
 /** A binary-safe view of Lua's C API. JavaScript strings are latin1: one character per byte. */
+import { copyRange } from '../../common/bytes.js';
 import { type LuaApi, type LuaInstance, verify } from './wasm.js';
 
 const TYPES = [
@@ -108,9 +109,7 @@ export class LuaStack {
   /** Like `text`, but returns a copy of the bytes. */
   bytes(index: number): Buffer {
     const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
-    const bytes = Buffer.allocUnsafe(this.#chargeString(index, pointer));
-    this.#instance.heap.copy(bytes, 0, pointer, pointer + bytes.length);
-    return bytes;
+    return copyRange(this.#instance.heap, pointer, this.#chargeString(index, pointer));
   }
 
   /**
@@ -121,7 +120,12 @@ export class LuaStack {
     const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
     const length = this.length(index);
     this.#instance.chargeRegion(pointer, length, Infinity);
-    return () => this.#instance.heap.subarray(pointer, pointer + length);
+    let view: Buffer | undefined;
+    return () => {
+      // An invalidated view is empty.
+      if (view?.length !== length) view = this.#instance.heap.subarray(pointer, pointer + length);
+      return view;
+    };
   }
 
   /** Accounts for converting one value of a table into a host value. */

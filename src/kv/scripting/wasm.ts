@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../common/assert.js';
+import { putLatin1 } from '../../common/bytes.js';
 import { TxnAbortedError } from '../txn/errors.js';
 import { addMetering } from './metering.js';
 
@@ -208,7 +209,7 @@ export class LuaInstance {
   copyIn(data: Uint8Array | string): number {
     const pointer = data.length <= PAGE_BYTES ? this.#scratch : this.api.malloc(data.length);
     this.chargeRegion(pointer, data.length);
-    if (typeof data === 'string') this.heap.write(data, pointer, data.length, 'latin1');
+    if (typeof data === 'string') putLatin1(this.heap, pointer, data);
     else this.heap.set(data, pointer);
     return pointer;
   }

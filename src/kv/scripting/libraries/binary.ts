@@ -1,4 +1,4 @@
-/** Fixed-width numbers as latin1 text, for `struct` and `cmsgpack`. */
+/** Fixed-width numbers, for `struct` and `cmsgpack`. */
 
 export interface NumberFormat {
   readonly kind: 'signed' | 'unsigned' | 'float';
@@ -29,14 +29,20 @@ export function encodeNumber(
   return (littleEndian ? bytes : bytes.reverse()).toString('latin1');
 }
 
+const word = new DataView(new ArrayBuffer(8));
+
+/** The number must lie within `bytes`. */
 export function decodeNumber(
-  text: string,
+  bytes: Buffer,
+  offset: number,
   { kind, size }: NumberFormat,
   littleEndian = false,
 ): number {
-  const bytes = Buffer.from(text, 'latin1');
-  if (!littleEndian) bytes.reverse();
-  if (kind === 'float') return size === 4 ? bytes.readFloatLE() : bytes.readDoubleLE();
-  const value = Buffer.concat([bytes], 8).readBigUInt64LE();
-  return Number(kind === 'signed' ? BigInt.asIntN(8 * Math.min(size, 8), value) : value);
+  const width = Math.min(size, 8);
+  const byteAt = (i: number) => bytes[offset + (littleEndian ? i : size - 1 - i)] as number;
+  const padding = kind === 'signed' && size > 0 && byteAt(width - 1) >= 0x80 ? 0xff : 0;
+  for (let i = 0; i < 8; i++) word.setUint8(i, i < width ? byteAt(i) : padding);
+  if (kind === 'float') return size === 4 ? word.getFloat32(0, true) : word.getFloat64(0, true);
+  const high = kind === 'signed' ? word.getInt32(4, true) : word.getUint32(4, true);
+  return high * 2 ** 32 + word.getUint32(0, true);
 }

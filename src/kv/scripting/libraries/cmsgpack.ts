@@ -96,7 +96,7 @@ class Unpacker {
     const lua = this.#lua;
     lua.charge(VALUE_STEPS);
     if (depth > MAX_UNPACK_DEPTH) lua.fail('stack overflow');
-    const tag = this.#take(1).charCodeAt(0);
+    const tag = this.#data()[this.#advance(1)] as number;
     if (tag >= TAG.fixMap && tag < TAG.fixString)
       this.#pushTable(tag < TAG.fixArray, tag & 0x0f, depth);
     else if (tag >= TAG.array16 && tag < TAG.negativeFixInt)
@@ -127,14 +127,18 @@ class Unpacker {
   }
 
   #number(kind: NumberFormat['kind'], size: number): number {
-    return decodeNumber(this.#take(size), { kind, size });
+    return decodeNumber(this.#data(), this.#advance(size), { kind, size });
   }
 
   #take(length: number): string {
+    return this.#data().toString('latin1', this.#advance(length), this.offset);
+  }
+
+  /** Skips `length` bytes and returns their offset. */
+  #advance(length: number): number {
     this.offset += length;
-    const data = this.#data();
-    if (this.offset > data.length) this.#lua.fail('Missing bytes in input.');
-    return data.toString('latin1', this.offset - length, this.offset);
+    if (this.offset > this.#data().length) this.#lua.fail('Missing bytes in input.');
+    return this.offset - length;
   }
 }
 

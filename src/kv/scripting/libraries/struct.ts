@@ -96,10 +96,9 @@ function unpackField(lua: LuaStack, field: Field, data: Buffer): number {
     lua.pop();
   }
   if (size < 0 || size > data.length) lua.failArgument(2, 'data string too short');
-  const text = data.toString('latin1', 0, size);
-  if (field.code === 'c') lua.push(text);
+  if (field.code === 'c') lua.push(data.toString('latin1', 0, size));
   else if (field.code !== 'x')
-    lua.push(decodeNumber(text, numberFormat(field), field.littleEndian));
+    lua.push(decodeNumber(data, 0, numberFormat(field), field.littleEndian));
   return size;
 }
 
