@@ -17,7 +17,7 @@ import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { KeyWrite } from '../entry/types.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
-import { declaredKeys, type Request } from '../request.js';
+import { commandsOf, declaredKeys, type Request } from '../request.js';
 import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../txn/budget.js';
 import { RESTORING } from '../txn/errors.js';
 import { type Execution, execute, failedExecution } from '../txn/execute.js';
@@ -50,7 +50,7 @@ const INTERRUPTED = new Error('the attempt was interrupted');
 
 /** Limit on the values that one request loads in advance. It reads any others synchronously. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
-const READS_PER_CLOCK_CHECK = 16;
+const UNTIMED_READS = 16;
 const UNLIMITED_STEPS = shortBudget(Infinity);
 
 /** The clocks and settings that an attempt runs with. */
@@ -87,8 +87,9 @@ export class ShardSource implements TxnSource {
   #firstRef: KeyRef | null = null;
   #firstVersion: KeyVersion | null = null;
   #blockingReads = 0;
-  #blockingSince = 0;
+  #blockedMs = 0;
   #hasLoadedKeys = false;
+  #ignoresReadBudget = false;
   /** Whether keys were pinned in the store's key cache. */
   hasPinnedKeys = false;
 
@@ -120,6 +121,7 @@ export class ShardSource implements TxnSource {
     this.#locks = locks;
     this.#firstRef = null;
     this.#blockingReads = 0;
+    this.#blockedMs = 0;
   }
 
   /** Prepares to turn mutations into the key writes of `revision`, which must not be interrupted. */
@@ -191,8 +193,8 @@ export class ShardSource implements TxnSource {
   value(ref: KeyRef): Uint8Array {
     const value = this.meta(ref)?.value ?? this.#state.keyRecord(ref)?.value;
     if (value !== undefined) return value;
-    this.#beforeKeyRead();
-    return must(this.#state.readValue(ref), 'the value of an existing key').value;
+    const stored = this.#readBlocking(() => this.#state.readValue(ref));
+    return must(stored, 'the value of an existing key').value;
   }
 
   absence(ref: KeyRef): Absence {
@@ -241,9 +243,13 @@ export class ShardSource implements TxnSource {
     this.hasPinnedKeys = true;
     const cached = state.meta(ref);
     if (cached !== undefined) return cached;
-    this.#beforeKeyRead();
-    const stored = state.readMeta(ref, this.#hasLoadedKeys);
-    return stored === undefined ? this.#loadKeys() : stored;
+    const stored = this.#readBlocking(() =>
+      state.readMeta(ref, this.#hasLoadedKeys || this.#ignoresReadBudget),
+    );
+    if (stored !== undefined) return stored;
+    if (!isGroupWithScripts(this.work)) this.#loadKeys();
+    this.#ignoresReadBudget = true;
+    return this.#lookup(ref);
   }
 
   #onForeignKey(): never {
@@ -257,12 +263,15 @@ export class ShardSource implements TxnSource {
     return isRequest(this.work) ? declaredKeys(this.work) : this.keysToLoad;
   }
 
-  /** Counts a blocking read. The first few of an attempt are not timed. */
-  #beforeKeyRead(): void {
-    if (this.#hasLoadedKeys || ++this.#blockingReads % READS_PER_CLOCK_CHECK !== 0) return;
-    const now = this.#state.clock.monotonic();
-    if (this.#blockingReads === READS_PER_CLOCK_CHECK) this.#blockingSince = now;
-    if (now - this.#blockingSince > SLICE_MS.keyReads) this.#loadKeys();
+  /** Limits the time that an attempt spends in store reads. Its first few are not timed. */
+  #readBlocking<T>(read: () => T): T {
+    if (this.#hasLoadedKeys || ++this.#blockingReads <= UNTIMED_READS) return read();
+    if (this.#blockedMs > SLICE_MS.keyReads) this.#loadKeys();
+    const { clock } = this.#state;
+    const startedAt = clock.monotonic();
+    const result = read();
+    this.#blockedMs += clock.monotonic() - startedAt;
+    return result;
   }
 
   /** Loads all declared keys in the background. */
@@ -282,6 +291,10 @@ export class ShardSource implements TxnSource {
     throw INTERRUPTED;
   }
 }
+
+/** Such a group is costly to repeat, and would still block on the keys that it does not declare. */
+const isGroupWithScripts = (work: ShardWork): boolean =>
+  work.kind === 'group' && [...commandsOf(work)].some(({ spec }) => spec.group === 'scripting');
 
 const returnsValue = (work: ShardWork): boolean =>
   work.kind === 'command' && work.spec.keys?.flags.includes('ACCESS') === true;

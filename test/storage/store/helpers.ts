@@ -85,7 +85,7 @@ export function recordingHooks(): RecordingHooks {
 const NEVER_MS = 1_000_000;
 
 /** Drops the flush timer, which would keep every unclosed state and its caches in memory. */
-const testClock: Clock = {
+export const testClock: Clock = {
   ...systemClock,
   after: (ms, callback) => (ms === NEVER_MS ? { cancel() {} } : systemClock.after(ms, callback)),
 };
