@@ -29,6 +29,13 @@ function inheritedIdentity({ mayBeApplied, requestId, end }: Handover): Identity
 
 const toFailure = (thrown: unknown): Outcome => ({ kind: 'failed', error: toRkvError(thrown) });
 
+/**
+ * A long wait or run must not hold up the requests that are queued for the other keys. After a conflict
+ * on an undeclared key, queueing again lets the request share a commit with the others that need it.
+ */
+const leavesQueue = ({ footprint }: Transaction, { kind }: Outcome): boolean =>
+  kind === 'busy' || kind === 'over-budget' || (kind === 'conflict' && footprint.hasGrown === true);
+
 export class Coordinator {
   readonly #deps: AttemptDeps;
   readonly #longCommands: LongCommands;
@@ -39,7 +46,9 @@ export class Coordinator {
   constructor(deps: AttemptDeps, longCommands: LongCommands) {
     this.#deps = deps;
     this.#longCommands = longCommands;
-    this.#queue = new TransactionQueue(deps.routing, (group) => this.#run(group, false));
+    this.#queue = new TransactionQueue(deps.routing, (group, turn) =>
+      this.#run(group, false, turn),
+    );
   }
 
   /**
@@ -67,16 +76,24 @@ export class Coordinator {
     return response;
   }
 
-  /** The retry loop. `hasClientId` says whether a retry can also come from outside this node. */
-  async #run(txn: Transaction, hasClientId: boolean): Promise<Result | RkvError> {
-    let turn: Turn | null = null;
+  /**
+   * The retry loop.
+   *
+   * @param hasClientId - Whether a retry can also come from outside this node.
+   * @param firstTurn - For a group that the queue has formed, the turn of its first member.
+   */
+  async #run(
+    txn: Transaction,
+    hasClientId: boolean,
+    firstTurn: Turn | null = null,
+  ): Promise<Result | RkvError> {
+    let turn = firstTurn;
     let worker: WorkerRunner | null = null;
     for (;;) {
       this.#attemptIdPrefix ??= this.#deps.routing.newSession();
       const id = this.#attemptIdPrefix + (this.#sequence++).toString(36);
       let outcome: Outcome | null = null;
-      // A group that the queue has formed runs in the turn of its first member.
-      if (txn.mode.kind === 'locking' && txn.memberIds === null && turn === null) {
+      if (txn.mode.kind === 'locking' && turn === null) {
         const waited = await this.#queue.wait(txn);
         if (waited.kind === 'turn') turn = waited;
         else outcome = waited;
@@ -87,8 +104,7 @@ export class Coordinator {
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
       const transition = txn.next(outcome);
-      // A long wait or run must not hold up the requests that are queued for the other keys.
-      if (transition.kind === 'done' || outcome.kind === 'busy' || outcome.kind === 'over-budget') {
+      if (transition.kind === 'done' || leavesQueue(txn, outcome)) {
         turn?.end();
         turn = null;
       }

@@ -39,7 +39,7 @@ export interface Turn {
   end(): void;
 }
 
-type RunGroup = (group: Transaction) => Promise<Result | RkvError>;
+type RunGroup = (group: Transaction, turn: Turn) => Promise<Result | RkvError>;
 
 /** A group commits under its own ID, and would miss the stored reply of a request in doubt. */
 type Groupable = Transaction & { readonly identity: NotApplied };
@@ -63,17 +63,28 @@ function isGroupable(txn: Transaction): txn is Groupable {
   return !identity.clientId || (work.kind !== 'group' && !namedKeys(work).next().done);
 }
 
+/** The clients' IDs that a transaction brings into a group. It may be a group that has queued again. */
+function clientIdsOf({
+  identity: { clientId },
+  memberIds,
+  request,
+}: Groupable): readonly MemberId[] {
+  if (clientId === null) return memberIds ?? [];
+  return [{ index: 0, requestId: clientId, bucket: request.work.primaryBucket }];
+}
+
 /** A group that requests can join, while its first member waits for its turn. */
 class OpenGroup {
   /** The queue keys under which other requests can find it. */
   readonly keys = new NameSet();
   readonly members: { readonly txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
+  readonly #clientIds: RequestId[] = [];
   #bytes = 0;
   #items = 0;
 
   /** The group has its first member's deadline, permissions and quotas. */
   accepts(joiner: Groupable): boolean {
-    const { request, deadline, identity } = joiner;
+    const { request, deadline } = joiner;
     const first = this.members[0]?.txn;
     return (
       request.user === first?.request.user &&
@@ -82,18 +93,19 @@ class OpenGroup {
       this.#bytes + request.work.bytes <= GROUP_LIMITS.bytes &&
       this.#items + itemCount(joiner) <= GROUP_LIMITS.items &&
       // A client's retry can arrive while its first try is still queued.
-      !(identity.clientId && this.#includes(identity.clientId))
+      !clientIdsOf(joiner).some(({ requestId }) => this.#includes(requestId))
     );
   }
 
   add(txn: Groupable): Promise<MemberOutcome> {
     this.#bytes += txn.request.work.bytes;
     this.#items += itemCount(txn);
+    for (const { requestId } of clientIdsOf(txn)) this.#clientIds.push(requestId);
     return new Promise((resolve) => this.members.push({ txn, resolve }));
   }
 
   #includes(id: RequestId): boolean {
-    return this.members.some(({ txn }) => isSameRequest(id, txn.identity.clientId));
+    return this.#clientIds.some((own) => isSameRequest(id, own));
   }
 }
 
@@ -117,7 +129,7 @@ export class TransactionQueue {
   readonly #openGroups = new NameMap<OpenGroup>();
   readonly #running = new Set<Turn>();
 
-  /** @param runGroup - Must not reject. */
+  /** @param runGroup - Must end the turn, and must not reject. */
   constructor(routing: Environment & Pick<Routing, 'route'>, runGroup: RunGroup) {
     this.#routing = routing;
     this.#runGroup = runGroup;
@@ -152,9 +164,8 @@ export class TransactionQueue {
     if (own === null || group.members.length === 1) return turn;
     await this.#commit(group, txn, turn);
     const outcome = await own;
-    if (typeof outcome !== 'object') return turn;
-    turn.end();
-    return outcome;
+    // The turn has ended. The first member does not queue again, so that no group forms twice.
+    return typeof outcome === 'object' ? outcome : turn;
   }
 
   #start(turn: Turn): Turn {
@@ -166,16 +177,13 @@ export class TransactionQueue {
   async #commit({ members }: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
     const requests: GroupMember[] = [];
     const memberIds: MemberId[] = [];
-    const offsets = members.map(({ txn: { request, identity } }) => {
-      const index = requests.length;
-      const bucket = request.work.primaryBucket;
-      if (identity.clientId) memberIds.push({ index, requestId: identity.clientId, bucket });
-      requests.push(...membersOf(request.work));
-      return index;
+    const offsets = members.map(({ txn }) => {
+      const offset = requests.length;
+      for (const id of clientIdsOf(txn)) memberIds.push({ ...id, index: offset + id.index });
+      requests.push(...membersOf(txn.request.work));
+      return offset;
     });
-    // Only a group in doubt waits for a long command. It must not hold up the queue meanwhile.
     const onLong = (): void => {
-      turn.end();
       for (const { txn } of members) txn.request.onLong?.();
     };
     const work = groupRequest(requests);
@@ -183,7 +191,7 @@ export class TransactionQueue {
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.prepareBy = first.prepareBy;
-    const response = await this.#runGroup(group);
+    const response = await this.#runGroup(group, turn);
     for (const [i, { txn, resolve }] of members.entries())
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
   }

@@ -52,6 +52,8 @@ export interface BucketKey {
 export interface Footprint {
   readonly keys: readonly BucketKey[];
   readonly queries: readonly KeyQuery[];
+  /** Whether the last attempt has added keys, which the request had not declared. */
+  readonly hasGrown?: boolean;
 }
 
 /** `acquire` locks and reads new keys. `reread` gets values or pages of acquired ones. */
@@ -170,6 +172,7 @@ export class RemoteSource implements TxnSource {
   readonly #keys = new NameMap<RemoteKey>();
   /** In order of first use. */
   readonly #keyList: RemoteKey[] = [];
+  #initialCount = 0;
   #acquiredCount = 0;
   /** By bucket and tree ID. */
   readonly #trees = new Map<string, RemoteTree>();
@@ -209,12 +212,14 @@ export class RemoteSource implements TxnSource {
 
   /** Everything that the attempt has asked for. It does not keep the fetched data alive. */
   footprint(): Footprint {
-    return { keys: this.#keyList.map(({ id, bucket }) => ({ id, bucket })), queries: this.queries };
+    const keys = this.#keyList.map(({ id, bucket }) => ({ id, bucket }));
+    return { keys, queries: this.queries, hasGrown: keys.length > this.#initialCount };
   }
 
   /** Returns what to fetch before the first run. */
   firstFetches({ keys, queries }: Footprint, maxValueBytes: number): Fetch[] {
     for (const { id, bucket } of keys) this.#key(id, bucket);
+    this.#initialCount = this.keyCount;
     this.queries.push(...queries);
     const items = this.#keyList.map((key) => toItem(key, maxValueBytes));
     const start: Fetch = { kind: 'start', items, queries: [...queries] };

@@ -19,7 +19,8 @@ import {
 async function runQueued(requests: TransactionOptions[], response: Result | RkvError) {
   const clock = manualClock();
   const groups: Transaction[] = [];
-  const queue = new TransactionQueue(environment(clock), async (group) => {
+  const queue = new TransactionQueue(environment(clock), async (group, turn) => {
+    turn.end();
     groups.push(group);
     return response;
   });
@@ -56,10 +57,27 @@ it("lists the members that have a client's ID", async () => {
   ]);
 });
 
+/** A group that has queued again. Its second member has the client's ID 7. */
+const REQUEUED = {
+  work: groupRequest([MSET, MSET]),
+  memberIds: [{ index: 1, requestId: inDoubt(7).requestId, bucket: 9 }],
+};
+
+it("keeps the members' IDs of a group that joins another", async () => {
+  const { groups, outcomes } = await runQueued([{}, REQUEUED], { memberResults: [1, 2, 3] });
+  expect(groups).toMatchObject([
+    { memberIds: [{ index: 2, requestId: { sequence: 7 }, bucket: 9 }] },
+  ]);
+  expect(outcomes).toEqual([{ reply: 1 }, { memberResults: [2, 3] }]);
+});
+
 it.each<[string, TransactionOptions, TransactionOptions]>([
   ['two tries of one request', { identity: withClientId() }, { identity: withClientId() }],
   ['a request in doubt with a later one', { identity: inDoubt() }, {}],
   ['a request in doubt with an earlier one', {}, { identity: inDoubt() }],
+  ['a group with a later try of its member', REQUEUED, { identity: withClientId(7) }],
+  ['a group with an earlier try of its member', { identity: withClientId(7) }, REQUEUED],
+  ['a group in doubt with a request', {}, { ...REQUEUED, identity: inDoubt() }],
   ['the requests of two users', { user: 'ann' }, { user: 'bob' }],
 ])('does not combine %s', async (_, first, second) => {
   expect((await runQueued([first, second], TWO_REPLIES)).outcomes).toEqual(['alone', 'alone']);
@@ -77,12 +95,13 @@ it('does not queue a request behind itself if it names a key twice', async () =>
   expect((await runQueued([{ work }], TWO_REPLIES)).outcomes).toEqual(['alone']);
 });
 
-it('frees the queue, and tells every member, while a group in doubt waits for a long command', async () => {
+it('tells every member while a group in doubt waits for a long command', async () => {
   const clock = manualClock();
   const onLong = vi.fn();
-  const queue = new TransactionQueue(environment(clock), (group) => {
+  const queue = new TransactionQueue(environment(clock), (group, turn) => {
     group.next({ kind: 'unknown', identity: inDoubt() });
     group.next({ kind: 'busy' });
+    turn.end();
     return new Promise(() => undefined);
   });
   const running = (await queue.wait(newTransaction({}, clock))) as Turn;

@@ -448,6 +448,36 @@ it('commits a prefix of a group whose scripts each depend on a remote key of the
   expect(await scenario.get('b')).toBe('41');
 });
 
+it.each([1, 2])(
+  'shares commits among scripts that build the name of a hot key, with leaders on node %i',
+  async (leader) => {
+    const scenario = await open();
+    await scenario.makeLeader(leader);
+    for (const id of [1, 2, 3]) scenario.slowDisk(id);
+    let prepares = 0;
+    intercept(scenario, leader, 1, 'prepare', (pending, write) => {
+      prepares++;
+      write(pending);
+    });
+    const script = `redis.call('incr', KEYS[1]) return redis.call('incr', 'b')`;
+    const calls = [];
+    for (let user = 0; user < 60; user++) {
+      const request = command('eval', script, '2', `{c}${user}`, `{d}${user}`);
+      const id = { ...scenario.nextRequestId(), ackWatermark: 1 };
+      calls.push({ request, id, attempt: scenario.send(request, scenario.node(1), id) });
+      // Calls that arrive together form small groups before they find the hot key.
+      if (user % 2 === 0) await scenario.advance(2);
+    }
+    for (const { attempt } of calls) await scenario.awaitReply(attempt);
+    expect(prepares).toBeLessThan(12);
+    for (const { request, id, attempt } of calls)
+      expect(await scenario.execute(request, scenario.node(3), id)).toBe(
+        await scenario.awaitReply(attempt),
+      );
+    expect(await scenario.get('b')).toBe('61');
+  },
+);
+
 it('releases its locks without waiting for the lease if a prepare is refused', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
