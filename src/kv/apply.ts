@@ -8,7 +8,8 @@ import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
 import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
-import type { LockTable } from './locks/lock-table.js';
+import { IntentData } from './locks/intent-data.js';
+import { type LockTable, selectResolved } from './locks/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
 import { toTreeResult } from './tree-write.js';
@@ -33,17 +34,29 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
   return requests;
 }
 
-/** Returns how many expired keys were removed or replaced. */
+/** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
   state: ShardState,
   sessions: Sessions,
   locks: LockTable,
   watches: WatchHistory,
-  batches: readonly WriteBatch[],
-): number {
+  logged: readonly WriteBatch[],
+): { batches: WriteBatch[]; expiredKeys: number } {
   let { revision } = state.descriptor;
   let expiredKeys = 0;
-  for (const batch of batches) {
+  const batches: WriteBatch[] = [];
+  let intentData: IntentData | undefined;
+  for (let batch of logged) {
+    if (batch.intentData === 'omitted') {
+      // The first batch of a commit names the intents, and removes them.
+      const change = batch.extra?.changes[0];
+      if (change?.kind === 'commit') {
+        const intents = must(locks.intents.get(change.id), 'the intents to commit');
+        intentData = new IntentData(selectResolved(intents, change.buckets).resolved);
+      }
+      batch = must(intentData, 'a commit').complete(batch);
+    }
+    batches.push(batch);
     const { requestId, writes, clears, extra } = batch;
     if (writes.length + clears.length > 0)
       revision = Math.max(revision + 1, extra?.keyRevision ?? 0) as Revision;
@@ -70,7 +83,7 @@ export function applyBatches(
   }
   sessions.enforceLimits();
   state.update({ revision });
-  return expiredKeys;
+  return { batches, expiredKeys };
 }
 
 const treeSource = (state: ShardState): TreeSource => ({

@@ -146,9 +146,15 @@ export class ShardStateMachine implements StateMachine {
       case 'writes': {
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
         const { state, sessions, locks, watches } = this;
-        const expiredKeys = applyBatches(state, sessions, locks, watches, payload.batches);
+        const { batches, expiredKeys } = applyBatches(
+          state,
+          sessions,
+          locks,
+          watches,
+          payload.batches,
+        );
         if (this.#options.expiry !== undefined) this.#options.expiry.keys += expiredKeys;
-        return { payload };
+        return { payload: { ...payload, batches } };
       }
       case 'split':
         return { payload, ...this.#split(payload.request) };

@@ -116,6 +116,11 @@ export interface WriteBatch {
   readonly clears: readonly DatabaseClear[];
   readonly extra?: ExtraEffects | undefined;
   readonly watch?: WatchRegistration | undefined;
+  /**
+   * Set for the batches of a commit. Their replies, whole strings and tree edits are in the intent, and
+   * are not logged again. They are `omitted` in a decoded batch, until `IntentData` completes it.
+   */
+  readonly intentData?: 'included' | 'omitted' | undefined;
 }
 
 export type EntryPayload =

@@ -33,6 +33,7 @@ const HAS_REQUEST_ID = 1;
 const HAS_EXTRA = 2;
 const HAS_WATCH = 4;
 const HAS_WATCH_USER = 8;
+const OMITS_INTENT_DATA = 16;
 
 // Flags of a key write.
 const PATCHED = 1;
@@ -70,21 +71,24 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
   const requestIds = new RequestIdWriter(out);
   out.varint(batches.length);
   for (const batch of batches) {
+    const omitsData = batch.intentData !== undefined;
     out.byte(
       (batch.requestId ? HAS_REQUEST_ID : 0) |
+        (omitsData ? OMITS_INTENT_DATA : 0) |
         (batch.extra ? HAS_EXTRA : 0) |
         (batch.watch ? HAS_WATCH : 0) |
         (batch.watch?.user === undefined ? 0 : HAS_WATCH_USER),
     );
     if (batch.requestId !== null) requestIds.write(batch.requestId);
-    out.varint(batch.replies.length);
-    for (const { bucket, reply } of batch.replies) {
+    const replies = omitsData ? [] : batch.replies;
+    out.varint(replies.length);
+    for (const { bucket, reply } of replies) {
       out.byte(bucket);
       writeReply(out, reply);
     }
     out.varint(batch.revision);
     out.varint(batch.writes.length);
-    for (const write of batch.writes) writeKey(out, write);
+    for (const write of batch.writes) writeKey(out, write, omitsData);
     out.varint(batch.clears.length);
     for (const { first, last, database } of batch.clears) {
       out.byte(first);
@@ -100,7 +104,7 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
   const requestIds = new RequestIdReader(reader);
   return reader.list(() => {
     const flags = reader.byte();
-    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | HAS_WATCH_USER))
+    if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | HAS_WATCH_USER | OMITS_INTENT_DATA))
       throw new MalformedRecord(`batch flags ${flags}`);
     return {
       requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
@@ -110,6 +114,7 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
       clears: reader.list(readClear),
       extra: flags & HAS_EXTRA ? readExtra(reader) : undefined,
       watch: flags & HAS_WATCH ? readWatch(reader, flags) : undefined,
+      intentData: flags & OMITS_INTENT_DATA ? 'omitted' : undefined,
     };
   });
 }
@@ -222,7 +227,7 @@ const readPatch = (reader: ByteReader): Patch => ({
   bytes: reader.bytes(),
 });
 
-function writeKey(out: ByteWriter, write: KeyWrite): void {
+function writeKey(out: ByteWriter, write: KeyWrite, omitsData: boolean): void {
   const { patches, tree, treeMoved, previous, expiredRevision } = write;
   out.byte(
     (patches ? PATCHED : 0) |
@@ -238,7 +243,7 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
   out.text(write.key);
   out.byte(write.type);
   out.optionalVarint(write.expiresAt);
-  if (patches === null) out.bytes(write.value);
+  if (patches === null) out.bytes(omitsData && tree === null ? EMPTY_BYTES : write.value);
   else {
     out.varint(patches.length);
     for (const { offset, bytes } of patches) {
@@ -246,7 +251,7 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
       out.bytes(bytes);
     }
   }
-  if (tree !== null) writeTree(out, write, tree);
+  if (tree !== null) writeTree(out, write, tree, omitsData);
   if (previous) writePrevious(out, previous);
   if (expiredRevision !== undefined) out.varint(expiredRevision);
 }
@@ -295,7 +300,7 @@ function readKey(reader: ByteReader): KeyWrite {
   };
 }
 
-function writeTree(out: ByteWriter, own: KeyRef, tree: TreeWrite): void {
+function writeTree(out: ByteWriter, own: KeyRef, tree: TreeWrite, omitsData: boolean): void {
   const { base } = tree;
   if (base.kind === 'new') {
     out.byte(NEW_TREE);
@@ -311,7 +316,7 @@ function writeTree(out: ByteWriter, own: KeyRef, tree: TreeWrite): void {
   }
   out.optionalVarint(tree.nextElementExpiry);
   out.optionalVarint(tree.stringLength);
-  writeEdits(out, tree.edits);
+  writeEdits(out, omitsData ? [] : tree.edits);
 }
 
 function readBase(reader: ByteReader, { bucket, key }: KeyRef): TreeWrite['base'] {

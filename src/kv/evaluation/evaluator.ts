@@ -491,6 +491,7 @@ export class Evaluator {
         writes: own === undefined ? NOTHING : toKeyWrites(own.mutations, source),
         clears,
         extra: { changes: i === 0 ? changes : NOTHING, keyRevision },
+        intentData: changes[0]?.kind === 'commit' ? 'included' : undefined,
       });
       this.#proposed.add(fitted.batch);
       batches.push(fitted.batch);

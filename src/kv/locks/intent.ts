@@ -63,7 +63,7 @@ export interface Intent extends LockScope {
   readonly participants: Uint8Array;
   /** When recovery may take over, in cluster time. */
   readonly expiresAt: EpochMs;
-  /** Followers leave them encoded, since the resolve logs the resulting key writes. */
+  /** Followers leave them encoded until the commit. */
   readonly writes: readonly IntentWrite[] | Uint8Array;
   readonly replies: readonly IntentReply[];
 }

@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
+import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
 import { encodeWrites } from '../../../src/kv/locks/intent.js';
 import type { Operation, PrepareItem } from '../../../src/kv/operation.js';
@@ -90,6 +91,35 @@ it('blocks reads, scans, writes and FLUSHDB with an intent, also after a restart
   await driver.send(COMMIT);
   expect(await driver.read('rkv.mget', 'b', 'c')).toBe('[[new, 50, null], [new, 50, null]]');
 });
+
+it.each(['in memory', 'stored by bucket', 'in the same entry'])(
+  'logs values and replies once, and a follower finds them in an intent that is %s',
+  async (where) => {
+    const [requestId, text] = [driver.nextRequestId(), 'x'.repeat(1000)];
+    const ref = { bucket: bucketOf('b'), database: 0, key: 'b' };
+    const writes = [51, 52].map((n) => ({
+      revision: revision(n),
+      mutation: {
+        kind: 'string',
+        ref,
+        value: bytes(text + n),
+        expiresAt: null,
+        patches: null,
+      } as const,
+    }));
+    const replies = [{ requestId, bucket: ref.bucket, result: { reply: text } }];
+    const prepared = await driver.propose(prepare(driver.lock('txn', KEYS), { writes, replies }));
+    const { payload } = await driver.propose(COMMIT);
+    expect(encodeEntry(payload).length).toBeLessThan(200);
+    if (where === 'in the same entry') payload.batches.unshift(...prepared.payload.batches);
+    else await driver.apply(prepared.payload);
+    if (where === 'stored by bucket') driver = await driver.restart();
+    await driver.apply(payload);
+    driver = await driver.restart();
+    expect(await driver.read('mget', 'b', 'c')).toBe(`[${text}52, new]`);
+    expect(await driver.send(command('del', 'b'), requestId)).toBe(text);
+  },
+);
 
 it('frees the keys as soon as the resolve is proposed', async () => {
   await driver.send(prepare(driver.lock('txn', KEYS)));
