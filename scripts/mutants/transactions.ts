@@ -38,6 +38,17 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     caughtBy: [scenario('shows an acknowledged transaction'), { seeds: 20 }],
   },
   {
+    name: 'transactions: a reader sees a key expire under an intent that has read it',
+    edits: [
+      {
+        file: 'src/kv/evaluation/shard-source.ts',
+        find: 'firstExpiry(version) > this.now',
+        replace: 'true',
+      },
+    ],
+    caughtBy: [shardTest('that an intent has only read'), scenario('hides the expiry of a key')],
+  },
+  {
     name: 'transactions: the reply is sent before the last intent has committed',
     edits: [
       {

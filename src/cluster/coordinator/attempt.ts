@@ -26,7 +26,6 @@ import {
   type KeyIdRange,
 } from '../../kv/locks/intent.js';
 import type {
-  KeySnapshot,
   LockItem,
   NewChunk,
   OperationOf,
@@ -37,7 +36,7 @@ import type {
 } from '../../kv/operation.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Execution } from '../../kv/txn/execute.js';
-import { type KeyQuery, mutationBytes } from '../../kv/txn/source.js';
+import { firstExpiry, type KeyQuery, mutationBytes } from '../../kv/txn/source.js';
 import type { TreeRef } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { PubSub } from '../pubsub/pubsub.js';
@@ -101,10 +100,6 @@ const TOO_MANY_RANGES = errorReply(
   `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
 );
 const NO_WRITES = encodeWrites([]);
-
-/** The earliest time at which the key or one of its elements may expire. */
-const firstExpiry = ({ expiresAt, tree }: KeySnapshot): number =>
-  Math.min(expiresAt ?? Infinity, tree?.nextElementExpiry ?? Infinity);
 
 export class Attempt {
   failure: Outcome | null = null;

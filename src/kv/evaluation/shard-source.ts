@@ -15,13 +15,13 @@ import { SLICE_MS } from '../../common/steps.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { KeyWrite } from '../entry/types.js';
-import type { Lock, LockTable } from '../locks/lock-table.js';
+import { type Lock, type LockTable, onlyReads } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { commandsOf, declaredKeys, type Request } from '../request.js';
 import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../txn/budget.js';
 import { RESTORING } from '../txn/errors.js';
 import { type Execution, execute, failedExecution } from '../txn/execute.js';
-import type { Absence, TxnSource } from '../txn/source.js';
+import { type Absence, firstExpiry, type TxnSource } from '../txn/source.js';
 import { NONE } from '../txn/txn.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
@@ -231,7 +231,17 @@ export class ShardSource implements TxnSource {
     // Probes still pass, so that a cluster can restart during a restore.
     if (this.#locks?.isRestoring(ref.bucket) && ref.database !== PROBE_DATABASE) throw RESTORING;
     const lock = this.#locks?.findBlocker(ref, this.#proposed === null ? 'read' : 'write');
-    if (lock !== undefined) this.#interrupt({ kind: 'locked', locks: [lock], ref });
+    if (lock === undefined) return this.#read(ref);
+    if (this.#proposed === null && onlyReads(lock, ref)) {
+      // A reader that saw the key expire would have to see the holder's writes in all shards.
+      const version = this.#read(ref);
+      if (version === null || firstExpiry(version) > this.now) return version;
+    }
+    return this.#interrupt({ kind: 'locked', locks: [lock], ref });
+  }
+
+  #read(ref: KeyRef): KeyVersion | null {
+    const state = this.#state;
     if (this.#proposed !== null) {
       const proposed = this.#proposed.key(ref);
       if (proposed !== undefined) return proposed.type === NONE ? null : proposed;

@@ -7,7 +7,7 @@
 import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { EpochMs } from '../../common/ids.js';
-import { NameMap } from '../../common/map-key.js';
+import { NameMap, NameSet } from '../../common/map-key.js';
 import type { RequestId } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
@@ -24,6 +24,7 @@ import {
   toKeyId,
   writeChunk,
   writeIntent,
+  writesOf,
 } from './intent.js';
 import { Reservations } from './reservations.js';
 
@@ -56,6 +57,19 @@ const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
 /** Whether the scope has an exclusive lock on a key in one of the ranges. */
 export const writesInRanges = (scope: LockScope, ranges: readonly KeyIdRange[]): boolean =>
   ranges.length > 0 && !scope.isShared && scope.keys.some((key) => inRanges(ranges, key));
+
+/** Filled on demand, since most intents never meet a reader. */
+const writtenKeys = new WeakMap<Intent, NameSet>();
+
+/** Whether the holder of this lock on the key is certain not to write it. */
+export function onlyReads(lock: Lock, ref: KeyRef): boolean {
+  if (lock.state !== 'prepared') return false;
+  const written =
+    writtenKeys.get(lock) ??
+    new NameSet(writesOf(lock).map(({ mutation }) => toKeyId(mutation.ref)));
+  writtenKeys.set(lock, written);
+  return !written.has(toKeyId(ref));
+}
 
 /** Removes an item from the list that a map has under `key`. */
 function removeFrom<Key, Item>(

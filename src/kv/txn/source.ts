@@ -27,6 +27,10 @@ export interface SourceKey {
   readonly tree: TreeStats | null;
 }
 
+/** The earliest time at which the key or one of its elements may expire. */
+export const firstExpiry = ({ expiresAt, tree }: SourceKey): number =>
+  Math.min(expiresAt ?? Infinity, tree?.nextElementExpiry ?? Infinity);
+
 /** The shard revisions over which a key is known to have been missing or expired. */
 export interface Absence {
   /** The key has not been created after this revision. May be too high, but never too low. */

@@ -121,6 +121,28 @@ it.each(['in memory', 'stored by bucket', 'in the same entry'])(
   },
 );
 
+it.each([
+  ['key', command('set', 'b', 'old', 'px', '1000'), ['get', 'b']],
+  ['field', command('hpexpire', 'b', '1000', 'fields', '1', 'f'), ['hget', 'b', 'f']],
+] as const)(
+  'lets readers see a %s that an intent has only read, until it expires',
+  async (_, expire, [name, ...args]) => {
+    await driver.write('del', 'b');
+    await driver.write('hset', 'b', 'f', 'old', 'other', '1');
+    await driver.send(expire);
+    await driver.send(prepare(driver.lock('txn', KEYS), { writes: [] }));
+    for (const _ of ['in memory', 'stored']) {
+      expect(await driver.read(name, ...args)).toBe('old');
+      expect(await driver.read('get', 'c')).toBe('locked');
+      expect(await driver.write('del', 'b')).toBe('blocked');
+      driver = await driver.restart();
+    }
+    driver.time += 1000;
+    await driver.write('set', '{b}later', '1');
+    expect(await driver.read(name, ...args)).toBe('locked');
+  },
+);
+
 it('frees the keys as soon as the resolve is proposed', async () => {
   await driver.send(prepare(driver.lock('txn', KEYS)));
   await driver.propose(COMMIT);

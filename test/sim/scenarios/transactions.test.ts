@@ -334,6 +334,26 @@ it('does not revive a key that a reader has seen expire', async () => {
   expect(await scenario.awaitReply(attempt)).toBe('2,0');
 });
 
+it('hides the expiry of a key that a transaction has read until its writes are visible', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.execute(command('pexpire', 'b', '300'));
+  const resume = holdBack(scenario, 1, 4, 'prepare');
+  const attempt = scenario.send(
+    buildExec([command('get', 'b'), command('incr', 'a')]),
+    scenario.node(1),
+  );
+  await scenario.until('one shard has prepared', () => hasLocks(scenario));
+  expect(await scenario.get('b')).toBe('1');
+  await scenario.advance(400);
+  const late = scenario.send(command('exists', 'b'));
+  await scenario.advance(200);
+  expect([late.reply, await scenario.get('a')]).toEqual([undefined, '1']);
+  resume();
+  expect(await scenario.awaitReply(attempt)).toBe('1,2');
+  expect(await scenario.awaitReply(late)).toBe('0');
+});
+
 it('does not keep a lock across a term', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
