@@ -23,8 +23,11 @@ export const STAGING_MS = 60_000;
 export const RESOLVE_TIMEOUT_MS = LEASE_MS;
 /** How often a leader looks for abandoned transactions. */
 export const SWEEP_INTERVAL_MS = LEASE_MS / 8;
-/** Commit markers are deleted in batches, but soon, so that a flush finds few of them. */
-export const FORGET_DELAY_MS = 20;
+/**
+ * Commit markers are deleted in batches, but soon, so that a flush finds few of them: together with
+ * the first resolve after `min`, or else in entries of their own after `max`.
+ */
+export const FORGET_DELAY_MS = { min: 20, max: LEASE_MS / 4 } as const;
 /** No attempt prepares after this share of the timeout, since its answer would come too late. */
 export const PREPARE_BY_FRACTION = 0.85;
 
@@ -67,7 +70,7 @@ export const GROUP_LIMITS = { bytes: 4 * MIB, items: EVENT_LOOP_LIMITS.keys / 4 
 /** Entering the queue cannot be time-sliced. Beyond this many keys, only the locks order requests. */
 export const MAX_QUEUED_KEYS = EVENT_LOOP_LIMITS.keys / 2;
 
-assert(FORGET_DELAY_MS < LEASE_MS, 'a marker is forgotten before recovery would look at it');
+assert(FORGET_DELAY_MS.max < LEASE_MS, 'a marker is forgotten before recovery would look at it');
 assert(2 * BUSY_AFTER_MS <= MAX_RESERVATION_MS, 'a reservation survives a late poll');
 assert(MAX_RESERVATION_MS < LONG_OPERATION_TIMEOUT_MS, 'a lock request outlasts a reservation');
 assert(EVENT_LOOP_LIMITS.queries <= MAX_RANGES, 'only a long command widens its ranges');

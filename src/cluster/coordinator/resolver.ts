@@ -5,6 +5,7 @@
  * @see docs/internals/transactions.md
  */
 
+import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { Chunk, Intent } from '../../kv/locks/intent.js';
@@ -28,6 +29,8 @@ export class Resolver {
   readonly #routing: Routing;
   readonly #operations: OperationClient;
   readonly #toForget: { bucket: number; id: string }[] = [];
+  /** Set while `#toForget` is not empty. */
+  #forgetting: { readonly since: MonoMs; readonly timer: Timer } | null = null;
   /** IDs of the transactions that are being recovered. */
   readonly #recovering = new Set<string>();
 
@@ -49,11 +52,17 @@ export class Resolver {
     participants: readonly WeightedItem[],
     progress?: { appliedChunks: number },
   ): Promise<boolean> {
+    const { clock } = this.#routing;
+    // Earlier markers are deleted in the log entries that this resolve needs anyway.
+    if (this.#forgetting && clock.monotonic() - this.#forgetting.since >= FORGET_DELAY_MS.min)
+      this.#forget();
     const items = participants.map(({ bucket, weight = 1 }) => ({ bucket, weight }));
     const buckets = await this.#resolve(id, true, items, progress);
     if (buckets === null) return false;
-    if (this.#toForget.length === 0)
-      this.#routing.clock.after(FORGET_DELAY_MS, () => this.#forget());
+    this.#forgetting ??= {
+      since: clock.monotonic(),
+      timer: clock.after(FORGET_DELAY_MS.max, () => this.#forget()),
+    };
     for (const bucket of buckets) this.#toForget.push({ bucket, id });
     return true;
   }
@@ -138,6 +147,8 @@ export class Resolver {
   }
 
   #forget(): void {
+    this.#forgetting?.timer.cancel();
+    this.#forgetting = null;
     const items = this.#toForget.splice(0);
     void succeeds(this.#operations.send({ kind: 'forget', items }, { deadline: this.#deadline() }));
   }

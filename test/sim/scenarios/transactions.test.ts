@@ -498,6 +498,20 @@ it.each([1, 2])(
   },
 );
 
+it('needs two log entries per shard for each of a series of transactions', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.until('the markers are gone', () => !hasIntents(scenario));
+  const replica = scenario.node(1).running!.raftStore!.replicas.get(groupId(2))!;
+  const proposals = vi.spyOn(replica.raft, 'propose');
+  for (let i = 0; i < 10; i++) {
+    await scenario.execute(INCR_ALL, scenario.node(1));
+    await scenario.advance(100);
+  }
+  await scenario.until('the markers are gone', () => !hasIntents(scenario));
+  expect(proposals).toHaveBeenCalledTimes(2 * 10 + 1);
+});
+
 it('releases its locks without waiting for the lease if a prepare is refused', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
