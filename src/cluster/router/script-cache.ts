@@ -43,6 +43,7 @@ import {
   type Functions,
   LEASE_MS,
 } from './function-cache.js';
+import { asReadIfPossible } from './read-only-scripts.js';
 import type { Routed, RoutedResponse, Router, Routing } from './types.js';
 
 interface CachedScript {
@@ -134,9 +135,10 @@ export class ScriptCache implements Router {
           request.kind === 'batch'
             ? batchRequest(this.#expand(scripts, functions, request.members), request)
             : (this.#expand(scripts, functions, [request])[0] as BatchMember);
-        return expanded.scriptIdentity === scriptIdentity
-          ? expanded
-          : { ...expanded, scriptIdentity };
+        if (expanded.scriptIdentity === scriptIdentity) return expanded;
+        const identified = { ...expanded, scriptIdentity };
+        // A client's retry must find the reply of a try that ran before the user lost its write access.
+        return routed.requestId === null ? asReadIfPossible(identified) : identified;
       };
       const rewritten =
         work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
@@ -151,7 +153,9 @@ export class ScriptCache implements Router {
         done(new RkvError('LIMIT', `the group and its scripts exceed ${MAX_REQUEST_BYTES} bytes`));
         return;
       }
-      this.#router.execute({ ...routed, work: { ...rewritten, bytes } }, (response) => {
+      // A write sees the latest data whatever the client's read mode is, also if it has become a read.
+      const read = work.isWrite ? LINEARIZABLE : routed.read;
+      this.#router.execute({ ...routed, read, work: { ...rewritten, bytes } }, (response) => {
         if (response instanceof RkvError) return done(response);
         const stale: CacheName[] = [];
         const reply = this.#onReply(scripts, work, response, stale);

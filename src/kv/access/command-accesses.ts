@@ -87,7 +87,8 @@ const EQUIVALENTS: ReadonlyMap<string, readonly AclCommand[]> = new Map(
 
 const commandsByName = new Map(EQUIVALENTS);
 
-function aclCommands(spec: CommandSpec, args: Args): readonly AclCommand[] {
+/** The commands that a user must be allowed in order to run this one. */
+export function aclCommands(spec: CommandSpec, args: Args): readonly AclCommand[] {
   const { name } = spec;
   if (name === 'rkv.del' && usesValue(args.slice(1))) return [REDIS.del, REDIS.get];
   let commands = commandsByName.get(name);

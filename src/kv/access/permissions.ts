@@ -34,6 +34,7 @@ const printable = (name: Uint8Array): string =>
 
 class PatternSet {
   readonly matchesAll: boolean;
+  readonly isEmpty: boolean;
   readonly #patterns: ReadonlySet<ByteKey>;
   /** Sorted. None starts with another, so their ranges are disjoint. */
   readonly #prefixes: ByteKey[] = [];
@@ -42,6 +43,7 @@ class PatternSet {
   constructor(patterns: readonly string[]) {
     const isPrefix = (pattern: Buffer) => PREFIX_PATTERN.test(toByteKey(pattern));
     this.matchesAll = patterns.includes('*');
+    this.isEmpty = patterns.length === 0;
     const all = patterns.map((pattern) => Buffer.from(pattern));
     this.#patterns = new Set(all.map((pattern) => toByteKey(pattern)));
     const prefixes = all.filter(isPrefix).map((pattern) => toByteKey(literalPrefix(pattern)));
@@ -114,6 +116,14 @@ class Selector {
     return allowsCommand(this.#rules, command, asBuffer(firstArg).toString().toLowerCase());
   }
 
+  /** Whether it allows the command with some first argument, and writing to some key. */
+  mayWriteWith(command: AclCommand): boolean {
+    const allowsArgument = (rule: string): boolean => rule.startsWith(`+${command.name}|`);
+    return (
+      !this.#write.isEmpty && (this.mayRun(command, undefined) || this.#rules.some(allowsArgument))
+    );
+  }
+
   allows(access: Access, budget: StepBudget): boolean {
     switch (access.kind) {
       case 'run':
@@ -172,6 +182,13 @@ export class Permissions {
   /** False for a read-only user, which is one that may not run SET. */
   get mayWrite(): boolean {
     return this.#selectors.some((selector) => selector.mayRun(REDIS.set, undefined));
+  }
+
+  /** Whether some arguments would let the user write with a command that is checked as all of these. */
+  mayWriteWith(commands: readonly AclCommand[]): boolean {
+    return this.#selectors.some((selector) =>
+      commands.every((each) => selector.mayWriteWith(each)),
+    );
   }
 
   /** Returns the range of a read pattern that covers this range, or else the range itself. */

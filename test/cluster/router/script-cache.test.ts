@@ -1,4 +1,4 @@
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { DefineInvalidation } from '../../../src/cluster/router/function-cache.js';
 import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
 import type { Router } from '../../../src/cluster/router/types.js';
@@ -92,6 +92,37 @@ function connect(cache: ScriptCache, user?: string, scriptPermissions?: Uint8Arr
     return result;
   };
 }
+
+it.each([
+  [{ rights: ['read'] }, false],
+  [{ writeKeys: [] }, false],
+  [{ rights: ['read', '+incr'] }, true],
+  [{ rights: ['read', '+set|key'] }, true],
+  [{ rights: ['read', '+flushdb'] }, true],
+  [{ rights: ['read', '(+lpush ~jobs)'] }, true],
+])('routes the scripts of a user with %j as writes: %s', (grants, isWrite) => {
+  const client = connect(newCache(), 'ann', new Permissions({ ...ALL_GRANTS, ...grants }).encoded);
+  expect(client('eval', SCRIPT, 0)).toBe(7);
+  expect(client('script|load', SCRIPT)).toBe(SHA);
+  expect(routed.map((request) => request.isWrite)).toEqual([isWrite, true]);
+});
+
+it("keeps a read-only user's script linearizable, and deduplicated if it has a client's ID", () => {
+  const execute = vi.spyOn(router, 'execute');
+  onTestFinished(() => execute.mockRestore());
+  const work = toRequest(command('eval', SCRIPT, 0));
+  const read = { kind: 'stale', maxStalenessMs: 1000 } as const;
+  const clientId = { session: 's', sequence: 1, ackWatermark: 1, firstAttemptAt: keyspace.now };
+  for (const requestId of [null, clientId])
+    newCache().execute(
+      { work, requestId, read, deadline: 0 as MonoMs, scriptPermissions: READER },
+      () => undefined,
+    );
+  expect(execute.mock.calls.map(([request]) => request)).toMatchObject([
+    { read: LINEARIZABLE },
+    { work: { isWrite: true } },
+  ]);
+});
 
 it('fetches a script loaded through another node once', () => {
   const [a, b] = [startNode(), startNode()];
