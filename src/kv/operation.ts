@@ -59,6 +59,8 @@ export interface KeySnapshot extends SourceKey {
 export interface ReadItem extends BucketItem {
   readonly key: KeyId;
   readonly maxValueBytes: number;
+  /** For a validation: at most the shard's revision when the key was read. */
+  readonly readAt?: Revision;
   /** Pages of the key's tree. None are returned if the key no longer has this revision. */
   readonly pages?: {
     readonly revision: Revision;
@@ -193,7 +195,13 @@ export interface OperationResults {
     } | null;
   };
   /** Null if a key is locked. */
-  'read-keys': { readonly logTime: EpochMs; readonly results: readonly ReadItemResult[] } | null;
+  'read-keys': {
+    readonly logTime: EpochMs;
+    /** The shard's. */
+    readonly revision: Revision;
+    /** By item. Empty if the shard has no locks, and has not changed since any item's `readAt`. */
+    readonly results: readonly ReadItemResult[];
+  } | null;
   'scan-keys': ScanReply;
   'walk-keys': WalkReply;
   'count-keys': number;

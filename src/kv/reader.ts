@@ -6,7 +6,7 @@
 import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
 import { replyError, replyOf, type ScanReply, type WalkReply } from '../common/reply.js';
-import type { BucketRange } from '../common/shard/descriptor.js';
+import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import {
   newResumeCache,
@@ -96,11 +96,16 @@ export class Reader {
   }
 
   #readKeys(source: ShardSource, read: OperationOf<'read-keys'>): ReadResult | Interruption {
+    const { clusterTime: logTime, revision, range } = this.#state.descriptor;
+    const isUnchanged = read.items.every(
+      (item) => item.readAt === revision && contains(range, item.bucket),
+    );
+    if (isUnchanged && this.#locks().isEmpty && !this.#locks().isRestoringAny(range))
+      return completed(read, { logTime, revision, results: [] });
     source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
-    const logTime = this.#state.descriptor.clusterTime;
     const result = source.attemptOperation(() =>
-      completed(read, { logTime, results: read.items.map((item) => reads.read(item)) }),
+      completed(read, { logTime, revision, results: read.items.map((item) => reads.read(item)) }),
     );
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;
   }

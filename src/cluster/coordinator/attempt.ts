@@ -83,6 +83,8 @@ interface BucketState {
   readonly token: string;
   /** The shard's log time up to which the bucket's keys are known to be unchanged. */
   logTime: EpochMs;
+  /** Without locks, the lowest revision of the shard at which any of the bucket's keys was read. */
+  readAt: Revision;
   keyCount: number;
   /** The earliest expiry that the shard had not logged when it read the key. */
   pendingExpiry: number;
@@ -216,15 +218,18 @@ export class Attempt {
     const operation: OperationOf<'read-keys'> = {
       kind: 'read-keys',
       onLocked: 'fail',
-      items: source.openedKeys().map(({ id, bucket }) => ({ bucket, key: id, maxValueBytes: 0 })),
+      items: source.openedKeys().map(({ id, bucket }) => ({
+        bucket,
+        key: id,
+        maxValueBytes: 0,
+        readAt: this.#bucket(bucket).readAt,
+      })),
     };
     const check = (answer: OperationResults['read-keys'], items: readonly ReadItem[]): void => {
-      const isValid = answer?.results.every(({ snapshot }, i) => {
-        const { bucket, key } = items[i] as ReadItem;
-        return (
-          source.isUnchanged(key, snapshot) && answer.logTime < this.#bucket(bucket).validUntil
-        );
-      });
+      const isValid =
+        answer?.results.every(({ snapshot }, i) =>
+          source.isUnchanged((items[i] as ReadItem).key, snapshot),
+        ) && items.every(({ bucket }) => answer.logTime < this.#bucket(bucket).validUntil);
       if (!isValid) this.fail(CONFLICT);
     };
     return this.#send(operation, check, { read: this.#txn.request.read });
@@ -431,15 +436,24 @@ export class Attempt {
 
   #onRead(answer: OperationResults['read-keys'], items: readonly ReadItem[]) {
     if (answer === null) this.fail(CONFLICT);
-    else for (const { bucket } of items) this.#updateBucket(bucket, '', answer.logTime);
+    else
+      for (const { bucket } of items)
+        this.#updateBucket(bucket, '', answer.logTime, answer.revision);
     return answer?.results ?? [];
   }
 
-  #updateBucket(bucket: number, token: string, logTime: EpochMs): void {
+  #updateBucket(bucket: number, token: string, logTime: EpochMs, readAt = 0 as Revision): void {
     if (this.#startedAt === null && logTime > this.#now) this.#now = logTime;
     const state = this.#buckets.get(bucket);
     if (state === undefined) {
-      const first = { token, logTime, keyCount: 0, pendingExpiry: Infinity, validUntil: Infinity };
+      const first = {
+        token,
+        logTime,
+        readAt,
+        keyCount: 0,
+        pendingExpiry: Infinity,
+        validUntil: Infinity,
+      };
       this.#buckets.set(bucket, first);
     } else if (state.token !== token) {
       // The grant has been issued again, so the bucket's earlier locks were lost.
@@ -448,6 +462,7 @@ export class Attempt {
       // Without locks, a later answer says nothing about the keys that were read earlier.
       const pick = this.lockMode === null ? Math.min : Math.max;
       state.logTime = pick(state.logTime, logTime) as EpochMs;
+      state.readAt = Math.min(state.readAt, readAt) as Revision;
     }
   }
 

@@ -157,6 +157,10 @@ export class LockTable {
     this.#unstoredRestores.clear();
   }
 
+  get isEmpty(): boolean {
+    return this.#locks.size === 0;
+  }
+
   isHeld(lock: Lock): boolean {
     return this.#locks.has(lock);
   }

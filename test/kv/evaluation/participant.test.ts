@@ -143,6 +143,22 @@ it.each([
   },
 );
 
+it('validates a read without its keys only if it owns them, has not changed and has no intent', async () => {
+  const readAt = driver.state.descriptor.revision;
+  const validate = (key: string) => {
+    const items = [{ bucket: bucketOf(key), key: `\0${key}`, maxValueBytes: 0, readAt }];
+    return driver.readRaw({ kind: 'read-keys', onLocked: 'fail', items });
+  };
+  expect(await validate('b')).toMatchObject({ result: { results: [] } });
+  expect(await validate('a')).toEqual({ kind: 'moved' });
+  await driver.send(prepare(driver.lock('txn', KEYS)));
+  expect(await validate('b')).toMatchObject({ result: null });
+  await driver.send(COMMIT);
+  expect(await validate('b')).toMatchObject({
+    result: { results: [{ snapshot: { revision: 50 } }] },
+  });
+});
+
 it('frees the keys as soon as the resolve is proposed', async () => {
   await driver.send(prepare(driver.lock('txn', KEYS)));
   await driver.propose(COMMIT);
