@@ -116,7 +116,11 @@ const requestBytes = ({ work, isOvertaking }: QueuedWrite): number =>
   isOvertaking ? 0 : QUEUED_OVERHEAD_BYTES + (isRequest(work) ? work.bytes : valueBytes(work));
 
 /** Counting a group as one would make a few busy connections look like light load, which is not batched. */
-const requestCount = (work: ShardWork): number => (work.kind === 'group' ? work.members.length : 1);
+function requestCount(work: ShardWork): number {
+  // A shard does not see the members of a cross-shard group, which has about one bucket for each.
+  if (work.kind === 'prepare') return work.items.length;
+  return work.kind === 'group' ? work.members.length : 1;
+}
 
 /** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
 const endsWithClear = (entry: WriteEntry | undefined): boolean =>
