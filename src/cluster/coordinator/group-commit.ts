@@ -7,7 +7,7 @@
  */
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { NameMap, NameSet } from '../../common/map-key.js';
+import { NameMap } from '../../common/map-key.js';
 import { fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
 import { isSameRequest, type RequestId } from '../../common/request.js';
 import type { KeyId } from '../../kv/locks/intent.js';
@@ -76,7 +76,7 @@ function clientIdsOf({
 /** A group that requests can join, while its first member waits for its turn. */
 class OpenGroup {
   /** The queue keys under which other requests can find it. */
-  readonly keys = new NameSet();
+  readonly keys: KeyId[] = [];
   readonly members: { readonly txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
   readonly #clientIds: RequestId[] = [];
   #bytes = 0;
@@ -214,7 +214,7 @@ export class TransactionQueue {
 
   #add(group: OpenGroup, txn: Groupable, keys: readonly KeyId[]): Promise<MemberOutcome> {
     for (const key of keys) {
-      group.keys.add(key);
+      group.keys.push(key);
       this.#openGroups.set(key, group);
     }
     return group.add(txn);

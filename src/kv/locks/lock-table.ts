@@ -98,7 +98,10 @@ export class LockTable {
   /** Like grants, they exist only in the leader's copy. */
   readonly reservations = new Reservations();
   readonly #locks = new Set<Lock>();
-  readonly #byKey = new NameMap<Lock[]>();
+  /** Read it through `#byKey`. */
+  readonly #keyIndex = new NameMap<Lock[]>();
+  /** The intents that are not in `#keyIndex` yet. On a follower, most end before any key is looked up. */
+  readonly #unindexed = new Set<Lock>();
   readonly #withRanges = new Set<Lock>();
   /** The intents that hold a reply, by its sequence number. */
   readonly #bySequence = new Map<number, Intent[]>();
@@ -335,6 +338,13 @@ export class LockTable {
     }
   }
 
+  get #byKey(): NameMap<Lock[]> {
+    if (this.#unindexed.size === 0) return this.#keyIndex;
+    for (const lock of this.#unindexed) for (const key of lock.keys) this.#indexKey(key, lock);
+    this.#unindexed.clear();
+    return this.#keyIndex;
+  }
+
   #findHolder(key: KeyId, isShared: boolean, exceptId: string | null): Lock | undefined {
     for (const lock of this.#byKey.get(key) ?? NONE)
       if (lock.id !== exceptId && !(isShared && lock.isShared)) return lock;
@@ -375,17 +385,19 @@ export class LockTable {
   #index(lock: Lock): void {
     this.#locks.add(lock);
     if (lock.ranges.length > 0) this.#withRanges.add(lock);
-    for (const key of lock.keys) this.#indexKey(key, lock);
+    if (lock.state === 'prepared') this.#unindexed.add(lock);
+    else for (const key of lock.keys) this.#indexKey(key, lock);
   }
 
   #indexKey(key: KeyId, lock: Lock): void {
-    this.#byKey.get(key)?.push(lock) ?? this.#byKey.set(key, [lock]);
+    this.#keyIndex.get(key)?.push(lock) ?? this.#keyIndex.set(key, [lock]);
   }
 
   #unindex(lock: Lock): void {
     this.#locks.delete(lock);
     this.#withRanges.delete(lock);
-    for (const key of lock.keys) removeFrom(this.#byKey, key, lock);
+    if (!this.#unindexed.delete(lock))
+      for (const key of lock.keys) removeFrom(this.#keyIndex, key, lock);
     if (lock.state === 'granted' || lock.state === 'chunk') return;
     for (const { requestId } of lock.replies)
       removeFrom(this.#bySequence, requestId.sequence, lock);
