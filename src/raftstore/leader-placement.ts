@@ -37,7 +37,6 @@ export class LeaderTransferPolicy {
       target !== self &&
       acceptsLeadership(target) &&
       progress?.state === 'replicate' &&
-      progress.active &&
       view.lastIndex - progress.match <= MAX_LAG;
     if (!isCaughtUp || member === undefined) {
       this.#caughtUpSince.delete(group);
@@ -52,7 +51,8 @@ export class LeaderTransferPolicy {
     const count =
       previous !== undefined && now - previous.at < BACKOFF_RESET_MS ? previous.count : 0;
     const requiredMs = CAUGHT_UP_TIME.delayMs(count);
-    if (now - since < requiredMs || view.transferTo !== null) return null;
+    // Every quorum check clears `active` until the next response, so it must not restart the wait.
+    if (now - since < requiredMs || !progress.active || view.transferTo !== null) return null;
     this.#caughtUpSince.delete(group);
     this.#attempts.set(group, { count: count + 1, at: now });
     return member.replica;

@@ -5,7 +5,13 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { BalanceStatus } from '../../src/common/balance.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
-import { connectToCluster, findLostWrites, replicaImbalance, startWriters } from './writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  pause,
+  replicaImbalance,
+  startWriters,
+} from './writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -51,7 +57,12 @@ describe('the balancer', () => {
     const redis = new Redis(`redis://${cluster.nodes[1]?.addresses.redis}`);
     let isRunning = true;
     const load = (async () => {
-      for (let i = 0; isRunning; i++) await redis.set(`k${i}`, 'v');
+      // One request at a time can fall below 20 a second on a busy machine, which counts as idle.
+      for (let i = 0; isRunning; i++)
+        await Promise.all([
+          pause(100),
+          ...Array.from({ length: 50 }, () => redis.set(`k${i}`, 'v')),
+        ]);
     })();
     try {
       await waitFor('node 2 to lead', async () =>

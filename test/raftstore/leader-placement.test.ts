@@ -58,6 +58,17 @@ describe('transfer to the preferred leader', () => {
     expect(next(policy, view(990), 2_000)).toBe(2);
   });
 
+  it('keeps waiting when a check coincides with the quorum check, which clears `active`', () => {
+    const policy = new LeaderTransferPolicy();
+    const active = view(1000);
+    const cleared = {
+      ...active,
+      progress: active.progress.map((it) => ({ ...it, active: false })),
+    };
+    const picks = [0, 1, 2, 3, 4, 5].map((i) => next(policy, i % 2 ? active : cleared, 500 * i));
+    expect(picks).toEqual([null, null, null, null, null, 2]);
+  });
+
   it('backs off after failures and resets the backoff later', () => {
     const policy = new LeaderTransferPolicy();
     const attempts: number[] = [];

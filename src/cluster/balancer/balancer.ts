@@ -22,7 +22,7 @@ import {
   type NodeView,
   type ShardStats,
 } from './cluster-view.js';
-import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode } from './leaders.js';
+import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { nextLeaderTransfers, nextMerges, nextMoves, planAll, simulateSteps } from './plan.js';
 import { mergeCandidates } from './resharding.js';
 
@@ -221,7 +221,7 @@ export class Balancer {
 function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
-    return { op: 'set-preferred-leader', shard: id, preference: { node: step.to, by: 'balancer' } };
+    return { op: 'set-preferred-leader', shard: id, preference: toPreference(step) };
   }
   const shard = must(findShard(metadata, id), 'shard of a step');
   const request = balancerRequestId(metadata, shard);

@@ -2,12 +2,13 @@
  * Plans where leaders are placed (ADR 27). Most of the cost of a small write is per message and per
  * sync, so leaders stay together, near their clients, until one main thread is not enough.
  *
- * Plans cannot cycle. Gathering moves a leader to a higher rank and leaves that node far from
- * saturation, while spreading only moves load off a saturated node to one that stays less busy.
+ * Plans cannot cycle. Gathering moves a leader to a higher rank, and spreading only moves load off a
+ * saturated node to one that stays less busy. A leader that was spread is gathered again only if that
+ * leaves its new node far from saturation.
  */
 import type { BalanceStep, NodeLeadership } from '../../common/balance.js';
 import { preferredLeader } from '../../common/shard/preferred-leader.js';
-import type { ShardRecord } from '../metadata/cluster-metadata.js';
+import type { LeaderPreference, ShardRecord } from '../metadata/cluster-metadata.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 
 /** A main thread that runs for this percentage of the time is saturated. */
@@ -37,6 +38,16 @@ export const LEADER_REASONS = {
 export const preferredLeaderNode = ({ members, preferredLeader: chosen }: ShardRecord) =>
   preferredLeader(members, chosen?.node ?? null);
 
+/** The preference that the metadata records for a planned transfer. */
+export const toPreference = ({
+  to,
+  why,
+}: BalanceStep & { readonly do: 'lead' }): LeaderPreference => ({
+  node: to,
+  by: 'balancer',
+  ...(why === LEADER_REASONS.spread && { isSpread: true }),
+});
+
 const isPinned = (shard: ShardRecord): boolean => shard.preferredLeader?.by === 'operator';
 
 /** A node's workload, as it will be once the pending transfers have completed. */
@@ -44,6 +55,9 @@ interface NodeLoad {
   readonly id: number;
   readonly requests: number;
   readonly waitPercent: number;
+  /** As measured, before the pending transfers. */
+  readonly isSaturated: boolean;
+  /** An upper bound: a node that takes a leader also stops following and forwarding to it. */
   cpuPercent: number;
   /** Leaders that the balancer is free to place. */
   leaders: number;
@@ -73,7 +87,16 @@ export class LeaderPlanner {
         followingRequests = 0,
       } = view.nodes.get(id)?.load ?? {};
       totalRequests += requests + followingRequests;
-      this.#nodes.set(id, { id, requests, cpuPercent, waitPercent, leaders: 0, pinned: 0 });
+      const isSaturated = cpuPercent >= SATURATED_PERCENT;
+      this.#nodes.set(id, {
+        id,
+        requests,
+        isSaturated,
+        cpuPercent,
+        waitPercent,
+        leaders: 0,
+        pinned: 0,
+      });
     }
     for (const shard of view.metadata.shards) {
       const { leader } = shardStats(view, shard.id);
@@ -120,7 +143,7 @@ export class LeaderPlanner {
   spreadTarget(shard: ShardRecord, fraction: number): NodeLoad | undefined {
     const host = this.#host(shard);
     const cost = this.#cost(shard) * fraction;
-    if (host === undefined || cost === 0) return undefined;
+    if (!host?.isSaturated || cost === 0) return undefined;
     if (host.cpuPercent < SATURATED_PERCENT || this.#isClientBound(host)) return undefined;
     const limit = Math.min(HEADROOM_PERCENT, host.cpuPercent - cost);
     return leastBusy(this.#candidates(shard).filter((node) => busyPercent(node) < limit));
@@ -144,7 +167,7 @@ export class LeaderPlanner {
     if (node.pinned > 0) return `${node.pinned} transferred here by an operator`;
     if (leaderZone !== null && this.#index.zone(node.id) !== leaderZone)
       return `outside the leader zone, ${leaderZone}`;
-    if (node.cpuPercent >= SATURATED_PERCENT)
+    if (node.isSaturated)
       return this.#isClientBound(node) ? 'saturated by its own clients' : 'saturated';
     if (node.leaders === 0) return 'leaders stay together on other nodes';
     if ([...this.#nodes.values()].every((other) => other === node || !this.#attracts(other)))
@@ -162,10 +185,13 @@ export class LeaderPlanner {
     return this.#gatherTarget(shard, host) ?? leastBusy(candidates);
   }
 
-  /** The best-ranked node that already leads the shard or could take it with a wide margin. */
+  /** The best-ranked node that already leads the shard or could take it. */
   #gatherTarget(shard: ShardRecord, host: NodeLoad): NodeLoad | undefined {
+    // The CPU estimate is too pessimistic to keep a leader from its clients, unless it was spread.
+    const mayFollow = !shard.preferredLeader?.isSpread && !this.#attracts(host);
     const fits = (node: NodeLoad): boolean =>
       node === host ||
+      (mayFollow && this.#attracts(node) && !node.isSaturated) ||
       node.cpuPercent + this.#cost(shard) <= HEADROOM_PERCENT ||
       this.#isClientBound(node, CLIENT_BOUND_MARGIN);
     const rank = (a: NodeLoad, b: NodeLoad): number =>

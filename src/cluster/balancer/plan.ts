@@ -7,7 +7,7 @@ import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { findShard, type ShardRecord, upsertById } from '../metadata/cluster-metadata.js';
 import { inheritedPreference } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
-import { LeaderPlanner } from './leaders.js';
+import { LeaderPlanner, toPreference } from './leaders.js';
 import { nextReadReplica, spreadReplicas } from './placement.js';
 import { nextMerge, nextSplit } from './resharding.js';
 import type { Change, Reason } from './spread.js';
@@ -73,7 +73,7 @@ function simulateShardStep(
   step: Exclude<BalanceStep, { readonly do: 'split' | 'merge' }>,
 ): ShardRecord {
   const { to } = step;
-  if (step.do === 'lead') return { ...shard, preferredLeader: { node: to, by: 'balancer' } };
+  if (step.do === 'lead') return { ...shard, preferredLeader: toPreference(step) };
   const replica = Math.max(...shard.members.map((member) => member.replica)) + 1;
   if (step.do === 'copy') {
     return { ...shard, members: [...shard.members, { replica, node: to, role: 'learner' }] };

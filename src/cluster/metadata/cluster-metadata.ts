@@ -53,6 +53,8 @@ export interface ShardMember {
 export interface LeaderPreference {
   readonly node: number;
   readonly by: 'operator' | 'balancer';
+  /** The balancer moved the leader here to relieve a saturated node. */
+  readonly isSpread?: true;
 }
 
 /** A shard's last reported state (its own log is authoritative) and its desired state. */

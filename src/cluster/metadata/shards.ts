@@ -34,7 +34,7 @@ export const reflectsReport = (known: ShardReport | undefined, report: ShardRepo
 
 /** A split child starts on its parent's leader, but an operator's choice binds only the parent. */
 export const inheritedPreference = (parent: ShardRecord | undefined): LeaderPreference | null =>
-  parent?.preferredLeader ? { node: parent.preferredLeader.node, by: 'balancer' } : null;
+  parent?.preferredLeader ? { ...parent.preferredLeader, by: 'balancer' } : null;
 
 export function reportShard(metadata: ClusterMetadata, report: ShardReport): MetaResult {
   const known = findShard(metadata, report.id);

@@ -33,6 +33,17 @@ describe('leaders', () => {
     expect(planned(nodes, together(0))).toEqual([0, 4, 0]);
   });
 
+  it('follow a client although both nodes are half busy, since the target stops following', () => {
+    const nodes = loaded(
+      { cpuPercent: 55, followingRequests: 400 },
+      { cpuPercent: 40, requests: 150 },
+      { cpuPercent: 25 },
+    );
+    expect(planned(nodes, [ledBy(1, 55)])).toEqual([0, 1, 0]);
+    expect(planned(nodes, together(55))).toEqual([0, 4, 0]);
+    expect(planned(nodes, [ledBy(1, 55), ledBy(2, 20), ledBy(2, 20)])).toEqual([0, 3, 0]);
+  });
+
   it('spread only to nodes that are not waiting for a core', () => {
     const withWait = (waitPercent: number) =>
       loaded({ cpuPercent: 90 }, ...Array(2).fill({ cpuPercent: 35, waitPercent }));

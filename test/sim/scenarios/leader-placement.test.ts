@@ -120,6 +120,19 @@ describe('leaders', () => {
     expect(leaders(scenario)).toEqual([1, 1, 1, 1]);
   });
 
+  it('follow a client under load, but do not return to its node after saturating it', async () => {
+    const scenario = await open();
+    setCpuDemand(scenario, 70);
+    await write(scenario, [2]);
+    expect(leaders(scenario)).toEqual([2, 2, 2, 2]);
+    setCpuDemand(scenario, 100);
+    await write(scenario, [2]);
+    expect(leaders(scenario).filter((node) => node === 2)).toHaveLength(3);
+    const spread = terms(scenario);
+    await write(scenario, [2], 2 * SETTLE_MS);
+    expect(terms(scenario)).toEqual(spread);
+  });
+
   it('stay in the leader zone despite requests and saturation, unless transferred', async () => {
     const scenario = await open({
       options: { leaderZone: 'b' },
