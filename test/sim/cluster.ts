@@ -1,5 +1,7 @@
 /** Assembles the nodes, network and clients of one simulated cluster in a single process. */
+
 import { type GroupId, groupId, type NodeId, nodeId } from '../../src/common/ids.js';
+import { shardsNeeded } from '../../src/common/shard/bootstrap.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
 import { Network } from './network/network.js';
@@ -30,7 +32,7 @@ export class Cluster {
   readonly rng: Rng;
   readonly plan: Plan;
   readonly network: Network;
-  readonly nodes: readonly SimNode[];
+  readonly nodes: SimNode[];
   /** The nodes that clients connect to. */
   readonly entryNodes: readonly SimNode[];
   readonly clients: readonly Client[];
@@ -125,9 +127,14 @@ export class Cluster {
     this.#splitChildren.add(group);
   }
 
+  get #initialShards(): number {
+    const { nodes, replicas, options } = this.plan;
+    return options.shards === 'auto' ? shardsNeeded(nodes, replicas) : Number(options.shards);
+  }
+
   /** Number of groups, including the metadata group and the children of pending splits. */
   get groups(): number {
-    const planned = 1 + Number(this.plan.options.shards) + this.placements.children;
+    const planned = 1 + this.#initialShards + this.placements.children;
     return Math.max(planned, ...[...this.#splitChildren].map((group) => group + 1));
   }
 

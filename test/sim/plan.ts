@@ -270,7 +270,7 @@ function shardedPlan(seed: number, rng: Rng): Plan {
     options: {
       ...plan.options,
       balanceMs: balancerRng.pick([500, 1_000]),
-      mergeAfterMs: balancerRng.pick([1_000, 4_000]),
+      mergeAfterMs: balancerRng.pick([50, 200]),
       // Few shards that are split by their load, and merge when it is gone; or many small ones.
       ...balancerRng.pick([
         { shards: 2, splitBytes: 256 * KIB, splitLoad: 4 },

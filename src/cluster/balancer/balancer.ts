@@ -24,15 +24,15 @@ import {
 } from './cluster-view.js';
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { nextLeaderTransfers, nextMerges, nextMoves, planAll, simulateSteps } from './plan.js';
-import { mergeCandidates } from './resharding.js';
+import { mergeCandidates, mergeDelayMs, SPLIT_REASONS } from './resharding.js';
 
 const TIMEOUT_MS = 2_000;
 /** Rounds run this many times more often while there is work. */
 const BUSY_SPEEDUP = 5;
 const MAX_LEADER_CHANGES_PER_ROUND = 64;
 /**
- * Intervals for which the workload must call for a transfer before it starts. A brief spike then
- * moves nothing, and the effect of earlier transfers has been measured.
+ * Intervals for which the workload must call for a transfer or split before it starts. A brief spike
+ * then moves nothing, and the effect of earlier transfers has been measured.
  */
 const WORKLOAD_DELAY_INTERVALS = 2;
 
@@ -41,14 +41,14 @@ export class Balancer {
   /** Moving average per shard, so that a brief spike moves nothing. */
   readonly #smoothedLoads = new Map<number, number>();
   /** When each boundary became a merge candidate, so that a brief lull merges nothing. */
-  readonly #smallSince = new Map<number, MonoMs>();
-  /** The last time at which the workload called for no transfer, or transfers were started. */
-  #leadersSettledAt: MonoMs;
+  readonly #mergeableSince = new Map<number, MonoMs>();
+  /** The last time at which the workload called for no step, or its steps were started. */
+  #settledAt: MonoMs;
   #task: PeriodicTask | undefined;
 
   constructor(cluster: ClusterContext) {
     this.#cluster = cluster;
-    this.#leadersSettledAt = cluster.clock.monotonic();
+    this.#settledAt = cluster.clock.monotonic();
   }
 
   start(): void {
@@ -65,13 +65,13 @@ export class Balancer {
     let busy = false;
     if (raftStore.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
       this.#smoothedLoads.clear();
-      this.#smallSince.clear();
-      this.#leadersSettledAt = clock.monotonic();
+      this.#mergeableSince.clear();
+      this.#settledAt = clock.monotonic();
     } else {
       try {
         const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
         const mergeableBoundaries = this.#mergeableBoundaries(view);
-        const unsettledMs = clock.monotonic() - this.#leadersSettledAt;
+        const unsettledMs = clock.monotonic() - this.#settledAt;
         const followsWorkload = unsettledMs >= WORKLOAD_DELAY_INTERVALS * options.balanceMs;
         const started = await this.#startSteps({ ...view, mergeableBoundaries }, followsWorkload);
         busy = started.length > 0 || this.#activeJobs().length > 0;
@@ -144,25 +144,27 @@ export class Balancer {
     return { ...view, shards };
   }
 
-  /** Boundaries that have been merge candidates in every round for `mergeAfterMs`. */
+  /** Boundaries that have been merge candidates in every round for their `mergeDelayMs`. */
   #mergeableBoundaries(view: ClusterView): ReadonlySet<number> {
     const now = this.#cluster.clock.monotonic();
-    const small = new Set(mergeCandidates(view).map(({ boundary }) => boundary));
-    for (const boundary of this.#smallSince.keys()) {
-      if (!small.has(boundary)) this.#smallSince.delete(boundary);
+    const candidates = new Set(mergeCandidates(view).map(({ boundary }) => boundary));
+    for (const boundary of this.#mergeableSince.keys()) {
+      if (!candidates.has(boundary)) this.#mergeableSince.delete(boundary);
     }
-    for (const boundary of small) {
-      if (!this.#smallSince.has(boundary)) this.#smallSince.set(boundary, now);
+    for (const boundary of candidates) {
+      if (!this.#mergeableSince.has(boundary)) this.#mergeableSince.set(boundary, now);
     }
-    const { mergeAfterMs } = view.policy;
-    const stable = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
+    const stable = [...this.#mergeableSince].filter(
+      ([at, since]) => now - since >= mergeDelayMs(view, at),
+    );
     return new Set(stable.map(([boundary]) => boundary));
   }
 
   /**
    * Starts the next steps that are not blocked by a running job, and returns them.
    *
-   * @param followsWorkload - If false, leaders move only for drains and the leader zone.
+   * @param followsWorkload - If false, leaders move only for drains and the leader zone, and no
+   *   shard splits for load.
    */
   async #startSteps(view: ClusterView, followsWorkload: boolean): Promise<readonly BalanceStep[]> {
     const started: BalanceStep[] = [];
@@ -171,7 +173,9 @@ export class Balancer {
         if (await this.#propose(toCommand(view, step), TIMEOUT_MS)) started.push(step);
       }
     };
-    if (this.#activeJobs().length === 0) await proposeSteps(nextMoves(view));
+    const moves = this.#activeJobs().length === 0 ? nextMoves(view) : [];
+    const isSplitDelayed = !followsWorkload && moves[0]?.why === SPLIT_REASONS.load;
+    if (!isSplitDelayed) await proposeSteps(moves);
     let current = view;
     let isDelayed = false;
     for (let i = 0; i < MAX_LEADER_CHANGES_PER_ROUND; i++) {
@@ -181,7 +185,7 @@ export class Balancer {
       await proposeSteps(steps);
       current = simulateSteps(current, steps);
     }
-    if (!isDelayed) this.#leadersSettledAt = this.#cluster.clock.monotonic();
+    if (!isDelayed && !isSplitDelayed) this.#settledAt = this.#cluster.clock.monotonic();
     if (started.length === 0 && this.#activeJobs().length === 0)
       await proposeSteps(nextMerges(current));
     for (const step of started) this.#cluster.logger.info({ ...step }, 'balancing');
@@ -226,7 +230,8 @@ function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   const shard = must(findShard(metadata, id), 'shard of a step');
   const request = balancerRequestId(metadata, shard);
   if (step.do === 'split') {
-    const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2 };
+    const isForLoad = step.why === SPLIT_REASONS.load;
+    const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2, isForLoad };
     return { op: 'start-job', request, plan: { kind: 'split', args } };
   }
   if (step.do === 'merge') {

@@ -41,7 +41,7 @@ export interface BalancePolicy {
    * Requests per second above which a shard that saturates its leader is split. 0 disables.
    */
   readonly splitLoad: number;
-  /** How long adjacent shards must stay small before they merge. 0 disables merging. */
+  /** How long a split must have been needless before it is undone. 0 disables merging. */
   readonly mergeAfterMs: number;
 }
 
@@ -50,7 +50,7 @@ export interface ClusterView {
   readonly nodes: ReadonlyMap<number, NodeView>;
   readonly shards: ReadonlyMap<number, ShardStats>;
   readonly policy: BalancePolicy;
-  /** Boundaries whose two shards have been small for `mergeAfterMs`. Null waives the wait. */
+  /** Boundaries that have been merge candidates for long enough. Null waives the wait. */
   readonly mergeableBoundaries: ReadonlySet<number> | null;
 }
 

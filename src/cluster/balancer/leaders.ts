@@ -67,6 +67,8 @@ interface NodeLoad {
 const busyPercent = (node: NodeLoad): number => node.cpuPercent + node.waitPercent;
 
 export class LeaderPlanner {
+  /** Whether at least half of the requests come from clients that go to wherever the leaders are. */
+  readonly clientsFollow: boolean;
   readonly #view: ClusterView;
   readonly #index: PlannerIndex;
   readonly #nodes = new Map<number, NodeLoad>();
@@ -78,6 +80,7 @@ export class LeaderPlanner {
     this.#view = view;
     this.#index = new PlannerIndex(view);
     let totalRequests = 0;
+    let totalFollowing = 0;
     let totalCost = 0;
     for (const { id } of view.metadata.nodes) {
       const {
@@ -87,6 +90,7 @@ export class LeaderPlanner {
         followingRequests = 0,
       } = view.nodes.get(id)?.load ?? {};
       totalRequests += requests + followingRequests;
+      totalFollowing += followingRequests;
       const isSaturated = cpuPercent >= SATURATED_PERCENT;
       this.#nodes.set(id, {
         id,
@@ -109,6 +113,7 @@ export class LeaderPlanner {
       measuredOn.cpuPercent -= leader.cpuPercent;
       host.cpuPercent += leader.cpuPercent;
     }
+    this.clientsFollow = 2 * totalFollowing >= totalRequests;
     this.#maxRequests = Math.max(...[...this.#nodes.values()].map(({ requests }) => requests));
     const cheapRequests = Math.min(100, totalCost) * CLIENT_BOUND.requestsPerPercent;
     this.#clientBoundRequests = Math.max(1, cheapRequests, totalRequests * CLIENT_BOUND.share);
@@ -147,6 +152,15 @@ export class LeaderPlanner {
     if (host.cpuPercent < SATURATED_PERCENT || this.#isClientBound(host)) return undefined;
     const limit = Math.min(HEADROOM_PERCENT, host.cpuPercent - cost);
     return leastBusy(this.#candidates(shard).filter((node) => busyPercent(node) < limit));
+  }
+
+  /** Whether merging the shards would give up no relief for a busy node. */
+  canLeadBoth(target: ShardRecord, source: ShardRecord): boolean {
+    const host = this.#host(target);
+    if (host === undefined) return false;
+    if (host === this.#host(source))
+      return [target, source].every((shard) => this.spreadTarget(shard, 1 / 2) === undefined);
+    return host.cpuPercent + this.#cost(source) <= HEADROOM_PERCENT;
   }
 
   /** Describes every node's leaders and workload, for `rkv balance --dry-run`. */

@@ -9,13 +9,11 @@ import { inheritedPreference } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner, toPreference } from './leaders.js';
 import { nextReadReplica, spreadReplicas } from './placement.js';
-import { nextMerge, nextSplit } from './resharding.js';
+import { MERGE_REASON, nextMerge, nextSplit, SPLIT_REASONS } from './resharding.js';
 import type { Change, Reason } from './spread.js';
 
 const STEP_REASONS = {
   copy: { place: 'one read replica per zone' },
-  split: { bytes: 'a large shard', load: 'a busy shard' },
-  merge: { bytes: 'small adjacent shards' },
   move: {
     place: 'replicas over zones',
     count: 'replicas by number',
@@ -38,7 +36,7 @@ export function nextMoves(view: ClusterView): readonly BalanceStep[] {
   const split = nextSplit(view);
   if (split !== null) {
     const { shard, at, reason } = split;
-    return [{ do: 'split', shard, at: at * SLOTS_PER_BUCKET, why: STEP_REASONS.split[reason] }];
+    return [{ do: 'split', shard, at: at * SLOTS_PER_BUCKET, why: SPLIT_REASONS[reason] }];
   }
   const moves = toSteps(spreadReplicas(view));
   if (moves.length > 0) return moves;
@@ -56,7 +54,7 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
   const merge = nextMerge(view);
   if (merge === null) return [];
   const { source, target } = merge;
-  return [{ do: 'merge', shard: source.id, into: target.id, why: STEP_REASONS.merge.bytes }];
+  return [{ do: 'merge', shard: source.id, into: target.id, why: MERGE_REASON }];
 }
 
 /** Returns the next steps of any kind, or none if the cluster is balanced. */
@@ -122,7 +120,11 @@ function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): Clust
 function simulateMerge(view: ClusterView, source: ShardRecord, target: ShardRecord): ClusterView {
   const { metadata } = view;
   const [a, b] = [shardStats(view, source.id), shardStats(view, target.id)];
-  const size = { ...b, bytes: a.bytes + b.bytes, load: a.load + b.load, loadSplit: null };
+  const leader = b.leader && {
+    ...b.leader,
+    cpuPercent: b.leader.cpuPercent + (a.leader?.cpuPercent ?? 0),
+  };
+  const size = { leader, bytes: a.bytes + b.bytes, load: a.load + b.load, loadSplit: null };
   const range = {
     first: Math.min(source.range.first, target.range.first),
     last: Math.max(source.range.last, target.range.last),

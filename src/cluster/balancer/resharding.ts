@@ -1,22 +1,32 @@
 /**
- * Plans splits and merges. The balancer merges small adjacent shards only to undo its own splits;
- * initial and operator-made boundaries stay.
+ * Plans splits and merges (ADR 35). Requests that span shards are expensive, so the balancer splits
+ * only for a node without a share, for size or for load. It merges across its own boundaries once
+ * none of these applies. Boundaries that an operator chose stay.
  *
- * Hysteresis prevents split/merge cycles: the merged shard must be well below every split
- * threshold, and must have been so for a while (`ClusterView.mergeableBoundaries`).
+ * Hysteresis prevents split/merge cycles: the merged shard must be well below the size and CPU
+ * thresholds, and must have been so for a while (`ClusterView.mergeableBoundaries`).
  */
 
+import { shardsNeeded } from '../../common/shard/bootstrap.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { currentPlacement, isPlaced } from '../metadata/shard-placement.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner } from './leaders.js';
 
+export const SPLIT_REASONS = {
+  bytes: 'too large to copy in reasonable time (--split-bytes)',
+  share: 'an added node needs a share',
+  load: 'its leader is saturated, another node has room, and the clients would follow',
+} as const;
+
+export const MERGE_REASON = 'no longer needed to use every node, for size or for load';
+
 export interface Split {
   readonly shard: number;
   /** First bucket of the new shard. */
   readonly at: number;
-  readonly reason: 'bytes' | 'load';
+  readonly reason: keyof typeof SPLIT_REASONS;
 }
 
 /** A shard is overloaded at this multiple of the mean load per node. */
@@ -24,12 +34,7 @@ const OVERLOAD_FACTOR = 1.25;
 /** Minimum share of the load for the lighter half. Splitting does not help a single hot key. */
 const MIN_HALF_FRACTION = 0.25;
 
-/**
- * Plans splits of shards that are too large to copy quickly, or that carry more than a node's fair
- * share of the load while their leader is saturated and another node could take a part.
- *
- * Picks the largest oversized shard, or else the busiest overloaded one.
- */
+/** Picks the most urgent split. */
 export function nextSplit(view: ClusterView): Split | null {
   const index = new PlannerIndex(view);
   const available = view.metadata.shards.filter(
@@ -38,7 +43,11 @@ export function nextSplit(view: ClusterView): Split | null {
       !index.isBusy(shard) &&
       shard.members.every(({ node }) => index.isUp(node)),
   );
-  return splitBySize(view, available) ?? splitByLoad(view, available, index.eligibleNodes.length);
+  return (
+    splitBySize(view, available) ??
+    splitForShare(view, available, index) ??
+    splitByLoad(view, available, index.eligibleNodes.length)
+  );
 }
 
 const maxBy = (
@@ -52,8 +61,26 @@ function splitBySize(view: ClusterView, shards: readonly ShardRecord[]): Split |
   if (shard === undefined || splitBytes === 0 || shardStats(view, shard.id).bytes <= splitBytes) {
     return null;
   }
-  const { first, last } = shard.range;
-  return { shard: shard.id, at: first + Math.ceil((last - first) / 2), reason: 'bytes' };
+  return halve(shard, 'bytes');
+}
+
+function halve({ id, range: { first, last } }: ShardRecord, reason: Split['reason']): Split {
+  return { shard: id, at: first + Math.ceil((last - first) / 2), reason };
+}
+
+function splitForShare(
+  { metadata }: ClusterView,
+  shards: readonly ShardRecord[],
+  index: PlannerIndex,
+): Split | null {
+  if (metadata.nodes.length <= (metadata.manuallyShardedNodes ?? 0)) return null;
+  const usable = index.eligibleNodes.filter((node) => index.canAcceptVoter(node, 0));
+  if (metadata.shards.length >= shardsNeeded(usable.length, metadata.replicationFactor))
+    return null;
+  // A running job may be about to add shards or to take a node away.
+  if (!metadata.jobs.every(isFinished)) return null;
+  const widest = maxBy(shards, ({ range }) => range.last - range.first);
+  return widest === undefined ? null : halve(widest, 'share');
 }
 
 function splitByLoad(
@@ -66,6 +93,8 @@ function splitByLoad(
   const total = metadata.shards.reduce((sum, { id }) => sum + shardStats(view, id).load, 0);
   const limit = Math.max(policy.splitLoad, (total / nodeCount) * OVERLOAD_FACTOR);
   const leaders = new LeaderPlanner(view);
+  // Moving an existing leader, such as that of the previous split, may be relief enough.
+  if (!leaders.clientsFollow || leaders.nextTransfer() !== null) return null;
   const candidates = shards.filter((shard) => {
     const { id, range } = shard;
     const { load, loadSplit } = shardStats(view, id);
@@ -87,14 +116,25 @@ export interface Merge {
   readonly boundary: number;
 }
 
-/** Two shards merge only if their total is at most this fraction of the split thresholds. */
-const MERGE_THRESHOLD_RATIO = 0.25;
+/** Two shards merge only if their total size is at most this fraction of `splitBytes`. */
+const MERGE_BYTES_RATIO = 0.75;
+/** Load returns sooner than nodes or data do, so a split for load lasts this many times longer. */
+const LOAD_MERGE_DELAY_FACTOR = 20;
 
-/** Adjacent pairs that are currently small enough to merge, regardless of for how long. */
+/** How long a boundary must stay a merge candidate, in milliseconds. */
+export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number): number {
+  const job = metadata.jobs.findLast(({ splitPoints }) => splitPoints.includes(boundary));
+  const isForLoad = job?.kind === 'split' && job.args.isForLoad;
+  return policy.mergeAfterMs * (isForLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
+}
+
+/** Adjacent pairs that currently have no reason to be apart, regardless of for how long. */
 export function mergeCandidates(view: ClusterView): readonly Merge[] {
   const { metadata, policy } = view;
-  // The merge threshold is derived from the split size, so merging requires one.
-  if (policy.mergeAfterMs === 0 || policy.splitBytes === 0) return [];
+  const { eligibleNodes } = new PlannerIndex(view);
+  const needed = shardsNeeded(eligibleNodes.length, metadata.replicationFactor);
+  if (policy.mergeAfterMs === 0 || metadata.shards.length <= needed) return [];
+  const leaders = new LeaderPlanner(view);
   const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {
     const left = shards[i - 1];
@@ -103,17 +143,16 @@ export function mergeCandidates(view: ClusterView): readonly Merge[] {
     if (!metadata.autoSplitBoundaries.includes(boundary) || !isSmall(view, left, right)) return [];
     // The older shard (the parent of the split) keeps its ID.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
-    return [{ target, source, boundary }];
+    return leaders.canLeadBoth(target, source) ? [{ target, source, boundary }] : [];
   });
 }
 
 function isSmall(view: ClusterView, left: ShardRecord, right: ShardRecord): boolean {
-  const { splitBytes, splitLoad } = view.policy;
+  const { splitBytes } = view.policy;
   const [a, b] = [view.shards.get(left.id), view.shards.get(right.id)];
   // A shard without a report has an unknown size.
   if (a === undefined || b === undefined) return false;
-  const isIdle = splitLoad === 0 || a.load + b.load <= splitLoad * MERGE_THRESHOLD_RATIO;
-  return isIdle && a.bytes + b.bytes <= splitBytes * MERGE_THRESHOLD_RATIO;
+  return splitBytes === 0 || a.bytes + b.bytes <= splitBytes * MERGE_BYTES_RATIO;
 }
 
 /** Picks one merge, and only when no job is queued or running. */
@@ -121,10 +160,7 @@ export function nextMerge(view: ClusterView): Merge | null {
   if (!view.metadata.jobs.every(isFinished)) return null;
   const index = new PlannerIndex(view);
   const isAvailable = (shard: ShardRecord): boolean =>
-    !index.isBusy(shard) &&
-    // Leave a shard alone if an operator chose its leader.
-    shard.preferredLeader?.by !== 'operator' &&
-    shard.members.every(({ node }) => index.isUp(node));
+    !index.isBusy(shard) && shard.members.every(({ node }) => index.isUp(node));
   // Each attempt briefly blocks writes, so do not repeat a merge that keeps aborting.
   const hasExhaustedAttempts = ({ target, source }: Merge): boolean =>
     view.metadata.jobs.some(
@@ -140,9 +176,14 @@ export function nextMerge(view: ClusterView): Merge | null {
       (mergeableBoundaries === null || mergeableBoundaries.has(merge.boundary)) &&
       isAvailable(merge.target) &&
       isAvailable(merge.source) &&
+      // An operator's choice of leader would disappear with the source.
+      merge.source.preferredLeader?.by !== 'operator' &&
       !hasExhaustedAttempts(merge),
   );
-  // Prefer colocated pairs: they need no data copied.
+  // Prefer colocated pairs, which need no data copied, and then narrow ones, which keep shards even.
+  const width = ({ target: { range: a }, source: { range: b } }: Merge): number =>
+    a.last - a.first + b.last - b.first;
+  available.sort((a, b) => width(a) - width(b));
   const colocated = available.find(({ target, source }) =>
     isPlaced(source, currentPlacement(target)),
   );

@@ -221,8 +221,11 @@ function advanceJob(metadata: ClusterMetadata, record: JobRecord): ClusterMetada
   if (findBusyShard(metadata, job.shards) !== undefined) return metadata;
   const step = nextStep(metadata, job);
   switch (step.do) {
-    case 'finish':
-      return withJob(metadata, { ...job, state: 'done', step: 'done' });
+    case 'finish': {
+      const done = withJob(metadata, { ...job, state: 'done', step: 'done' });
+      const isManualMerge = job.kind === 'merge' && !isAutomaticJob(job);
+      return isManualMerge ? { ...done, manuallyShardedNodes: done.nodes.length } : done;
+    }
     case 'fail':
       return markFailed(metadata, job, step.reason);
     case 'wait':

@@ -86,6 +86,7 @@ export function initialMetadata(
     nextJob: 1,
     balancing: true,
     autoSplitBoundaries: isAutoSharded ? shards.slice(1).map(({ range }) => range.first) : [],
+    manuallyShardedNodes: isAutoSharded ? 0 : nodes.length,
     merges: [],
     nextAttempt: 1,
     merged: [],

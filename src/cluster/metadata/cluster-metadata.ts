@@ -163,9 +163,14 @@ export interface ClusterMetadata {
   readonly balancing: boolean;
   /**
    * Shard boundaries (buckets, ascending) that the balancer created and may therefore merge away.
-   * All other boundaries come from bootstrap or an operator.
+   * All other boundaries come from an explicit shard count or an operator's split.
    */
   readonly autoSplitBoundaries: readonly number[];
+  /**
+   * The number of nodes when an operator last set the shard count or merged shards. Only further
+   * nodes are a reason to split.
+   */
+  readonly manuallyShardedNodes?: number;
   /** Merges in progress, at most one per shard. */
   readonly merges: readonly MergeRecord[];
   readonly nextAttempt: number;
@@ -221,6 +226,8 @@ export interface JobArgsByKind {
     /** First bucket of the new shard, or null to split into `into` equal parts. */
     readonly at: number | null;
     readonly into: number;
+    /** The balancer split the shard to relieve its leader. */
+    readonly isForLoad?: boolean;
   };
   readonly move: { readonly shard: number; readonly from: number; readonly to: number };
   /** Moves all replicas off the node and stops placing new ones on it. */

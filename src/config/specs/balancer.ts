@@ -22,7 +22,7 @@ export const BALANCER_OPTIONS = {
     unit: 'bytes',
     min: 0,
     max: 1024 * GIB,
-    default: GIB,
+    default: 5 * GIB,
     help: 'Split shards larger than this, to keep them quick to move. 0 disables it.',
   },
   splitLoad: {
@@ -30,15 +30,15 @@ export const BALANCER_OPTIONS = {
     unit: 'count',
     min: 0,
     max: 1_000_000_000,
-    default: 10_000,
-    help: 'Split shards that exceed this many requests/s and saturate their leader. 0 disables it.',
+    default: 100,
+    help: 'Split shards that exceed this many requests/s and saturate their leader, if clients follow leaders. 0 disables it.',
   },
   mergeAfterMs: {
     type: 'int',
     unit: 'ms',
     min: 0,
     max: 86_400_000,
-    default: 600_000,
-    help: 'Merge automatically split shards after they stay small this long. 0 disables it.',
+    default: 30_000,
+    help: 'Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load. 0 disables it.',
   },
 } as const satisfies Record<string, OptionSpec>;

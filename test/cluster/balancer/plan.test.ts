@@ -46,7 +46,10 @@ const anyView = fc
   .map(([nodes, shards, zone, policy, boundaries]): ClusterView => {
     const view = buildView(nodes, shards, zone, policy);
     const autoSplitBoundaries = boundaries.map((at) => view.metadata.shards[at]?.range.first ?? 0);
-    return { ...view, metadata: { ...view.metadata, autoSplitBoundaries } };
+    return {
+      ...view,
+      metadata: { ...view.metadata, autoSplitBoundaries, manuallyShardedNodes: 0 },
+    };
   });
 
 const placementKey = ({ metadata: { shards } }: ClusterView): string =>

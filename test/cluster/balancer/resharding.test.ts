@@ -1,4 +1,4 @@
-/** The balancer undoes its own splits, and only those, once the shards have become small. */
+/** The balancer undoes its own splits, and only those, once their reason has gone. */
 import { describe, expect, it } from 'vitest';
 import {
   balancerRequestId,
@@ -8,6 +8,7 @@ import {
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/resharding.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { defaultOptions } from '../../../src/config/options.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, getShard, newMetadata } from '../metadata/support.js';
 import { buildView, HEALTHY_NODE } from './support.js';
@@ -56,7 +57,7 @@ describe('small adjacent shards', () => {
     expect(twice.autoSplitBoundaries).toEqual([16, 32]);
     const view = viewWithSizes(twice);
     expect(nextSteps(view)).toEqual([
-      { do: 'merge', shard: 6, into: 1, why: 'small adjacent shards' },
+      { do: 'merge', shard: 6, into: 1, why: expect.stringContaining('no longer needed') },
     ]);
     expect(plannedMerges(view)).toEqual([
       [6, 1],
@@ -77,7 +78,7 @@ describe('small adjacent shards', () => {
     expect(plannedMerges(viewWithSizes(split(merged, 4, 'operator')))).toEqual([]);
   });
 
-  it('must total at most a quarter of the split thresholds', () => {
+  it('must total at most three quarters of the split size', () => {
     const metadata = split(newMetadata(), 1, 'balancer');
     const isSmall = (
       size: Partial<ShardStats>,
@@ -86,15 +87,52 @@ describe('small adjacent shards', () => {
       const view = viewWithSizes(metadata, { 1: { ...SMALL, ...size } });
       return mergeCandidates({ ...view, policy: { ...POLICY, ...policy } }).length > 0;
     };
-    expect(isSmall({ bytes: 255 * MIB })).toBe(true);
-    expect(isSmall({ bytes: 256 * MIB })).toBe(false);
-    expect(isSmall({ load: 2_490 })).toBe(true);
-    expect(isSmall({ load: 2_491 })).toBe(false);
-    expect(isSmall({ load: 1e6 }, { splitLoad: 0 })).toBe(true);
-    expect(isSmall({}, { splitBytes: 0 })).toBe(false);
+    expect(isSmall({ bytes: 767 * MIB })).toBe(true);
+    expect(isSmall({ bytes: 768 * MIB })).toBe(false);
+    expect(isSmall({ bytes: 1e12 }, { splitBytes: 0 })).toBe(true);
     expect(isSmall({}, { mergeAfterMs: 0 })).toBe(false);
     const view = viewWithSizes(metadata);
     expect(mergeCandidates({ ...view, shards: new Map([[1, SMALL]]) })).toEqual([]);
+  });
+});
+
+describe('the shard count', () => {
+  const automatic = (nodes: number) => ({ ...newMetadata(nodes, 1), manuallyShardedNodes: 0 });
+  const splitReasons = (view: ClusterView) =>
+    [...planAll(view)].flatMap((step) => (step.do === 'split' ? [step.why] : []));
+
+  it('grows just enough to use every node that is up', () => {
+    const counts = [3, 4, 6, 7].map(
+      (nodes) => splitReasons(viewWithSizes(automatic(nodes))).length,
+    );
+    expect(counts).toEqual([0, 1, 1, 2]);
+    const view = viewWithSizes(automatic(4));
+    expect(splitReasons(view)).toEqual(['an added node needs a share']);
+    const nodes = new Map(view.nodes).set(4, { state: 'unreachable', availableBytes: null });
+    expect(splitReasons({ ...view, nodes })).toEqual([]);
+    // A brief outage does not undo the split either.
+    const halves = viewWithSizes(split(view.metadata, 1, 'balancer'));
+    expect(plannedMerges({ ...halves, nodes })).toEqual([]);
+  });
+
+  it('stays as an operator set it at the start or by a merge', () => {
+    expect(splitReasons(viewWithSizes(newMetadata(6, 1)))).toEqual([]);
+    const plan = { kind: 'merge', args: { target: 1, source: 2 } } as const;
+    const halves = split(automatic(6), 1, 'balancer');
+    const running = applyAll(halves, { op: 'start-job', request: 'merge', plan });
+    const merged = new ModelLeaders(running).converge(running);
+    expect(merged.shards).toHaveLength(1);
+    expect(splitReasons(viewWithSizes(merged))).toEqual([]);
+  });
+
+  it('is one for 3.2 GB by default', () => {
+    const sized = (metadata: ClusterMetadata, bytes: number) => ({
+      ...viewWithSizes(metadata, { 1: { ...SMALL, bytes } }),
+      policy: defaultOptions({}),
+    });
+    expect(splitReasons(sized(automatic(3), 3.2e9))).toEqual([]);
+    expect(plannedMerges(sized(split(automatic(3), 1, 'balancer'), 3.2e9))).toEqual([[2, 1]]);
+    expect(splitReasons(sized(automatic(3), 6e9))).toEqual([expect.stringContaining('too large')]);
   });
 });
 

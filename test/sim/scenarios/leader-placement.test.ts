@@ -2,7 +2,6 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import type { JobRequest } from '../../../src/common/jobs.js';
-import type { Admin } from '../../../src/server/admin.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -49,18 +48,8 @@ async function write(scenario: Scenario, via: readonly number[] | 'leaders', ms 
   }
 }
 
-async function administer<T>(scenario: Scenario, call: (admin: Admin) => Promise<T>): Promise<T> {
-  const admin = scenario.node(3).running?.grpc?.admin ?? expect.fail('node 3 is down');
-  let isDone = false;
-  const result = call(admin).finally(() => {
-    isDone = true;
-  });
-  await scenario.until('the call returns', () => isDone);
-  return result;
-}
-
 const startJob = (scenario: Scenario, job: JobRequest) =>
-  administer(scenario, ({ jobs }) => jobs.start(job.kind, job, 5_000));
+  scenario.administer(({ jobs }) => jobs.start(job.kind, job, 5_000));
 
 describe('leaders', () => {
   it('start together, and stay while clients use all nodes evenly', async () => {
@@ -78,10 +67,10 @@ describe('leaders', () => {
     expect(leaders(scenario)).toEqual([1, 1, 1, 1]);
     await write(scenario, [2]);
     expect(leaders(scenario)).toEqual([2, 2, 2, 2]);
-    const { nodes } = await administer(scenario, (admin) => admin.balance('plan', 5_000));
+    const { nodes } = await scenario.administer((admin) => admin.balance('plan', 5_000));
     expect(nodes[1]).toMatchObject({ node: 2, leaders: 4, why: 'receives most requests' });
 
-    await administer(scenario, (admin) => admin.balance('pause', 5_000));
+    await scenario.administer((admin) => admin.balance('pause', 5_000));
     await startJob(scenario, { kind: 'split', shard: 4, at: null, into: 2 });
     await scenario.advance(SETTLE_MS);
     expect(leaders(scenario, [...SHARDS, 5])).toEqual([2, 2, 2, 2, 2]);
@@ -141,7 +130,7 @@ describe('leaders', () => {
     setCpuDemand(scenario, 130);
     await write(scenario, [1], 2 * SETTLE_MS);
     expect(leaders(scenario)).toEqual([2, 2, 2, 2]);
-    await administer(scenario, (admin) => admin.transferLeader(4, 3, 5_000));
+    await scenario.administer((admin) => admin.transferLeader(4, 3, 5_000));
     await write(scenario, [1]);
     expect(leaders(scenario)).toEqual([2, 2, 2, 3]);
   });

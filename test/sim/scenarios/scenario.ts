@@ -7,12 +7,13 @@
 import { RkvError } from '../../../src/common/errors.js';
 import type { Command, ReadMode, RequestId } from '../../../src/common/request.js';
 import type { Options } from '../../../src/config/options.js';
+import type { Admin } from '../../../src/server/admin.js';
 import { Cluster } from '../cluster.js';
 import type { SimFile } from '../disk/file.js';
 import { convergenceProblem, ELECTION_TIMEOUTS } from '../invariants/progress.js';
 import type { Watcher } from '../node/observer.js';
-import type { SimNode } from '../node/sim-node.js';
-import { type Plan, randomPlan } from '../plan.js';
+import { SimNode } from '../node/sim-node.js';
+import { nodeOptions, type Plan, randomPlan } from '../plan.js';
 import { Rng } from '../world/rng.js';
 import { type Attempt, CLIENT_ID, command, replyText, ScenarioClient } from './client.js';
 import { ScenarioInvariants } from './invariants.js';
@@ -180,6 +181,32 @@ export class Scenario {
   /** Returns the value, or null if the key is absent. */
   get(key: string, node = this.#anyNode): Promise<string | null> {
     return this.execute(command('get', key), node);
+  }
+
+  /** Calls the admin API of node 3 and waits for the result. */
+  async administer<T>(call: (admin: Admin) => Promise<T>): Promise<T> {
+    let isDone = false;
+    const result = call(this.node(3).running!.grpc!.admin).finally(() => {
+      isDone = true;
+    });
+    await this.until('the call returns', () => isDone);
+    return result;
+  }
+
+  /** Starts a new node, and waits until it has joined. */
+  async addNode(): Promise<void> {
+    const { nodes, plan, rng } = this.cluster;
+    const id = nodes.length + 1;
+    const node = new SimNode({
+      ...this.node(1).deps,
+      id,
+      rng: rng.fork(),
+      options: nodeOptions(plan, id),
+    });
+    nodes.push(node);
+    // A node with an empty disk joins instead of bootstrapping.
+    node.loseDisk([]);
+    await this.start(id);
   }
 
   // Faults.
