@@ -124,7 +124,7 @@ heartbeatMs: 100ms
 # a duration from 50ms to 60000ms · --election-ms · RKV_ELECTION_MS
 electionMs: 1000ms
 
-# Rate limit for each outgoing snapshot.
+# Rate limit for all snapshots that a node sends.
 # a size from 64 KiB to 10 GiB · --snapshot-bytes-per-second · RKV_SNAPSHOT_BYTES_PER_SECOND
 snapshotBytesPerSecond: 64 MiB/s
 
@@ -184,9 +184,9 @@ longCommandWorkers: 4
 # a duration from 30000ms to 604800000ms · --watch-retention-ms · RKV_WATCH_RETENTION_MS
 watchRetentionMs: 300000ms
 
-# Changes to watched keys that each shard replica retains, in memory and on disk. The last 5 seconds may use 12 times as much.
+# Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much.
 # a size from 1 KiB to 1 GiB · --watch-history-bytes · RKV_WATCH_HISTORY_BYTES
-watchHistoryBytes: 8 MiB
+watchHistoryBytes: 32 MiB
 
 # When to serve gRPC reflection. `loopback` requires a loopback listen address.
 # one of loopback, always, never · --grpc-reflection · RKV_GRPC_REFLECTION
@@ -250,12 +250,12 @@ leaderZone: null
 
 # Split shards larger than this, to keep them quick to move. 0 disables it.
 # a size from 0 to 1024 GiB · --split-bytes · RKV_SPLIT_BYTES
-splitBytes: 1 GiB
+splitBytes: 5 GiB
 
-# Split shards that exceed this many requests/s and saturate their leader. 0 disables it.
+# Split shards that exceed this many requests/s and saturate their leader, if clients follow leaders. 0 disables it.
 # an integer from 0 to 1000000000 · --split-load · RKV_SPLIT_LOAD
-splitLoad: 10000
+splitLoad: 100
 
-# Merge automatically split shards after they stay small this long. 0 disables it.
+# Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load. 0 disables it.
 # a duration from 0ms to 86400000ms · --merge-after-ms · RKV_MERGE_AFTER_MS
-mergeAfterMs: 600000ms
+mergeAfterMs: 30000ms

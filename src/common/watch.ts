@@ -4,8 +4,8 @@
 export const MAX_WATCH_VALUE_BYTES = 64 * 1024;
 /** Longest key or prefix that can be watched. */
 export const MAX_WATCH_KEY_BYTES = 1024;
-/** Distinct keys and prefixes that a shard records changes for. One user gets half. */
-export const MAX_WATCH_SELECTORS = 100_000;
+/** Distinct keys and prefixes that changes are recorded for. One user gets half of a shard's `limitShare`. */
+export const MAX_WATCH_SELECTORS = 400_000;
 /** Watched prefixes of one user that can match the same key. Each adds to the cost of writing it. */
 export const MAX_NESTED_WATCH_PREFIXES = 128;
 /** An idle watcher receives a `progress` message about this often while its shards are available. */

@@ -7,6 +7,7 @@ import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import { type ChannelMessage, isGroupResult } from '../common/reply.js';
+import { limitShare } from '../common/shard/descriptor.js';
 import { PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
 import type { ExpiredKey } from '../storage/store/types.js';
@@ -15,9 +16,10 @@ import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 import type { ShardResult } from './replica/types.js';
 
-const EXPIRY_BATCH = 256;
+/** Keys per scan, of which each shard gets its `limitShare`. */
+const EXPIRY_BATCH = 1024;
 /** Limits catch-up work so that client requests are not starved. */
-const MAX_EXTRA_BATCHES_PER_TICK = 2;
+const MAX_EXTRA_KEYS_PER_TICK = 512;
 
 type Publish = (message: ChannelMessage) => Promise<unknown>;
 
@@ -25,7 +27,7 @@ export class ExpiryScheduler {
   readonly #context: RaftStoreContext;
   /** Groups with a scan or purges in progress. Another scan would find the same keys. */
   readonly #busy = new Set<GroupId>();
-  #extraBatchesLeft = 0;
+  #extraKeysLeft = 0;
   #publish: Publish = async () => undefined;
 
   constructor(context: RaftStoreContext) {
@@ -38,22 +40,23 @@ export class ExpiryScheduler {
   }
 
   onTick(): void {
-    this.#extraBatchesLeft = MAX_EXTRA_BATCHES_PER_TICK;
+    this.#extraKeysLeft = MAX_EXTRA_KEYS_PER_TICK;
     for (const replica of this.#context.replicas.values()) {
       this.#expire(replica);
     }
   }
 
-  #purge(replica: Replica, expired: readonly ExpiredKey[]): void {
+  #purge(replica: Replica, expired: readonly ExpiredKey[], limit: number): void {
     let remaining = expired.length;
     if (remaining === 0) this.#busy.delete(replica.group);
     const onFinished = (): void => {
       if (--remaining > 0) return;
       this.#busy.delete(replica.group);
       // A full batch suggests a backlog, for which one batch per tick would be too slow.
-      if (expired.length < EXPIRY_BATCH || this.#extraBatchesLeft === 0) return;
-      this.#extraBatchesLeft--;
-      this.#expire(replica);
+      if (expired.length < limit || this.#extraKeysLeft === 0) return;
+      const extraKeys = Math.min(limit, this.#extraKeysLeft);
+      this.#extraKeysLeft -= extraKeys;
+      this.#expire(replica, extraKeys);
     };
     const done = (result: ShardResult): void => {
       // Waiting for delivery bounds the number of queued messages.
@@ -76,7 +79,7 @@ export class ExpiryScheduler {
     }
   }
 
-  #expire(replica: Replica): void {
+  #expire(replica: Replica, maxKeys?: number): void {
     const { stateMachine, group } = replica;
     if (!replica.isLeader || replica.unavailable || stateMachine === null) return;
     if (isFrozen(stateMachine) || this.#busy.has(group)) return;
@@ -85,8 +88,9 @@ export class ExpiryScheduler {
     if (next === null || next > now) return;
     if (stateMachine.locks.isRestoringAny(stateMachine.state.descriptor.range)) return;
     this.#busy.add(group);
-    stateMachine.state.findExpired(now, EXPIRY_BATCH).then(
-      (expired) => this.#purge(replica, expired),
+    const limit = maxKeys ?? limitShare(EXPIRY_BATCH, stateMachine.state.descriptor.range);
+    stateMachine.state.findExpired(now, limit).then(
+      (expired) => this.#purge(replica, expired, limit),
       (error: unknown) => {
         this.#busy.delete(group);
         // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.

@@ -37,7 +37,7 @@ const VIOLATIONS: readonly (readonly [string, Partial<Options>])[] = [
     { levelWriteBufferBytes: 17 * MIB },
   ],
   ['writeStallBytes <= logBytesPerGroup', { logBytesPerGroup: MIB }],
-  ['logBytesPerGroup <= snapshotLogBytes', { logBytesPerGroup: 2048 * MIB }],
+  ['logBytesPerGroup <= snapshotLogBytes', { snapshotLogBytes: 16 * MIB }],
   ['2 ballasts <= diskReserveBytes', { ballastBytes: 256 * MIB }],
   ['runtime + write buffers + smallest caches <= memory', { memory: 128 * MIB }],
 ];

@@ -77,11 +77,11 @@ describe('three nodes', () => {
   it('sends a snapshot to a node that missed log compaction', async () => {
     const name = ['--name', cluster.name];
     await sandbox.rkv(['cluster', 'kill', '3', ...name]);
-    // Exceed the 16 MiB that each group retains for slow followers.
+    // Exceed the 64 MiB that a group retains for slow followers.
     const value = Buffer.alloc(256 * 1024, 7);
     let next = 0;
     const write = async (): Promise<void> => {
-      while (next < 400) await client.set(`big:${next++}`, value, { timeoutMs: 20_000 });
+      while (next < 400) await client.set(`{big}:${next++}`, value, { timeoutMs: 20_000 });
     };
     await Promise.all(Array.from({ length: 8 }, write));
     await sandbox.rkv(['cluster', 'restart', '3', ...name]);
@@ -90,7 +90,7 @@ describe('three nodes', () => {
       async () => isCaughtUp(await client.admin.status()),
       60_000,
     );
-    const read = await client.admin.localRead(0, Buffer.from('big:5'), { node: 3 });
+    const read = await client.admin.localRead(0, Buffer.from('{big}:5'), { node: 3 });
     expect(read?.length).toBe(value.length);
     const logs = await sandbox.rkv(['cluster', 'logs', '3', ...name]);
     expect(logs.stdout).toContain('snapshot installed');

@@ -67,7 +67,8 @@ it("a flood of future-dated sessions affects neither other users' writes nor the
       listenRedisCluster: off,
       dataDir: sandbox.path('node'),
       replicas: 1,
-      shards: 1,
+      // Keyless requests and the key `b` go to the first shard, which has a quarter of the limits.
+      shards: 4,
       adminPasswordFile,
     },
   });
@@ -77,9 +78,9 @@ it("a flood of future-dated sessions affects neither other users' writes nor the
   onTestFinished(() => client.close());
   await client.admin.users.add('idle', { password });
   await client.admin.users.add('reader', { password, rights: ['read'] });
-  await client.set('n', '0');
+  await client.set('b', '0');
 
-  const [incr, emptyExec] = [command('incr', 'n'), command('rkv.exec', 0)];
+  const [incr, emptyExec] = [command('incr', 'b'), command('rkv.exec', 0)];
   const [session, startedAt] = [newSession(), Date.now()];
   const future = startedAt + 300_000;
   const admin = openStream(address, 'admin');
@@ -88,7 +89,7 @@ it("a flood of future-dated sessions affects neither other users' writes nor the
 
   const reader = openStream(address, 'reader');
   const flood = () => reader(emptyExec, Array.from({ length: 32 }, newSession), future, 128);
-  for (let sent = 0; sent <= SESSION_LIMITS.maxRecords; sent += 32 * 128) await flood();
+  for (let sent = 0; sent <= SESSION_LIMITS.maxRecords / 4; sent += 32 * 128) await flood();
   expect(await flood()).toEqual(['OVERLOADED']);
   expect(await admin(incr, [session], startedAt)).toEqual(['1']);
   expect(await admin(incr, [newSession()], Date.now())).toEqual(['2']);

@@ -10,7 +10,10 @@ import { descriptorWith } from '../support/descriptor.js';
 const GROUP = groupId(1);
 
 /** Creates a leader that always has expired keys, with the given scan function. */
-function leaderWith(findExpired: () => Promise<ExpiredKey[]>) {
+function leaderWith(
+  findExpired: (now: number, limit: number) => Promise<ExpiredKey[]>,
+  lastBucket = 63,
+) {
   const fatal: unknown[] = [];
   const queued: PendingWrite[] = [];
   const replica = {
@@ -18,7 +21,11 @@ function leaderWith(findExpired: () => Promise<ExpiredKey[]>) {
     group: GROUP,
     stopped: false,
     stateMachine: {
-      state: { nextExpiry: () => 1, findExpired, descriptor: descriptorWith() },
+      state: {
+        nextExpiry: () => 1,
+        findExpired,
+        descriptor: descriptorWith({ range: { first: 0, last: lastBucket } }),
+      },
       locks: { isRestoringAny: () => false },
     },
     fail: (error: unknown) => fatal.push(error),
@@ -49,6 +56,24 @@ describe('expiry', () => {
     }
     expect(scans).toBe(3);
     expect(fatal).toEqual([errors[2]]);
+  });
+
+  it.each([
+    [255, [1024, 512]],
+    [127, [512, 512]],
+    [0, [256, 256, 256]],
+  ])('gives a shard with buckets 0 to %i batches of %j in a tick', async (lastBucket, expected) => {
+    const { expiry, queued } = leaderWith(
+      async (_now, limit) => Array(limit).fill({ ref: { bucket: 0, database: 0, key: 'k' } }),
+      lastBucket,
+    );
+    const batches: number[] = [];
+    expiry.onTick();
+    for (await nextIteration(); queued.length > 0; await nextIteration()) {
+      batches.push(queued.length);
+      for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
+    }
+    expect(batches).toEqual(expected);
   });
 
   it('follows a full batch immediately, a limited number of times per tick', async () => {

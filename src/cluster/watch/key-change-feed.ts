@@ -10,7 +10,7 @@ import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import type { Timer } from '../../common/clock.js';
 import { type GroupId, META_GROUP } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
-import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { type BucketRange, contains, limitShare } from '../../common/shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
@@ -49,8 +49,8 @@ interface LoggedBatch extends KeyChanges {
   readonly bytes: number;
 }
 
-/** Per shard. Also bounds a response. */
-const MAX_LOG_BYTES = 4 * 1024 * 1024;
+/** Each shard gets its `limitShare`, which also bounds a response. */
+const MAX_LOG_BYTES = 16 * 1024 * 1024;
 const CHANGE_OVERHEAD_BYTES = 96;
 /** A log keeps changes, and outlives its last reader, for one to two of these periods. */
 const RETENTION_MS = 5000;
@@ -144,7 +144,8 @@ class ChangeLog {
   }
 
   #trim(): void {
-    if (this.#bytes > MAX_LOG_BYTES) this.#dropWhile(() => this.#bytes > 0.75 * MAX_LOG_BYTES);
+    const maxBytes = limitShare(MAX_LOG_BYTES, this.stateMachine.state.descriptor.range);
+    if (this.#bytes > maxBytes) this.#dropWhile(() => this.#bytes > 0.75 * maxBytes);
   }
 
   #dropWhile(shouldDrop: (batch: LoggedBatch) => boolean): void {

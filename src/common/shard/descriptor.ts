@@ -15,6 +15,7 @@ import type {
   Term,
 } from '../ids.js';
 import { epoch, epochMs, replicaId, revision, ZERO_INDEX, ZERO_TERM } from '../ids.js';
+import { BUCKETS } from './slot.js';
 
 /** An inclusive range of buckets. */
 export interface BucketRange {
@@ -24,6 +25,13 @@ export interface BucketRange {
 
 export const contains = ({ first, last }: BucketRange, bucket: number): boolean =>
   first <= bucket && bucket <= last;
+
+/**
+ * A shard's part of a limit that is set for the whole keyspace. It is at least a quarter, because a
+ * narrow shard may receive most of the traffic.
+ */
+export const limitShare = (limit: number, { first, last }: BucketRange): number =>
+  Math.ceil(limit * Math.max(1 / 4, (last - first + 1) / BUCKETS));
 
 /** A contiguous range of a replica's buckets and the storage prefix of their data on this node. */
 export interface Span {

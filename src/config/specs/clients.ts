@@ -90,8 +90,8 @@ export const CLIENT_OPTIONS = {
     unit: 'bytes',
     min: 1024,
     max: 1024 ** 3,
-    default: 8 * 1024 ** 2,
-    help: 'Changes to watched keys that each shard replica retains, in memory and on disk. The last 5 seconds may use 12 times as much.',
+    default: 32 * 1024 ** 2,
+    help: 'Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much.',
   },
   grpcReflection: {
     type: 'enum',

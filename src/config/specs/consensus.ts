@@ -123,7 +123,7 @@ export const CONSENSUS_OPTIONS = {
     min: 64 * KIB,
     max: 10_240 * MIB,
     default: 64 * MIB,
-    help: 'Rate limit for each outgoing snapshot.',
+    help: 'Rate limit for all snapshots that a node sends.',
   },
   jobBytesPerSecond: {
     type: 'int',

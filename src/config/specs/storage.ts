@@ -28,7 +28,7 @@ export const STORAGE_OPTIONS = {
     unit: 'bytes',
     min: MIB,
     max: 4096 * MIB,
-    default: 16 * MIB,
+    default: 64 * MIB,
     hidden: true,
     help: 'Raft log retained per group. Followers that lag further receive a snapshot.',
   },
@@ -37,7 +37,8 @@ export const STORAGE_OPTIONS = {
     unit: 'bytes',
     min: 16 * MIB,
     max: 65_536 * MIB,
-    default: 1024 * MIB,
+    // The default `splitBytes`, so that the largest shard is copied unless writes outpace the copy.
+    default: 5120 * MIB,
     hidden: true,
     help: 'Maximum Raft log retained per node for followers that are receiving a snapshot.',
   },

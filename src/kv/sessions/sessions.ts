@@ -18,9 +18,11 @@
  * Each entry drops only a bounded amount of dead state, so replicas can differ in how much of it they
  * still hold. Whatever changes live state therefore first drops the dead state that it depends on.
  */
+
 import type { EpochMs } from '../../common/ids.js';
 import { SESSION_WINDOW_MS } from '../../common/limits.js';
 import type { RequestId } from '../../common/request.js';
+import { limitShare } from '../../common/shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { BucketReply } from '../entry/types.js';
 import { ownerOf } from './owner.js';
@@ -29,8 +31,8 @@ import { copyWatermarks, finishLoading, loadRecord, storeSessions } from './stor
 import { SessionTable, SLOT_MS, slotOfTime, type TableCounts, timeOfSlot } from './table.js';
 
 /**
- * Limits on one shard's sessions. Exceeding one evicts the oldest seconds of each owner that is
- * above its fair share.
+ * Limits on sessions, of which each shard gets its `limitShare`. Exceeding one evicts the oldest
+ * seconds of each owner that is above its fair share.
  *
  * The current and previous seconds are exempt, because evicting them would reject the owner's new
  * requests. The table can therefore overshoot by two seconds of writes. The leader bounds that by
@@ -44,9 +46,9 @@ export interface SessionLimits {
 
 /** Not configurable, because all replicas must evict the same records. */
 export const SESSION_LIMITS: SessionLimits = {
-  maxRecords: 131_072,
-  maxBytes: 64 * 1024 * 1024,
-  maxSessions: 131_072,
+  maxRecords: 524_288,
+  maxBytes: 256 * 1024 * 1024,
+  maxSessions: 524_288,
 };
 
 /** At this multiple of `maxBytes`, an owner above its share may not write at all. */
@@ -83,7 +85,7 @@ export class Sessions {
   readonly #state: ShardState;
   /** By owner. */
   readonly #tables = new Map<string, SessionTable>();
-  readonly #limits: SessionLimits;
+  readonly #keyspaceLimits: SessionLimits;
   #horizon: EpochMs;
   /** Log time of the entry being applied. */
   #time = 0 as EpochMs;
@@ -93,7 +95,7 @@ export class Sessions {
 
   private constructor(state: ShardState, limits: SessionLimits) {
     this.#state = state;
-    this.#limits = limits;
+    this.#keyspaceLimits = limits;
     this.#horizon = state.descriptor.sessionHorizon;
   }
 
@@ -114,6 +116,17 @@ export class Sessions {
   /** The start of the deduplication window. An owner's horizon can be later. */
   get horizon(): EpochMs {
     return this.#horizon;
+  }
+
+  /** Depends only on the range, so all replicas agree on it. */
+  get #limits(): SessionLimits {
+    const { range } = this.#state.descriptor;
+    const { maxRecords, maxBytes, maxSessions } = this.#keyspaceLimits;
+    return {
+      maxRecords: limitShare(maxRecords, range),
+      maxBytes: limitShare(maxBytes, range),
+      maxSessions: limitShare(maxSessions, range),
+    };
   }
 
   get fullMessage(): string {
@@ -220,7 +233,7 @@ export class Sessions {
 
   /** Builds the split child's sessions from memory. Equivalent to calling `open` on the child. */
   forSplitChild(state: ShardState, firstBucket: number): Sessions {
-    const child = new Sessions(state, this.#limits);
+    const child = new Sessions(state, this.#keyspaceLimits);
     child.#importBucketsFrom(this, firstBucket);
     return child.#start();
   }

@@ -13,7 +13,7 @@ import { ByteReader } from '../../common/byte-codec.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
-import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { type BucketRange, contains, limitShare } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import {
   MAX_NESTED_WATCH_PREFIXES,
@@ -55,7 +55,7 @@ const EVENT_OVERHEAD_BYTES = 160;
 /** Log time for which events may exceed `watchHistoryBytes`, so that watchers can read a burst. */
 const BURST_GRACE_MS = 5000;
 /**
- * The hard cap, as a multiple of `watchHistoryBytes`. The default gives 96 MiB, which fits the
+ * The hard cap, as a multiple of the shard's share. By default that is at least 96 MiB, which fits the
  * largest write: 64 MiB of values, `MAX_BATCH_BYTES` of keys, and the event overhead.
  */
 const BURST_FACTOR = 12;
@@ -171,7 +171,8 @@ export class WatchHistory {
   hasRoomFor(user: string, id: SelectorId): boolean {
     const own = this.#selectorsByUser.get(user);
     return (
-      (own?.size ?? 0) < MAX_WATCH_SELECTORS - this.selectorCount &&
+      (own?.size ?? 0) <
+        limitShare(MAX_WATCH_SELECTORS, this.#state.descriptor.range) - this.selectorCount &&
       (own?.nesting(id) ?? 0) < MAX_NESTED_WATCH_PREFIXES
     );
   }
@@ -299,7 +300,11 @@ export class WatchHistory {
   compact(now: number): void {
     if (now >= this.#nextExpiry) this.#expireRegistrations(now);
     if (this.bytes === 0) return;
-    const { watchHistoryBytes, watchRetentionMs } = this.#limits;
+    const { watchRetentionMs } = this.#limits;
+    const watchHistoryBytes = limitShare(
+      this.#limits.watchHistoryBytes,
+      this.#state.descriptor.range,
+    );
     const queues = [...this.#queues.values()];
     const oldestAgeMs = ({ events, compactedCount }: EventQueue): number =>
       now - (events[compactedCount]?.time ?? now);

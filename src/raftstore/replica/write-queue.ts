@@ -14,6 +14,7 @@ import { assert } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import { replyBytes } from '../../common/reply.js';
+import { limitShare } from '../../common/shard/descriptor.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
 import {
@@ -216,10 +217,10 @@ export class WriteQueue {
       }
       return true;
     }
-    const { maxWaitingBytes, maxWaitingRequests } = this.#context.limits;
+    const { maxWaitingRequests } = this.#context.limits;
     const bytes = this.#waitingBytes + requestBytes(pending);
     // An empty queue takes a write of any size, which would otherwise be refused on every retry.
-    const isOverBytes = bytes > maxWaitingBytes && this.#waiting.length > 0;
+    const isOverBytes = bytes > this.#maxWaitingBytes && this.#waiting.length > 0;
     if (this.#waiting.length >= maxWaitingRequests || isOverBytes) return false;
     this.#waiting.push(pending);
     this.#waitingBytes = bytes;
@@ -424,6 +425,13 @@ export class WriteQueue {
     this.#rejectWaiting(({ deadline }) => deadline <= now, { kind: 'refused', code: 'NOT_READY' });
   }
 
+  get #maxWaitingBytes(): number {
+    return limitShare(
+      this.#context.limits.maxWaitingBytes,
+      this.stateMachine.state.descriptor.range,
+    );
+  }
+
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
     if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
@@ -455,8 +463,11 @@ export class WriteQueue {
 
   /** Parked writes get half of the queue's capacity, which leaves room for the releases. */
   #park(pending: QueuedWrite, blocked: Blocked, now: EpochMs): void {
-    const { maxWaitingBytes, maxWaitingRequests } = this.#context.limits;
-    if (2 * this.#parked.length >= maxWaitingRequests || 2 * this.#parkedBytes >= maxWaitingBytes) {
+    const { maxWaitingRequests } = this.#context.limits;
+    if (
+      2 * this.#parked.length >= maxWaitingRequests ||
+      2 * this.#parkedBytes >= this.#maxWaitingBytes
+    ) {
       pending.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }

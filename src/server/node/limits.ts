@@ -33,7 +33,8 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
     maxBatchCommands: MAX_BATCH_COMMANDS,
     maxBatchBytes: options.maxBatchBytes,
     maxWaitingRequests: MAX_WAITING_REQUESTS,
-    maxWaitingBytes: options.maxUncommittedBytes,
+    // Even the smallest `limitShare`, a quarter, can refill the uncommitted log.
+    maxWaitingBytes: 4 * options.maxUncommittedBytes,
     maxEntriesInFlight: ENTRIES_IN_FLIGHT,
     maxReadRounds: READ_ROUNDS,
     // One full replication window can await commit while another is being applied.

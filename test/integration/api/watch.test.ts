@@ -10,7 +10,7 @@ import { grpcClient } from './grpc-client.js';
 import { connectToEmptyNode, send, useNode } from './support.js';
 
 // A small history, so that a slow watcher soon exceeds its hard cap.
-const node = useNode({ watchHistoryBytes: 512 * 1024 });
+const node = useNode({ watchHistoryBytes: 4 * 512 * 1024 });
 
 /** Opens an event stream, and returns a function that reads the next event other than `progress`. */
 async function openEvents(query: string, headers: OutgoingHttpHeaders = {}) {

@@ -30,17 +30,18 @@ function read({ machine, state }: Driver, selector: string, position: Position) 
 }
 
 it("limits a user's selectors across a restart, until they expire", async () => {
-  let driver = await Driver.open();
-  const keys = Array.from({ length: MAX_WATCH_SELECTORS / 2 }, (_, i) => `\0k${i}`);
+  // The shard of the tag `b` has a quarter of the limit, and one user gets half of that.
+  let driver = await Driver.open({ descriptor: { range: { first: 0, last: 63 } } });
+  const keys = Array.from({ length: MAX_WATCH_SELECTORS / 8 }, (_, i) => `\0k{b}${i}`);
   expect(await register(driver, 'eve', ...keys)).toBe(true);
   driver = await driver.restart();
-  expect(await register(driver, 'eve', '\0knew')).toBe(false);
-  expect(await register(driver, null, '\0knew')).toBe(false);
-  expect(await register(driver, 'eve', '\0k1')).toBe(true);
-  expect(await register(driver, 'ann', '\0kother')).toBe(true);
+  expect(await register(driver, 'eve', '\0k{b}new')).toBe(false);
+  expect(await register(driver, null, '\0k{b}new')).toBe(false);
+  expect(await register(driver, 'eve', '\0k{b}1')).toBe(true);
+  expect(await register(driver, 'ann', '\0k{b}other')).toBe(true);
   driver.time += 2 * TTL_MS;
-  for (const value of [1, 2]) await driver.write('set', 'k', value);
-  expect(await register(driver, 'eve', '\0knew')).toBe(true);
+  for (const value of [1, 2]) await driver.write('set', 'b', value);
+  expect(await register(driver, 'eve', '\0k{b}new')).toBe(true);
 });
 
 it("limits a user's nested prefixes in any order", async () => {

@@ -7,6 +7,7 @@
 import { asBuffer } from '../../../common/bytes.js';
 import { yieldToEventLoop } from '../../../common/clock.js';
 import { RkvError } from '../../../common/errors.js';
+import { limitShare } from '../../../common/shard/descriptor.js';
 import { reportCorruption, type ShardAccess, toCorruptionError } from '../context.js';
 import { dataKey } from '../encoding/keys.js';
 import { decodeKeyMeta, keyRecordValue, toKeyRecord } from '../encoding/records.js';
@@ -201,7 +202,9 @@ export class Prefetcher {
     requests: readonly PrefetchRequest[],
     valueBudget: ValueBudget,
   ): Promise<void> {
-    const slices = new AdaptiveSlicer();
+    const slices = new AdaptiveSlicer(
+      limitShare(FIRST_SLICE_RECORDS, this.#shard.descriptor.range),
+    );
     let missing = first;
     try {
       while (missing.length > 0) {
@@ -294,13 +297,17 @@ const describeKey = ({ bucket, database, key }: KeyRef): string =>
 /** Maximum records per background read. Completed slices stay cached if a later one is retried. */
 const SLICE_RECORDS = 1000;
 /** Record sizes are unknown in advance, so the first slice is small. */
-const FIRST_SLICE_RECORDS = 16;
+const FIRST_SLICE_RECORDS = 64;
 /** A slice larger than this shrinks the next one. */
 const SLICE_BYTES = 16 * 1024 * 1024;
 
 /** Splits a background load into slices, adapting their length to the record sizes seen so far. */
 class AdaptiveSlicer {
-  #count = FIRST_SLICE_RECORDS;
+  #count: number;
+
+  constructor(firstCount: number) {
+    this.#count = firstCount;
+  }
 
   /** @param readSlice - Reads one slice and returns its size in bytes. */
   async read<Item>(

@@ -63,12 +63,12 @@ describe('a load', () => {
 
   it('uses smaller slices for large records', async () => {
     for (const [size, expected] of [
-      [10, [16, 64, 20]],
-      [1_100_000, [16, 2, 2]],
+      [10, [64, 256, 20]],
+      [275_000, [64, 8, 8]],
     ] as const) {
       const { store, slices } = await counting();
       const { state, shard } = await openShard({ store, syncReadBudgetMs: 0, keyCacheBytes: 0 });
-      const keys = Array.from({ length: size === 10 ? 100 : 20 }, (_, i) => `k${i}`);
+      const keys = Array.from({ length: size === 10 ? 340 : 80 }, (_, i) => `k${i}`);
       const value = Buffer.alloc(size);
       for (const key of keys) await put(shard, key, value);
       await state.flush();
