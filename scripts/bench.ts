@@ -52,18 +52,22 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--keys N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
   against: { type: 'string' },
   chart: { type: 'string' },
   rounds: { type: 'string' },
+  keys: { type: 'string' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
 });
 const selected = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
 const rounds = parseInteger(USAGE, 'rounds', flags.rounds ?? (flags.quick ? '1' : '3'), 1);
+const keys = flags.keys === undefined ? undefined : parseInteger(USAGE, 'keys', flags.keys, 1000);
+if (keys !== undefined && keys % 1000 !== 0)
+  exitWithUsage(USAGE, '--keys must be a multiple of 1000.');
 if (flags.chart !== undefined && selected.length !== 1)
   exitWithUsage(USAGE, '--chart needs exactly one scenario. Select it with --only.');
 
@@ -103,7 +107,10 @@ async function runScenario(
   for (let round = 1; round <= rounds; round++) {
     await parent.nested(async (scope) => {
       const runs = new Map(
-        systems.map(({ name, root, run }) => [name, run({ scope, root, quick: flags.quick })]),
+        systems.map(({ name, root, run }) => [
+          name,
+          run({ scope, root, keys, quick: flags.quick }),
+        ]),
       );
       for await (const [system, sample] of interleave(runs)) {
         results.add(system, sample);

@@ -1,12 +1,14 @@
 /** How throughput changes with the amount of data, and how long operations take on a large cluster. */
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { TempCluster } from '../lib/cluster.js';
 import { residentMb, timeMs, waitFor } from '../lib/process.js';
 import { median } from './compare.js';
-import { countStrings, loadKeys, VALUE_BYTES } from './dataset.js';
+import { countStrings, loadKeys, stringKey, VALUE_BYTES, verifyKeys } from './dataset.js';
 import { runWorkload } from './redis-benchmark.js';
+import { connectResp } from './resp-client.js';
 import { onRespServers, type RespServer } from './resp-servers.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
@@ -14,13 +16,22 @@ const SMALL_KEYS = 100_000;
 const REQUESTS = { set: 25_000, get: 75_000 };
 const AFTER_RESTART_MS = 60_000;
 const OPERATION_TIMEOUT_MS = 3_600_000;
+/** More than a leader keeps in its log for a follower that is down. */
+const LOG_FILLER_MIB = 100;
+/** New keys that are written while a follower receives its snapshot. */
+const CATCH_UP_KEYS = 10_000;
 
 type Command = keyof typeof REQUESTS;
 
 /** Operations per second of 64 clients on random strings among the first `keys` keys. */
-async function rate(port: number, keys: number, command: Command): Promise<number> {
+async function rate(
+  port: number,
+  keys: number,
+  command: Command,
+  requests = REQUESTS[command],
+): Promise<number> {
   const flags = `-t ${command} -c 64 -d ${VALUE_BYTES} -r ${countStrings(keys)}`;
-  const workload = { workload: command, flags, requests: REQUESTS[command] };
+  const workload = { workload: command, flags, requests };
   return (await runWorkload({ port, pids: [] }, workload)).metrics['ops/s']!;
 }
 
@@ -45,10 +56,12 @@ async function* growth(server: RespServer, quick: boolean): AsyncGenerator<Sampl
 export interface Loaded {
   readonly cluster: TempCluster;
   readonly keys: number;
+  /** Shortens each measurement by this factor. */
+  readonly speedup?: number;
 }
 
-async function measure({ cluster, keys }: Loaded, command: Command): Promise<number> {
-  return rate(await cluster.redisPort(), keys, command);
+async function measure({ cluster, keys, speedup = 1 }: Loaded, command: Command): Promise<number> {
+  return rate(await cluster.redisPort(), keys, command, REQUESTS[command] / speedup);
 }
 
 /** Compares the clusters in alternating runs, and then in the first minute after a restart. */
@@ -69,7 +82,8 @@ export async function* compareRates(small: Loaded, large: Loaded): AsyncGenerato
       }
     }
     baseline[command] = median(rates[0]);
-    yield sample('', command, median(rates[1]));
+    yield sample(`, ${small.keys} keys`, command, baseline[command]);
+    yield sample(`, ${large.keys} keys`, command, median(rates[1]));
   }
   for (const command of ['set', 'get'] as const) {
     await large.cluster.manage('down');
@@ -78,8 +92,10 @@ export async function* compareRates(small: Loaded, large: Loaded): AsyncGenerato
     const port = await large.cluster.redisPort();
     const startedAt = performance.now();
     let requests = 0;
-    for (; performance.now() - startedAt < AFTER_RESTART_MS; requests += REQUESTS[command])
-      await rate(port, large.keys, command);
+    const { speedup = 1 } = large;
+    const perRun = REQUESTS[command] / speedup;
+    for (; performance.now() - startedAt < AFTER_RESTART_MS / speedup; requests += perRun)
+      await rate(port, large.keys, command, perRun);
     const perSecond = (1000 * requests) / (performance.now() - startedAt);
     yield sample(', first minute after a restart', command, perSecond);
   }
@@ -103,15 +119,70 @@ async function operation(
 const countKeys = async (cluster: TempCluster): Promise<number> =>
   (await cluster.status()).shards.reduce((sum, { keys }) => sum + keys, 0);
 
-/** Splits the keyspace, adds a node, and copies the data to a new cluster through a backup. */
+/** Restarts node 3 after the log has moved on, and runs SETs until it has caught up. */
+async function catchUp({ cluster, keys }: Loaded): Promise<Sample> {
+  const port = await cluster.redisPort();
+  const address = `127.0.0.1:${port}`;
+  const client = await cluster.connect({ timeoutMs: 60_000 });
+  await cluster.manage('kill', '3');
+  for (let i = 0; i < LOG_FILLER_MIB; i++) await client.set('filler', randomBytes(2 ** 20));
+  await client.mdel(['filler']);
+  let hasSeenSnapshot = false;
+  let isDone = false;
+  const hasCaughtUp = async () => {
+    const { shards } = await client.admin.status();
+    const members = shards.flatMap(({ members }) => members.filter(({ node }) => node === 3));
+    hasSeenSnapshot ||= members.some(({ state }) => state === 'snapshot');
+    return members.every(({ state, lag }) => state === 'replicate' && lag <= 64);
+  };
+  const rates: number[] = [];
+  const write = async () => {
+    while (!isDone) rates.push(await rate(port, keys, 'set', REQUESTS.set / 5));
+  };
+  const recover = () =>
+    Promise.all([
+      cluster.manage('restart', '3', '--timeout', '10m'),
+      waitFor('node 3 to catch up', hasCaughtUp, {
+        timeoutMs: OPERATION_TIMEOUT_MS,
+        intervalMs: 250,
+      }),
+    ]).finally(() => {
+      isDone = true;
+    });
+  const [ms] = await Promise.all([
+    timeMs(recover),
+    write(),
+    loadKeys(address, keys, keys + CATCH_UP_KEYS),
+  ]);
+  assert(hasSeenSnapshot, 'Node 3 was not seen receiving a snapshot. Use more keys.');
+  return {
+    workload: 'Catch-up by snapshot, during SETs',
+    metrics: { seconds: ms / 1000, 'ops/s': median(rates) },
+  };
+}
+
+/** Reads the data through node 3, and waits until the digests of all replicas agree. */
+async function verify({ scope }: BenchContext, cluster: TempCluster, keys: number): Promise<void> {
+  const connection = await connectResp((await cluster.runningNodes())[2]!.addresses.redis!, 60_000);
+  scope.defer(() => connection.close());
+  // redis-benchmark always writes the same value. This puts it into the first key.
+  await rate(await cluster.redisPort(), 25, 'set', 1000);
+  const [overwritten] = await connection.pipeline([['GET', stringKey(0)]]);
+  assert.equal(String(overwritten).length, VALUE_BYTES);
+  await verifyKeys(connection, keys, overwritten);
+  const agree = async () =>
+    (await cluster.status()).shards.every(({ members }) =>
+      members.every(({ digest }) => digest && digest.value === members[0]!.digest?.value),
+    );
+  await waitFor('equal digests', agree, { timeoutMs: 120_000, intervalMs: 1000 });
+}
+
+/** Adds a node, and copies the data to a new cluster through a backup. */
 export async function* administer(
   { scope, root }: BenchContext,
   cluster: TempCluster,
 ): AsyncGenerator<Sample> {
   const keys = await countKeys(cluster);
-  yield await operation('Split into four shards', cluster, () =>
-    cluster.rkv('shard', 'split', '4'),
-  );
   yield await operation('Add a fourth node', cluster, async () => {
     await cluster.rkv('node', 'add');
     const isEven = async () => {
@@ -134,16 +205,26 @@ export async function* administer(
 async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
   const start = async (keys: number) => ({
     cluster: await TempCluster.start(context.scope, context),
-    keys: context.quick ? keys / 100 : keys,
+    keys,
+    speedup: context.quick ? 50 : 1,
   });
-  const [small, large] = [await start(SMALL_KEYS), await start(10_000_000)];
+  const small = await start(context.quick ? 1_000 : SMALL_KEYS);
+  const large = await start(context.keys ?? (context.quick ? 100_000 : 10_000_000));
   for (const { cluster, keys } of [small, large]) {
     const address = `127.0.0.1:${await cluster.redisPort()}`;
     yield await operation(`Load ${keys} keys`, cluster, () => loadKeys(address, 0, keys));
     await cluster.waitUntilIdle();
   }
   yield* compareRates(small, large);
-  yield* administer(context, large.cluster);
+  await small.cluster.manage('down');
+  const { cluster, keys } = large;
+  const { shards } = await cluster.status();
+  const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0);
+  yield { workload: 'Size', metrics: { shards: shards.length, MB: bytes / 1e6 } };
+  yield await catchUp(large);
+  yield await operation('Split into four', cluster, () => cluster.rkv('shard', 'split', '4'));
+  yield await operation('Verify', cluster, () => verify(context, cluster, keys + CATCH_UP_KEYS));
+  yield* administer(context, cluster);
 }
 
 export const GROWTH_SCENARIOS: readonly Scenario[] = [
@@ -154,7 +235,8 @@ export const GROWTH_SCENARIOS: readonly Scenario[] = [
   },
   {
     name: 'ten-million',
-    description: 'ten million keys: rates, restart, split, a new node, backup and restore',
+    description:
+      'ten million keys (--keys): rates, restart, catch-up, split, a new node, backup and restore',
     requires: ['redis-benchmark'],
     run: atFullSize,
   },

@@ -10,6 +10,8 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
+  /** Overrides the number of keys in the `ten-million` scenario. */
+  readonly keys?: number | undefined;
 }
 
 export interface Sample {
