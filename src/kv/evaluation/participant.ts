@@ -114,6 +114,7 @@ export class Participant {
     const { id, leaseMs, mode, waits, ranges, isLong, waitingSince, items } = operation;
     const source = this.#source;
     const locks = this.#locks;
+    if (locks.ended.has(id)) return effects({ logTime: source.now, grant: null });
     const keyItems = items.filter(hasKey);
     const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
     const held = locks.grants.get(id);
@@ -213,6 +214,7 @@ export class Participant {
 
   resolve({ id, isCommit, items }: OperationOf<'resolve'>): Effects<'resolve'> {
     this.#locks.revoke(id);
+    this.#locks.ended.set(id, true);
     const buckets = items.map(({ bucket }) => bucket);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
     const chunks = this.#nextChunks(id, buckets);

@@ -4,6 +4,7 @@
  *
  * @see docs/internals/transactions.md
  */
+import { LRUCache } from 'lru-cache';
 import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -97,6 +98,8 @@ export class LockTable {
   readonly restores = new Map<number, RestoreMarker>();
   /** Like grants, they exist only in the leader's copy. */
   readonly reservations = new Reservations();
+  /** The attempts that this leader resolved last. A late lock request would hold its keys for a whole lease. */
+  readonly ended = new LRUCache<string, true>({ maxSize: 1024, sizeCalculation: () => 1 });
   readonly #locks = new Set<Lock>();
   /** Read it through `#byKey`. */
   readonly #keyIndex = new NameMap<Lock[]>();

@@ -62,6 +62,12 @@ it('lets a grant block writes and other grants, but not reads', async () => {
   expect(await driver.write('del', 'b')).toBe('1');
 });
 
+it('denies a lock request that its own abort has overtaken', async () => {
+  await driver.send(ABORT);
+  expect(driver.lock('txn', KEYS)).toBe('denied');
+  expect(await driver.write('del', 'b')).toBe('1');
+});
+
 it('lets a shared grant block only writers', async () => {
   driver.lock('txn', KEYS, { mode: 'shared' });
   expect(await driver.write('del', 'b')).toBe('blocked');
