@@ -193,11 +193,11 @@ function checkKeyspaceSplit({ shards, jobs }: ClusterMetadata, count: number): R
   // A keyspace split that moves boundaries has surplus shards until it is done. They must not
   // prevent a concurrent request, or a repeat after a failure.
   const last = jobs.findLast((job) => isKeyspaceSplit(job) && job.splitPoints.length > 0);
-  const isUnderway =
+  const isIncomplete =
     last !== undefined &&
     last.state !== 'done' &&
     shards.every(({ id }) => last.shards.includes(id));
-  if (shards.length <= count || (isUnderway && last.splitPoints.length < count)) return null;
+  if (shards.length <= count || (isIncomplete && last.splitPoints.length < count)) return null;
   return conflict(
     `the keyspace already has ${shards.length} shards, more than ${count}; split one shard with ` +
       '`rkv shard split --shard ID`, or reduce their number with `rkv shard merge`',
