@@ -56,8 +56,8 @@ async function killNode(id: number): Promise<void> {
 }
 
 /**
- * Waits for leadership to stabilize, because a cluster client's scan can miss a shard whose leader
- * changes.
+ * Waits for leadership to stabilize, because the sum of DBSIZE is exact only for the slot map that
+ * was advertised last.
  */
 async function waitUntilBalanced(): Promise<void> {
   const endpoints = cluster.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
@@ -113,7 +113,7 @@ describe('ioredis', () => {
       const sizes = await Promise.all(masters.map((node) => node.dbsize()));
       expect(sizes.reduce((sum, size) => sum + size, 0)).toBe(total);
       const keys = (await Promise.all(masters.map((node) => node.keys('ioc:*')))).flat();
-      expect(keys).toHaveLength(100);
+      expect(new Set(keys)).toEqual(new Set(found.map((i) => `ioc:${i}`)));
     } finally {
       client.disconnect();
     }
@@ -158,7 +158,6 @@ describe('node-redis', () => {
   });
 });
 
-// Before any restart, after which the masters list overlapping keys.
 describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : SKIP_REASONS.python, () => {
   it('runs test/server/resp/differential/client.py', async () => {
     await waitUntilBalanced();

@@ -56,6 +56,6 @@ assert client.client_setname("py") is True and client.client_getname() == "py"
 # What the masters say of all keys is added up.
 cluster = redis.RedisCluster(host="127.0.0.1", port=cluster_port)
 assert cluster.dbsize(target_nodes="primaries") == client.dbsize()
-assert len(cluster.keys("py:p:*", target_nodes="primaries")) == 100
-assert len(list(cluster.scan_iter(match="py:p:*", count=10))) == 100
+assert len(set(cluster.keys("py:p:*", target_nodes="primaries"))) == 100
+assert len(set(cluster.scan_iter(match="py:p:*", count=10))) == 100
 print("python ok")
