@@ -24,6 +24,10 @@ export const MAP_RETENTION_MS = 10 * 60_000;
 /** Running scans extend the retention by at most this, so that periodic scans do not do so forever. */
 const MAX_SCAN_MS = 24 * 60 * 60_000;
 const MAX_MAPS = 64;
+const REPORT_TIMEOUT_MS = 1000;
+/** With several shards, a missing report can make a count wrong, so a slow peer gets more time. */
+const SHARDED_COUNT_TIMEOUT_MS = 3000;
+const SCAN_NOTICE_INTERVAL_MS = 1000;
 
 /** Times are in monotonic milliseconds. */
 interface KnownMap {
@@ -66,6 +70,7 @@ export class SlotMaps {
   #forgottenAt = -Infinity;
   /** The first and last SCAN, on any node, of a series with no pause as long as the retention. */
   readonly #scans = { firstAt: -Infinity, lastAt: -Infinity };
+  #scanNoticeAt = -Infinity;
   #nodeIds: readonly number[] = [];
 
   constructor(node: Topology, messenger: Messenger, clock: Clock, isRestart: boolean) {
@@ -93,16 +98,18 @@ export class SlotMaps {
   /** Returns this node's share of every map that may be in use, or all buckets if any is unknown. */
   async bucketsToList(command: 'scan' | 'keys'): Promise<readonly BucketRange[]> {
     const current = this.#rememberCurrent();
-    // Also if the reports are not needed, because the request tells the peers that a scan is running.
-    const collected = this.#collect(command === 'scan');
-    if (this.#shareOf([current]) === ALL_BUCKETS) return ALL_BUCKETS;
-    const { maps, isComplete, latest } = await collected;
+    if (this.#shareOf([current]) === ALL_BUCKETS) {
+      if (command === 'scan') this.#sendScanNotice();
+      return ALL_BUCKETS;
+    }
+    const { maps, isComplete, latest } = await this.#collect(command === 'scan');
     return isComplete ? this.#shareOf([...maps, latest ?? current]) : ALL_BUCKETS;
   }
 
   /** Counts are added up and must not overlap, so they follow the map that was advertised last. */
   async bucketsToCount(): Promise<readonly BucketRange[]> {
-    const { maps, latest } = await this.#collect(false);
+    const timeoutMs = this.#node.shards().length > 1 ? SHARDED_COUNT_TIMEOUT_MS : REPORT_TIMEOUT_MS;
+    const { maps, latest } = await this.#collect(false, timeoutMs);
     const map = latest ?? currentSlotMap(this.#node);
     const self = this.#node.nodeId;
     const asMaster = maps.filter(({ masters }) => masters.includes(self));
@@ -139,10 +146,18 @@ export class SlotMaps {
     return current;
   }
 
-  async #collect(isScan: boolean) {
+  /** Tells all nodes that a scan is running, so that they retain their maps. */
+  #sendScanNotice(): void {
+    const now = this.#clock.monotonic();
+    if (now - this.#scanNoticeAt < SCAN_NOTICE_INTERVAL_MS) return;
+    this.#scanNoticeAt = now;
+    void this.#collect(true);
+  }
+
+  async #collect(isScan: boolean, timeoutMs = REPORT_TIMEOUT_MS) {
     const reports = await Promise.all(
       this.#node.nodes().map(async ({ id, alive }) => {
-        const report = alive && (await this.#requestReport(nodeId(id), isScan));
+        const report = alive && (await this.#requestReport(nodeId(id), isScan, timeoutMs));
         return report || UNREACHABLE;
       }),
     );

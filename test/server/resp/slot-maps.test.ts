@@ -20,10 +20,14 @@ function open(...initial: number[]) {
     connectedAt: null,
   }));
   const messengers: Messenger[] = [];
+  /** One entry per call to a peer. */
+  const timeouts: number[] = [];
   const start = (id: number, isRestart = false) => {
     messengers[id] = new Messenger(nodeId(id), {
-      call: (to, method, body) =>
-        new Promise((respond) => messengers[to]!.serve(method, body, respond)),
+      call: (to, method, body, timeoutMs) => {
+        timeouts.push(timeoutMs);
+        return new Promise((respond) => messengers[to]!.serve(method, body, respond));
+      },
     });
     const topology = {
       nodeId: id,
@@ -50,7 +54,7 @@ function open(...initial: number[]) {
     for (const node of [a, b, c]) node.onTopologyChange();
   };
   c.onAdvertised();
-  return { a, b, c, clock, peers, move, start };
+  return { a, b, c, clock, peers, move, start, timeouts };
 }
 
 it('honors the last advertised map for any length of time', async () => {
@@ -118,4 +122,24 @@ it.each([
   move(2, 2);
   b.onAdvertised();
   expect(await a.bucketsToCount()).toEqual(expected);
+});
+
+it('calls the peers of a sole master only for SCAN, once a second', async () => {
+  const { a, clock, timeouts } = open(1);
+  await a.bucketsToList('keys');
+  expect(timeouts).toEqual([]);
+  for (let page = 0; page < 20; page++) {
+    await a.bucketsToList('scan');
+    clock.advance(100);
+  }
+  expect(timeouts).toHaveLength(4);
+});
+
+it('waits over a second for a peer only to count several shards', async () => {
+  const { a, move, timeouts } = open(1);
+  await a.bucketsToCount();
+  move(1, 2);
+  await a.bucketsToList('scan');
+  await a.bucketsToCount();
+  expect(timeouts).toEqual([1000, 1000, 1000, 1000, 3000, 3000]);
 });

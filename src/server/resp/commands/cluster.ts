@@ -5,7 +5,7 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { unwrapReply, type WalkReply } from '../../../common/reply.js';
-import { contains } from '../../../common/shard/descriptor.js';
+import { type BucketRange, contains } from '../../../common/shard/descriptor.js';
 import { keySlot, SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
 import { decodePosition, encodePosition, type ScanPosition } from '../../../kv/scan-cursor.js';
 import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
@@ -19,7 +19,7 @@ import {
   slotRanges,
   soleMaster,
 } from '../topology.js';
-import { listedBuckets } from './keyspace.js';
+import { countedBuckets, listedBuckets } from './keyspace.js';
 import { NOT_AN_INTEGER } from './parse.js';
 import type { ReplyOut } from './spec.js';
 import { type LocalSpecInit, localSpecBuilder, withHelp } from './spec-builders.js';
@@ -33,11 +33,15 @@ function parseSlot(arg: Uint8Array | undefined): number | null {
   return value === null || value < 0n || value >= BigInt(SLOTS) ? null : Number(value);
 }
 
-/** Returns up to `limit` keys of the slot. Uses database 0, as Redis Cluster does. */
-async function scanSlot(call: LocalCall, slot: number, limit: number): Promise<Uint8Array[]> {
+/** Returns up to `limit` keys of the slot, if it is in `share`. Uses database 0, as Redis Cluster does. */
+async function scanSlot(
+  call: LocalCall,
+  share: readonly BucketRange[],
+  slot: number,
+  limit: number,
+): Promise<Uint8Array[]> {
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
-  const listed = await listedBuckets(call, 'keys');
-  if (!listed.some((range) => contains(range, bucket))) return [];
+  if (!share.some((range) => contains(range, bucket))) return [];
   const found: Uint8Array[] = [];
   let from: ScanPosition | null = { bucket, after: null };
   while (from !== null && from.bucket === bucket && found.length < limit) {
@@ -62,7 +66,7 @@ async function countKeysInSlot(call: LocalCall): Promise<void> {
   const slot = parseSlot(call.args[0]);
   if (parseInteger(call.args[0] as Uint8Array) === null) call.out.error(NOT_AN_INTEGER);
   else if (slot === null) call.out.error('ERR Invalid slot');
-  else call.out.integer((await scanSlot(call, slot, Number.POSITIVE_INFINITY)).length);
+  else call.out.integer((await scanSlot(call, await countedBuckets(call), slot, Infinity)).length);
 }
 
 async function getKeysInSlot(call: LocalCall): Promise<void> {
@@ -72,7 +76,7 @@ async function getKeysInSlot(call: LocalCall): Promise<void> {
   if (parseInteger(args[0] as Uint8Array) === null || limit === null) out.error(NOT_AN_INTEGER);
   else if (slot === null || limit < 0n) out.error('ERR Invalid slot or number of keys');
   else {
-    const keys = await scanSlot(call, slot, Number(limit));
+    const keys = await scanSlot(call, await listedBuckets(call, 'keys'), slot, Number(limit));
     out.array(keys.length);
     for (const key of keys) out.bulk(key);
   }

@@ -80,6 +80,10 @@ interface ScanCall extends LocalCall {
 export const listedBuckets = async ({ client, context }: LocalCall, command: 'scan' | 'keys') =>
   client.mode === 'cluster' ? context.slotMaps.bucketsToList(command) : ALL_BUCKETS;
 
+/** Returns the buckets whose keys this node counts for the client, which no other master does. */
+export const countedBuckets = async ({ client, context }: LocalCall) =>
+  client.mode === 'cluster' ? context.slotMaps.bucketsToCount() : ALL_BUCKETS;
+
 interface KeyFilter {
   readonly type: Uint8Array | null;
   readonly prefix: Uint8Array;
@@ -232,9 +236,10 @@ async function keys(call: LocalCall): Promise<void> {
   found.writeArray();
 }
 
-async function dbsize({ client, context, out, route }: LocalCall): Promise<void> {
+async function dbsize(call: LocalCall): Promise<void> {
+  const { client, out, route } = call;
   const command: Command = { name: 'dbsize', database: client.database, args: [] };
-  const ranges = client.mode === 'cluster' ? await context.slotMaps.bucketsToCount() : ALL_BUCKETS;
+  const ranges = await countedBuckets(call);
   const results = await Promise.all(
     ranges.map((buckets) => route(commandRequest({ ...command, buckets }))),
   );
