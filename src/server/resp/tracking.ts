@@ -129,6 +129,8 @@ export class Tracking implements KeyChangeListener {
   #lastFlush = 0;
   /** By bucket. */
   readonly #lastLosses = new Float64Array(BUCKETS);
+  /** The buckets in which a key has been tracked since they were last lost. */
+  readonly #trackedBuckets = new Set<number>();
   #lastTick = 0;
   /** The last change that `#lastChanges` has evicted. */
   #lastForgotten = 0;
@@ -274,9 +276,12 @@ export class Tracking implements KeyChangeListener {
     // The keys that a BCAST client has cached are unknown.
     const broadcast = [...this.trackers.values()].filter(({ isBroadcast }) => isBroadcast);
     void scheduler.runSteps(forEachInSteps(broadcast, (tracker) => this.flush(tracker)));
+    // A silent shard is reported every second, and walking a large table takes almost as long.
+    const tracked = new Set([...buckets].filter((bucket) => this.#trackedBuckets.delete(bucket)));
+    if (tracked.size === 0) return;
     void scheduler.runSteps(
       forEachInSteps(this.table.keys(), (key) => {
-        if (buckets.has(keyBucket(fromByteKey(key)))) this.#drop(key);
+        if (tracked.has(keyBucket(fromByteKey(key)))) this.#drop(key);
       }),
     );
   }
@@ -328,12 +333,15 @@ export class Tracking implements KeyChangeListener {
     const keys = yield* mapInSteps(names, (name) => {
       const key = toByteKey(name);
       const last = this.#lastChanges.peek(mapKey(key));
+      const bucket = keyBucket(name);
       const mayBeStale =
-        Math.max(this.#lastFlush, this.#lastForgotten, this.#lastLosses[keyBucket(name)]!) >
-          sequence ||
+        Math.max(this.#lastFlush, this.#lastForgotten, this.#lastLosses[bucket]!) > sequence ||
         (last !== undefined && last.sequence > sequence && !this.#isOwn(tracker, last.change));
       tracker.flushedAt = -Infinity;
-      if (!tracker.isBroadcast) this.table.add(key, tracker.id);
+      if (!tracker.isBroadcast) {
+        this.table.add(key, tracker.id);
+        this.#trackedBuckets.add(bucket);
+      }
       if (mayBeStale && this.#untrack(tracker, key)) this.#send(tracker, [key]);
       return key;
     });
