@@ -147,7 +147,7 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   counter(
     'rkv_dropped_writes_total',
-    'Redis writes and publishes that did not run because the server closed their connection. A lower bound for long pipelines.',
+    'Redis writes and publishes of closed connections that did not run. A lower bound for long pipelines.',
     perNode(({ metrics }) => metrics.api.resp.droppedWrites),
   ),
   counter(

@@ -93,7 +93,8 @@ export class Connection implements ClientControl {
   #isSocketClosed = false;
   /** The server has ended the connection, so its queued commands do not outlive the socket. */
   #isDestroyed = false;
-  #closed = false;
+  /** No more input is run and no output is flushed: the connection is released or being evicted. */
+  #isStopped = false;
   /** Null once it has been called. */
   #onReleased: (() => void) | null;
   readonly #flush = (): void => this.#onIterationEnd();
@@ -139,7 +140,7 @@ export class Connection implements ClientControl {
 
   get idle(): boolean {
     const isBusy = !this.#pipeline.idle || this.#largeRequest !== null || this.#awaitsTurn;
-    return this.#closed || (!isBusy && this.#out.pendingBytes === 0);
+    return this.#isStopped || (!isBusy && this.#out.pendingBytes === 0);
   }
 
   setProtocol(protocol: Protocol): void {
@@ -148,7 +149,7 @@ export class Connection implements ClientControl {
   }
 
   setCaller(next: Caller): void {
-    if (this.#closed) return;
+    if (this.#isStopped) return;
     const { auth, clock, limits, monitors, tracking } = this.#context;
     const { client } = this;
     const caller = auth.renew(next);
@@ -186,7 +187,7 @@ export class Connection implements ClientControl {
   }
 
   sendPush(items: readonly PushItem[]): void {
-    if (this.#closed || this.#draining) return;
+    if (this.#isStopped || this.#draining) return;
     this.#out.push(items.length);
     for (const item of items) {
       if (typeof item === 'number') this.#out.integer(item);
@@ -201,7 +202,7 @@ export class Connection implements ClientControl {
   }
 
   onData(chunk: Buffer): void {
-    if (this.#closed || this.#draining) return;
+    if (this.#isStopped || this.#draining) return;
     this.#context.stats.inputBytes += chunk.length;
     this.#arrivedAt = this.#context.clock.monotonic();
     this.#context.scheduler.startTiming(this.#arrivedAt);
@@ -268,7 +269,7 @@ export class Connection implements ClientControl {
     if (this.#onReleased === null) return;
     this.#onReleased();
     this.#onReleased = null;
-    this.#closed = true;
+    this.#isStopped = true;
     if (this.client.caller.isAuthenticated) this.#countDroppedInput();
     this.slot.release();
     this.#parser.close();
@@ -295,7 +296,7 @@ export class Connection implements ClientControl {
 
   #evict(reason: string): void {
     const { address } = this.client;
-    this.#closed = true;
+    this.#isStopped = true;
     this.#context.clientLog.warn(
       address,
       { client: address },
@@ -333,7 +334,7 @@ export class Connection implements ClientControl {
    * @param hasTurn - Whether the scheduler is calling. Otherwise the input quota applies.
    */
   #pump(hasTurn = false): void {
-    if (this.#pumping || this.#closed) return;
+    if (this.#pumping || this.#isStopped) return;
     const { inputQuota } = this.#context;
     const parser = this.#parser;
     this.#pumping = true;
@@ -398,7 +399,7 @@ export class Connection implements ClientControl {
       client: this.client,
       pipeline: this.#pipeline,
       parsed,
-      isCanceled: () => this.#closed || this.#draining,
+      isCanceled: () => this.#isStopped || this.#draining,
       start: (request) => {
         // As in `#pump`, a command that completes at once must not advance the parser under itself.
         this.#pumping = true;
@@ -433,14 +434,14 @@ export class Connection implements ClientControl {
   }
 
   #scheduleFlush(): void {
-    if (this.#flushScheduled || this.#closed) return;
+    if (this.#flushScheduled || this.#isStopped) return;
     this.#flushScheduled = true;
     this.#context.atIterationEnd(this.#flush);
   }
 
   #onIterationEnd(): void {
     this.#flushScheduled = false;
-    if (this.#closed) return;
+    if (this.#isStopped) return;
     const bytes = this.#out.pendingBytes;
     if (bytes > 0) this.#send(bytes);
     if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.#resume();
@@ -514,8 +515,8 @@ export class Connection implements ClientControl {
   }
 
   #closeSlowClient(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     const { address } = this.client;
     this.#context.stats.outputLimitDisconnects++;
     this.#context.clientLog.warn(

@@ -44,10 +44,15 @@ export class ClientPause {
     return this.#timer !== null;
   }
 
-  /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC and PUBLISH count as writes. */
-  blocks({ writes, fullName }: CommandInfo): boolean {
+  /**
+   * CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC and PUBLISH count as writes.
+   *
+   * @param isMuted - Whether replies are discarded. Pausing a read would only hold a connection slot.
+   */
+  blocks({ writes, fullName, spec }: CommandInfo, isMuted = false): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
-    return this.#pausesReads || writes || fullName === 'exec' || isPublish(fullName);
+    if (this.#pausesReads && (!isMuted || spec.flags.includes('admin'))) return true;
+    return writes || fullName === 'exec' || isPublish(fullName);
   }
 
   onResume(client: Client, resume: () => void): void {

@@ -187,16 +187,20 @@ export class Pipeline {
     this.stopBlocking();
   }
 
-  /** Further commands get no reply, so those that only read are skipped. */
+  /** Further commands get no reply, so those that only read are skipped or stop being paused. */
   mute(): void {
     this.#isMuted = true;
     this.onInputEnd();
+    if (!this.#paused || (this.#barrier && this.#mustPause(this.#barrier.entry))) return;
+    this.#context.pause.removeClient(this.#client);
+    this.#paused = false;
+    this.#maybeRunBarrier();
   }
 
   /** Discards pending commands and any later results. */
   close(): void {
     for (let pending = this.#head; pending !== null; pending = pending.next)
-      if (pending.request !== null && !pending.wasRouted)
+      if (pending.request !== null && !pending.wasRouted && !pending.completed)
         this.#context.stats.onDropped(pending.entry);
     this.stopBlocking();
     this.#closed = true;
@@ -260,7 +264,7 @@ export class Pipeline {
     const reenablesReplies =
       entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
     pending.silent = this.#isMuted || (silent && !reenablesReplies);
-    if (this.#context.pause.active && this.#context.pause.blocks(entry)) this.#waitForUnpause();
+    if (this.#context.pause.active && this.#mustPause(entry)) this.#waitForUnpause();
     if (request !== null) this.#startData(pending, request);
     else if (spec.kind === 'local') this.#startLocal(pending, spec);
   }
@@ -310,6 +314,10 @@ export class Pipeline {
     const request = waiter && this.#barrier?.request;
     const denial = request && caller.checkRequest(request);
     if (denial) waiter?.cancel(errorReply(denial.code, errorText(denial)));
+  }
+
+  #mustPause(entry: RegisteredCommand): boolean {
+    return this.#context.pause.blocks(entry, this.#isMuted);
   }
 
   #waitForUnpause(): void {
@@ -365,6 +373,7 @@ export class Pipeline {
     const { entry } = pending;
     const errorMessage = this.#check(pending, request);
     if (errorMessage !== null) {
+      if (this.#hasFailed) this.#countIfDropped(pending, SKIPPED);
       entry.stats.rejected++;
       this.replyError(errorMessage, pending.silent);
       return;
@@ -491,6 +500,7 @@ export class Pipeline {
       this.#route(request, LINEARIZABLE, [pending], done),
     );
     this.#checkForFailure(result);
+    if (request.isWrite) this.#countIfDropped(pending, result);
     return result;
   }
 
@@ -532,6 +542,12 @@ export class Pipeline {
     );
   }
 
+  /** A client that has left cannot retry a command that the cluster did not run. */
+  #countIfDropped({ entry }: PendingCommand, result: RoutedResponse): void {
+    if (!this.#hasInputEnded || !(result instanceof RkvError)) return;
+    if (result.retryable && !mayHaveApplied(result)) this.#context.stats.onDropped(entry);
+  }
+
   #checkForFailure(result: RoutedResponse): void {
     if (isFailure(result) && this.#client.mode === 'standalone') this.#hasFailed = true;
   }
@@ -544,6 +560,7 @@ export class Pipeline {
 
   #complete(pending: PendingCommand, result: RoutedResponse): void {
     this.#checkForFailure(result);
+    this.#countIfDropped(pending, result);
     pending.result = result;
     // A reply that is written at once is never buffered.
     if (pending !== this.#head) pending.resultBytes = resultBytes(result);

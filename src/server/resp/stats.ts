@@ -70,7 +70,7 @@ export class RespStats {
     this.onError(text);
   }
 
-  /** Call for a command that never runs because its connection was closed. */
+  /** Call for a command of a closed connection that never runs. */
   onDropped({ writes, fullName, spec }: CommandInfo): void {
     if (spec.flags.includes('blocking')) return;
     if (writes || fullName === 'exec' || isPublish(fullName)) this.#metrics.droppedWrites++;

@@ -1,5 +1,5 @@
 /** What Redis clients see when leaders move, shards split or merge, and nodes restart. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Mode } from '../../../src/server/resp/client.js';
@@ -30,6 +30,12 @@ function connect(scenario: Scenario, node: number, mode: Mode = 'cluster') {
         .splice(0)
         .flatMap((push) => (push as Plain[])[1])
         .sort(),
+    context: ports.get(process)!.context,
+    sendAndReset: (text: string) =>
+      process.receive('request', () => {
+        connection.onData(Buffer.from(text));
+        connection.onClose();
+      }),
     async call(line: string): Promise<Plain> {
       process.receive('request', () => connection.onData(encodeCommand(line.split(' '))));
       await scenario.until(`${line} has a reply`, () => replies.length > 0);
@@ -113,6 +119,23 @@ describe('a cluster client', { timeout: SCENARIO_TIMEOUT_MS }, () => {
     return found.sort();
   }
 
+  it('counts a slot once after the leaders swap', async () => {
+    const scenario = await open([1, 2]);
+    const slot = await connect(scenario, 1).call('CLUSTER KEYSLOT key:1');
+    await mastersOf(scenario, 1);
+    await lead(scenario, 2, 1);
+    const masters = await mastersOf(scenario, 1);
+    expect(await askEach(scenario, masters, `CLUSTER COUNTKEYSINSLOT ${slot}`)).toEqual([0, 1]);
+  });
+
+  it('counts the only shard while the node that advertised it is silent', async () => {
+    const scenario = await open([1]);
+    const masters = await mastersOf(scenario, 3);
+    await lead(scenario, 2);
+    scenario.isolate(3);
+    expect(await count(scenario, masters)).toBe(KEYS.length);
+  });
+
   it.each(CHANGES)('finds every key when %s', async (_, leaders, change) => {
     const scenario = await open(leaders);
     const masters = await mastersOf(scenario, 2);
@@ -180,5 +203,45 @@ describe('a client-side cache', { timeout: SCENARIO_TIMEOUT_MS }, () => {
     expect(caches.pop()!.invalidated()).toContain(null);
     const lost = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
     for (const cache of caches) expect(cache.invalidated()).toEqual(lost);
+
+    const cache = caches[0]!;
+    const walk = vi.spyOn(cache.context.tracking.table, 'keys');
+    await scenario.advance(3000);
+    expect(walk).not.toHaveBeenCalled();
+
+    await scenario.start(2);
+    await scenario.advance(5000);
+    await cache.call(`GET ${lost[0]}`);
+    scenario.kill(2);
+    await scenario.advance(6000);
+    expect(cache.invalidated()).toEqual([lost[0]]);
+  });
+});
+
+describe('a connection that is reset', { timeout: SCENARIO_TIMEOUT_MS }, () => {
+  it('has its writes counted as dropped on an isolated node', async () => {
+    const scenario = await open([1]);
+    const { context, sendAndReset } = connect(scenario, 3, 'standalone');
+    const onDropped = vi.spyOn(context.stats, 'onDropped');
+    scenario.isolate(3);
+    await scenario.advance(3000);
+    const count = context.limits.inFlight + 10;
+    sendAndReset('INCR n\r\n'.repeat(count));
+    await scenario.advance(25_000);
+    expect(onDropped).toHaveBeenCalledTimes(count);
+  });
+
+  it('waits for CLIENT PAUSE only if it has a write', async () => {
+    const scenario = await open([1]);
+    const { context, call } = connect(scenario, 1, 'standalone');
+    await call('CLIENT PAUSE 600000 ALL');
+    for (const text of ['GET n', 'PING\r\nPING', 'HELLO 3\r\nINFO', 'GET n\r\nINCR key:1'])
+      connect(scenario, 1, 'standalone').sendAndReset(`${text}\r\n`);
+    await scenario.advance(1000);
+    expect(context.clients.all()).toHaveLength(2);
+    expect(await scenario.get('key:1')).toBe('0');
+    await call('CLIENT UNPAUSE');
+    await scenario.until('the writer is released', () => context.clients.all().length === 1);
+    expect(await scenario.get('key:1')).toBe('1');
   });
 });
