@@ -123,7 +123,7 @@ export class LuaStack {
     let view: Buffer | undefined;
     return () => {
       // An invalidated view is empty.
-      if (view?.length !== length) view = this.#instance.heap.subarray(pointer, pointer + length);
+      if (!view?.length) view = this.#instance.heap.subarray(pointer, pointer + length);
       return view;
     };
   }
