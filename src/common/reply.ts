@@ -151,7 +151,12 @@ export const errorReply = (code: ErrorCode, text: string): ErrorReply => ({
 export const REPLY_LOST = errorReply('REPLY_LOST', `REPLYLOST ${ERRORS.REPLY_LOST.help}`);
 
 /** Stands for a read's reply in a deduplication record. Unless that is recovered, it is `REPLY_LOST`. */
-export const omittedReply = (checksum: number): ErrorReply => ({ ...REPLY_LOST, checksum });
+export const omittedReply = (checksum: number): ErrorReply => ({
+  kind: 'error',
+  code: 'REPLY_LOST',
+  text: REPLY_LOST.text,
+  checksum,
+});
 
 export const isOmitted = (recorded: RecordedResult): recorded is Required<ErrorReply> =>
   typeof recorded === 'object' && (recorded as ErrorReply | null)?.checksum !== undefined;

@@ -136,7 +136,8 @@ export class ScriptCache implements Router {
             ? batchRequest(this.#expand(scripts, functions, request.members), request)
             : (this.#expand(scripts, functions, [request])[0] as BatchMember);
         if (expanded.scriptIdentity === scriptIdentity) return expanded;
-        const identified = { ...expanded, scriptIdentity };
+        // On Node 20, a spread that adds a field gives every copy its own hidden class.
+        const identified = Object.assign({}, expanded, { scriptIdentity });
         // A client's retry must find the reply of a try that ran before the user lost its write access.
         return routed.requestId === null ? asReadIfPossible(identified) : identified;
       };
