@@ -24,8 +24,8 @@ const INCR_ALL = buildExec(KEYS.map((key) => command('incr', key)));
 const READ_ALL = command('mget', ...KEYS);
 const ALL_EQUAL = /^(\d+),\1,\1,\1$/;
 
-async function open(): Promise<Scenario> {
-  const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0 } });
+async function open({ spreadLeaders = true } = {}): Promise<Scenario> {
+  const scenario = await Scenario.open({ spreadLeaders, options: { shards: 4, balanceMs: 0 } });
   await scenario.execute(INCR_ALL);
   await scenario.converge();
   return scenario;
@@ -304,7 +304,8 @@ it('does not starve other commands while transactions keep their keys locked', a
 });
 
 it('refuses a prepare that arrives after recovery has aborted the transaction', async () => {
-  const scenario = await open();
+  // Node 1 must keep leading, since a new leader would refuse the prepare anyway.
+  const scenario = await open({ spreadLeaders: false });
   await scenario.makeLeader(1);
   const [first, late] = [
     await lockForSet(scenario, 1, ['b', 'c']),
