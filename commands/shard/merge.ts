@@ -8,7 +8,7 @@ export default class ShardMerge extends JobCommand<typeof ShardMerge> {
     'Exits with 1 if a shard does not exist, or 7 if the shards are not adjacent or cannot ' +
     'be merged now.';
 
-  static override examples = ['<%= config.bin %> shard merge 4 5'];
+  static override examples = ['<%= config.bin %> shard merge 1 2'];
   static override args = {
     into: idArg({ required: true, description: 'ID of the shard to keep' }),
     from: idArg({ required: true, description: 'ID of the adjacent shard to merge into it' }),

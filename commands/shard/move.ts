@@ -8,7 +8,7 @@ export default class ShardMove extends JobCommand<typeof ShardMove> {
     'The shard stays available throughout. Exits with 1 if the shard or a node does not ' +
     "exist, or 7 if the cluster's current state does not allow the move.";
 
-  static override examples = ['<%= config.bin %> shard move 2 --from 1 --to 4'];
+  static override examples = ['<%= config.bin %> shard move 1 --from 1 --to 4'];
   static override args = {
     id: idArg({ required: true, description: 'Shard ID' }),
   };

@@ -9,7 +9,8 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
     'Prints the IDs of the resulting shards. With COUNT, the shards get about equally many slots, ' +
     'and repeating the command changes nothing. Data is copied only if a boundary between shards ' +
     'on different nodes has to move. Exits with 1 if the shard does not exist, 2 if the slot is ' +
-    'not a multiple of 64, or 7 if the shard cannot be split or there are more than COUNT shards.';
+    'not a multiple of 64, or 7 if the shard cannot be split or there are more than COUNT shards. ' +
+    'With COUNT, --dry-run shows only the first step.';
 
   static override examples = [
     '<%= config.bin %> shard split 4',
@@ -49,7 +50,7 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
     const { shard = null, into, round } = this.flags;
     let at = this.flags.at ?? null;
     if (count === undefined && shard === null) {
-      this.usageError('give a number of shards, or --shard ID', 'rkv shard split 4');
+      this.usageError('give either COUNT or --shard ID', 'rkv shard split 4');
     }
     if (count !== undefined && (shard !== null || at !== null || into !== undefined)) {
       this.usageError(

@@ -6,7 +6,7 @@ export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   static override description =
     'Waits until the target node is the leader. Exits with 1 if the shard or node does not ' +
     'exist.';
-  static override examples = ['<%= config.bin %> shard transfer 4 --to 2'];
+  static override examples = ['<%= config.bin %> shard transfer 1 --to 2'];
   static override args = {
     id: idArg({ required: true, min: 0, description: 'Shard ID' }),
   };

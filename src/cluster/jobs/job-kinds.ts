@@ -257,7 +257,7 @@ const split: JobHandler<'split'> = {
       const buckets = bucketCount(shard.range);
       if (into >= 2 && into <= buckets) return null;
       return conflict(
-        `shard ${id} has only ${buckets} x 64 slots and cannot be split into ${into} shards`,
+        `shard ${id} can be split into at most ${buckets} shards of 64 slots each, not ${into}`,
       );
     }
     if (first < at && at <= last) return null;

@@ -85,7 +85,7 @@ describe('a split', () => {
     [
       split(4, null, 65),
       'CONFLICT',
-      'shard 4 has only 64 x 64 slots and cannot be split into 65 shards',
+      'shard 4 can be split into at most 64 shards of 64 slots each, not 65',
     ],
   ])('is rejected without side effects if invalid: %j', (plan, code, message) => {
     const metadata = newMetadata();
