@@ -140,7 +140,7 @@ grpcBufferBytes: 512 MiB
 # a size from 32 to 16 KiB · --page-bytes · RKV_PAGE_BYTES
 pageBytes: 1 KiB
 
-# Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers leave. 0 means 312MiB, or less to stay within 75% of a container's limit.
+# Memory limit of the node, including caches, client buffers, scripts and long commands. At least 320MiB. 0 means 90% of the container's limit, or 1536MiB without one.
 # a size from 0 to 1024 GiB · --memory · RKV_MEMORY
 memory: 0
 

@@ -2,6 +2,7 @@
 import type { Clock } from '../common/clock.js';
 import type { NodeId } from '../common/ids.js';
 import type { Logger } from '../common/logging/logger.js';
+import type { MemoryBudget } from '../common/memory-budget.js';
 import type { Options } from '../config/options.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { MetaClient } from './metadata/meta-client.js';
@@ -16,6 +17,7 @@ export interface ClusterContext {
   readonly options: Options;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly memory: MemoryBudget;
   readonly raftStore: RaftStore;
   /** The local copy of the cluster metadata, which may lag. */
   readonly meta: MetadataState;

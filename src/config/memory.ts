@@ -1,4 +1,5 @@
-/** Divides the `memory` option between the runtime, the write buffers and the caches. */
+/** Finds a node's memory limit, and divides it between a fixed reserve, the caches and requests. */
+import { RkvError } from '../common/errors.js';
 import type { Options } from './options.js';
 
 const MIB = 1024 * 1024;
@@ -16,24 +17,46 @@ const BASELINE_BYTES = 66 * MIB;
 export const HEAP_GROWTH_PERCENT = 120;
 /** Measured on a saturated leader: requests in flight, their garbage, and heap fragmentation. */
 const WORKING_BYTES = 98 * MIB;
-/** The default leaves the rest of a container to long commands and the kernel's page cache. */
-const CONTAINER_SHARE = 0.75;
+/** The rest of a container or machine is for the kernel: code, socket buffers and dirty pages. */
+const HOST_SHARE = 0.9;
+/** Fits the default caches, and one long command of 1 GiB beside ordinary traffic. */
+const DEFAULT_LIMIT_BYTES = 1536 * MIB;
 /** Includes the garbage that the page cache leaves. */
 const DEFAULT_CACHE_BYTES = 64 * MIB;
-const MIN_CACHE_BYTES = DEFAULT_CACHE_BYTES / 8;
+/** The caches' share of what the fixed parts leave. It gives the default in a container of 512 MiB. */
+const CACHE_SHARE = 0.3;
+/** For the caches, and a worker thread or a few of the largest values. */
+const MIN_SPARE_BYTES = 72 * MIB;
+/** Cached pages are strings and objects, so V8 lets garbage grow in proportion to them. */
+export const PAGE_CACHE_COST = 1 + HEAP_GROWTH_PERCENT / 100;
 
-/** The bytes that each component may use. */
+/** All sizes are in bytes. `reserved` and `sharedBytes` add up to `limitBytes`. */
 export interface MemoryPlan {
-  readonly runtime: number;
-  /** Requests in flight and uncollected garbage. */
-  readonly working: number;
-  readonly writeBuffer: number;
-  readonly memtables: number;
-  readonly keyCache: number;
-  readonly pageCache: number;
-  readonly walCache: number;
-  readonly blockCache: number;
-  readonly tombstones: number;
+  readonly limitBytes: number;
+  readonly source: 'option' | 'container' | 'machine' | 'default';
+  /** Not available to requests, so that Raft, apply and recovery are never refused. */
+  readonly reserved: {
+    readonly runtime: number;
+    /** Entries in flight and uncollected garbage. */
+    readonly working: number;
+    readonly writeBuffer: number;
+    readonly memtables: number;
+    readonly keyCache: number;
+    readonly walCache: number;
+    readonly blockCache: number;
+    readonly tombstones: number;
+  };
+  /** The size of the `MemoryBudget`. */
+  readonly sharedBytes: number;
+  /** The largest size of the page cache, which borrows from `sharedBytes`. */
+  readonly pageCacheBytes: number;
+}
+
+/** The memory that is available to the process, in bytes. */
+export interface HostMemory {
+  /** The result of `process.constrainedMemory()`, which is undefined, 0 or huge without a limit. */
+  readonly containerBytes?: number | undefined;
+  readonly machineBytes: number;
 }
 
 const fixedParts = (options: Options) => ({
@@ -44,34 +67,53 @@ const fixedParts = (options: Options) => ({
   memtables: 2 * options.levelWriteBufferBytes,
 });
 
-const fixedBytes = (options: Options): number =>
-  Object.values(fixedParts(options)).reduce((sum, bytes) => sum + bytes);
+const total = (parts: Record<string, number>): number =>
+  Object.values(parts).reduce((sum, bytes) => sum + bytes);
 
 /** Returns the smallest valid `memory`, in bytes. */
-export const minMemoryBytes = (options: Options): number => fixedBytes(options) + MIN_CACHE_BYTES;
+export const minMemoryBytes = (options: Options): number =>
+  total(fixedParts(options)) + MIN_SPARE_BYTES;
 
-/**
- * @param containerBytes - The result of `process.constrainedMemory()`, which is undefined, 0 or
- *   huge without a limit. It can only lower the default, and not below `minMemoryBytes`.
- */
-export function planMemory(options: Options, containerBytes: number | undefined): MemoryPlan {
-  const fixed = fixedBytes(options);
-  const budget =
-    options.memory ||
-    Math.min(fixed + DEFAULT_CACHE_BYTES, CONTAINER_SHARE * (containerBytes || Infinity));
-  const scale = Math.max(MIN_CACHE_BYTES, budget - fixed) / DEFAULT_CACHE_BYTES;
+function findLimit(
+  options: Options,
+  { containerBytes, machineBytes }: HostMemory,
+): Pick<MemoryPlan, 'limitBytes' | 'source'> {
+  if (options.memory > 0) return { limitBytes: options.memory, source: 'option' };
+  const hostBytes = Math.min(containerBytes || Infinity, machineBytes);
+  const source = hostBytes < machineBytes ? 'container' : 'machine';
+  const limitBytes = Math.floor((HOST_SHARE * hostBytes) / MIB) * MIB;
+  const minBytes = minMemoryBytes(options);
+  const defaultBytes = Math.max(DEFAULT_LIMIT_BYTES, minBytes);
+  if (source === 'machine' && limitBytes >= defaultBytes)
+    return { limitBytes: defaultBytes, source: 'default' };
+  if (limitBytes >= minBytes) return { limitBytes, source };
+  const [has, needs] = [hostBytes, minBytes / HOST_SHARE].map((bytes) => Math.ceil(bytes / MIB));
+  throw new RkvError(
+    'USAGE',
+    `the ${source} has ${has} MiB of memory, but a node needs at least ${needs} MiB`,
+    { hint: `give the ${source} more memory; 512 MiB is enough for most uses` },
+  );
+}
+
+/** @throws {RkvError} `USAGE` if `memory` is not set, and the container or machine is too small. */
+export function planMemory(options: Options, host: HostMemory): MemoryPlan {
+  const { limitBytes, source } = findLimit(options, host);
+  const fixed = fixedParts(options);
+  // A node that was given no limit may share its machine, so its caches do not grow with the limit.
+  const maxScale = source === 'option' || source === 'container' ? Infinity : 1;
+  const cacheBytes = CACHE_SHARE * (limitBytes - total(fixed));
+  const scale = Math.min(maxScale, cacheBytes / DEFAULT_CACHE_BYTES);
   const share = (defaultMib: number, maxMib: number): number =>
     Math.floor(Math.min(defaultMib * scale, maxMib) * MIB);
-  // Cached pages are strings and objects, so they count toward V8's heap limit and its growth.
-  const pageCache = share(15, 512);
-  return {
-    ...fixedParts(options),
-    working: WORKING_BYTES + Math.floor((pageCache * HEAP_GROWTH_PERCENT) / 100),
+  const reserved = {
+    ...fixed,
     keyCache: share(15, 4096),
-    pageCache,
     walCache: share(11, 192),
     blockCache: share(2, 1024),
     // Half of the table is cleared at once, which must not stall the event loop.
     tombstones: share(3, 48),
   };
+  const sharedBytes = limitBytes - total(reserved);
+  // The page cache counts toward V8's heap limit.
+  return { limitBytes, source, reserved, sharedBytes, pageCacheBytes: share(15, 512) };
 }

@@ -93,8 +93,8 @@ export const STORAGE_OPTIONS = {
     max: 1_048_576 * MIB,
     default: 0,
     help:
-      'Memory budget, at least 256MiB. The caches get what the runtime, requests and write buffers ' +
-      "leave. 0 means 312MiB, or less to stay within 75% of a container's limit.",
+      'Memory limit of the node, including caches, client buffers, scripts and long commands. At least ' +
+      "320MiB. 0 means 90% of the container's limit, or 1536MiB without one.",
   },
   diskReserveBytes: {
     type: 'int',

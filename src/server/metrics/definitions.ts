@@ -79,7 +79,7 @@ const perApi = (read: (requests: LatencyHistogram) => Series[0]): Collector => (
   collect: ({ metrics }) => API_NAMES.map((api) => [read(metrics.api[api]), api]),
 });
 
-const perComponent = (read: (scrape: Scrape) => Partial<MemoryPlan>): Collector => ({
+const perComponent = (read: (scrape: Scrape) => Record<string, number>): Collector => ({
   labels: ['component'],
   collect: (scrape) =>
     Object.entries(read(scrape)).map(([name, bytes]) => [
@@ -431,7 +431,7 @@ export const METRICS: readonly MetricDefinition[] = [
   gauge(
     'rkv_memory_budget_bytes',
     'The share of `--memory` that each component may use.',
-    perComponent(({ memoryPlan }) => memoryPlan),
+    perComponent(({ memoryPlan }) => ({ ...memoryPlan.reserved, shared: memoryPlan.sharedBytes })),
   ),
   gauge(
     'rkv_memory_used_bytes',
@@ -441,8 +441,8 @@ export const METRICS: readonly MetricDefinition[] = [
       return {
         writeBuffer: activeBytes + flushingBytes,
         // Allocated in full at startup.
-        keyCache: memoryPlan.keyCache,
-        tombstones: memoryPlan.tombstones,
+        keyCache: memoryPlan.reserved.keyCache,
+        tombstones: memoryPlan.reserved.tombstones,
         pageCache: pageCacheBytes,
         walCache: wal.stats().cachedBytes,
       };

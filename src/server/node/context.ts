@@ -4,6 +4,7 @@ import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import type { NodeMetrics } from '../../common/metrics.js';
 import type { Addresses } from '../../common/status.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
@@ -15,6 +16,7 @@ import type { NodeOptions } from './types.js';
 export interface NodeContext {
   readonly nodeOptions: NodeOptions;
   readonly logger: Logger;
+  readonly memory: MemoryBudget;
   readonly self: NodeId;
   readonly dataDir: DataDir;
   readonly clock: Clock;

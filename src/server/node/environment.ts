@@ -4,6 +4,7 @@
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { LongCommands } from '../../cluster/long/long-commands.js';
@@ -99,12 +100,12 @@ export interface Environment {
 }
 
 /** Read once, so that all components and the metrics see the same plan. */
-const containerBytes = process.constrainedMemory();
+const hostMemory = { containerBytes: process.constrainedMemory(), machineBytes: totalmem() };
 
 function openStore(dir: string, options: Options): Promise<OrderedStore> {
   if (options.engine === 'memory') return openMemoryStore();
   return openLevelStore(join(dir, 'db'), {
-    blockCacheBytes: systemEnvironment.planMemory(options).blockCache,
+    blockCacheBytes: systemEnvironment.planMemory(options).reserved.blockCache,
     writeBufferBytes: options.levelWriteBufferBytes,
     // Half of libuv's eight threads, so that reads cannot starve WAL syncs and store flushes.
     readSlots: 4,
@@ -133,7 +134,7 @@ function threadTimeMeter(): () => ThreadTime {
 
 export const systemEnvironment: Environment = {
   pid: process.pid,
-  planMemory: (options) => planMemory(options, containerBytes),
+  planMemory: (options) => planMemory(options, hostMemory),
   startCommandWorker: (memoryBytes) => new WorkerThread(memoryBytes),
   clock: systemClock,
   mainThreadTime: threadTimeMeter(),

@@ -31,6 +31,7 @@ import { pollUntil } from '../../common/clock.js';
 import { type GroupId, nodeId } from '../../common/ids.js';
 import { parseEventFlags } from '../../common/keyspace-events.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
+import { MemoryBudget } from '../../common/memory-budget.js';
 import { NodeMetrics } from '../../common/metrics.js';
 import { NO_ADDRESSES } from '../../common/status.js';
 import { OFF } from '../../config/option-spec.js';
@@ -109,6 +110,7 @@ async function boot(
     faults === undefined ? baseEnvironment : faultyEnvironment(baseEnvironment, faults);
   validateListenAddresses(options);
   validateAdvertisedAddresses(options);
+  const memoryPlan = environment.planMemory(options);
   const adminPassword = await readAdminPassword(options);
   const joiner = new Joiner(nodeOptions, environment, logger);
   const dataDir = await environment.openDataDir({
@@ -136,6 +138,7 @@ async function boot(
     joiner,
     adminPassword,
     storeDamage: storeDamage ?? identity.storeDamage ?? null,
+    memory: new MemoryBudget(memoryPlan.sharedBytes, memoryPlan.limitBytes),
     metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
     addresses: NO_ADDRESSES,
@@ -175,6 +178,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     options,
     clock,
     logger,
+    memory: context.memory,
     raftStore,
     meta,
     metaClient: new MetaClient(clock, raftStore, messenger),

@@ -1,6 +1,7 @@
 /** Implements `rkv serve`: resolves options from flags, environment and file, then runs a node. */
 
 import { readFile } from 'node:fs/promises';
+import { totalmem } from 'node:os';
 import { type Identity, readIdentity } from '../../cluster/membership/data-dir.js';
 import { RkvError } from '../../common/errors.js';
 import { collectNearBudget } from '../../common/gc.js';
@@ -62,8 +63,8 @@ export async function serve(request: ServeRequest): Promise<number> {
     log.logger.warn({}, 'disk and clock fault injection is enabled on this node');
     handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
-  const plan = planMemory(options, process.constrainedMemory());
-  collectNearBudget(Object.values(plan).reduce((sum, bytes) => sum + bytes));
+  const host = { containerBytes: process.constrainedMemory(), machineBytes: totalmem() };
+  collectNearBudget(planMemory(options, host).limitBytes);
   return runNodeProcess(async () => {
     await waitForListenHosts({ options, waitMs: LISTEN_HOST_TIMEOUT_MS, logger: log.logger });
     const { startNode } = await import('./node.js');

@@ -142,9 +142,9 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     flushBytes: options.flushBytes,
     flushAgeMs: options.flushAgeMs,
     writeStallBytes: options.writeStallBytes,
-    keyCacheBytes: memory.keyCache,
-    pageCacheBytes: memory.pageCache,
-    tombstoneBytes: memory.tombstones,
+    keyCacheBytes: memory.reserved.keyCache,
+    pageCacheBytes: memory.pageCacheBytes,
+    tombstoneBytes: memory.reserved.tombstones,
     pageBytes: options.pageBytes,
     largeStoreKeys: environment.largeStoreKeys,
     hashSeed: environment.random(MAX_SEED),
@@ -183,7 +183,7 @@ export async function openLog(request: StorageOptions, files: LogFs): Promise<Lo
     segmentBytes: options.segmentBytes,
     maxFrameBytes: options.frameBytes,
     // The cache of frames read from disk adds half as much again.
-    cacheBytes: environment.planMemory(options).walCache / 1.5,
+    cacheBytes: environment.planMemory(options).reserved.walCache / 1.5,
     maxLogBytesPerGroup: options.logBytesPerGroup,
     maxHeldBytes: options.snapshotLogBytes,
   });

@@ -314,12 +314,12 @@ export class SimNode {
           const ms = this.workerDelayMs();
           return ms === 0 ? null : sleep(process, ms);
         }),
-      planMemory: (options) => ({
-        ...planMemory(options, undefined),
-        keyCache: this.deps.keyCacheBytes,
-        pageCache: this.deps.keyCacheBytes,
-        tombstones: this.deps.keyCacheBytes,
-      }),
+      planMemory: (options) => {
+        const plan = planMemory(options, { machineBytes: Infinity });
+        const bytes = this.deps.keyCacheBytes;
+        const reserved = { ...plan.reserved, keyCache: bytes, tombstones: bytes };
+        return { ...plan, reserved, pageCacheBytes: bytes };
+      },
       cleanupBatchRecords: this.deps.gcBatchSize,
       largeStoreKeys: this.deps.largeStoreKeys,
       openTransport: async (options) => {
