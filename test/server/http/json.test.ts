@@ -1,3 +1,4 @@
+import { runInThisContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatJson, parseJson } from '../../../src/server/http/json.js';
@@ -29,13 +30,14 @@ describe('parseJson', () => {
     fc.assert(
       fc.property(documents, fc.nat(), fc.nat(1), insertions, (valid, at, removed, inserted) => {
         const text = [...valid].toSpliced(at % valid.length, removed, inserted).join('');
-        let expected: unknown;
         try {
-          expected = JSON.parse(text);
+          JSON.parse(text);
         } catch {
           return void expect(() => parse(text)).toThrow(MALFORMED);
         }
-        expect(parse(text).value).toEqual(expected);
+        // From Node.js 24 on, JSON.parse can return a wrong name for a field with an escape, if an
+        // earlier object had a backslash in its place. Valid JSON is also a JavaScript expression.
+        expect(parse(text).value).toEqual(runInThisContext(`(${text})`));
       }),
       { numRuns: 2000 },
     );
