@@ -260,7 +260,9 @@ async function stopSupervisor(record: ClusterRecord): Promise<void> {
     (await sendControlRequest(record, { op: 'stop' }, { waitForExit: true }).catch(
       ignoreNoResponse,
     )) !== null;
-  if (!stopped && record.supervisor !== null) await terminateSupervisor(record.supervisor);
+  // The socket closes a moment before the process has exited, and until then its lock is held.
+  if (record.supervisor !== null)
+    await terminateSupervisor(record.supervisor, stopped ? 0 : 'SIGTERM');
 }
 
 /** Returns the names of the local clusters without a running supervisor. */
