@@ -132,10 +132,6 @@ snapshotBytesPerSecond: 64 MiB/s
 # a size from 64 KiB to 10 GiB · --job-bytes-per-second · RKV_JOB_BYTES_PER_SECOND
 jobBytesPerSecond: 20 MiB/s
 
-# Memory for the requests and unsent replies of all gRPC clients. Above it, the largest connections are closed.
-# a size from 128 MiB to 64 GiB · --grpc-buffer-bytes · RKV_GRPC_BUFFER_BYTES
-grpcBufferBytes: 512 MiB
-
 # Leaf page size of new hashes, sets and sorted sets. Lists and streams use four times this.
 # a size from 32 to 16 KiB · --page-bytes · RKV_PAGE_BYTES
 pageBytes: 1 KiB
@@ -184,17 +180,13 @@ longCommandWorkers: 4
 # a duration from 30000ms to 604800000ms · --watch-retention-ms · RKV_WATCH_RETENTION_MS
 watchRetentionMs: 300000ms
 
-# Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much.
+# Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much. A small --memory lowers both.
 # a size from 1 KiB to 1 GiB · --watch-history-bytes · RKV_WATCH_HISTORY_BYTES
 watchHistoryBytes: 32 MiB
 
 # When to serve gRPC reflection. `loopback` requires a loopback listen address.
 # one of loopback, always, never · --grpc-reflection · RKV_GRPC_REFLECTION
 grpcReflection: loopback
-
-# Memory for large HTTP bodies in transit. With access control, one user gets about half. Further ones are rejected as overloaded.
-# a size from 16 MiB to 16 GiB · --http-buffer-bytes · RKV_HTTP_BUFFER_BYTES
-httpBufferBytes: 256 MiB
 
 # Extra host names that HTTP clients may use, comma-separated, or `*` for any.
 # text or null · --http-allowed-hosts · RKV_HTTP_ALLOWED_HOSTS
@@ -207,22 +199,6 @@ adminPasswordFile: null
 # At startup, give `admin` all rights and the password in adminPasswordFile.
 # true or false · --reset-admin-password · RKV_RESET_ADMIN_PASSWORD
 resetAdminPassword: false
-
-# Maximum size of a Redis command or MULTI block. It may have one argument per 64 bytes of this.
-# a size from 16 MiB to 1000 MiB · --redis-request-bytes · RKV_REDIS_REQUEST_BYTES
-redisRequestBytes: 256 MiB
-
-# Buffer this many bytes of requests from a Redis client that is not reading replies.
-# a size from 1 MiB to 1 GiB · --redis-input-bytes · RKV_REDIS_INPUT_BYTES
-redisInputBytes: 64 MiB
-
-# Close a Redis connection whose output buffer exceeds this size. A single reply may be larger while the client keeps reading.
-# a size from 128 MiB to 16 GiB · --redis-output-bytes · RKV_REDIS_OUTPUT_BYTES
-redisOutputBytes: 256 MiB
-
-# Memory for the requests and replies of all Redis connections. Above it, the largest connections of the user that holds the most are closed.
-# a size from 64 MiB to 64 GiB · --redis-buffer-bytes · RKV_REDIS_BUFFER_BYTES
-redisBufferBytes: 1 GiB
 
 # Maximum staleness of reads on a Redis connection in READONLY mode.
 # a duration from 0ms to 3600000ms · --redis-stale-read-ms · RKV_REDIS_STALE_READ_MS

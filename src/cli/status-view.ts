@@ -224,6 +224,22 @@ function faultInjectionWarning({ id, faults }: NodeStatus): string[] {
   return [active.length === 0 ? warning : `${warning}, active: ${active.join(', ')}`];
 }
 
+function memoryLines(table: TableRenderer, nodes: readonly NodeStatus[]): string[] {
+  const rows = nodes.flatMap(({ id, memory }): Cell[][] => {
+    if (memory === undefined) return [];
+    const { residentBytes, limitBytes, source, sharedBytes, usedBytes } = memory;
+    const largest = Object.entries(usedBytes)
+      .filter(([, bytes]) => bytes >= KIB * KIB)
+      .sort(([, a], [, b]) => b - a)
+      .map(([component, bytes]) => `${component} ${formatSize(bytes)}`);
+    const resident = residentBytes === 0 ? null : formatSize(residentBytes);
+    const limit = `${formatSize(limitBytes)} (${source})`;
+    return [[id, resident, limit, formatSize(sharedBytes), largest.join(', ') || null]];
+  });
+  const columns = ['NODE', 'MEMORY', 'LIMIT', 'FOR REQUESTS', 'USED BY'];
+  return rows.length === 0 ? [] : ['', table(columns, rows)];
+}
+
 export function statusTable(table: TableRenderer, status: ClusterStatus): string {
   const { name, id, version, health } = status.cluster;
   const problem = describeHealthProblem(status);
@@ -234,6 +250,7 @@ export function statusTable(table: TableRenderer, status: ClusterStatus): string
     ...status.nodes.flatMap(tornTailWarning),
     ...clockWarnings(status.nodes),
     ...status.nodes.flatMap(faultInjectionWarning),
+    ...memoryLines(table, status.nodes),
     '',
     shardsTable(table, [status.meta, ...status.shards]),
   ].join('\n');

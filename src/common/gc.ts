@@ -1,6 +1,9 @@
 /** Requests garbage collections that V8 would start too late for a node's memory budget. */
+
 import { existsSync, openSync, readSync } from 'node:fs';
-import { getHeapSpaceStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import type { MemoryBudget } from './memory-budget.js';
 
 const MIB = 1024 * 1024;
 /** Twice V8's `kExternalAllocationSoftLimit`. */
@@ -11,6 +14,8 @@ const SAMPLE_INTERVAL_MS = 250;
 const HEADROOM_BYTES = 32 * MIB;
 /** Bounds the time spent on collections while the live objects alone exceed the budget. */
 const MIN_GROWTH = 1.25;
+/** Likewise for the blocking collections near the limit. */
+const MIN_GROWTH_BYTES = 16 * MIB;
 
 /** Starts a full collection which, unlike `gc()`, is incremental. */
 export function requestCollection(): void {
@@ -19,34 +24,64 @@ export function requestCollection(): void {
 }
 
 /**
- * Returns a function that is given samples of the process's memory and of its old generation, in
+ * Returns a function that is given samples of the memory that is left and of the old generation, in
  * bytes, and says whether to collect now.
  */
-export function createCollectionPolicy(
-  budgetBytes: number,
-): (usedBytes: number, oldBytes: number) => boolean {
+export function createCollectionPolicy(): (leftBytes: number, oldBytes: number) => boolean {
   // The smallest old generation since the last request, which estimates the live objects.
   let liveBytes = Infinity;
-  return (usedBytes, oldBytes) => {
+  return (leftBytes, oldBytes) => {
     liveBytes = Math.min(liveBytes, oldBytes);
-    if (usedBytes < budgetBytes - HEADROOM_BYTES || oldBytes < MIN_GROWTH * liveBytes) return false;
+    if (leftBytes > HEADROOM_BYTES || oldBytes < MIN_GROWTH * liveBytes) return false;
     liveBytes = oldBytes;
     return true;
   };
 }
 
 /**
- * Collects garbage early whenever the process nears `budgetBytes`, like Go's `GOMEMLIMIT`. V8 sizes
- * its heap in proportion to the live objects, whatever memory is left. Does nothing outside Linux.
+ * Keeps garbage within a budget, like Go's `GOMEMLIMIT`. V8 sizes its heap in proportion to the live
+ * objects, whatever memory is left. Does nothing outside Linux.
+ *
+ * An incremental collection starts when the process nears what it is expected to hold. Near the
+ * limit, a blocking one runs, and whatever still exceeds the expectation is charged as `other`.
+ *
+ * @param cacheBytes - Returns the memory that caches may currently borrow from the budget.
+ * @returns A function that reads the resident bytes without mapped files, or 0 if they are unknown.
  */
-export function collectNearBudget(budgetBytes: number): void {
-  if (!existsSync(STATUS_PATH)) return;
-  const anonymousBytes = openMemoryStatus();
-  const shouldCollect = createCollectionPolicy(budgetBytes);
+export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): () => number {
+  if (!existsSync(STATUS_PATH)) return () => 0;
+  setFlagsFromString('--expose-gc');
+  const collect: () => void = runInNewContext('gc');
+  const residentBytes = openMemoryStatus();
+  const shouldCollect = createCollectionPolicy();
+  let otherBytes = 0;
+  let excessBytes = 0;
+  // The lowest samples since the last blocking collection, which frees buffers in the background.
+  const lowest = { residentBytes: 0, excessBytes: 0 };
+  let collectedAt = 0;
+  budget.meter('other', () => otherBytes);
+  budget.onRefresh(() => {
+    const resident = residentBytes();
+    excessBytes = resident - (budget.limitBytes - budget.freeBytes - otherBytes + cacheBytes());
+    lowest.residentBytes = Math.min(lowest.residentBytes, resident);
+    lowest.excessBytes = Math.min(lowest.excessBytes, excessBytes);
+    const mustCollect =
+      resident >
+      Math.max(budget.limitBytes - HEADROOM_BYTES, lowest.residentBytes + MIN_GROWTH_BYTES);
+    if (mustCollect || performance.now() - collectedAt > SAMPLE_INTERVAL_MS)
+      otherBytes = Math.max(0, Math.floor(lowest.excessBytes));
+    if (!mustCollect) return;
+    collect();
+    collectedAt = performance.now();
+    lowest.residentBytes = residentBytes();
+    lowest.excessBytes = excessBytes - (resident - lowest.residentBytes);
+  });
   const timer = setInterval(() => {
-    if (shouldCollect(anonymousBytes(), oldGenerationBytes())) requestCollection();
+    budget.refresh();
+    if (shouldCollect(-excessBytes, oldGenerationBytes())) requestCollection();
   }, SAMPLE_INTERVAL_MS);
   timer.unref();
+  return residentBytes;
 }
 
 /**

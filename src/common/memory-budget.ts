@@ -3,13 +3,16 @@
  *
  * @see docs/adr/0038-memory-budget.md
  */
+import { getHeapStatistics } from 'node:v8';
 import { RkvError } from './errors.js';
 
 const MIB = 1024 * 1024;
-/** The shared bytes from which `scaled` leaves a limit as it is. */
+/** The `heapBytes` from which `scaled` leaves a limit as it is. */
 const FULL_SCALE_BYTES = 1024 * MIB;
 /** Some meters visit every shard, so they are read only after this much has been charged. */
 const REFRESH_BYTES = 4 * MIB;
+/** Half of V8's heap limit, which is about half of a container's memory, and at most 4 GiB. */
+export const MAX_HEAP_BYTES = getHeapStatistics().heap_size_limit / 2;
 
 const emptyUsage = () => ({
   /** Requests and unsent replies of all three APIs. */
@@ -39,6 +42,8 @@ export class MemoryBudget {
   readonly limitBytes: number;
   /** What the components share: the limit without the reserve for the runtime, Raft and the store. */
   readonly sharedBytes: number;
+  /** The part of `sharedBytes` that fits on the main thread's heap. */
+  readonly heapBytes: number;
   readonly #usage = emptyUsage();
   readonly #refreshers: (() => void)[] = [];
   #usedBytes = 0;
@@ -47,6 +52,7 @@ export class MemoryBudget {
 
   constructor(sharedBytes = FULL_SCALE_BYTES, limitBytes = sharedBytes) {
     this.sharedBytes = sharedBytes;
+    this.heapBytes = Math.min(sharedBytes, MAX_HEAP_BYTES);
     this.limitBytes = limitBytes;
   }
 
@@ -63,7 +69,7 @@ export class MemoryBudget {
 
   /** Returns a component's own limit: `maxBytes`, or proportionally less within a small budget. */
   scaled(maxBytes: number): number {
-    return Math.floor(maxBytes * Math.min(1, this.sharedBytes / FULL_SCALE_BYTES));
+    return Math.floor(maxBytes * Math.min(1, this.heapBytes / FULL_SCALE_BYTES));
   }
 
   /** Call before allocating, and free with `charge`. Returns false if the bytes do not fit now. */

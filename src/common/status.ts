@@ -96,6 +96,19 @@ export interface ShardStatus {
   readonly hottest?: readonly HotKey[];
 }
 
+/** A node's memory budget and its use. All sizes are in bytes. */
+export interface MemoryStatus {
+  readonly limitBytes: number;
+  /** Where the limit came from: `option`, `container`, `machine` or `default`. */
+  readonly source: string;
+  /** The process's memory without mapped files, or 0 if it is not measured. */
+  readonly residentBytes: number;
+  /** The limit without the reserve for the runtime, Raft and the store. */
+  readonly sharedBytes: number;
+  /** The use of `sharedBytes`, by component. */
+  readonly usedBytes: Readonly<Record<string, number>>;
+}
+
 /** Status of a node. `version`, `pid` and `uptimeMs` are null if unknown. */
 export interface NodeStatus {
   readonly id: number;
@@ -114,6 +127,8 @@ export interface NodeStatus {
   readonly engine?: string;
   /** Whether WAL writes are synced to disk. */
   readonly sync?: boolean;
+  /** Absent while the node is down. */
+  readonly memory?: MemoryStatus;
   /** Set if a torn write was truncated from the WAL at the last start. */
   readonly tornTail?: { readonly segment: string; readonly offset: number };
   /** Set while free disk space is below the reserve and writes that add data are rejected. */

@@ -1,9 +1,11 @@
 /** What the HTTP and gRPC servers share: the node's services and the classification of errors. */
+
 import type { ErrorCode, RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import type { Admin } from './admin.js';
 import type { AccessControl } from './auth/access-control.js';
+import type { ClientMemory } from './client-pool.js';
 import type { KvService } from './kv-service.js';
 import type { RequestScheduler } from './scheduler.js';
 import type { WatchApi } from './watch-api.js';
@@ -14,6 +16,7 @@ export interface ApiDeps {
   readonly admin: Admin;
   readonly auth: AccessControl;
   readonly scheduler: RequestScheduler;
+  readonly clientMemory: ClientMemory;
   readonly logger: Logger;
   readonly metrics: ApiMetrics;
   /** Whether this node reaches a majority of the nodes and knows a leader for every shard. */

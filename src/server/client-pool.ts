@@ -1,12 +1,14 @@
 /**
- * Shares an API's connection limit and memory limit among its clients.
+ * Shares each API's connection limit, and the node's memory, among the clients.
  *
  * A connection belongs to an account: its user, or its host before login. At a limit, the largest
  * account loses connections first, so a flooding client evicts itself (like Redis's
  * `maxmemory-clients`, but per account). One user can have everything that no other user needs.
  */
+
 import { RkvError } from '../common/errors.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
+import { MAX_HEAP_BYTES, type MemoryBudget } from '../common/memory-budget.js';
 
 /**
  * A new connection's user is unknown, so connections that have not logged in may exceed the limit
@@ -14,12 +16,17 @@ import { stripPort } from '../common/logging/rate-limited-log.js';
  */
 const LOGIN_RESERVE = 1 / 32;
 
+const MIB = 1024 * 1024;
+/** Part of the node's reserve, so that ordinary requests run whatever has taken the budget. */
+const GUARANTEED_BYTES = 32 * MIB;
+/** Clients that do not read must leave room for a long command. */
+const MAX_BUDGET_SHARE = 0.8;
+
 interface PoolLimits {
   readonly connections: number;
   readonly anonymousConnections?: number;
+  /** Memory of the connections that have not logged in. A small budget lowers it. */
   readonly anonymousBytes: number;
-  /** Memory of the connections that have logged in, and the option that sets it. */
-  readonly userMemory?: { readonly bytes: number; readonly option: string };
 }
 
 class Account {
@@ -31,14 +38,22 @@ class Account {
 /** The accounts of all users, or of all hosts. */
 class Accounts {
   readonly byName = new Map<string, Account>();
-  readonly #limitBytes: number;
-  readonly #overflowReason: string;
   connections = 0;
   bytes = 0;
 
-  constructor(limitBytes: number, limitName: string) {
-    this.#limitBytes = limitBytes;
-    this.#overflowReason = `clients hold more than ${limitBytes} bytes (${limitName})`;
+  add(name: string, slot: ClientSlot): Account {
+    const account = this.byName.get(name) ?? new Account();
+    this.byName.set(name, account);
+    account.slots.add(slot);
+    this.connections++;
+    return account;
+  }
+
+  remove(name: string, slot: ClientSlot): void {
+    const { slots } = this.byName.get(name)!;
+    slots.delete(slot);
+    if (slots.size === 0) this.byName.delete(name);
+    this.connections--;
   }
 
   largest(size = ({ slots }: Account) => slots.size): Account | undefined {
@@ -48,34 +63,109 @@ class Accounts {
     return largest;
   }
 
-  enforceMemoryLimit(): void {
-    if (this.bytes <= this.#limitBytes) return;
+  /** Evicts the largest connections of the largest accounts, and returns their number. */
+  shrinkBelow(limitBytes: number, limitName: string): number {
+    const reason = `clients hold more than ${limitBytes} bytes (${limitName})`;
+    const before = this.connections;
     // Freeing an eighth amortizes the sorting.
-    const targetBytes = this.#limitBytes * (7 / 8);
+    const targetBytes = limitBytes * (7 / 8);
     while (this.bytes > targetBytes) {
       const account = this.largest(({ bytes }) => bytes)!;
       const accountTargetBytes = account.bytes / 2;
-      for (const slot of [...account.slots].sort((a, b) => b.bytes - a.bytes)) {
-        slot.evict(this.#overflowReason);
+      for (const slot of [...account.slots].sort((a, b) => b.weight - a.weight)) {
+        slot.evict(reason);
         if (this.bytes <= targetBytes || account.bytes <= accountTargetBytes) break;
       }
+    }
+    return before - this.connections;
+  }
+}
+
+/** The large requests of one user on one API. Further ones wait unread while these exceed a limit. */
+export class LargeRequests {
+  /** Retries of those that are waiting, oldest first. */
+  readonly waiting = new Set<() => void>();
+  #freeBytes: number;
+
+  constructor(limitBytes: number) {
+    this.#freeBytes = limitBytes;
+  }
+
+  get hasRoom(): boolean {
+    return this.#freeBytes > 0;
+  }
+
+  /** Records admitted bytes, or freed ones if negative. */
+  charge(bytes: number): void {
+    this.#freeBytes -= bytes;
+    if (bytes >= 0) return;
+    for (const retry of this.waiting) {
+      if (!this.hasRoom) break;
+      retry();
     }
   }
 }
 
-export class ClientPool {
-  readonly users: Accounts;
-  readonly hosts: Accounts;
-  readonly limits: PoolLimits;
-  readonly fullError: RkvError;
+/** The memory of the logged-in clients of all APIs. */
+export class ClientMemory {
+  readonly budget: MemoryBudget;
+  /** The limit while the other components leave enough of the budget. */
+  readonly maxBytes: number;
+  /** Its total counts a shared buffer once, but an account counts it for each connection. */
+  readonly users = new Accounts();
+  /** The number of references to each buffer that connections share. */
+  readonly sharedBuffers = new Map<Uint8Array, number>();
+  /** Connections that were closed to free memory. */
+  evictions = 0;
 
-  constructor(limits: PoolLimits) {
-    const { connections, userMemory = { bytes: Infinity, option: '' } } = limits;
-    this.limits = limits;
-    this.users = new Accounts(userMemory.bytes, userMemory.option);
-    this.hosts = new Accounts(limits.anonymousBytes, 'the limit before login');
-    const message = `the limit of ${connections} connections is reached (maxConnections)`;
+  /** @param maxBytes - By default it allows for unpacked arguments, which are on the heap. */
+  constructor(budget: MemoryBudget, maxBytes = MAX_HEAP_BYTES) {
+    this.budget = budget;
+    const shareBytes = Math.floor(MAX_BUDGET_SHARE * budget.sharedBytes);
+    this.maxBytes = Math.min(maxBytes, GUARANTEED_BYTES + shareBytes);
+    // Another component has grown. Its caller does not expect connections to close under it.
+    budget.onRefresh(() => {
+      if (this.users.bytes > this.#limitBytes) queueMicrotask(() => this.enforceLimit());
+    });
+  }
+
+  get #limitBytes(): number {
+    const leftBytes = Math.max(0, this.users.bytes + this.budget.freeBytes);
+    return Math.min(this.maxBytes, GUARANTEED_BYTES + leftBytes);
+  }
+
+  /** Whether clients should be slowed down, so that none has to be evicted. */
+  get isShort(): boolean {
+    return this.users.bytes > this.#limitBytes / 2;
+  }
+
+  enforceLimit(): void {
+    if (this.users.bytes > this.#limitBytes)
+      this.evictions += this.users.shrinkBelow(this.#limitBytes, 'their share of --memory');
+  }
+}
+
+/** The connections of one API. */
+export class ClientPool {
+  readonly users = new Accounts();
+  readonly hosts = new Accounts();
+  readonly limits: PoolLimits;
+  readonly memory: ClientMemory;
+  readonly fullError: RkvError;
+  /** Outlives a user's connections, so that reconnecting does not hide the requests that still run. */
+  readonly #largeRequests = new Map<string, LargeRequests>();
+
+  constructor(limits: PoolLimits, memory: ClientMemory) {
+    this.limits = { ...limits, anonymousBytes: memory.budget.scaled(limits.anonymousBytes) };
+    this.memory = memory;
+    const message = `the limit of ${limits.connections} connections is reached (maxConnections)`;
     this.fullError = new RkvError('OVERLOADED', message);
+  }
+
+  largeRequestsOf(user: string, limitBytes: number): LargeRequests {
+    const requests = this.#largeRequests.get(user) ?? new LargeRequests(limitBytes);
+    this.#largeRequests.set(user, requests);
+    return requests;
   }
 
   /**
@@ -101,11 +191,18 @@ export class ClientSlot {
   user: string | null = null;
   /** Set through `charge`. */
   bytes = 0;
+  /** The total length of the output that was passed to `share` and is still unsent. */
+  sharedBytes = 0;
   readonly #pool: ClientPool;
   readonly #host: string;
   readonly #close: (reason: string) => void;
   /** Null once released. */
   #account: Account | null = null;
+  /** The user's account across all APIs. Null before login. */
+  #nodeAccount: Account | null = null;
+  /** Unsent output that other connections may hold too, oldest first, from `#firstShared` on. */
+  #shared: (Uint8Array | null)[] = [];
+  #firstShared = 0;
 
   /**
    * @param address - The client's `host:port`.
@@ -118,7 +215,16 @@ export class ClientSlot {
     this.#join();
   }
 
-  /** The memory of all connections in the same account. */
+  get sharedCount(): number {
+    return this.#shared.length - this.#firstShared;
+  }
+
+  /** Orders the connections for eviction. */
+  get weight(): number {
+    return this.bytes + this.sharedBytes;
+  }
+
+  /** The memory of the account's connections to this API. */
   get accountBytes(): number {
     return this.#account?.bytes ?? 0;
   }
@@ -147,9 +253,33 @@ export class ClientSlot {
   charge(bytes: number): void {
     if (this.#account === null) return;
     this.bytes += bytes;
-    this.#account.bytes += bytes;
-    this.#accounts.bytes += bytes;
-    if (bytes > 0) this.#accounts.enforceMemoryLimit();
+    this.#count(bytes);
+    if (bytes <= 0) return;
+    const { hosts, limits, memory } = this.#pool;
+    if (this.user !== null) memory.enforceLimit();
+    else if (hosts.bytes > limits.anonymousBytes)
+      memory.evictions += hosts.shrinkBelow(limits.anonymousBytes, 'the limit before login');
+  }
+
+  /** Records output that is referenced instead of copied. The node pays once for it. */
+  share(output: Uint8Array): void {
+    if (this.#nodeAccount === null) return;
+    this.#shared.push(output);
+    this.#countShared(output, 1);
+    this.#pool.memory.enforceLimit();
+  }
+
+  /** Frees the shared output that must have been sent if only `unsentBytes` are left. */
+  unshare(unsentBytes: number): void {
+    if (this.sharedBytes === 0) return;
+    for (; this.sharedCount > 0; this.#shared[this.#firstShared++] = null) {
+      const oldest = this.#shared[this.#firstShared]!;
+      if (this.sharedBytes - oldest.length < unsentBytes) break;
+      this.#countShared(oldest, -1);
+    }
+    if (this.#firstShared < this.sharedCount) return;
+    this.#shared = this.#shared.slice(this.#firstShared);
+    this.#firstShared = 0;
   }
 
   evict(reason: string): void {
@@ -160,12 +290,12 @@ export class ClientSlot {
   /** Idempotent. */
   release(): void {
     if (this.#account === null) return;
-    this.#account.slots.delete(this);
-    this.#account.bytes -= this.bytes;
-    this.#accounts.bytes -= this.bytes;
-    this.#accounts.connections--;
-    if (this.#account.slots.size === 0) this.#accounts.byName.delete(this.user ?? this.#host);
+    this.unshare(0);
+    this.#count(-this.bytes);
+    this.#accounts.remove(this.user ?? this.#host, this);
+    if (this.user !== null) this.#pool.memory.users.remove(this.user, this);
     this.#account = null;
+    this.#nodeAccount = null;
   }
 
   get #accounts(): Accounts {
@@ -173,12 +303,32 @@ export class ClientSlot {
   }
 
   #join(): void {
-    const name = this.user ?? this.#host;
-    this.#account = this.#accounts.byName.get(name) ?? new Account();
-    this.#accounts.byName.set(name, this.#account);
-    this.#account.slots.add(this);
-    this.#account.bytes += this.bytes;
-    this.#accounts.bytes += this.bytes;
-    this.#accounts.connections++;
+    this.#account = this.#accounts.add(this.user ?? this.#host, this);
+    if (this.user !== null) this.#nodeAccount = this.#pool.memory.users.add(this.user, this);
+    this.#count(this.bytes);
+  }
+
+  #count(bytes: number): void {
+    const { users, budget } = this.#pool.memory;
+    this.#account!.bytes += bytes;
+    this.#accounts.bytes += bytes;
+    if (this.#nodeAccount !== null) {
+      this.#nodeAccount.bytes += bytes;
+      users.bytes += bytes;
+    }
+    budget.charge('clients', bytes);
+  }
+
+  #countShared(buffer: Uint8Array, sign: 1 | -1): void {
+    const { users, budget, sharedBuffers } = this.#pool.memory;
+    const bytes = sign * buffer.length;
+    this.sharedBytes += bytes;
+    this.#nodeAccount!.bytes += bytes;
+    const before = sharedBuffers.get(buffer) ?? 0;
+    if (before + sign === 0) sharedBuffers.delete(buffer);
+    else sharedBuffers.set(buffer, before + sign);
+    if (before > 0 && before + sign > 0) return;
+    users.bytes += bytes;
+    budget.charge('clients', bytes);
   }
 }

@@ -5,8 +5,8 @@ const MIB = 1024 * 1024;
 
 /** Returns the old generation sizes, in MiB, at which a node with a 300 MiB budget collects. */
 function collections(otherMib: number, oldMib: readonly number[]): number[] {
-  const shouldCollect = createCollectionPolicy(300 * MIB);
-  return oldMib.filter((old) => shouldCollect((otherMib + old) * MIB, old * MIB));
+  const shouldCollect = createCollectionPolicy();
+  return oldMib.filter((old) => shouldCollect((300 - otherMib - old) * MIB, old * MIB));
 }
 
 test('garbage is left to V8 while the budget has room', () => {

@@ -1,4 +1,5 @@
 /** Connects this node's waiters and wait queues to those of the other nodes. */
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import { UserQuota } from '../../common/quota.js';
 import { type ErrorReply, errorReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
@@ -19,19 +20,16 @@ const TOO_MANY_KEYS = errorReply(
   'LIMIT',
   `ERR a command can block on at most ${MAX_WAIT_KEYS} keys`,
 );
-const QUOTA_EXCEEDED = errorReply(
-  'LIMIT',
-  `ERR a user's blocked commands on one node can take at most ${MAX_WAIT_BYTES} bytes, counting ${KEY_OVERHEAD_BYTES} extra per key`,
-);
 
 export class BlockingService {
   readonly queues: WaitQueues;
   readonly #deps: WaiterDeps;
   readonly #waiters = new Map<string, Waiter>();
-  readonly #quota = new UserQuota(MAX_WAIT_BYTES);
+  readonly #quota: UserQuota;
   #isStopped = false;
 
-  constructor(deps: BlockingDeps) {
+  constructor(deps: BlockingDeps & { readonly memory: MemoryBudget }) {
+    this.#quota = new UserQuota(deps.memory, 'clients', MAX_WAIT_BYTES);
     const { messenger, routing, scheduler } = deps;
     const wake = messenger.define('wakeWaiters', (ids: readonly string[]) => this.#wake(ids));
     this.queues = new WaitQueues(deps, wake);
@@ -62,7 +60,13 @@ export class BlockingService {
     let bytes = 0;
     for (const [, key, , detail] of plan.conditions)
       bytes += KEY_OVERHEAD_BYTES + key.length + detail.length;
-    if (!this.#quota.take(user, bytes)) return QUOTA_EXCEEDED;
+    if (!this.#quota.take(user, bytes)) {
+      const limit = `${this.#quota.describeLimit()}, counting ${KEY_OVERHEAD_BYTES} extra bytes per key`;
+      return errorReply(
+        'LIMIT',
+        `ERR a user's blocked commands on one node can take at most ${limit}`,
+      );
+    }
     const waiterId = this.#deps.routing.newSession();
     const waiter = new Waiter(this.#deps, { id: waiterId, user, command, plan, authority });
     this.#waiters.set(waiterId, waiter);

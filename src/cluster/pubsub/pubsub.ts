@@ -9,6 +9,7 @@ import { newStepBudget, reusableGlob } from '../../common/glob.js';
 import type { NodeId } from '../../common/ids.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import { NameSet } from '../../common/map-key.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import type { ChannelMessage } from '../../common/reply.js';
 import type { StepRunner, Steps } from '../../common/steps.js';
 import { CommandError } from '../../kv/txn/errors.js';
@@ -55,7 +56,8 @@ const emptyMessage = (id: ChannelId): ChannelMessage => [
 ];
 
 export class PubSub {
-  readonly subscriptions = new Subscriptions();
+  readonly subscriptions: Subscriptions;
+  readonly #maxUndeliveredBytes: number;
   readonly #node: NodeId;
   readonly #livePeers: () => readonly NodeId[];
   readonly #scheduler: StepRunner;
@@ -71,7 +73,15 @@ export class PubSub {
   #lastListing: Promise<unknown> = Promise.resolve();
 
   /** @param livePeers - Returns the other nodes that are currently reachable. */
-  constructor(messenger: Messenger, livePeers: () => readonly NodeId[], scheduler: StepRunner) {
+  constructor(
+    messenger: Messenger,
+    livePeers: () => readonly NodeId[],
+    scheduler: StepRunner,
+    memory: MemoryBudget,
+  ) {
+    this.subscriptions = new Subscriptions(memory);
+    this.#maxUndeliveredBytes = memory.scaled(MAX_UNDELIVERED_BYTES);
+    memory.meter('pubsub', () => this.#undeliveredBytes);
     this.#node = messenger.node;
     this.#livePeers = livePeers;
     this.#scheduler = scheduler;
@@ -164,7 +174,7 @@ export class PubSub {
 
   /** Delivers one batch after the other, since a sender that timed out sends its next one early. */
   async #deliverLocally(messages: readonly ChannelMessage[]): Promise<number[]> {
-    if (this.#undeliveredBytes > MAX_UNDELIVERED_BYTES) return [];
+    if (this.#undeliveredBytes > this.#maxUndeliveredBytes) return [];
     const bytes = messages.reduce((sum, message) => sum + messageBytes(message), 0);
     const delivery = this.#lastDelivery.then(() =>
       this.#scheduler.runSteps(this.subscriptions.deliver(messages)),

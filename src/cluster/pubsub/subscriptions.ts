@@ -4,6 +4,7 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { newStepBudget, reusableGlob, type StepBudget } from '../../common/glob.js';
 import { NameMap } from '../../common/map-key.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import { UserQuota } from '../../common/quota.js';
 import type { ChannelMessage } from '../../common/reply.js';
 import type { Steps } from '../../common/steps.js';
@@ -12,7 +13,7 @@ import type { Steps } from '../../common/steps.js';
 export type SubscriptionKind = ChannelMessage[0] | 'pattern';
 
 /** Estimated memory of one user's subscriptions on one node. */
-export const MAX_USER_SUBSCRIPTION_BYTES = 256 * 1024 * 1024;
+const MAX_USER_SUBSCRIPTION_BYTES = 256 * 1024 * 1024;
 /** Glob steps that one user's patterns may take per message: several hundred milliseconds. */
 export const MAX_USER_MATCH_STEPS = 64 * 1024 * 1024;
 /** About a millisecond. Other work is counted in glob steps too. */
@@ -53,7 +54,7 @@ export interface Subscriber {
 }
 
 export class Subscriptions {
-  readonly memory = new UserQuota(MAX_USER_SUBSCRIPTION_BYTES);
+  readonly memory: UserQuota;
   readonly #subscribers: Record<SubscriptionKind, NameMap<Set<Subscriber>>> = {
     channel: new NameMap(),
     shard: new NameMap(),
@@ -61,6 +62,10 @@ export class Subscriptions {
   };
   readonly #matchers = new NameMap<(channel: ByteKey, steps: StepBudget) => boolean>();
   #stepsSinceYield = 0;
+
+  constructor(budget: MemoryBudget) {
+    this.memory = new UserQuota(budget, 'pubsub', MAX_USER_SUBSCRIPTION_BYTES);
+  }
 
   add(kind: SubscriptionKind, name: ByteKey, subscriber: Subscriber): void {
     const byName = this.#subscribers[kind];

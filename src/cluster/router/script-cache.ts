@@ -14,6 +14,7 @@ import { LRUCache } from 'lru-cache';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
+import { MemoryBudget } from '../../common/memory-budget.js';
 import { bulk, isArrayReply, isErrorReply, OK, type Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE } from '../../common/request.js';
 import { arg } from '../../kv/commands/args.js';
@@ -83,6 +84,7 @@ export class ScriptCache implements Router {
   readonly #router: Router;
   readonly #routing: Pick<Routing, 'clock' | 'clusterNow'>;
   readonly #caches = new Map<string, UserCache>();
+  readonly #maxBytes: number;
   readonly #functions: FunctionCache;
   readonly #invalidateEverywhere: ReturnType<DefineInvalidation>;
 
@@ -90,7 +92,10 @@ export class ScriptCache implements Router {
     router: Router,
     routing: Pick<Routing, 'clock' | 'clusterNow'>,
     defineInvalidation: DefineInvalidation,
+    memory = new MemoryBudget(),
   ) {
+    this.#maxBytes = Math.max(MAX_USER_BYTES, memory.scaled(MAX_TOTAL_BYTES));
+    memory.meter('scriptCache', () => this.#bytes);
     this.#functions = new FunctionCache(router, routing.clock);
     // A lookup in flight then fills a script cache that is no longer in use.
     this.#invalidateEverywhere = defineInvalidation((cache) =>
@@ -294,9 +299,13 @@ export class ScriptCache implements Router {
     if (cached === undefined) this.#trim();
   }
 
+  get #bytes(): number {
+    return [...this.#caches.values()].reduce((sum, cache) => sum + cache.calculatedSize, 0);
+  }
+
   #trim(): void {
     const caches = [...this.#caches.values()];
-    while (caches.reduce((sum, cache) => sum + cache.calculatedSize, 0) > MAX_TOTAL_BYTES)
+    while (this.#bytes > this.#maxBytes)
       caches.reduce((a, b) => (b.calculatedSize > a.calculatedSize ? b : a)).pop();
   }
 }

@@ -91,21 +91,13 @@ export const CLIENT_OPTIONS = {
     min: 1024,
     max: 1024 ** 3,
     default: 32 * 1024 ** 2,
-    help: 'Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much.',
+    help: 'Changes to watched keys to retain, in memory and on disk. A shard gets its share, but at least a quarter. The last 5 seconds may use 12 times as much. A small --memory lowers both.',
   },
   grpcReflection: {
     type: 'enum',
     values: ['loopback', 'always', 'never'],
     default: 'loopback',
     help: 'When to serve gRPC reflection. `loopback` requires a loopback listen address.',
-  },
-  httpBufferBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: 16 * 1024 ** 2,
-    max: 16 * 1024 ** 3,
-    default: 256 * 1024 ** 2,
-    help: 'Memory for large HTTP bodies in transit. With access control, one user gets about half. Further ones are rejected as overloaded.',
   },
   httpAllowedHosts: {
     type: 'text',

@@ -133,14 +133,6 @@ export const CONSENSUS_OPTIONS = {
     default: 20 * MIB,
     help: 'Per-node rate limit for copying shards to new replicas. Lagging replicas are exempt.',
   },
-  grpcBufferBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: 128 * MIB,
-    max: 65_536 * MIB,
-    default: 512 * MIB,
-    help: 'Memory for the requests and unsent replies of all gRPC clients. Above it, the largest connections are closed.',
-  },
   keepaliveMs: {
     type: 'int',
     unit: 'ms',

@@ -31,8 +31,8 @@ import { copyWatermarks, finishLoading, loadRecord, storeSessions } from './stor
 import { SessionTable, SLOT_MS, slotOfTime, type TableCounts, timeOfSlot } from './table.js';
 
 /**
- * Limits on sessions, of which each shard gets its `limitShare`. Exceeding one evicts the oldest
- * seconds of each owner that is above its fair share.
+ * Limits on a shard's sessions. Of `maxRecords`, it gets its `limitShare`. Exceeding one evicts the
+ * oldest seconds of each owner that is above its fair share.
  *
  * The current and previous seconds are exempt, because evicting them would reject the owner's new
  * requests. The table can therefore overshoot by two seconds of writes. The leader bounds that by
@@ -44,11 +44,11 @@ export interface SessionLimits {
   readonly maxSessions: number;
 }
 
-/** Not configurable, because all replicas must evict the same records. */
+/** All replicas must evict the same records, so these are fixed, and fit a container of 512 MiB. */
 export const SESSION_LIMITS: SessionLimits = {
   maxRecords: 524_288,
-  maxBytes: 256 * 1024 * 1024,
-  maxSessions: 524_288,
+  maxBytes: 64 * 1024 * 1024,
+  maxSessions: 65_536,
 };
 
 /** At this multiple of `maxBytes`, an owner above its share may not write at all. */
@@ -85,7 +85,7 @@ export class Sessions {
   readonly #state: ShardState;
   /** By owner. */
   readonly #tables = new Map<string, SessionTable>();
-  readonly #keyspaceLimits: SessionLimits;
+  readonly #configuredLimits: SessionLimits;
   #horizon: EpochMs;
   /** Log time of the entry being applied. */
   #time = 0 as EpochMs;
@@ -95,7 +95,7 @@ export class Sessions {
 
   private constructor(state: ShardState, limits: SessionLimits) {
     this.#state = state;
-    this.#keyspaceLimits = limits;
+    this.#configuredLimits = limits;
     this.#horizon = state.descriptor.sessionHorizon;
   }
 
@@ -121,12 +121,13 @@ export class Sessions {
   /** Depends only on the range, so all replicas agree on it. */
   get #limits(): SessionLimits {
     const { range } = this.#state.descriptor;
-    const { maxRecords, maxBytes, maxSessions } = this.#keyspaceLimits;
-    return {
-      maxRecords: limitShare(maxRecords, range),
-      maxBytes: limitShare(maxBytes, range),
-      maxSessions: limitShare(maxSessions, range),
-    };
+    const { maxRecords, maxBytes, maxSessions } = this.#configuredLimits;
+    return { maxRecords: limitShare(maxRecords, range), maxBytes, maxSessions };
+  }
+
+  /** Approximate memory of the table. */
+  get memoryBytes(): number {
+    return this.counts.bytes + SESSION_OVERHEAD_BYTES * this.counts.sessions;
   }
 
   get fullMessage(): string {
@@ -180,8 +181,7 @@ export class Sessions {
     const isFull =
       firstAttemptAt > time + SLOT_MS
         ? exceeds(counts, this.#limits)
-        : counts.bytes + SESSION_OVERHEAD_BYTES * counts.sessions >
-          HARD_LIMIT_FACTOR * this.#limits.maxBytes;
+        : this.memoryBytes > HARD_LIMIT_FACTOR * this.#limits.maxBytes;
     const table = isFull ? this.#tables.get(ownerOf(session)) : undefined;
     return table === undefined || !exceeds(table.counts, this.#fairShare());
   }
@@ -233,7 +233,7 @@ export class Sessions {
 
   /** Builds the split child's sessions from memory. Equivalent to calling `open` on the child. */
   forSplitChild(state: ShardState, firstBucket: number): Sessions {
-    const child = new Sessions(state, this.#keyspaceLimits);
+    const child = new Sessions(state, this.#configuredLimits);
     child.#importBucketsFrom(this, firstBucket);
     return child.#start();
   }

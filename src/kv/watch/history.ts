@@ -42,6 +42,8 @@ import { parseSelector, type SelectorId, SelectorIndex, selectorBuckets } from '
 export interface HistoryLimits {
   readonly watchHistoryBytes: number;
   readonly watchRetentionMs: number;
+  /** What the node's memory allows during a burst. A quarter of it limits `watchHistoryBytes`. */
+  readonly maxBurstBytes?: number;
 }
 
 /** Removes every registration, which expires all resume tokens. Identified by its expiry time. */
@@ -300,21 +302,20 @@ export class WatchHistory {
   compact(now: number): void {
     if (now >= this.#nextExpiry) this.#expireRegistrations(now);
     if (this.bytes === 0) return;
-    const { watchRetentionMs } = this.#limits;
-    const watchHistoryBytes = limitShare(
-      this.#limits.watchHistoryBytes,
-      this.#state.descriptor.range,
-    );
+    const { watchRetentionMs, watchHistoryBytes, maxBurstBytes = Infinity } = this.#limits;
+    const { range } = this.#state.descriptor;
+    const retainedBytes = limitShare(Math.min(watchHistoryBytes, maxBurstBytes / 4), range);
+    const burstBytes = Math.min(BURST_FACTOR * retainedBytes, limitShare(maxBurstBytes, range));
     const queues = [...this.#queues.values()];
     const oldestAgeMs = ({ events, compactedCount }: EventQueue): number =>
       now - (events[compactedCount]?.time ?? now);
     const dropped: HistoryEvent[] = [];
     for (const queue of queues)
       while (oldestAgeMs(queue) > watchRetentionMs) dropped.push(this.#dropOldest(queue));
-    while (this.bytes > watchHistoryBytes) {
+    while (this.bytes > retainedBytes) {
       const largest = queues.reduce((a, b) => (b.bytes > a.bytes ? b : a));
       const isBurst = oldestAgeMs(largest) <= BURST_GRACE_MS;
-      if (isBurst && this.bytes <= watchHistoryBytes * BURST_FACTOR) break;
+      if (isBurst && this.bytes <= burstBytes) break;
       dropped.push(this.#dropOldest(largest));
     }
     if (dropped.length === 0) return;

@@ -14,7 +14,7 @@ import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { DEFAULT_USER } from '../../common/users.js';
 import type { Caller } from '../auth/caller.js';
-import { ClientPool, ClientSlot } from '../client-pool.js';
+import { ClientPool, ClientSlot, LargeRequests } from '../client-pool.js';
 import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
 
 /** Clients queue further calls until a login raises the limit. */
@@ -24,13 +24,6 @@ const ANONYMOUS_INPUT = { burstBytes: 2 * 1024 * 1024, bytesPerMs: 32, checkMs: 
 /** Protocol violations, and streams reset before login, after which a connection is closed. */
 const MAX_STRIKES = 16;
 
-/** The large requests of one user. */
-class LargeRequests {
-  /** Retries of those that are waiting, oldest first. */
-  readonly waiting = new Set<() => void>();
-  bytes = 0;
-}
-
 export class Connection {
   readonly peer: string;
   /** The last successful login. Reusing it keeps other clients' failed logins from delaying calls. */
@@ -39,7 +32,7 @@ export class Connection {
   readonly #all: Connections;
   readonly #socket: Socket;
   readonly #session: ServerHttp2Session;
-  #userRequests = new LargeRequests();
+  #userRequests = new LargeRequests(Infinity);
   #largeRequestBytes = 0;
   #strikes = 0;
   #inputAllowance = ANONYMOUS_INPUT.burstBytes;
@@ -81,7 +74,8 @@ export class Connection {
 
   /** Returns false if a large request must wait. `retry` is then called once there is room. */
   admitLargeRequest(retry: () => void): boolean {
-    const hasRoom = this.#userHasRoom && this.#largeRequestBytes < this.#all.limits.bufferBytes / 8;
+    const hasRoom =
+      this.#userRequests.hasRoom && this.#largeRequestBytes < this.#all.limits.bufferBytes / 8;
     if (hasRoom) this.cancelWait(retry);
     else this.#userRequests.waiting.add(retry);
     return hasRoom;
@@ -94,13 +88,8 @@ export class Connection {
   /** Like `charge`, for an admitted large request. Only logged-in clients can send one. */
   chargeLargeRequest(bytes: number): void {
     this.#largeRequestBytes += bytes;
-    this.#userRequests.bytes += bytes;
     this.charge(bytes);
-    if (bytes >= 0) return;
-    for (const retry of this.#userRequests.waiting) {
-      if (!this.#userHasRoom) break;
-      retry();
-    }
+    this.#userRequests.charge(bytes);
   }
 
   /** Logs an invalid message and counts it as a strike. */
@@ -142,14 +131,9 @@ export class Connection {
     this.#session.destroy();
   }
 
-  get #userHasRoom(): boolean {
-    return this.#userRequests.bytes < this.#all.limits.bufferBytes / 4;
-  }
-
   #setUser(user: string): boolean {
     if (!this.#slot.setUser(user)) return false;
-    this.#userRequests = this.#all.largeRequests.get(user) ?? this.#userRequests;
-    this.#all.largeRequests.set(user, this.#userRequests);
+    this.#userRequests = this.#all.pool.largeRequestsOf(user, this.#all.limits.bufferBytes / 4);
     return true;
   }
 }
@@ -157,8 +141,6 @@ export class Connection {
 export class Connections {
   readonly open = new Map<Http2Session, Connection>();
   readonly pool: ClientPool;
-  /** Outlives a user's connections, so that reconnecting does not hide the requests that still run. */
-  readonly largeRequests = new Map<string, LargeRequests>();
   readonly log: RateLimitedLog;
   readonly #options: GrpcServerOptions;
   readonly limits: GrpcServerLimits;
@@ -168,8 +150,7 @@ export class Connections {
     this.#options = options;
     this.limits = limits;
     this.log = new RateLimitedLog(options.clock, options.logger);
-    const userMemory = { bytes: limits.bufferBytes, option: '--grpc-buffer-bytes' };
-    this.pool = new ClientPool({ ...limits, userMemory });
+    this.pool = new ClientPool(limits, options.clientMemory);
   }
 
   accept(socket: Socket, inject: (socket: Socket, settings: Settings) => ServerHttp2Session): void {

@@ -11,9 +11,9 @@ export interface GrpcServerLimits {
   readonly messageBytes: number;
   /** Maximum size of one reply. */
   readonly replyBytes: number;
-  /** Memory for the calls, requests and unsent replies of all logged-in clients. */
+  /** A user's large requests wait at a quarter of this, and its large reads fail at half. */
   readonly bufferBytes: number;
-  /** Like `bufferBytes`, for all clients that have not logged in. */
+  /** Memory of all clients that have not logged in. */
   readonly anonymousBytes: number;
   /** Maximum connections without a login. A new one replaces the oldest of the busiest host. */
   readonly anonymousConnections: number;

@@ -40,6 +40,13 @@ const Node = Type.Object({
     fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster'),
   ),
   labels: Type.Object({}, { additionalProperties: Type.String() }),
+  memory: Type.Optional(
+    Type.Object({
+      ...fields(Type.Integer(), 'limitBytes', 'residentBytes', 'sharedBytes'),
+      source: Type.String(),
+      usedBytes: Type.Object({}, { additionalProperties: Type.Number() }),
+    }),
+  ),
 });
 const Member = Type.Object({
   ...fields(Type.Integer(), 'node', 'replica', 'match', 'applied', 'lag'),

@@ -44,7 +44,7 @@ interface Connection {
 
 type ConnectionOptions = Pick<
   HttpServerOptions,
-  'limits' | 'scheduler' | 'clock' | 'logger' | 'auth'
+  'limits' | 'scheduler' | 'clock' | 'logger' | 'auth' | 'clientMemory'
 >;
 
 /** Replaces Node's handling of an idle socket, because a long command causes no traffic. */
@@ -56,14 +56,16 @@ export class Connections {
   readonly #options: ConnectionOptions;
   readonly #log: RateLimitedLog;
   readonly #all = new Map<Socket, Connection>();
-  /** Has no memory limit for users, because `#fits` refuses requests instead of evicting. */
   readonly #pool: ClientPool;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
     this.#log = new RateLimitedLog(options.clock, options.logger);
     const { connections } = options.limits;
-    this.#pool = new ClientPool({ connections, anonymousBytes: ANONYMOUS_BYTES });
+    this.#pool = new ClientPool(
+      { connections, anonymousBytes: ANONYMOUS_BYTES },
+      options.clientMemory,
+    );
   }
 
   /** Unlike `maxConnections`, this also counts the connections to `::1`. */
@@ -185,7 +187,7 @@ export class Connections {
       if (!this.#fits(connection, 0)) {
         // An open request may be a write, so it must get its response.
         if (openRequests === 0)
-          this.#close(socket, 'the memory for HTTP requests is used up (httpBufferBytes)');
+          this.#close(socket, 'the memory for HTTP requests is used up (--memory)');
         return false;
       }
       connection.headerBytes += bytes;

@@ -30,7 +30,7 @@ const tooLarge = (limit: number): RkvError =>
 
 export const overloaded = (): RkvError =>
   new RkvError('OVERLOADED', 'too many large transfers are in progress; retry later', {
-    hint: 'the limit is --http-buffer-bytes, of which one user gets about half',
+    hint: 'the limit grows with --memory, and one user gets about half of it',
   });
 
 /** Runs pipelined requests one at a time (RFC 9112, section 9.3.2). Node would overlap them. */

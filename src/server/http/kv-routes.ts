@@ -410,7 +410,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
 const resultsDropped = (): RkvError =>
   new RkvError(
     'OUTCOME_UNKNOWN',
-    'the transaction was applied, but its results do not fit in --http-buffer-bytes at the moment',
+    'the transaction was applied, but its results do not fit in --memory at the moment',
   );
 
 /** Accepts a bare number too, since shells tend to strip the quotes. */

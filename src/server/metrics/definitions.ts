@@ -9,12 +9,14 @@ import type { MemoryPlan } from '../../config/memory.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { StoreStats } from '../../storage/store/node-state.js';
 import type { Log } from '../../storage/wal/log.js';
+import type { ClientMemory } from '../client-pool.js';
 import { RELEASE } from '../node/release.js';
 import type { CertificateStore } from '../tls/certificate-store.js';
 
 /** The components of a node that metrics are read from. */
 export interface MetricSources extends ClusterContext {
   readonly memoryPlan: MemoryPlan;
+  readonly clientMemory: ClientMemory;
   readonly metrics: NodeMetrics;
   readonly longCommands: LongCommands;
   readonly wal: Log;
@@ -430,15 +432,16 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   gauge(
     'rkv_memory_budget_bytes',
-    'The share of `--memory` that each component may use.',
+    'The parts of `--memory`. `shared` is for the components that have no part of their own.',
     perComponent(({ memoryPlan }) => ({ ...memoryPlan.reserved, shared: memoryPlan.sharedBytes })),
   ),
   gauge(
     'rkv_memory_used_bytes',
-    'Memory held by the caches and the write buffer, excluding those inside LevelDB.',
-    perComponent(({ memoryPlan, storeStats, wal }) => {
+    'Memory held by each component, excluding the runtime and LevelDB.',
+    perComponent(({ memory, memoryPlan, storeStats, wal }) => {
       const { activeBytes, flushingBytes, pageCacheBytes } = storeStats();
       return {
+        ...memory.usage(),
         writeBuffer: activeBytes + flushingBytes,
         // Allocated in full at startup.
         keyCache: memoryPlan.reserved.keyCache,
@@ -447,6 +450,11 @@ export const METRICS: readonly MetricDefinition[] = [
         walCache: wal.stats().cachedBytes,
       };
     }),
+  ),
+  counter(
+    'rkv_clients_evicted_total',
+    'Connections closed because they held too much memory, usually by not reading.',
+    perNode(({ clientMemory }) => clientMemory.evictions),
   ),
   gauge(
     'rkv_process_resident_memory_bytes',

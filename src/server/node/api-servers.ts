@@ -13,6 +13,7 @@ import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 import type { Admin } from '../admin.js';
+import { ClientMemory } from '../client-pool.js';
 import type { GrpcServerLimits } from '../grpc/types.js';
 import type { HttpLimits, HttpServer, HttpServerOptions } from '../http/types.js';
 import { KvService } from '../kv-service.js';
@@ -45,6 +46,7 @@ interface Services
   readonly routing: Routing;
   readonly local: LocalState;
   readonly link: PeerLink;
+  readonly memoryStatus: RespNodeView['memoryStatus'];
   /** Absent if HTTP is disabled. */
   readonly startHttpServer: ((options: HttpServerOptions) => Promise<HttpServer>) | undefined;
 }
@@ -58,7 +60,8 @@ export async function startApiServers(
   const { environment, metrics, closers } = context;
   const { options, clock, logger, raftStore } = cluster;
   const { router, blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
-  const shared = { auth, scheduler, clock, logger };
+  const clientMemory = new ClientMemory(cluster.memory);
+  const shared = { clientMemory, auth, scheduler, clock, logger };
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
 
@@ -69,7 +72,7 @@ export async function startApiServers(
     reflection:
       grpcReflection === 'loopback' ? isLoopback(listenGrpc) : grpcReflection === 'always',
     router,
-    limits: grpcServerLimits(options),
+    limits: grpcServerLimits(options, clientMemory),
     metrics: metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
   });
@@ -94,7 +97,7 @@ export async function startApiServers(
     slotMaps,
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
-    limits: respLimits(options),
+    limits: respLimits(options, clientMemory),
   });
   if (redis) closers.push(() => redis.close());
 
@@ -104,10 +107,11 @@ export async function startApiServers(
     listen: options.listenHttp,
     allowedHosts: allowedHosts(options),
     release: RELEASE,
-    limits: httpLimits(options),
+    limits: httpLimits(options, clientMemory),
     metrics: metrics.api.http,
     metricSources: {
       ...cluster,
+      clientMemory,
       memoryPlan: environment.planMemory(options),
       metrics,
       longCommands: services.longCommands,
@@ -132,9 +136,9 @@ export async function startApiServers(
 const advertised = (configured: string | null, bound: string | null | undefined): string | null =>
   bound === null || bound === undefined ? null : (configured ?? bound);
 
-function grpcServerLimits(options: Options): Partial<GrpcServerLimits> {
+function grpcServerLimits(options: Options, { maxBytes }: ClientMemory): Partial<GrpcServerLimits> {
   return {
-    bufferBytes: options.grpcBufferBytes,
+    bufferBytes: maxBytes / 2,
     connections: options.maxConnections,
     streams: options.maxConnections,
     receiveTimeoutMs: options.receiveTimeoutMs,
@@ -144,13 +148,14 @@ function grpcServerLimits(options: Options): Partial<GrpcServerLimits> {
 
 const DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
 
-function respLimits(options: Options): Partial<RespLimits> {
+function respLimits(options: Options, { maxBytes }: ClientMemory): Partial<RespLimits> {
+  // With its unpacked arguments, a request takes up to four times its size.
+  const requestBytes = 2 ** Math.floor(Math.log2(maxBytes / 4));
   return {
     connections: options.maxConnections,
-    ...requestSizeLimits(options.redisRequestBytes),
-    inputBytes: options.redisInputBytes,
-    bufferBytes: options.redisBufferBytes,
-    outputBytes: options.redisOutputBytes,
+    ...requestSizeLimits(requestBytes),
+    inputBytes: requestBytes,
+    largeRequestBytes: maxBytes / 8,
     keysReplyBytes: options.longCommandMemoryBytes,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,
@@ -160,7 +165,7 @@ function respLimits(options: Options): Partial<RespLimits> {
 /** The RESP server's view of the node and the cluster. */
 function createNodeView(
   { node, clusterId, options, clock, raftStore, meta, peers }: ClusterContext,
-  { admin, routing, keyspaceEvents, link, local }: Services,
+  { admin, routing, keyspaceEvents, link, local, memoryStatus }: Services,
   expiry: { readonly keys: number },
   sentinel: Sentinel,
 ): RespNodeView {
@@ -196,6 +201,7 @@ function createNodeView(
     hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
     longCommands: admin.longCommands,
+    memoryStatus,
     localStats: () => ({
       shards: [...raftStore.replicas.values()]
         .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)
@@ -233,11 +239,11 @@ function allowedHosts(options: Options): readonly string[] {
   return hosts.map((host) => host.trim().toLowerCase());
 }
 
-function httpLimits(options: Options): HttpLimits {
+function httpLimits(options: Options, { maxBytes }: ClientMemory): HttpLimits {
   return {
     connections: options.maxConnections,
     receiveTimeoutMs: options.receiveTimeoutMs,
-    bufferedBytes: options.httpBufferBytes,
+    bufferedBytes: maxBytes / 4,
     defaultTimeoutMs: options.requestTimeoutMs,
   };
 }

@@ -2,6 +2,7 @@
  * A node's access to the outside world: clock, randomness, files and network. `systemEnvironment`
  * is the real one; the simulator runs the same node code in its own.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -17,6 +18,7 @@ import {
 } from '../../cluster/membership/data-dir.js';
 import type { PreJoinTransport } from '../../cluster/membership/join-client.js';
 import { type Clock, systemClock } from '../../common/clock.js';
+import type { monitorMemory } from '../../common/gc.js';
 import type { GroupId } from '../../common/ids.js';
 import type { WatchSource } from '../../common/watch.js';
 import { type MemoryPlan, planMemory } from '../../config/memory.js';
@@ -86,6 +88,8 @@ export interface Environment {
   readonly preJoin: PreJoinTransport;
   startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer>;
   planMemory(options: Options): MemoryPlan;
+  /** Absent unless the node has its process to itself. */
+  readonly monitorMemory?: typeof monitorMemory;
   /** @param memoryBytes - What one command may use. */
   startCommandWorker(memoryBytes: number): CommandWorker;
   /** Records deleted per store cleanup batch. The default suits a real disk. */

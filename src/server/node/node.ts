@@ -2,6 +2,7 @@
  * Wires up one node: data directory, WAL, store, transport, replicas, router and servers.
  * Components are opened in dependency order and closed in reverse.
  */
+
 import { BackupService } from '../../cluster/backup/backup-service.js';
 import { RestoreService } from '../../cluster/backup/restore-service.js';
 import { Balancer } from '../../cluster/balancer/balancer.js';
@@ -33,10 +34,12 @@ import { parseEventFlags } from '../../common/keyspace-events.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { MemoryBudget } from '../../common/memory-budget.js';
 import { NodeMetrics } from '../../common/metrics.js';
+import type { MemoryStatus } from '../../common/status.js';
 import { NO_ADDRESSES } from '../../common/status.js';
 import { OFF } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
+
 import { shortBudget } from '../../kv/txn/budget.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
@@ -54,6 +57,7 @@ import { faultyEnvironment } from './faults.js';
 import { Joiner } from './joiner.js';
 import { raftStoreLimits } from './limits.js';
 import { type LocalState, openLocalState } from './local-state.js';
+import { startMemoryAccounting } from './memory.js';
 import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
@@ -156,7 +160,7 @@ async function boot(
 }
 
 async function startComponents(context: NodeContext): Promise<RunningNode> {
-  const { nodeOptions, logger, self, closers, clock, failure, environment } = context;
+  const { nodeOptions, logger, self, closers, clock, failure, environment, memory } = context;
   const { options } = nodeOptions;
   // Loading Fastify blocks the event loop, which must not happen once Raft timers are running.
   const startHttpServer =
@@ -171,6 +175,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, transport, peers);
   context.raftStore = raftStore;
+  const memoryStatus = startMemoryAccounting(context, raftStore, storage.state);
   const { clusterId, immutableOptions } = context.dataDir.identity;
   const cluster: ClusterContext = {
     node: self,
@@ -178,12 +183,12 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     options,
     clock,
     logger,
-    memory: context.memory,
+    memory,
     raftStore,
     meta,
     metaClient: new MetaClient(clock, raftStore, messenger),
     peers,
-    localReport: localReport(context, raftStore, local),
+    localReport: localReport(context, raftStore, local, memoryStatus),
   };
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
@@ -204,6 +209,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     messenger,
     () => [...link.connected.keys()].filter(routing.alive),
     scheduler,
+    memory,
   );
   raftStore.expiry.publishTo((message) => pubsub.publish(message));
   const keyspaceEvents = keyspaceEventSetting(cluster, messenger);
@@ -216,7 +222,12 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     raftStore.scheduler.runCommand,
     longCommands,
   );
-  const router = new ScriptCache(shardRouter, routing, clusterInvalidation(cluster, messenger));
+  const router = new ScriptCache(
+    shardRouter,
+    routing,
+    clusterInvalidation(cluster, messenger),
+    memory,
+  );
   const { operations } = shardRouter;
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({
@@ -226,6 +237,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     routing,
     scheduler,
     requestTimeoutMs,
+    memory,
   });
   const keyChanges = new KeyChangeFeed({ clock, messenger, raftStore, routing });
   closers.push(() => keyChanges.close());
@@ -292,6 +304,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     scheduler,
     local,
     link,
+    memoryStatus,
     startHttpServer,
   });
   local.diskSpace.onReady();
@@ -332,7 +345,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
 }
 
 function createRaftStore(
-  { self, dataDir, nodeOptions, clock, logger, failure, environment, metrics }: NodeContext,
+  { memory, self, dataDir, nodeOptions, clock, logger, failure, environment, metrics }: NodeContext,
   { storage, meta, diskSpace }: LocalState,
   transport: Transport,
   peers: PeerClient,
@@ -356,11 +369,10 @@ function createRaftStore(
     openStateMachine: async (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.stateMachine ?? undefined;
-      const history = nodeOptions.options;
       const machine = await openStateMachine(group, meta, {
         state,
         mergeSource,
-        history,
+        history: { ...nodeOptions.options, maxBurstBytes: memory.heapBytes / 3 },
         expiry: metrics.expiry,
       });
       return observer?.machine(group, machine) ?? machine;
@@ -380,6 +392,7 @@ function localReport(
   context: NodeContext,
   raftStore: RaftStore,
   { storage, diskSpace }: LocalState,
+  memoryStatus: () => MemoryStatus,
 ): () => NodeReport {
   const { self, nodeOptions, clock, environment, metrics } = context;
   const { options, labels, faults } = nodeOptions;
@@ -409,6 +422,7 @@ function localReport(
       uptimeMs: Math.round(clock.monotonic() - started),
       engine: options.engine,
       sync: options.engine !== 'memory',
+      memory: memoryStatus(),
       ...(tornTail === null ? {} : { tornTail }),
       ...diskSpace.shortage(),
       ...clockStatus(raftStore.clusterClock),

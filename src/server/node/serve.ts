@@ -1,10 +1,9 @@
 /** Implements `rkv serve`: resolves options from flags, environment and file, then runs a node. */
 
 import { readFile } from 'node:fs/promises';
-import { totalmem } from 'node:os';
 import { type Identity, readIdentity } from '../../cluster/membership/data-dir.js';
 import { RkvError } from '../../common/errors.js';
-import { collectNearBudget } from '../../common/gc.js';
+import { monitorMemory } from '../../common/gc.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import { createLog, type Logger } from '../../common/logging/logger.js';
 import { type LoadedOptions, loadOptions } from '../../config/load.js';
@@ -16,7 +15,6 @@ import {
   parseJoin,
   parseLabels,
 } from '../../config/membership.js';
-import { planMemory } from '../../config/memory.js';
 import type { OptionValue } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import type { OptionName } from '../../config/specs/index.js';
@@ -63,13 +61,14 @@ export async function serve(request: ServeRequest): Promise<number> {
     log.logger.warn({}, 'disk and clock fault injection is enabled on this node');
     handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
-  const host = { containerBytes: process.constrainedMemory(), machineBytes: totalmem() };
-  collectNearBudget(planMemory(options, host).limitBytes);
   return runNodeProcess(async () => {
     await waitForListenHosts({ options, waitMs: LISTEN_HOST_TIMEOUT_MS, logger: log.logger });
     const { startNode } = await import('./node.js');
+    const { systemEnvironment } = await import('./environment.js');
+    const environment = { ...systemEnvironment, monitorMemory };
     const cappedOptions = await capConnectionsToFileLimit(options, log.logger);
-    const start = () => startNode({ ...nodeOptions, options: cappedOptions }, log.logger);
+    const start = () =>
+      startNode({ ...nodeOptions, options: cappedOptions }, log.logger, environment);
     const waitMs = request.portTimeoutMs ?? 0;
     return startWhenPortsFree(start, { options: cappedOptions, waitMs, logger: log.logger });
   }, log);

@@ -36,7 +36,8 @@ export interface ClientControl extends PushTarget {
   readonly unsentBytes: number;
   /** Call before writing a reply that may by itself exceed the limit on unsent bytes. */
   exemptFromOutputLimit(bytes: number): void;
-  sendMonitorLine(line: string): void;
+  /** @param line - RESP-encoded, and shared by all monitors. */
+  sendMonitorLine(line: Buffer): void;
 }
 
 export class Client {

@@ -18,12 +18,13 @@ import { Client, type ClientControl, type Mode } from './client.js';
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
+import { InputGate } from './input-gate.js';
 import { WORK_PER_TURN } from './input-quota.js';
 import { isLargeRequest, LargeRequest } from './large-request.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
 import { resolveCommand } from './resolve.js';
-import type { PushItem } from './subscriber.js';
+import { MIN_SHARED_BYTES, type PushItem } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
@@ -39,6 +40,10 @@ const BYTES_PER_WRITE_STEP = 512 * 1024;
 /** Approximate heap size of an unpacked argument, and of a pending command without arguments. */
 const ARGUMENT_OVERHEAD_BYTES = 112;
 const COMMAND_OVERHEAD_BYTES = 512;
+/** Approximate heap size of a reference to shared output, and of the chunk before it. */
+const SHARED_OVERHEAD_BYTES = 128;
+/** While memory is short, a connection that holds this much waits for its own commands and replies. */
+const SHORT_MEMORY_WINDOW_BYTES = 64 * 1024;
 /** Memory is reported in multiples of this, so that most requests change nothing. */
 const CHARGE_UNIT_BYTES = 4096;
 
@@ -72,6 +77,8 @@ export class Connection implements ClientControl {
   #unwatchCaller: (() => void) | null = null;
   /** While set, nothing else is parsed. */
   #largeRequest: LargeRequest | null = null;
+  /** Created for the first request that is larger than `MAX_UNREAD_BYTES`. */
+  #inputGate: InputGate | null = null;
   /** Flushed output that the socket has not been given yet. */
   #output: Buffer[] = [];
   #outputBytes = 0;
@@ -178,23 +185,28 @@ export class Connection implements ClientControl {
     this.#exemptBytes += bytes;
   }
 
-  sendMonitorLine(line: string): void {
-    this.#out.simple(line);
-    // Monitors share one output limit, since all of them receive every line and may be slow.
-    const share = this.#context.limits.outputBytes / this.#context.monitors.size;
-    this.#enforceOutputLimit(share);
-    this.#scheduleFlush();
+  sendMonitorLine(line: Buffer): void {
+    if (!this.#isStopped) this.#finishPush(line);
   }
 
-  sendPush(items: readonly PushItem[]): void {
+  sendPush(items: readonly PushItem[], shared?: Buffer): void {
     if (this.#isStopped || this.#draining) return;
-    this.#out.push(items.length);
+    this.#out.push(items.length + (shared === undefined ? 0 : 1));
     for (const item of items) {
       if (typeof item === 'number') this.#out.integer(item);
       else if (Array.isArray(item)) {
         this.#out.array(item.length);
         for (const element of item) this.#out.bulk(element);
       } else this.#out.bulk(item);
+    }
+    this.#finishPush(shared);
+  }
+
+  #finishPush(shared: Buffer | undefined): void {
+    if (shared !== undefined && shared.length < MIN_SHARED_BYTES) this.#out.raw(shared);
+    else if (shared !== undefined) {
+      this.#out.reference(shared);
+      this.slot.share(shared);
     }
     const { outputBytes, subscriberOutputBytes } = this.#context.limits;
     this.#enforceOutputLimit(Math.min(outputBytes, subscriberOutputBytes));
@@ -235,7 +247,7 @@ export class Connection implements ClientControl {
     this.#context.clientLog.warn(
       address,
       { client: address, unread: this.unreadBytes, unsent: this.unsentBytes },
-      'closed redis connection: the pipeline exceeds redisInputBytes and the client is not reading replies',
+      'closed redis connection: the pipeline exceeds the input buffer and the client is not reading replies',
     );
     this.destroy();
   }
@@ -272,6 +284,7 @@ export class Connection implements ClientControl {
     this.#isStopped = true;
     if (this.client.caller.isAuthenticated) this.#countDroppedInput();
     this.slot.release();
+    this.#inputGate?.close();
     this.#parser.close();
     this.#loginTimer?.cancel();
     this.#unwatchCaller?.();
@@ -309,6 +322,8 @@ export class Connection implements ClientControl {
     const { transaction, watchedBytes } = this.client;
     const { inFlight, inFlightBytes, inFlightArguments } = this.#pipeline;
     const parser = this.#parser;
+    const { slot, unsentBytes } = this;
+    slot.unshare(unsentBytes);
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
       (this.#largeRequest?.isStarted === false ? unpackedBytes(parser.command) : 0) +
@@ -317,9 +332,10 @@ export class Connection implements ClientControl {
       (inFlightArguments + (transaction?.argumentCount ?? 0)) * ARGUMENT_OVERHEAD_BYTES +
       (transaction?.bytes ?? 0) +
       watchedBytes +
-      this.unsentBytes;
-    const change = bytes - (bytes % CHARGE_UNIT_BYTES) - this.slot.bytes;
-    if (change !== 0) this.slot.charge(change);
+      Math.max(0, unsentBytes - slot.sharedBytes) +
+      slot.sharedCount * SHARED_OVERHEAD_BYTES;
+    const change = bytes - (bytes % CHARGE_UNIT_BYTES) - slot.bytes;
+    if (change !== 0) slot.charge(change);
   }
 
   #onProgress(): void {
@@ -344,6 +360,7 @@ export class Connection implements ClientControl {
     while (more && this.#mayStartCommand) {
       more = parser.next(hasTurn ? WORK_PER_TURN : inputQuota.remaining);
       if (!more) break;
+      this.#inputGate?.onRequestEnd();
       if (isLargeRequest(parser.command, this.client)) this.#startLargeRequest();
       else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
     }
@@ -379,7 +396,11 @@ export class Connection implements ClientControl {
 
   get #mayStartCommand(): boolean {
     if (this.#draining || this.#awaitsTurn || this.#largeRequest !== null) return false;
-    return this.#pipeline.canAccept && this.unsentBytes < this.#limits.unsentBytes;
+    const { canAccept, inFlight, inFlightBytes } = this.#pipeline;
+    const { unsentBytes } = this;
+    if (!canAccept || unsentBytes >= this.#limits.unsentBytes) return false;
+    const heldBytes = unsentBytes + inFlightBytes + inFlight * COMMAND_OVERHEAD_BYTES;
+    return heldBytes <= SHORT_MEMORY_WINDOW_BYTES || !this.#context.pool.memory.isShort;
   }
 
   #awaitTurn(): void {
@@ -426,11 +447,21 @@ export class Connection implements ClientControl {
       // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
       this.#socket.setTimeout(mustRead ? stallTimeoutMs : 0);
     }
-    if (blocked !== this.#paused) {
-      this.#paused = blocked;
-      if (blocked) this.#socket.pause();
+    const mustPause = this.#mustWaitForMemory() || blocked;
+    if (mustPause !== this.#paused) {
+      this.#paused = mustPause;
+      if (mustPause) this.#socket.pause();
       else this.#socket.resume();
     }
+  }
+
+  #mustWaitForMemory(): boolean {
+    if (this.#pipeline.idle) this.#inputGate?.onIdle();
+    const { incompleteBytes } = this.#parser;
+    const { user } = this.slot;
+    if (incompleteBytes <= MAX_UNREAD_BYTES || user === null) return false;
+    this.#inputGate ??= new InputGate(this.#context, user, () => this.#scheduleFlush());
+    return !this.#inputGate.admit(incompleteBytes);
   }
 
   #scheduleFlush(): void {
@@ -519,6 +550,7 @@ export class Connection implements ClientControl {
     this.#isStopped = true;
     const { address } = this.client;
     this.#context.stats.outputLimitDisconnects++;
+    this.#context.pool.memory.evictions++;
     this.#context.clientLog.warn(
       address,
       { client: address, unsent: this.unsentBytes },

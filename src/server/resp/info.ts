@@ -78,6 +78,7 @@ function clients({ context }: InfoRequest): Fields {
 
 function memory({ context, localStats }: InfoRequest): Fields {
   const { used, peak, rss } = context.stats.memory();
+  const budget = context.node.memoryStatus();
   const dataset = localStats.shards.reduce((sum, shard) => sum + shard.bytes, 0);
   return [
     ['used_memory', used],
@@ -97,6 +98,14 @@ function memory({ context, localStats }: InfoRequest): Fields {
     ['mem_fragmentation_bytes', rss - used],
     ['mem_clients_normal', clientBytes(context)],
     ['mem_allocator', 'v8'],
+    // Not `maxmemory`, which tools take for a limit on the data.
+    ['rkv_memory_limit', budget.limitBytes],
+    ['rkv_memory_limit_source', budget.source],
+    ['rkv_memory_shared', budget.sharedBytes],
+    ...Object.entries(budget.usedBytes).map(
+      ([name, bytes]) =>
+        [`rkv_memory_${name.replace(/[A-Z]/g, '_$&').toLowerCase()}`, bytes] as const,
+    ),
   ];
 }
 
@@ -139,6 +148,7 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['sync_partial_err', 0],
     ['expired_keys', localStats.expiredKeys - counters.expiredKeysAtReset],
     ['evicted_keys', 0],
+    ['evicted_clients', context.pool.memory.evictions],
     ['keyspace_hits', counters.keyspaceHits],
     ['keyspace_misses', counters.keyspaceMisses],
     ['tracking_total_keys', context.tracking.table.size],

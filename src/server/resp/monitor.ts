@@ -15,7 +15,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',
 };
 
-/** Arguments are truncated: escaping can quadruple their size, and each monitor gets a copy. */
+/** Arguments are truncated: escaping can quadruple their size. */
 const MAX_SHOWN_BYTES = 64 * 1024;
 
 /** Further arguments are omitted once a line is this long. */
@@ -51,5 +51,6 @@ export function feedMonitors(
     line += ` ${formatArgument(args[next++] as Uint8Array)}`;
   }
   if (next < args.length) line += ` ... (${args.length - next} more arguments)`;
-  for (const monitor of monitors) monitor.control.sendMonitorLine(line);
+  const encoded = Buffer.from(`+${line}\r\n`, 'latin1');
+  for (const monitor of monitors) monitor.control.sendMonitorLine(encoded);
 }

@@ -184,7 +184,12 @@ export function createContext(options: RespServerOptions): RespContext {
   const monitors = new Set<Client>();
   const settings = new Settings(limits, node.keyspaceEvents);
   const pause = new ClientPause(clock);
-  const tracking = new Tracking({ ...options, clients, settings });
+  const tracking = new Tracking({
+    ...options,
+    clients,
+    settings,
+    memory: options.clientMemory.budget,
+  });
   return {
     router,
     blocking: options.blocking,
@@ -208,11 +213,13 @@ export function createContext(options: RespServerOptions): RespContext {
     scheduler: options.scheduler,
     inputQuota: new InputQuota(atIterationEnd),
     largeRequests: new Semaphore(() => clock.monotonic(), LARGE_REQUEST_LIMITS),
-    pool: new ClientPool({
-      connections: limits.connections,
-      anonymousBytes: limits.anonymousBufferBytes,
-      userMemory: { bytes: limits.bufferBytes, option: 'redisBufferBytes' },
-    }),
+    pool: new ClientPool(
+      {
+        connections: limits.connections,
+        anonymousBytes: limits.anonymousBufferBytes,
+      },
+      options.clientMemory,
+    ),
     idle: new IdleSweeper(clock, clients, settings),
     debugCommand: options.debugCommand,
     startedAt: clock.monotonic(),

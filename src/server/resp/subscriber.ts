@@ -1,7 +1,6 @@
 /** One connection's pub/sub subscriptions. */
 
 import {
-  MAX_USER_SUBSCRIPTION_BYTES,
   nameChunks,
   type Subscriber,
   type SubscriptionKind,
@@ -28,10 +27,24 @@ const CONNECTION_LIMIT = new CommandError(
   "ERR this connection's subscriptions exceed 16 MiB; use more connections",
   'LIMIT',
 );
-const USER_LIMIT = new CommandError(
-  `ERR this user's subscriptions on this node exceed ${MAX_USER_SUBSCRIPTION_BYTES / 2 ** 20} MiB; use more nodes`,
-  'LIMIT',
-);
+/** A copy of a smaller payload takes little more memory than a reference to it, and less time. */
+export const MIN_SHARED_BYTES = 512;
+
+/** A payload is a view of a request or batch, which a slow subscriber must not keep alive. */
+const encodedPayloads = new WeakMap<Uint8Array, Buffer>();
+
+/** Returns the payload as a RESP bulk string, which is the same buffer for all subscribers. */
+function encodePayload(payload: Uint8Array): Buffer {
+  let encoded = encodedPayloads.get(payload);
+  if (encoded === undefined) {
+    const header = `$${payload.length}\r\n`;
+    encoded = Buffer.allocUnsafeSlow(header.length + payload.length + 2);
+    encoded.set(payload, encoded.write(header, 'latin1'));
+    encoded.write('\r\n', encoded.length - 2, 'latin1');
+    encodedPayloads.set(payload, encoded);
+  }
+  return encoded;
+}
 
 const subscriptionBytes = (kind: SubscriptionKind, name: ByteKey | Uint8Array): number =>
   SUBSCRIPTION_OVERHEAD_BYTES + name.length + (kind === 'pattern' ? compiledGlobBytes(name) : 0);
@@ -40,8 +53,12 @@ const subscriptionBytes = (kind: SubscriptionKind, name: ByteKey | Uint8Array): 
 export type PushItem = Uint8Array | number | Uint8Array[] | null;
 
 export interface PushTarget {
-  /** Sends an out-of-band message, or disconnects a client that is too far behind. */
-  sendPush(items: readonly PushItem[]): void;
+  /**
+   * Sends an out-of-band message, or disconnects a client that is too far behind.
+   *
+   * @param shared - A further item, already RESP-encoded, that other connections may send too.
+   */
+  sendPush(items: readonly PushItem[], shared?: Buffer): void;
   /** Closes the connection immediately. */
   destroy(): void;
 }
@@ -98,7 +115,10 @@ export class ClientSubscriber implements Subscriber {
       reserved += subscriptionBytes(kind, name);
       if (this.#bytes + reserved > MAX_REQUEST_BYTES) throw CONNECTION_LIMIT;
     }
-    if (!subscriptions.memory.take(this.user, reserved)) throw USER_LIMIT;
+    if (!subscriptions.memory.take(this.user, reserved)) {
+      const limit = subscriptions.memory.describeLimit();
+      throw new CommandError(`ERR this user's subscriptions on this node exceed ${limit}`, 'LIMIT');
+    }
     try {
       for (const chunk of nameChunks(names)) {
         if (this.isClosed) return;
@@ -146,11 +166,13 @@ export class ClientSubscriber implements Subscriber {
   }
 
   onMessage([kind, channel, payload]: ChannelMessage, pattern: ByteKey | null): void {
-    this.#deps.target.sendPush(
+    const items: PushItem[] =
       pattern === null
-        ? [MESSAGE_TYPES[kind], channel, payload]
-        : [MESSAGE_TYPES.pattern, bulk(pattern), channel, payload],
-    );
+        ? [MESSAGE_TYPES[kind], channel]
+        : [MESSAGE_TYPES.pattern, bulk(pattern), channel];
+    const shared = payload.length < MIN_SHARED_BYTES ? undefined : encodePayload(payload);
+    if (shared === undefined) items.push(payload);
+    this.#deps.target.sendPush(items, shared);
   }
 
   onPatternTooSlow(): void {

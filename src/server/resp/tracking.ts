@@ -15,6 +15,7 @@ import { partitionPoint } from '../../common/binary-search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { mapKey, NameMap, NameSet } from '../../common/map-key.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import { bulk } from '../../common/reply.js';
 import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
 import {
@@ -114,6 +115,7 @@ interface TrackingDeps {
   readonly settings: Settings;
   readonly scheduler: StepRunner;
   readonly clock: Clock;
+  readonly memory: MemoryBudget;
 }
 
 export class Tracking implements KeyChangeListener {
@@ -156,6 +158,10 @@ export class Tracking implements KeyChangeListener {
 
   constructor(deps: TrackingDeps) {
     this.#deps = deps;
+    deps.memory.meter(
+      'tracking',
+      () => this.table.bytes + this.#lastChanges.calculatedSize + this.#writers.calculatedSize,
+    );
   }
 
   /** Follows the cluster's changes. Await it before `enable`, or the feed's start flushes the new cache. */
@@ -358,8 +364,9 @@ export class Tracking implements KeyChangeListener {
    */
   *#evict(maxCount: number): Steps {
     const maxKeys = this.#deps.settings.number(TRACKING_MAX_KEYS) || Infinity;
+    const maxBytes = this.#deps.memory.scaled(MAX_TABLE_BYTES);
     const isAbove = (share: number): boolean =>
-      this.table.size > Math.ceil(share * maxKeys) || this.table.bytes > share * MAX_TABLE_BYTES;
+      this.table.size > Math.ceil(share * maxKeys) || this.table.bytes > share * maxBytes;
     if (!isAbove(1)) return;
     let count = 0;
     yield* forEachInSteps(this.table.keys(), (key) => {

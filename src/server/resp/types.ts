@@ -10,9 +10,10 @@ import type { KeyChangeFeed } from '../../cluster/watch/key-change-feed.js';
 import type { Clock } from '../../common/clock.js';
 import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiMetrics } from '../../common/metrics.js';
-import type { ClusterStatus } from '../../common/status.js';
+import type { ClusterStatus, MemoryStatus } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
 import type { AccessControl } from '../auth/access-control.js';
+import type { ClientMemory } from '../client-pool.js';
 import type { RequestScheduler } from '../scheduler.js';
 import type { RequestLimits } from './codec/request-parser.js';
 import type { SlotMaps } from './slot-maps.js';
@@ -36,9 +37,9 @@ export interface RespLimits extends RequestLimits {
   readonly subscriberOutputBytes: number;
   /** Unexecuted request bytes buffered for a client that is not reading its replies. */
   readonly inputBytes: number;
-  /** Total memory of the requests and replies of logged-in clients, above which some are closed. */
-  readonly bufferBytes: number;
-  /** Like `bufferBytes`, for clients that have not logged in. */
+  /** Bytes of a user's large requests, arriving or running, at which further ones are not read. */
+  readonly largeRequestBytes: number;
+  /** Total memory of the clients that have not logged in. */
   readonly anonymousBufferBytes: number;
   /** A connection at `inputBytes` is closed if the client reads nothing for this long. */
   readonly stallTimeoutMs: number;
@@ -56,11 +57,11 @@ const MIB = 1024 * KIB;
 /** An unpacked argument takes far more memory than its bytes on the wire. */
 const BYTES_PER_ARGUMENT = 64;
 
-/** The limits that follow from the `redisRequestBytes` option. */
+/** The limits that follow from the size of the largest request. */
 export const requestSizeLimits = (bytes: number) => ({
   maxRequestBytes: bytes,
   maxArguments: Math.floor(bytes / BYTES_PER_ARGUMENT),
-  sizeOption: 'redis-request-bytes',
+  sizeOption: 'memory',
 });
 
 export const DEFAULT_RESP_LIMITS: RespLimits = {
@@ -74,7 +75,7 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   outputBytes: 256 * MIB,
   subscriberOutputBytes: 32 * MIB,
   inputBytes: 64 * MIB,
-  bufferBytes: 1024 * MIB,
+  largeRequestBytes: 128 * MIB,
   anonymousBufferBytes: 64 * MIB,
   stallTimeoutMs: 10_000,
   keysReplyBytes: 1024 * MIB,
@@ -91,6 +92,7 @@ export interface RespNodeView extends Topology {
   status(timeoutMs: number): Promise<ClusterStatus>;
   readonly longCommands: Pick<LongCommandService, 'killScripts' | 'list'>;
   localStats(): LocalStats;
+  memoryStatus(): MemoryStatus;
   /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;
 }
@@ -132,6 +134,7 @@ export interface RespServerOptions {
   readonly pubsub: PubSub;
   readonly keyChanges: Pick<KeyChangeFeed, 'follow' | 'unfollow'>;
   readonly auth: AccessControl;
+  readonly clientMemory: ClientMemory;
   readonly scheduler: RequestScheduler;
   readonly clock: Clock;
   readonly metrics?: ApiMetrics;

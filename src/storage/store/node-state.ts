@@ -115,6 +115,7 @@ export interface OpenedNodeState extends NodeState {
    * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
    */
   sweep(): Promise<void>;
+  readonly pageCache: Pick<PageStore, 'cachedBytes' | 'resize'>;
   scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult>;
   stats(): StoreStats;
   /** Keeps all further changes in memory. End the hold before `close`. */
@@ -411,6 +412,10 @@ class StoreBackedState implements OpenedNodeState {
     // At its usual rate, a bucket with a large collection would hold a compaction up for minutes.
     const isUrgent = () => this.#reclaimer.isWaitingForReaders;
     return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
+  }
+
+  get pageCache(): PageStore {
+    return this.#context.pages;
   }
 
   stats(): StoreStats {

@@ -7,6 +7,7 @@ import { systemClock } from '../../../src/common/clock.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { ApiMetrics } from '../../../src/common/metrics.js';
 import type { Reply, ScanItem } from '../../../src/common/reply.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
@@ -15,6 +16,7 @@ import type { WatchSource } from '../../../src/common/watch.js';
 import type { CommandRequest } from '../../../src/kv/request.js';
 import { STRING, TYPE_NAMES } from '../../../src/kv/txn/txn.js';
 import type { Admin } from '../../../src/server/admin.js';
+import { ClientMemory } from '../../../src/server/client-pool.js';
 import { startGrpcServer } from '../../../src/server/grpc/server.js';
 import type {
   GrpcServer,
@@ -206,6 +208,7 @@ export async function startFakeNode(
     listen: options.listen ?? '127.0.0.1:0',
     router,
     admin,
+    clientMemory: new ClientMemory(new MemoryBudget(), options.limits?.bufferBytes),
     scheduler: new RequestScheduler(systemClock),
     clock: systemClock,
     kv: new KvService(router, systemClock),

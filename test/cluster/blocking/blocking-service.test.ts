@@ -10,6 +10,7 @@ import type { Router } from '../../../src/cluster/router/types.js';
 import { type Clock, systemClock, type Timer } from '../../../src/common/clock.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { epoch, type MonoMs, nodeId, shardId } from '../../../src/common/ids.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { NULL_ARRAY } from '../../../src/common/reply.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { KeyWrite } from '../../../src/kv/entry/types.js';
@@ -83,6 +84,7 @@ class Cluster {
   readonly #services = this.#messengers.map(
     (messenger) =>
       new BlockingService({
+        memory: new MemoryBudget(),
         clock: this.#clock,
         messenger,
         router: this.#router,

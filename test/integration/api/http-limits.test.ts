@@ -64,7 +64,7 @@ describe('large requests', () => {
 
 describe('with users', () => {
   const maxConnections = 500;
-  const node = useNode({ maxConnections, httpBufferBytes: 4 * MAX_VALUE_BYTES });
+  const node = useNode({ maxConnections }, { bufferedBytes: 4 * MAX_VALUE_BYTES });
   const as = (user: string, line: string, body?: string) =>
     send(node.http, line, body, { authorization: basic(user), connection: 'close' });
 

@@ -10,7 +10,10 @@ import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { waitFor } from '../support.js';
 import { ALL_BYTES, percentEncode, send, useNode } from './support.js';
 
-const node = useNode({ httpAllowedHosts: 'a.test, KV.test', httpBufferBytes: 2 * MAX_VALUE_BYTES });
+const node = useNode(
+  { httpAllowedHosts: 'a.test, KV.test' },
+  { bufferedBytes: 2 * MAX_VALUE_BYTES },
+);
 const http = (line: string, body?: string | object, headers?: OutgoingHttpHeaders) =>
   send(node.http, line, body, headers);
 const status = async (...args: Parameters<typeof http>) => (await http(...args)).status;

@@ -5,11 +5,14 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { afterAll, beforeAll, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
 import { connect } from '../../../src/client/connect.js';
 import { splitAddress } from '../../../src/common/address.js';
 import type { Options } from '../../../src/config/options.js';
 import { startNode } from '../../../src/embedded.js';
+import { startHttpServer } from '../../../src/server/http/server.js';
+import type { HttpLimits } from '../../../src/server/http/types.js';
+import { type Environment, systemEnvironment } from '../../../src/server/node/environment.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
 import { waitFor } from '../support.js';
 
@@ -43,7 +46,7 @@ export const waitUntilReady = (address: string) =>
   );
 
 /** Runs a single node with four shards for a suite. The addresses are filled in once it is ready. */
-export function useNode(options: Partial<Options> = {}) {
+export function useNode(options: Partial<Options> = {}, httpLimits: Partial<HttpLimits> = {}) {
   const addresses = { http: '', grpc: '', redis: '' };
   let dataDir: string;
   let node: RunningNode | undefined;
@@ -51,6 +54,11 @@ export function useNode(options: Partial<Options> = {}) {
     dataDir = await mkdtemp(join(tmpdir(), 'rkv-api-'));
     const any = '127.0.0.1:0';
     const listen = { listenGrpc: any, listenPeer: any, listenHttp: any, listenRedis: any };
+    const loader = vi
+      .spyOn(systemEnvironment as Required<Environment>, 'loadHttpServer')
+      .mockResolvedValue((server) =>
+        startHttpServer({ ...server, limits: { ...server.limits, ...httpLimits } }),
+      );
     node = await startNode({
       options: {
         ...listen,
@@ -62,6 +70,7 @@ export function useNode(options: Partial<Options> = {}) {
         ...options,
       },
     });
+    loader.mockRestore();
     Object.assign(addresses, node.addresses);
     await waitUntilReady(addresses.http);
   });

@@ -70,6 +70,14 @@ it.each([false, true])(
   },
 );
 
+it("keeps a burst within the node's memory", async () => {
+  const history = { watchHistoryBytes: 1 << 20, watchRetentionMs: TTL_MS, maxBurstBytes: 50_000 };
+  const driver = await Driver.open({ machine: { history } });
+  await register(driver, 'ann', '\0pann');
+  for (let i = 0; i < 30; i++) await driver.write('set', 'ann', 'v'.repeat(10_000));
+  expect(driver.machine.watches.bytes).toBeLessThan(61_000);
+});
+
 it('skips a bounded number of unrelated events in one read', async () => {
   const driver = await Driver.open();
   await register(driver, 'ann', '\0pbusy', '\0pquiet');

@@ -262,7 +262,7 @@ describe('after login', () => {
     for (const { open } of alices) for (let i = 0; i < 5; i++) open(WATCH).end(framed(EMPTY));
     await until(() => alices.filter(({ session }) => !session.destroyed).length <= 10);
     expect(await bob.call(CHECK)).toBe(status.OK);
-    expect(warnings).toEqual([expect.stringContaining('--grpc-buffer-bytes')]);
+    expect(warnings).toEqual([expect.stringContaining('--memory')]);
   });
 
   it('closes a connection that does not read a Session stream', async () => {

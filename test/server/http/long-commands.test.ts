@@ -4,7 +4,9 @@ import type { RoutedResponse, Router } from '../../../src/cluster/router/types.j
 import { systemClock } from '../../../src/common/clock.js';
 import { MAX_API_REPLY_BYTES } from '../../../src/common/limits.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { ApiMetrics } from '../../../src/common/metrics.js';
+import { ClientMemory } from '../../../src/server/client-pool.js';
 import { startHttpServer } from '../../../src/server/http/server.js';
 import type { HttpServerOptions } from '../../../src/server/http/types.js';
 import { KvService } from '../../../src/server/kv-service.js';
@@ -26,6 +28,7 @@ async function send(method: string, query = '') {
     clock: systemClock,
     listen: '127.0.0.1:0',
     allowedHosts: [],
+    clientMemory: new ClientMemory(new MemoryBudget()),
     limits: { connections: 8, receiveTimeoutMs: 60_000, bufferedBytes: 1e8, defaultTimeoutMs: 1 },
     auth: memoryAccessControl().auth,
     kv: new KvService(router, clock),

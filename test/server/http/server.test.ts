@@ -3,8 +3,10 @@ import { connect } from 'node:net';
 import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { Caller } from '../../../src/server/auth/caller.js';
+import { ClientMemory } from '../../../src/server/client-pool.js';
 import { startHttpServer } from '../../../src/server/http/server.js';
 import type { HttpServerOptions } from '../../../src/server/http/types.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
@@ -24,6 +26,7 @@ it('logs no error when a client leaves before the first byte of a streamed respo
     clock: systemClock,
     listen: '127.0.0.1:0',
     allowedHosts: [],
+    clientMemory: new ClientMemory(new MemoryBudget()),
     limits: { connections: 8, receiveTimeoutMs: 60_000, bufferedBytes: 1e8, defaultTimeoutMs: 1 },
     auth: {
       authenticate: (_: unknown, __: unknown, done: (caller: Caller) => void) => done(caller),

@@ -51,7 +51,10 @@ describe('a large pipeline', () => {
     const { client, warn } = await open({ unsentBytes: MIB, inputBytes: MIB, stallTimeoutMs: 50 });
     await sendWithoutReading(client);
     await expect.poll(() => client.closed).toBe(true);
-    expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringMatching(/redisInputBytes/));
+    expect(warn).toHaveBeenCalledWith(
+      expect.anything(),
+      expect.stringMatching(/exceeds the input buffer/),
+    );
   });
 
   it('may exceed the input limit if the client reads', async () => {

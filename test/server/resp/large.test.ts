@@ -14,9 +14,9 @@ const MEMBERS = NAMES.map(bulk);
 const STRING = Buffer.alloc(32 * MIB, 'v');
 const SMALL_OUTPUT = { unsentBytes: MIB, outputBytes: 4 * MIB };
 
-async function start(limits: Partial<RespLimits> = {}) {
+async function start(limits: Partial<RespLimits> & { clientBytes?: number } = {}) {
   const router = new FakeRouter('manual');
-  const options = serverOptions(router);
+  const options = serverOptions(router, 1, limits.clientBytes);
   const warn = vi.fn();
   const steps = vi.spyOn(options.scheduler, 'runTimed');
   const server = await startRespServer({ ...options, logger: { ...options.logger, warn }, limits });
@@ -97,7 +97,7 @@ describe('a large reply', () => {
 
   it.each([
     [{ ...SMALL_OUTPUT, stallTimeoutMs: 50 }, /output buffer/],
-    [{ bufferBytes: 16 * MIB }, /redisBufferBytes/],
+    [{ clientBytes: 16 * MIB }, /their share of --memory/],
   ])('closes a client that does not read: %o', async (limits, reason) => {
     const { client, respond, warn } = await start(limits);
     client.socket.pause();
@@ -123,7 +123,7 @@ describe('a large request', () => {
     expect(await replies).toEqual(['+OK', '+QUEUED', '+QUEUED', [4, 8]]);
   });
 
-  const limit = /the limit is 6400 bytes and 100 arguments \(--redis-request-bytes\)$/;
+  const limit = /the limit is 6400 bytes and 100 arguments \(--memory\)$/;
   const del = (keys: number) => ['DEL', ...Array<string>(keys).fill('k')];
 
   it.each([

@@ -16,7 +16,10 @@ const keys = (count: number): string[] => Array.from({ length: count }, (_, i) =
 const LARGE = keys(20_000);
 
 /** Every scheduled step uses up a time slice, so `slices` counts steps. */
-async function start(limits: Partial<RespLimits> = {}, order: CompletionOrder = () => 0) {
+async function start(
+  limits: Partial<RespLimits> & { clientBytes?: number } = {},
+  order: CompletionOrder = () => 0,
+) {
   const counts = { now: 0, slices: 0 };
   const clock: Clock = {
     ...systemClock,
@@ -37,7 +40,7 @@ async function start(limits: Partial<RespLimits> = {}, order: CompletionOrder = 
     { ...IMPLICIT_USER, name: 'admin' },
     { ...IMPLICIT_USER, ...app },
   ]);
-  const options = serverOptions(router);
+  const options = serverOptions(router, 1, limits.clientBytes);
   const warn = vi.fn();
   const logger = { ...options.logger, warn };
   const server = await startRespServer({ ...options, auth, clock, scheduler, logger, limits });
@@ -50,7 +53,7 @@ async function start(limits: Partial<RespLimits> = {}, order: CompletionOrder = 
   };
   const expectWarning = (text: RegExp) =>
     expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringMatching(text));
-  return { server, router, counts, open, expectWarning };
+  return { pubsub: options.pubsub, server, router, counts, open, expectWarning };
 }
 
 it('writes large replies in steps and in order, even after QUIT', async () => {
@@ -151,7 +154,7 @@ describe('total memory', () => {
     ['open transactions', `MULTI\r\n${'GET app:1\r\n'.repeat(600)}`],
     ['running requests', `SET app:1 ${'x'.repeat(50 * KIB)}\r\n`.repeat(4)],
   ])('of %s is limited at the expense of the user that holds the most', async (_, input) => {
-    const { open, expectWarning } = await start({ bufferBytes: 2048 * KIB }, 'manual');
+    const { open, expectWarning } = await start({ clientBytes: 2048 * KIB }, 'manual');
     const admin = await open('admin');
     admin.send(unfinished(400 * KIB));
     const flood = await Promise.all(keys(20).map(() => open('app')));
@@ -159,7 +162,7 @@ describe('total memory', () => {
     await expect
       .poll(() => flood.filter(({ closed }) => closed).length, { timeout: 20_000 })
       .toBeGreaterThan(9);
-    expectWarning(/2097152 bytes \(redisBufferBytes\)/);
+    expectWarning(/2097152 bytes \(their share of --memory\)/);
     admin.send('x\r\n');
     expect(plain(await admin.next())).toHaveLength(400 * KIB + 1);
   });
@@ -212,3 +215,49 @@ describe('local commands', () => {
     expect(await client.call('CONFIG', 'GET', ...patterns)).toContain('65536 bytes');
   });
 });
+
+describe('large requests', () => {
+  const SET = encodeCommand(['SET', 'app:1', 'x'.repeat(1024 * KIB)]);
+
+  it('take turns, instead of exceeding the memory of all clients', async () => {
+    const limits = { clientBytes: 8192 * KIB, largeRequestBytes: 2048 * KIB, timeoutMs: 600_000 };
+    const { open, router } = await start(limits, 'manual');
+    const clients = await Promise.all(keys(20).map(() => open('app')));
+    for (const client of clients) client.send(SET);
+    for (let left = clients.length; left > 0; left--) {
+      await expect.poll(() => router.held.length, { interval: 2 }).toBe(Math.min(2, left));
+      router.held[0]!.respond(1);
+    }
+    for (const client of clients) expect(plain(await client.next())).toBe(1);
+  });
+
+  it('do not wait forever for a client that has stopped sending', async () => {
+    const { open } = await start({ largeRequestBytes: KIB, timeoutMs: 50 });
+    (await open('app')).send(SET.subarray(0, 100));
+    expect(await (await open('app')).call('ECHO', 'x'.repeat(512 * KIB))).toHaveLength(512 * KIB);
+  });
+});
+
+it.each([[['MONITOR']], [['SUBSCRIBE', 'c']], [['PSUBSCRIBE', 'c*']]])(
+  'stores a message once for 32 slow clients of %s, and closes them at the budget',
+  async (command) => {
+    const clientBytes = 16_384 * KIB;
+    const { open, pubsub, expectWarning } = await start({ clientBytes });
+    for (const client of await Promise.all(keys(32).map(() => open('admin')))) {
+      await client.callWithArgs(command);
+      client.socket.pause();
+    }
+    const publisher = await open('admin');
+    const message = Buffer.alloc(60_000, 'v');
+    let sentBytes = 0;
+    while (/evicted_clients:0/.test(String(await publisher.call('INFO', 'stats')))) {
+      await publisher.call('ECHO', message);
+      await pubsub.publish(['channel', Buffer.from('c'), Buffer.from(message)]);
+      sentBytes += message.length;
+      // The socket buffers come on top of the budget.
+      expect(sentBytes).toBeLessThan(2 * clientBytes);
+    }
+    expect(sentBytes).toBeGreaterThan(0.75 * clientBytes);
+    expectWarning(/their share of --memory/);
+  },
+);

@@ -7,7 +7,12 @@ import { RkvError } from '../../../src/common/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 import { WRONG_TYPE } from '../../../src/kv/txn/errors.js';
-import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
+import {
+  type CompletionOrder,
+  type FakeServer,
+  serverOptions,
+  startFakeServer,
+} from './support/fake-server.js';
 import { plain, RespClient } from './support/resp-client.js';
 
 const MIB = 1024 * 1024;
@@ -44,7 +49,7 @@ describe('RespServer', () => {
       typeof startRespServer
     >[0];
     await expect(
-      startRespServer({ ...options, ...(await serverDeps(fake)) }),
+      startRespServer({ ...serverOptions(fake.router), ...options }),
     ).rejects.toMatchObject({
       code: 'PORT_TAKEN',
     });
@@ -261,26 +266,6 @@ describe('RespServer', () => {
     while (!closed.test(String(await other.call('INFO', 'stats'))));
   });
 
-  it('shares one output limit among monitors', async () => {
-    const { fake, client } = await open(undefined, { outputBytes: 64 * MIB });
-    const monitors = [client];
-    while (monitors.length < 32) monitors.push(await connect(fake));
-    for (const item of monitors) {
-      expect(await item.call('MONITOR')).toBe('+OK');
-      item.socket.pause();
-    }
-    const other = await connect(fake);
-    const value = Buffer.alloc(60_000, 'v');
-    const closed = /client_output_buffer_limit_disconnections:[1-9]/;
-    let sentBytes = 0;
-    do {
-      await other.call('SET', 'a', value);
-      sentBytes += value.length;
-    } while (!closed.test(String(await other.call('INFO', 'stats'))));
-    // Each monitor gets its share of the limit, plus the socket buffers.
-    expect(sentBytes).toBeLessThan(32 * MIB);
-  });
-
   it('finishes in-flight commands and ignores new ones during shutdown', async () => {
     const { fake, client } = await open('manual');
     client.send('SET a 1\r\n');
@@ -325,16 +310,3 @@ describe('error replies', () => {
     expect(await client.call('PING')).toBe('+PONG');
   });
 });
-
-async function serverDeps({ router }: FakeServer) {
-  const { systemClock } = await import('../../../src/common/clock.js');
-  const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
-  return {
-    router,
-    clock: systemClock,
-    logger: quiet,
-    node: { sentinel: { onChange: () => undefined } } as never,
-    keyChanges: { unfollow: () => undefined } as never,
-    debugCommand: false,
-  };
-}

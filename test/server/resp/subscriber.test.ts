@@ -6,6 +6,7 @@ import { PubSub } from '../../../src/cluster/pubsub/pubsub.js';
 import { type SubscriptionKind, Subscriptions } from '../../../src/cluster/pubsub/subscriptions.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { MAX_REPLY_ELEMENTS } from '../../../src/common/limits.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { bulk } from '../../../src/common/reply.js';
 import { runToEnd, type StepRunner } from '../../../src/common/steps.js';
 import { ClientSubscriber } from '../../../src/server/resp/subscriber.js';
@@ -36,7 +37,7 @@ describe('slow patterns', () => {
   const channel = 'a'.repeat(30_000);
 
   it('disconnect only their subscriber', () => {
-    const subscriptions = new Subscriptions();
+    const subscriptions = new Subscriptions(new MemoryBudget());
     const [slow, other] = [connect(subscriptions), connect(subscriptions)];
     slow.subscribe('pattern', [`*${'a'.repeat(10_000)}b`, 'a*']);
     other.subscribe('pattern', ['a*']);
@@ -48,7 +49,7 @@ describe('slow patterns', () => {
   });
 
   it("share one budget among a user's connections, which spares other users", () => {
-    const subscriptions = new Subscriptions();
+    const subscriptions = new Subscriptions(new MemoryBudget());
     const hostile = numbered(100, `*${'a'.repeat(100)}`).map((pattern) => {
       const client = connect(subscriptions, 'hostile');
       client.subscribe('pattern', [pattern]);
@@ -63,7 +64,7 @@ describe('slow patterns', () => {
 });
 
 it('delivers in steps, once to each client that stays subscribed', () => {
-  const subscriptions = new Subscriptions();
+  const subscriptions = new Subscriptions(new MemoryBudget());
   const clients = numbered(3000).map(() => ({
     user: 'app',
     isClosed: false,
@@ -85,7 +86,7 @@ it('delivers in steps, once to each client that stays subscribed', () => {
 
 describe('subscription memory', () => {
   it('includes the compiled size of patterns', () => {
-    const { subscribe, subscriber } = connect(new Subscriptions());
+    const { subscribe, subscriber } = connect(new Subscriptions(new MemoryBudget()));
     const names = numbered(20, '[a]'.repeat(5000));
     expect(() => subscribe('pattern', names)).toThrow(/connection's subscriptions exceed/);
     expect(subscriber.isSubscribed).toBe(false);
@@ -94,7 +95,7 @@ describe('subscription memory', () => {
   });
 
   it('is limited per user, and returned on closing', () => {
-    const subscriptions = new Subscriptions();
+    const subscriptions = new Subscriptions(new MemoryBudget());
     const patterns = ['['.repeat(32_000)];
     const clients = numbered(16).map(() => connect(subscriptions));
     for (const { subscribe } of clients) subscribe('pattern', patterns);
@@ -107,7 +108,12 @@ describe('subscription memory', () => {
 });
 
 it('refuses to list too many channels, but lists those that match a pattern', async () => {
-  const pubsub = new PubSub(new Messenger(nodeId(1), { call: vi.fn() }), () => [], scheduler);
+  const pubsub = new PubSub(
+    new Messenger(nodeId(1), { call: vi.fn() }),
+    () => [],
+    scheduler,
+    new MemoryBudget(),
+  );
   const { subscriber } = connect(pubsub.subscriptions);
   for (const name of numbered(MAX_REPLY_ELEMENTS + 1))
     pubsub.subscriptions.add('channel', name, subscriber);

@@ -178,6 +178,11 @@ export class ReplyWriter {
     this.#body(bytes);
   }
 
+  /** Appends bytes that are already RESP-encoded, without copying. They must not change until sent. */
+  reference(bytes: Buffer): void {
+    this.#out.reference(bytes);
+  }
+
   /** Writes a UTF-8 bulk string. */
   text(text: string): void {
     if (text.length >= REFERENCE_BYTES) {

@@ -209,6 +209,11 @@ export class RequestParser {
     return this.#chunk.length - this.#offset + this.#waitingBytes + this.#partial.length;
   }
 
+  /** A lower bound on the size of a request that spans chunks and is incomplete, or else 0. */
+  get incompleteBytes(): number {
+    return this.#partial.length + (this.#phase === BODY ? this.#missing : 0);
+  }
+
   /** Whether `next` has input left to look at. */
   get hasInput(): boolean {
     return this.#offset < this.#chunk.length || this.#waitingBytes > 0;

@@ -88,7 +88,7 @@ export const describeDamage = ({ bucket }: TreeRef, { id }: Pick<PageVersion, 'i
 
 export class PageStore {
   readonly #getSync: (key: Uint8Array) => Uint8Array | undefined;
-  readonly #maxBytes: number;
+  #maxBytes: number;
   /** By key prefix. Has no tree without slots. */
   readonly #trees = new Map<ByteKey, OpenTree>();
   /** A command reads many pages of one tree. */
@@ -106,6 +106,11 @@ export class PageStore {
   constructor(getSync: (key: Uint8Array) => Uint8Array | undefined, cacheBytes: number) {
     this.#getSync = getSync;
     this.#maxBytes = cacheBytes;
+  }
+
+  resize(cacheBytes: number): void {
+    this.#maxBytes = cacheBytes;
+    this.#evict();
   }
 
   /** Memory used by clean pages. */

@@ -91,6 +91,13 @@ const status: Complete<ClusterStatus> = {
       version: '1.0.0',
       pid: 4,
       uptimeMs: 2 ** 33,
+      memory: {
+        limitBytes: 2 ** 34,
+        source: 'option',
+        residentBytes: 1,
+        sharedBytes: 2,
+        usedBytes: { longCommands: 2 ** 33 },
+      },
       engine: 'memory',
       sync: false,
       tornTail: { segment: 's', offset: 5 },

@@ -11,9 +11,11 @@ import type { RoutedResponse, Router } from '../../../../src/cluster/router/type
 import { systemClock } from '../../../../src/common/clock.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { NodeId } from '../../../../src/common/ids.js';
+import { MemoryBudget } from '../../../../src/common/memory-budget.js';
 import { type Reply, replyBytes } from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
 import type { Request } from '../../../../src/kv/request.js';
+import { ClientMemory } from '../../../../src/server/client-pool.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import { SlotMaps } from '../../../../src/server/resp/slot-maps.js';
 import type { RespShardInfo } from '../../../../src/server/resp/topology.js';
@@ -149,6 +151,13 @@ function fakeNode(nodeId: number): RespNodeView {
         eventFlags = flags;
       },
     },
+    memoryStatus: () => ({
+      limitBytes: 2048,
+      source: 'option',
+      residentBytes: 0,
+      sharedBytes: 1024,
+      usedBytes: { longCommands: 7 },
+    }),
     localStats: () => ({
       wal: { bytes: 0, writable: true },
       shards: [
@@ -175,7 +184,7 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
     newSession: randomUUID,
   };
   return {
-    pubsub: new PubSub(messenger, () => [], new RequestScheduler(systemClock)),
+    pubsub: new PubSub(messenger, () => [], new RequestScheduler(systemClock), new MemoryBudget()),
     blocking: new BlockingService({
       clock: systemClock,
       messenger,
@@ -183,6 +192,7 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
       routing,
       scheduler: new RequestScheduler(systemClock),
       requestTimeoutMs: 5000,
+      memory: new MemoryBudget(),
     }),
   };
 }
@@ -197,7 +207,12 @@ export function slotMapsOf(node: RespNodeView): SlotMaps {
 }
 
 /** Server options for one of the three nodes. */
-export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => ({
+export const serverOptions = (
+  router: Router,
+  nodeId = 1,
+  clientBytes?: number,
+): RespServerOptions => ({
+  clientMemory: new ClientMemory(new MemoryBudget(), clientBytes),
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',
   router,
