@@ -10,6 +10,8 @@ const MIB = 1024 * 1024;
 const GC_TRIGGER_BYTES = 128 * MIB;
 const STATUS_PATH = '/proc/self/status';
 const SAMPLE_INTERVAL_MS = 250;
+/** Reading large values leaves up to a megabyte of garbage per millisecond. */
+const MAX_BYTES_PER_MS = MIB;
 /** Memory keeps growing while an incremental collection runs. */
 const HEADROOM_BYTES = 32 * MIB;
 /** Bounds the time spent on collections while the live objects alone exceed the budget. */
@@ -54,6 +56,7 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
   const collect: () => void = runInNewContext('gc');
   const residentBytes = openMemoryStatus();
   const shouldCollect = createCollectionPolicy();
+  let resident = 0;
   let otherBytes = 0;
   let excessBytes = 0;
   // The lowest samples since the last blocking collection, which frees buffers in the background.
@@ -61,7 +64,7 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
   let collectedAt = 0;
   budget.meter('other', () => otherBytes);
   budget.onRefresh(() => {
-    const resident = residentBytes();
+    resident = residentBytes();
     excessBytes = resident - (budget.limitBytes - budget.freeBytes - otherBytes + cacheBytes());
     lowest.residentBytes = Math.min(lowest.residentBytes, resident);
     lowest.excessBytes = Math.min(lowest.excessBytes, excessBytes);
@@ -76,11 +79,13 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
     lowest.residentBytes = residentBytes();
     lowest.excessBytes = excessBytes - (resident - lowest.residentBytes);
   });
-  const timer = setInterval(() => {
+  const sample = (): void => {
     budget.refresh();
     if (shouldCollect(-excessBytes, oldGenerationBytes())) requestCollection();
-  }, SAMPLE_INTERVAL_MS);
-  timer.unref();
+    const leftBytes = Math.max(MIN_GROWTH_BYTES, budget.limitBytes - HEADROOM_BYTES - resident);
+    setTimeout(sample, Math.min(SAMPLE_INTERVAL_MS, leftBytes / MAX_BYTES_PER_MS)).unref();
+  };
+  sample();
   return residentBytes;
 }
 

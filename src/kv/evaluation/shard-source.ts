@@ -51,6 +51,8 @@ const INTERRUPTED = new Error('the attempt was interrupted');
 /** Limit on the values that one request loads in advance. It reads any others synchronously. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
 const UNTIMED_READS = 16;
+/** A request that blocks on reading more than this, however little of it is returned, is long. */
+const MAX_READ_BYTES = 16 * 1024 * 1024;
 const UNLIMITED_STEPS = shortBudget(Infinity);
 
 /** The clocks and settings that an attempt runs with. */
@@ -88,6 +90,8 @@ export class ShardSource implements TxnSource {
   #firstVersion: KeyVersion | null = null;
   #blockingReads = 0;
   #blockedMs = 0;
+  /** Limited only while a handler runs. */
+  #readBytesLeft = Infinity;
   #hasLoadedKeys = false;
   #ignoresReadBudget = false;
   /** Whether keys were pinned in the store's key cache. */
@@ -144,6 +148,7 @@ export class ShardSource implements TxnSource {
    */
   attempt(request: Request): HandlerOutcome {
     const isBounded = request.kind === 'command' && request.spec.isBounded;
+    if (!isBounded) this.#readBytesLeft = MAX_READ_BYTES;
     try {
       return execute(this, request, this.#seed, isBounded ? UNLIMITED_STEPS : this.#budget);
     } catch (thrown) {
@@ -153,6 +158,8 @@ export class ShardSource implements TxnSource {
       if (error.code !== 'INTERNAL') throw error;
       // Nothing was changed. Crashing instead would let the retries take down every replica.
       return failedExecution(request, error);
+    } finally {
+      this.#readBytesLeft = Infinity;
     }
   }
 
@@ -193,7 +200,9 @@ export class ShardSource implements TxnSource {
   value(ref: KeyRef): Uint8Array {
     const value = this.meta(ref)?.value ?? this.#state.keyRecord(ref)?.value;
     if (value !== undefined) return value;
+    if (this.#readBytesLeft <= 0) throw OVER_BUDGET;
     const stored = this.#readBlocking(() => this.#state.readValue(ref));
+    this.#readBytesLeft -= stored?.value.length ?? 0;
     return must(stored, 'the value of an existing key').value;
   }
 

@@ -63,6 +63,15 @@ it('ends before a member that exceeds its budget', async () => {
   expect(await driver.read('get', 'n')).toBe('1');
 });
 
+it('ends once it has read many large values, however small the replies are', async () => {
+  const before = await Driver.open();
+  const keys = ['a', 'b', 'c'];
+  for (const key of keys) await before.write('set', key, Buffer.alloc(8 << 20, key));
+  const driver = await before.restart();
+  const reads = group(...keys.map((key) => command('getrange', key, 0, 0)));
+  expect(await driver.send(reads)).toBe('[a, b]');
+});
+
 it('aborts a member that watches a key which an earlier member has created and deleted', async () => {
   const driver = await Driver.open();
   const revision = Number((await driver.read('rkv.revision', 'k')).slice(1, -1));

@@ -23,10 +23,19 @@ const MAX_SYNC_REQUESTS = 4000;
 /** A value up to this size is kept when its metadata is read, since it is often needed next. */
 const MAX_INCIDENTAL_VALUE_BYTES = 8192;
 
+/**
+ * A larger value is not loaded ahead, but read when a command accesses it. Pins outlast their
+ * command, so a hundred clients would otherwise keep a hundred such values in memory.
+ */
+const MAX_PINNED_VALUE_BYTES = 256 * 1024;
+
 /** Bytes of values that a prefetch may still load. Beyond that it loads only key metadata. */
 interface ValueBudget {
   remaining: number;
 }
+
+const fits = (size: number, { remaining }: ValueBudget): boolean =>
+  size <= Math.min(remaining, MAX_PINNED_VALUE_BYTES);
 
 interface PrefetchShard extends ShardAccess {
   readonly pins: Pins;
@@ -34,6 +43,8 @@ interface PrefetchShard extends ShardAccess {
 
 export class Prefetcher {
   readonly #shard: PrefetchShard;
+  /** The largest record that was read lately. It decays, and predicts the size of a slice. */
+  #largestRecordBytes = 0;
 
   constructor(shard: PrefetchShard) {
     this.#shard = shard;
@@ -62,8 +73,7 @@ export class Prefetcher {
     const cachedKey = this.#shard.keys.lookup(request) ?? this.#cacheKnownMeta(request);
     if (cachedKey === undefined) return false;
     const size = cachedKey.meta?.size ?? 0;
-    if (request.need === 'value' && !cachedKey.hasValue() && size <= valueBudget.remaining)
-      return false;
+    if (request.need === 'value' && !cachedKey.hasValue() && fits(size, valueBudget)) return false;
     this.#shard.pins.pin(cachedKey);
     return true;
   }
@@ -162,7 +172,7 @@ export class Prefetcher {
 
   /**
    * Reads a cached key's value synchronously, since apply cannot wait. The value stays cached
-   * because a transaction may access it thousands of times.
+   * because a transaction may access it thousands of times, but a large one only for this iteration.
    */
   readValue(cachedKey: CachedKey): KeyRecord | null {
     const cached = cachedKey.keyRecord();
@@ -174,6 +184,10 @@ export class Prefetcher {
       if (meta === null || meta.crc !== cachedKey.meta?.crc)
         throw this.#staleRecordError(cachedKey);
       cachedKey.value = keyRecordValue(asBuffer(stored as Uint8Array));
+      if (meta.size > MAX_PINNED_VALUE_BYTES)
+        this.#shard.context.clock.defer(() => {
+          cachedKey.value = null;
+        });
       return toKeyRecord(meta, cachedKey.value);
     } catch (error) {
       throw toCorruptionError(this.#shard, error);
@@ -181,6 +195,7 @@ export class Prefetcher {
   }
 
   #decodeOrThrow(ref: KeyRef, key: Buffer, stored: Uint8Array): KeyMeta {
+    this.#largestRecordBytes = Math.max(this.#largestRecordBytes, stored.length);
     const meta = decodeKeyMeta(key, stored);
     if (meta !== null) return meta;
     const { context, descriptor } = this.#shard;
@@ -202,13 +217,17 @@ export class Prefetcher {
     requests: readonly PrefetchRequest[],
     valueBudget: ValueBudget,
   ): Promise<void> {
-    const slices = new AdaptiveSlicer(
-      limitShare(FIRST_SLICE_RECORDS, this.#shard.descriptor.range),
-    );
+    let maxCount = limitShare(FIRST_SLICE_RECORDS, this.#shard.descriptor.range);
     let missing = first;
     try {
       while (missing.length > 0) {
-        await slices.read(missing, (slice) => this.#readSlice(slice, valueBudget));
+        for (let at = 0; at < missing.length; ) {
+          const count = Math.min(maxCount, Math.ceil(SLICE_BYTES / this.#largestRecordBytes));
+          this.#largestRecordBytes *= RECORD_SIZE_DECAY;
+          await this.#readSlice(missing.slice(at, at + count), valueBudget);
+          at += count;
+          maxCount = Math.min(4 * count, SLICE_RECORDS);
+        }
         missing = requests.filter((request) => !this.#tryPin(request, valueBudget));
       }
     } catch (error) {
@@ -216,11 +235,8 @@ export class Prefetcher {
     }
   }
 
-  /** Reads one slice, discarding results that became stale. Returns the bytes read. */
-  async #readSlice(
-    requests: readonly PrefetchRequest[],
-    valueBudget: ValueBudget,
-  ): Promise<number> {
+  /** Reads one slice, discarding results that became stale. */
+  async #readSlice(requests: readonly PrefetchRequest[], valueBudget: ValueBudget): Promise<void> {
     const { context, readValidator } = this.#shard;
     const { version } = readValidator;
     const missing: PrefetchRequest[] = [];
@@ -248,13 +264,11 @@ export class Prefetcher {
         'the replica was replaced while reading a key; retry the request',
       );
     }
-    const bytes = totalLength(values);
-    if (!readValidator.isValid(version)) return bytes;
+    if (!readValidator.isValid(version)) return;
     for (const [index, request] of missing.entries()) {
       if (!this.#tryPin(request, valueBudget))
         this.#cacheResult(request, keys[index] as Buffer, values[index], valueBudget);
     }
-    return bytes;
   }
 
   #storeKey({ bucket, database, key }: KeyRef): Buffer {
@@ -285,7 +299,7 @@ export class Prefetcher {
     this.#shard.pins.pin(cachedKey);
     const size = cachedKey.meta?.size ?? 0;
     const isWanted = request.need === 'value' || size <= (request.maxValueBytes ?? -1);
-    if (!isWanted || isCleared || size > valueBudget.remaining) cachedKey.value = null;
+    if (!isWanted || isCleared || !fits(size, valueBudget)) cachedKey.value = null;
     else valueBudget.remaining -= size;
     return cachedKey.meta;
   }
@@ -298,30 +312,6 @@ const describeKey = ({ bucket, database, key }: KeyRef): string =>
 const SLICE_RECORDS = 1000;
 /** Record sizes are unknown in advance, so the first slice is small. */
 const FIRST_SLICE_RECORDS = 64;
-/** A slice larger than this shrinks the next one. */
 const SLICE_BYTES = 16 * 1024 * 1024;
-
-/** Splits a background load into slices, adapting their length to the record sizes seen so far. */
-class AdaptiveSlicer {
-  #count: number;
-
-  constructor(firstCount: number) {
-    this.#count = firstCount;
-  }
-
-  /** @param readSlice - Reads one slice and returns its size in bytes. */
-  async read<Item>(
-    items: readonly Item[],
-    readSlice: (slice: readonly Item[]) => Promise<number>,
-  ): Promise<void> {
-    for (let at = 0; at < items.length; ) {
-      const slice = items.slice(at, at + this.#count);
-      at += slice.length;
-      const isLarge = (await readSlice(slice)) > SLICE_BYTES;
-      this.#count = isLarge ? Math.ceil(this.#count / 8) : Math.min(4 * this.#count, SLICE_RECORDS);
-    }
-  }
-}
-
-const totalLength = (values: readonly (Uint8Array | undefined)[]): number =>
-  values.reduce((sum, stored) => sum + (stored?.length ?? 0), 0);
+/** Per slice, so that a large record is remembered for a few dozen of them. */
+const RECORD_SIZE_DECAY = 15 / 16;

@@ -41,6 +41,19 @@ describe('a load', () => {
     }
   });
 
+  it('keeps a large value only for the iteration that reads it', async () => {
+    const { state, shard } = await openShard({ syncReadBudgetMs: 0, keyCacheBytes: 0 });
+    await put(shard, 'k', Buffer.alloc(1 << 20));
+    await state.flush();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
+    await shard.load(requestsFor(['k'], 'value'));
+    expect(shard.keyRecord(refFor('k'))).toBeUndefined();
+    expect(shard.readValue(refFor('k'))?.value.length).toBe(1 << 20);
+    expect(shard.keyRecord(refFor('k')) === undefined).toBe(false);
+    await expect.poll(() => shard.keyRecord(refFor('k')) === undefined).toBe(true);
+    await state.close();
+  });
+
   it('yields to the event loop for many keys, even if all are cached', async () => {
     let turns = 0;
     const defer = (run: () => void): void => {
@@ -64,11 +77,11 @@ describe('a load', () => {
   it('uses smaller slices for large records', async () => {
     for (const [size, expected] of [
       [10, [64, 256, 20]],
-      [275_000, [64, 8, 8]],
+      [1 << 20, [64, 16, 4]],
     ] as const) {
       const { store, slices } = await counting();
       const { state, shard } = await openShard({ store, syncReadBudgetMs: 0, keyCacheBytes: 0 });
-      const keys = Array.from({ length: size === 10 ? 340 : 80 }, (_, i) => `k${i}`);
+      const keys = Array.from({ length: size === 10 ? 340 : 84 }, (_, i) => `k${i}`);
       const value = Buffer.alloc(size);
       for (const key of keys) await put(shard, key, value);
       await state.flush();
