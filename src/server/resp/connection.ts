@@ -18,9 +18,9 @@ import { Client, type ClientControl, type Mode } from './client.js';
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
-import { InputGate } from './input-gate.js';
 import { WORK_PER_TURN } from './input-quota.js';
 import { isLargeRequest, LargeRequest } from './large-request.js';
+import { MemoryGate } from './memory-gate.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
 import { resolveCommand } from './resolve.js';
@@ -78,7 +78,9 @@ export class Connection implements ClientControl {
   /** While set, nothing else is parsed. */
   #largeRequest: LargeRequest | null = null;
   /** Created for the first request that is larger than `MAX_UNREAD_BYTES`. */
-  #inputGate: InputGate | null = null;
+  #inputGate: MemoryGate | null = null;
+  /** Created for the first large reply that arrives while memory is short. */
+  #replyGate: MemoryGate | null = null;
   /** Flushed output that the socket has not been given yet. */
   #output: Buffer[] = [];
   #outputBytes = 0;
@@ -127,6 +129,8 @@ export class Connection implements ClientControl {
     this.#pipeline = new Pipeline(context, this.client, this.#out, {
       onProgress: () => this.#onProgress(),
       unsentBytes: () => this.unsentBytes,
+      admitReply: (bytes) => this.#admitReply(bytes),
+      awaitsMemory: () => this.#replyGate?.isWaiting === true,
     });
     this.#limits = context.limits;
     this.slot = new ClientSlot(context.pool, this.client.address, (reason) => this.#evict(reason));
@@ -285,6 +289,7 @@ export class Connection implements ClientControl {
     if (this.client.caller.isAuthenticated) this.#countDroppedInput();
     this.slot.release();
     this.#inputGate?.close();
+    this.#replyGate?.close();
     this.#parser.close();
     this.#loginTimer?.cancel();
     this.#unwatchCaller?.();
@@ -324,6 +329,7 @@ export class Connection implements ClientControl {
     const parser = this.#parser;
     const { slot, unsentBytes } = this;
     slot.unshare(unsentBytes);
+    if (unsentBytes === 0) this.#replyGate?.onIdle();
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
       (this.#largeRequest?.isStarted === false ? unpackedBytes(parser.command) : 0) +
@@ -360,7 +366,7 @@ export class Connection implements ClientControl {
     while (more && this.#mayStartCommand) {
       more = parser.next(hasTurn ? WORK_PER_TURN : inputQuota.remaining);
       if (!more) break;
-      this.#inputGate?.onRequestEnd();
+      this.#inputGate?.onBuffered();
       if (isLargeRequest(parser.command, this.client)) this.#startLargeRequest();
       else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
     }
@@ -455,12 +461,19 @@ export class Connection implements ClientControl {
     }
   }
 
+  #admitReply(bytes: number): boolean {
+    const { user } = this.slot;
+    if (bytes <= SHORT_MEMORY_WINDOW_BYTES || user === null) return true;
+    this.#replyGate ??= new MemoryGate(this.#context, user, () => this.#scheduleFlush());
+    return this.#replyGate.admit(bytes);
+  }
+
   #mustWaitForMemory(): boolean {
     if (this.#pipeline.idle) this.#inputGate?.onIdle();
     const { incompleteBytes } = this.#parser;
     const { user } = this.slot;
     if (incompleteBytes <= MAX_UNREAD_BYTES || user === null) return false;
-    this.#inputGate ??= new InputGate(this.#context, user, () => this.#scheduleFlush());
+    this.#inputGate ??= new MemoryGate(this.#context, user, () => this.#scheduleFlush());
     return !this.#inputGate.admit(incompleteBytes);
   }
 
@@ -490,6 +503,7 @@ export class Connection implements ClientControl {
     const chunks = this.#out.take();
     if (this.#isSocketClosed) return;
     this.#context.stats.outputBytes += bytes;
+    if (bytes > SHORT_MEMORY_WINDOW_BYTES) this.#replyGate?.onBuffered();
     if (!this.#isWritingInSteps && this.#socket.writableLength + bytes <= MAX_DIRECT_WRITE_BYTES) {
       this.#write(chunks);
       return;

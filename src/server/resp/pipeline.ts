@@ -88,6 +88,9 @@ export interface PipelineListener {
    * Called when a command completes: there may be output to flush and capacity for more commands.
    */
   onProgress(): void;
+  /** Returns false if a read's reply does not fit. It is repeated once `awaitsMemory` is false. */
+  admitReply(bytes: number): boolean;
+  awaitsMemory(): boolean;
   /** Size of the replies that the client has not received, including `bufferedBytes`. */
   unsentBytes(): number;
 }
@@ -426,7 +429,7 @@ export class Pipeline {
   }
 
   #maySend(lane: Lane): boolean {
-    if (this.#isEncoding) return false;
+    if (this.#isEncoding || this.#listener.awaitsMemory()) return false;
     const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes();
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
     return lane.head === this.#head ? room + this.bufferedBytes > 0 : room > 0 && !lane.isThrottled;
@@ -470,10 +473,12 @@ export class Pipeline {
   }
 
   /**
-   * The cluster port's lanes can all return large replies at once. Repeating the reads later saves the
-   * connection, and is safe because the commands behind them in the lane keep waiting.
+   * Many connections, or the lanes of one, can get large replies at once. Repeating the reads later
+   * saves the connection, and is safe because the commands behind them in the lane keep waiting.
    */
   #shouldDrop(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
+    const mayWait = this.#context.pool.memory.isShort && group.every(isPlainRead);
+    if (mayWait && !this.#listener.admitReply(resultBytes(response))) return true;
     if (lane.head === this.#head || lane.bucket === null) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
@@ -783,3 +788,10 @@ const HTTP_REFUSED =
 
 const looksLikeHttp = (parsed: Parsed): boolean =>
   parsed.length(0) <= 5 && HTTP_TOKENS.has(parsed.latin1(0).toLowerCase());
+
+/** Scripts and transactions may publish, and so must not be repeated. */
+const isPlainRead = ({ request }: PendingCommand): boolean =>
+  request?.kind === 'command' &&
+  request.spec.group !== 'scripting' &&
+  !request.isWrite &&
+  !isPublishRequest(request);

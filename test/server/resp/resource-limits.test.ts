@@ -261,3 +261,18 @@ it.each([[['MONITOR']], [['SUBSCRIBE', 'c']], [['PSUBSCRIBE', 'c*']]])(
     expectWarning(/their share of --memory/);
   },
 );
+
+it('repeats reads whose replies do not fit yet, instead of evicting their clients', async () => {
+  const value = 'v'.repeat(1024 * KIB);
+  const { open } = await start({
+    clientBytes: 8192 * KIB,
+    largeRequestBytes: KIB,
+    timeoutMs: 600_000,
+  });
+  const clients = await Promise.all(keys(30).map(() => open('app')));
+  await clients[0]!.call('SET', 'app:1', value);
+  const replies = await Promise.all(
+    clients.map((client) => client.pipeline([['GET', 'app:1'], ['PING']])),
+  );
+  expect(replies.map(([got, pong]) => got === value && pong)).toEqual(clients.map(() => '+PONG'));
+});

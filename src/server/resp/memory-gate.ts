@@ -1,19 +1,19 @@
 /**
- * Makes a connection wait, with its socket paused, before it receives the rest of a large request.
- * Hundreds of clients that each send a large value then take turns, instead of being evicted.
+ * Makes a connection wait before it buffers a large request or reply. Hundreds of clients that each
+ * transfer a large value then take turns, instead of being evicted.
  */
 import type { Timer } from '../../common/clock.js';
 import type { LargeRequests } from '../client-pool.js';
 import type { RespContext } from './registry.js';
 
-export class InputGate {
+export class MemoryGate {
   readonly #context: RespContext;
   readonly #requests: LargeRequests;
   readonly #onAdmitted: () => void;
-  /** Whether the request that is arriving has been admitted. */
+  /** Whether the current transfer has been admitted. */
   #isOpen = false;
   #wantedBytes = 0;
-  /** Charged for the admitted requests since the connection was last idle. */
+  /** Charged for the admitted transfers since the connection was last idle. */
   #heldBytes = 0;
   /** Frees the bytes of a client that stalls or blocks, so that it cannot hold up the others. */
   #lease: Timer | null = null;
@@ -24,7 +24,11 @@ export class InputGate {
     this.#onAdmitted = onAdmitted;
   }
 
-  /** Returns false if the request that is arriving must wait for `onAdmitted`. */
+  get isWaiting(): boolean {
+    return this.#requests.waiting.has(this.#open);
+  }
+
+  /** Returns false if the current transfer must wait for `onAdmitted`. */
   admit(bytes: number): boolean {
     if (this.#isOpen) return true;
     this.#wantedBytes = bytes;
@@ -33,19 +37,19 @@ export class InputGate {
     return this.#isOpen;
   }
 
-  /** Call when a request has arrived in full. */
-  onRequestEnd(): void {
+  /** Call when the current transfer is buffered in full. */
+  onBuffered(): void {
     this.#isOpen = false;
     this.#requests.waiting.delete(this.#open);
   }
 
-  /** Call when all requests that have arrived are answered. */
+  /** Call when the buffered transfers have been freed. */
   onIdle(): void {
     this.#keep(this.#isOpen ? this.#wantedBytes : 0);
   }
 
   close(): void {
-    this.onRequestEnd();
+    this.onBuffered();
     this.#keep(0);
   }
 
