@@ -21,55 +21,49 @@ const MAX_RECORD_KEY = MAX_KEY_BYTES + 1024;
 const MAX_RECORD_VALUE = MAX_BATCH_BYTES + 64 * 1024;
 
 export class ChunkWriter {
-  #buffers: Buffer[] = [];
-  #bufferedBytes = 0;
+  readonly #recordHeader = Buffer.alloc(RECORD_HEADER_BYTES);
+  #chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  #length = CHUNK_HEADER_BYTES;
   #sequence = 0;
 
   /** Adds a record whose key has no storage prefix. Returns the chunks completed by it. */
   add(key: Buffer, value: Buffer): Buffer[] {
-    const header = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
-    putUint32(header, 0, key.length);
-    putUint32(header, 4, value.length);
-    this.#buffers.push(header, key, value);
-    this.#bufferedBytes += RECORD_HEADER_BYTES + key.length + value.length;
     const full: Buffer[] = [];
-    const capacity = CHUNK_BYTES - CHUNK_HEADER_BYTES;
-    while (this.#bufferedBytes >= capacity) full.push(this.#chunk(capacity));
+    putUint32(this.#recordHeader, 0, key.length);
+    putUint32(this.#recordHeader, 4, value.length);
+    this.#write(this.#recordHeader, full);
+    this.#write(key, full);
+    this.#write(value, full);
     return full;
   }
 
   /** The last chunk; null when nothing is left. */
   end(): Buffer | null {
-    return this.#bufferedBytes === 0 ? null : this.#chunk(this.#bufferedBytes);
+    return this.#length === CHUNK_HEADER_BYTES ? null : this.#seal();
   }
 
   get chunks(): number {
     return this.#sequence;
   }
 
-  /**
-   * Builds a chunk from the first `length` buffered bytes with a single allocation: large temporary
-   * buffers are expensive to garbage-collect.
-   */
-  #chunk(length: number): Buffer {
-    const bytes = Buffer.allocUnsafe(CHUNK_HEADER_BYTES + length);
+  #write(bytes: Buffer, full: Buffer[]): void {
+    let rest = bytes;
+    while (this.#length + rest.length >= CHUNK_BYTES) {
+      rest = rest.subarray(rest.copy(this.#chunk, this.#length));
+      this.#length = CHUNK_BYTES;
+      full.push(this.#seal());
+      this.#chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+    }
+    this.#chunk.set(rest, this.#length);
+    this.#length += rest.length;
+  }
+
+  #seal(): Buffer {
+    const bytes = this.#chunk.subarray(0, this.#length);
     bytes[4] = CHUNK_VERSION;
     putUint32(bytes, 5, this.#sequence++);
-    let offset = CHUNK_HEADER_BYTES;
-    let taken = 0;
-    for (const buffer of this.#buffers) {
-      const fits = buffer.subarray(0, bytes.length - offset);
-      bytes.set(fits, offset);
-      offset += fits.length;
-      if (fits.length < buffer.length) {
-        this.#buffers[taken] = buffer.subarray(fits.length);
-        break;
-      }
-      taken++;
-    }
-    this.#buffers.splice(0, taken);
-    this.#bufferedBytes -= length;
     putUint32(bytes, 0, crc32(bytes.subarray(4)));
+    this.#length = CHUNK_HEADER_BYTES;
     return bytes;
   }
 }

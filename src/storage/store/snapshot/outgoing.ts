@@ -82,7 +82,8 @@ export async function openOutgoing(
           for (const [key, value] of page) {
             const problem = verifier.add(key, value);
             if (problem !== null) throw reportCorruption(context, group, problem);
-            yield* writer.add(key.subarray(STORAGE_PREFIX_BYTES), value);
+            // `yield*` would await a promise for each record, even if it completes no chunk.
+            for (const chunk of writer.add(key.subarray(STORAGE_PREFIX_BYTES), value)) yield chunk;
           }
           await yieldToEventLoop(context.clock);
         }
