@@ -118,6 +118,13 @@ export class RaftLog {
     return this.#sizes.between(before(range.from), range.to);
   }
 
+  /** Bytes of the entries in (`after`, `to`], either of which may be outside the log. */
+  retainedBytes(after: LogIndex, to: LogIndex): number {
+    const start = Math.max(after, this.#lastCompacted.index) as LogIndex;
+    const end = Math.min(to, this.last) as LogIndex;
+    return start < end ? this.#sizes.between(start, end) : 0;
+  }
+
   lastIndexWithin(from: LogIndex, maxBytes: number): LogIndex {
     return this.#sizes.lastIndexWithin(from, this.last, maxBytes);
   }

@@ -48,7 +48,9 @@ function isCaughtUp(core: Core, leader: Leader, replica: ReplicaId): boolean {
   if (!core.members.learners.includes(replica)) return true;
   const progress = leader.progress.get(replica);
   if (progress === undefined || progress.state.kind === 'snapshot') return false;
-  return core.log.last - progress.match <= core.config.promoteLag;
+  const { log, config } = core;
+  if (log.retainedBytes(progress.match, log.committed) > 2 * config.maxInflightBytes) return false;
+  return log.last - progress.match <= config.promoteLag;
 }
 
 function appendChange(core: Core, leader: Leader, change: ConfChange, size: number): LogIndex {

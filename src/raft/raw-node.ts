@@ -79,6 +79,7 @@ function createCore(config: RaftConfig, initial: InitialState, random: Prng, tra
     earlyPreVote: null,
     mayLead: true,
     leaseAllowed: true,
+    catchUpWindowBytes: Infinity,
     quiesced: false,
     readCounter: random.below(2 ** 31) * 2 ** 20,
     out: { immediate: [], afterPersist: [], reads: [] },
@@ -107,7 +108,7 @@ function createRawNode(core: Core): Raft {
     return result;
   };
   return {
-    tick: () => checked(tick(core)),
+    tick: (isMissed = false) => checked(tick(core, isMissed)),
     step: (message) => checked(step(core, message)),
     propose: (sizes) => checked(propose(core, sizes)),
     proposeConfChange(change, size) {
@@ -135,6 +136,9 @@ function createRawNode(core: Core): Raft {
       wake(core);
       onConnectionLost(core);
     },
+    setCatchUpWindow(bytes) {
+      core.catchUpWindowBytes = bytes;
+    },
     setLeaseAllowed(allowed) {
       core.leaseAllowed = allowed;
     },
@@ -154,6 +158,7 @@ function createRawNode(core: Core): Raft {
     },
     restoreConfState: (members, index) => checked(restoreConfState(core, members, index)),
     compact: (index) => checked(log.compact(index)),
+    logBytes: (after, to) => log.retainedBytes(after, to),
     hasReady: () => hasReady(core),
     ready: () => checked(takeReady(core)),
     advance: (completion) => checked(advance(core, completion)),

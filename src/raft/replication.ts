@@ -20,6 +20,9 @@ import {
 import { maybeSendTimeoutNow } from './transfer.js';
 import type { EntryKind, EntryMeta, MessageOf } from './types.js';
 
+/** A larger probe is sent empty, because each heartbeat reply repeats it, which floods a slow link. */
+const MAX_PROBE_BYTES = 16 * 1024;
+
 /** Appends to the leader's log. The next Ready replicates the entry. */
 export function appendEntry(core: Core, leader: Leader, kind: EntryKind, size: number): LogIndex {
   leader.shouldSendAppends = true;
@@ -62,13 +65,21 @@ function sendHeartbeat(core: Core, leader: Leader, progress: Progress): void {
   if (leader.removal !== null && commit >= leader.removal.index) progress.removalRound ??= round;
 }
 
+const isCatchUpWindowFull = (core: Core, { state }: Progress): boolean =>
+  state.kind === 'replicate' &&
+  state.next <= core.log.committed &&
+  state.inflight.bytes >= core.catchUpWindowBytes;
+
 function sendAppends(core: Core, leader: Leader, progress: Progress): void {
   let sent = false;
-  while (canSendAppend(progress)) {
+  while (canSendAppend(progress) && !isCatchUpWindowFull(core, progress)) {
     const { state } = progress;
     assert(state.kind !== 'snapshot', 'cannot send entries while a snapshot is in flight');
     if (state.kind === 'replicate' && state.next > core.log.last) break;
-    if (!sendAppend(core, leader, progress, state.next, true)) return;
+    const withEntries =
+      state.kind === 'replicate' ||
+      core.log.retainedBytes((state.next - 1) as LogIndex, core.log.last) <= MAX_PROBE_BYTES;
+    if (!sendAppend(core, leader, progress, state.next, withEntries)) return;
     sent = true;
     if (state.kind === 'probe') state.probeSent = true;
   }
@@ -164,7 +175,9 @@ export function onAppendReply(
   const { result } = message;
   if (result.ok) {
     assert(result.match <= core.log.last, 'follower acknowledged an index beyond the leader log');
-    const wasFull = progress.state.kind === 'replicate' && progress.state.inflight.full;
+    const wasFull =
+      progress.state.kind === 'replicate' &&
+      (progress.state.inflight.full || isCatchUpWindowFull(core, progress));
     const probing = progress.state.kind !== 'replicate';
     if (maybeUpdate(progress, result.match, core.config)) maybeCommit(core, leader);
     if (wasFull || probing) leader.shouldSendAppends = true;

@@ -126,6 +126,8 @@ export interface Core {
   earlyPreVote: { delayTicks: number; attemptsLeft: number } | null;
   mayLead: boolean;
   leaseAllowed: boolean;
+  /** See `Raft.setCatchUpWindow`. */
+  catchUpWindowBytes: number;
   quiesced: boolean;
   /**
    * Generates contexts for forwarded reads. Starts at a random value, so that a late reply to a

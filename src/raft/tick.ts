@@ -14,10 +14,10 @@ import { becomeFollower } from './role.js';
 import type { Core, Leader } from './state.js';
 import { abortTransfer, bestSuccessor, startTransfer } from './transfer.js';
 
-export function tick(core: Core): void {
+export function tick(core: Core, isMissed: boolean): void {
   core.now = (core.now + 1) as Tick;
   tickPersist(core);
-  if (core.quiesced) return;
+  if (core.quiesced || isMissed) return;
   const { role } = core;
   if (role.name === 'leader') {
     tickLeader(core, role);

@@ -354,8 +354,12 @@ export type Trace = (event: TraceEvent) => void;
  * must be stopped.
  */
 export interface Raft {
-  /** Advances the logical clock by one tick. Call it at a fixed interval. */
-  tick(): void;
+  /**
+   * Advances the logical clock by one tick. Call it at a fixed interval.
+   *
+   * @param isMissed - The process was stalled during this tick. Leases age, but no timeout advances.
+   */
+  tick(isMissed?: boolean): void;
   /**
    * Processes a message from another replica. Step a snapshot only after all its data has arrived.
    */
@@ -457,6 +461,10 @@ export interface Raft {
    * @throws If `index` is beyond the applied index.
    */
   compact(index: LogIndex): void;
+  /** Narrows `maxInflightBytes` for followers that are being sent entries that are already committed. */
+  setCatchUpWindow(bytes: number): void;
+  /** Payload bytes of the entries in (`after`, `to`] that are in the log. */
+  logBytes(after: LogIndex, to: LogIndex): number;
   /** Whether `ready()` may have work to return. */
   hasReady(): boolean;
   /** Returns the pending work. Each item is returned only once and must be processed. */

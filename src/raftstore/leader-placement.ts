@@ -88,13 +88,22 @@ export class PreferredLeaders {
         this.#context.health.diskSpaceLow
           ? this.#pickOtherVoter(replica)
           : this.#context.desired.leader(group),
-        (node) => this.#context.heartbeats.acceptsLeadership(node),
+        (node) => this.#canTakeOver(replica, node),
         now,
       );
       if (to === null) continue;
       replica.raft.transferLeader(to);
       this.#context.scheduler.wake(group);
     }
+  }
+
+  /** Writes stop until the transferee has the whole log, and even a few entries can be large. */
+  #canTakeOver(replica: Replica, node: NodeId): boolean {
+    const { heartbeats, limits } = this.#context;
+    const { progress, commit } = replica.view();
+    const member = progress.find((peer) => peer.replica === replica.replicaOnNode(node));
+    const lagBytes = replica.raft.logBytes(member?.match ?? commit, commit);
+    return heartbeats.acceptsLeadership(node) && lagBytes <= limits.maxInflightBytes;
   }
 
   /** A node that is low on disk space prefers any other eligible voter as the leader. */

@@ -8,6 +8,7 @@ export class NodeHealth {
   /** Set during shutdown, so that the node accepts no new leadership. */
   shuttingDown = false;
   #diskStalled = false;
+  #frameWaitMs = 0;
   #diskSpace: DiskSpaceLevel = 'ok';
 
   constructor(options: RaftStoreOptions) {
@@ -47,10 +48,12 @@ export class NodeHealth {
    * Detects a WAL write that takes longer than an election timeout. Raft would not notice on its
    * own, because heartbeats continue while writes are stuck.
    *
+   * @param elapsedMs - The time since the last check, without stalls of the process itself.
    * @returns Whether a stall began or ended, which changes `mayLead`.
    */
-  checkDiskStall(): boolean {
-    const stalled = this.#options.wal.frameAgeMs() > this.#options.limits.electionMs;
+  checkDiskStall(elapsedMs: number): boolean {
+    this.#frameWaitMs = Math.min(this.#options.wal.frameAgeMs(), this.#frameWaitMs + elapsedMs);
+    const stalled = this.#frameWaitMs > this.#options.limits.electionMs;
     if (stalled === this.#diskStalled) return false;
     this.#diskStalled = stalled;
     this.#options.logEvent(

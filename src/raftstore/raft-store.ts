@@ -13,6 +13,7 @@ import type {
   SnapshotHeader,
   TransportHandler,
 } from '../rpc/transport/transport.js';
+import { CatchUp } from './catch-up.js';
 import { ClusterClock } from './cluster-clock.js';
 import { ConsistencyChecker } from './consistency-checker.js';
 import type { RaftStoreContext } from './context.js';
@@ -55,6 +56,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly merges: MergeProposer;
   readonly mergeApplier: MergeApplier;
   readonly snapshots: SnapshotManager;
+  readonly #catchUp: CatchUp;
   readonly #context: RaftStoreContext;
   readonly #preferredLeaders: PreferredLeaders;
   readonly #campaigns: EagerCampaigns;
@@ -104,7 +106,8 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.#context = context;
     this.quarantine = new Quarantine(context);
     this.consistency = new ConsistencyChecker(context, this.quarantine);
-    this.snapshots = new SnapshotManager(context, this.quarantine);
+    this.#catchUp = new CatchUp(context);
+    this.snapshots = new SnapshotManager(context, this.quarantine, this.#catchUp);
     this.expiry = new ExpiryScheduler(context);
     this.#preferredLeaders = new PreferredLeaders(context);
     this.#campaigns = new EagerCampaigns(context);
@@ -192,12 +195,16 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   }
 
   #onTicks(count: number): void {
+    const { electionMs, tickMs } = this.#context.limits;
+    // A stalled process can hear neither its peers nor its disk, so it must not time them out. A part
+    // of each stall counts, or a node that is always late would never detect a failure.
+    const counted = Math.min(count, Math.ceil(electionMs / tickMs / 4));
     for (const replica of this.replicas.values()) {
-      for (let i = 0; i < count; i++) replica.tick();
+      for (let i = 0; i < count; i++) replica.tick(i >= counted);
       replica.rejectTimedOut();
     }
     const now = this.#context.clock.monotonic();
-    if (this.health.checkDiskStall()) this.#updateMayLead();
+    if (this.health.checkDiskStall(counted * tickMs)) this.#updateMayLead();
     this.expiry.onTick();
     this.consistency.onTick(now);
     this.#preferredLeaders.onTick(now);
@@ -209,6 +216,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.merges.onTick();
     this.mergeApplier.onTick();
     this.snapshots.onTick();
+    this.#catchUp.onTick(now);
   }
 
   #updateMayLead(): void {

@@ -7,19 +7,14 @@
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
-import {
-  type GroupId,
-  type LogIndex,
-  META_GROUP,
-  type NodeId,
-  type ReplicaId,
-} from '../common/ids.js';
+import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common/ids.js';
 import { createRateLimiter, type RateLimiter } from '../common/rate-limiter.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink } from '../rpc/transport/transport.js';
 import type { IncomingSnapshot } from '../storage/store/types.js';
+import type { CatchUp } from './catch-up.js';
 import type { RaftStoreContext } from './context.js';
 import type { Quarantine } from './quarantine.js';
 import type { ReceivedSnapshot, Replica } from './replica/replica.js';
@@ -33,21 +28,20 @@ export class SnapshotManager {
   readonly #quarantine: Quarantine;
   /** Bytes sent so far, by group and receiver. */
   readonly #sending = new Map<string, number>();
-  readonly #retention: LogRetention;
+  readonly #catchUp: CatchUp;
   /** Throttles snapshots to learners, which no quorum is waiting for. */
   readonly #rateLimiter: RateLimiter;
   readonly #backoff: SnapshotBackoff;
 
-  constructor(context: RaftStoreContext, quarantine: Quarantine) {
+  constructor(context: RaftStoreContext, quarantine: Quarantine, catchUp: CatchUp) {
     this.#context = context;
     this.#quarantine = quarantine;
     this.#backoff = new SnapshotBackoff(context.clock);
     this.#rateLimiter = createRateLimiter(context.limits.jobBytesPerSecond, context.clock);
-    this.#retention = new LogRetention(context);
+    this.#catchUp = catchUp;
   }
 
   onTick(): void {
-    this.#retention.onTick();
     this.#backoff.onTick();
   }
 
@@ -66,14 +60,13 @@ export class SnapshotManager {
     this.#stream(group, to).then(
       () => {
         this.stats.sent++;
-        this.#retention.end(group, to, 'installed');
         this.#backoff.reset(key);
         report('installed');
       },
       (error: unknown) => {
         this.#context.logEvent('failed to send snapshot', { group, to, error: String(error) });
         this.stats.sendFailures++;
-        this.#retention.end(group, to, 'failed');
+        this.#catchUp.onSnapshot(group, to, null);
         if (isRejection(error)) return this.#backoff.add(key, () => report('failed'));
         this.#backoff.reset(key);
         report('failed');
@@ -98,6 +91,7 @@ export class SnapshotManager {
   async *#meterChunks(
     group: GroupId,
     to: ReplicaId,
+    node: NodeId,
     chunks: AsyncIterable<Uint8Array>,
   ): AsyncIterable<Uint8Array> {
     const isThrottled = this.#isThrottled(group, to);
@@ -105,6 +99,7 @@ export class SnapshotManager {
       if (isThrottled) await this.#rateLimiter.take(chunk.length);
       yield chunk;
       this.stats.sentBytes += chunk.length;
+      this.#catchUp.onSnapshotChunk(node, chunk.length);
       const key = `${group}:${to}`;
       this.#sending.set(key, (this.#sending.get(key) ?? 0) + chunk.length);
     }
@@ -116,11 +111,11 @@ export class SnapshotManager {
     const node = replica?.nodeForReplica(to) ?? null;
     if (replica === undefined || node === null)
       throw new Error('the snapshot recipient is not a member');
-    const { role, term } = replica.view();
+    const { role, term, applied } = replica.view();
     if (role !== 'leader') throw new Error(NOT_LEADER);
+    this.#catchUp.onSnapshot(group, to, applied);
     const outgoing = await store.snapshot(group);
     const { descriptor } = outgoing;
-    this.#retention.begin(group, to, descriptor.applied.index);
     try {
       // The term may have changed during the flush, and the receiver treats the sender as the
       // leader.
@@ -136,7 +131,7 @@ export class SnapshotManager {
         descriptor: store.encodeDescriptor(descriptor),
         dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
       };
-      const chunks = this.#meterChunks(group, to, outgoing.chunks);
+      const chunks = this.#meterChunks(group, to, node, outgoing.chunks);
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());
     } finally {
       await outgoing.close();
@@ -287,73 +282,6 @@ export class SnapshotSpaceGuard {
     this.#bytesUntilCheck -= bytes;
     this.#receivedBytes += bytes;
     this.#remainingBytes = Math.max(0, this.#remainingBytes - bytes);
-  }
-}
-
-/** Maximum lag, in entries, at which a receiver counts as caught up. */
-const MAX_CAUGHT_UP_LAG = 64;
-
-interface Hold {
-  /** Entries after this index are retained. */
-  index: LogIndex;
-  isDelivered: boolean;
-}
-
-/**
- * Retains the log after a snapshot's index until the receiver has caught up. Otherwise, on a busy
- * shard, those entries could be compacted during the transfer and the receiver would need one
- * snapshot after another.
- */
-export class LogRetention {
-  readonly #context: RaftStoreContext;
-  /** A group may send snapshots to several members at once. */
-  readonly #holds = new Map<GroupId, Map<ReplicaId, Hold>>();
-
-  constructor(context: RaftStoreContext) {
-    this.#context = context;
-  }
-
-  /** Called before sending a snapshot taken at `index`. */
-  begin(group: GroupId, to: ReplicaId, index: LogIndex): void {
-    const holds = this.#holds.get(group) ?? new Map<ReplicaId, Hold>();
-    this.#holds.set(group, holds.set(to, { index, isDelivered: false }));
-    this.#updateWal(group, holds);
-  }
-
-  end(group: GroupId, to: ReplicaId, outcome: 'installed' | 'failed'): void {
-    const holds = this.#holds.get(group);
-    const hold = holds?.get(to);
-    if (holds === undefined || hold === undefined) return;
-    hold.isDelivered = true;
-    if (outcome === 'failed') holds.delete(to);
-    this.#updateWal(group, holds);
-  }
-
-  /**
-   * Advances holds. Releases one if its receiver is caught up, removed or down, or leadership
-   * moved.
-   */
-  onTick(): void {
-    for (const [group, holds] of this.#holds) {
-      const replica = this.#context.replicas.get(group);
-      const view = replica?.view();
-      for (const [to, hold] of holds) {
-        if (!hold.isDelivered) continue;
-        const match = view?.progress.find((peer) => peer.replica === to)?.match;
-        const node = replica?.nodeForReplica(to) ?? null;
-        const isReplicating =
-          match !== undefined && node !== null && this.#context.heartbeats.isAlive(node);
-        if (!isReplicating || (view?.lastIndex ?? 0) - match <= MAX_CAUGHT_UP_LAG) holds.delete(to);
-        else if (match > hold.index) hold.index = match;
-      }
-      this.#updateWal(group, holds);
-    }
-  }
-
-  #updateWal(group: GroupId, holds: ReadonlyMap<ReplicaId, Hold>): void {
-    if (holds.size === 0) this.#holds.delete(group);
-    const indexes = [...holds.values()].map(({ index }) => index);
-    this.#context.wal.hold(group, indexes.length === 0 ? null : (Math.min(...indexes) as LogIndex));
   }
 }
 

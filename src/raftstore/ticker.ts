@@ -1,7 +1,7 @@
 /**
  * Drives Raft ticks for the whole node, based on elapsed monotonic time rather than timer firings.
  * After a process stall it first lets pending I/O be delivered, then delivers at most one election
- * timeout of ticks, so a pause alone does not trigger an election.
+ * timeout of ticks, which is enough to expire every lease.
  */
 import type { Clock, Timer } from '../common/clock.js';
 import type { MonoMs } from '../common/ids.js';

@@ -37,6 +37,11 @@ export interface RaftStoreLimits extends ReplicaLimits {
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   readonly maxUncommittedBytes: number;
+  /** The most log to retain for a lagging follower, and for all of them together. */
+  readonly logBytesPerGroup: number;
+  readonly snapshotLogBytes: number;
+  /** The most entries to retain for all lagging followers together. */
+  readonly maxHeldEntries: number;
   readonly digestIntervalMs: number;
   /** Combined rate limit for all snapshots sent to learners. */
   readonly jobBytesPerSecond: number;
@@ -99,6 +104,8 @@ export interface RaftStoreOptions {
    * set, before the disk is too full to reclaim space.
    */
   readonly spareBytes: (shrinks: boolean) => Promise<number>;
+  /** Free disk space above the reserve, as of the last periodic check. */
+  readonly freeDiskBytes: () => number;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
   /** The replicated difference between Unix time and cluster time. */

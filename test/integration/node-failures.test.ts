@@ -77,11 +77,11 @@ describe('three nodes', () => {
   it('sends a snapshot to a node that missed log compaction', async () => {
     const name = ['--name', cluster.name];
     await sandbox.rkv(['cluster', 'kill', '3', ...name]);
-    // Exceed the 64 MiB that a group retains for slow followers.
+    // Write over 64 MiB to a shard so small that a snapshot is cheaper than the log.
     const value = Buffer.alloc(256 * 1024, 7);
     let next = 0;
     const write = async (): Promise<void> => {
-      while (next < 400) await client.set(`{big}:${next++}`, value, { timeoutMs: 20_000 });
+      while (next < 400) await client.set(`{big}:${next++ % 100}`, value, { timeoutMs: 20_000 });
     };
     await Promise.all(Array.from({ length: 8 }, write));
     await sandbox.rkv(['cluster', 'restart', '3', ...name]);

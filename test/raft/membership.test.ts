@@ -52,6 +52,11 @@ describe('proposing a change', () => {
     expect(() => net.raft(1).proposeConfChange(change('v4'), 0)).toThrow('size must be positive');
   });
 
+  it('does not promote a learner that lacks a few large entries', () => {
+    const net = electedGroup([1, 2, 3], [1, 2], [3]).isolate(3).propose(1, [20_000]);
+    expect(describeProposal(net.change(1, change('v3')))).toBe('not-caught-up');
+  });
+
   it('LearnerPromotion: only when caught up', () => {
     const net = electedGroup([1, 2, 3], [1, 2], [3]);
     net.isolate(3);

@@ -227,6 +227,14 @@ describe('flow control', () => {
     expect(sent(node)).toEqual([]);
   });
 
+  it('probes without entries if they are large', () => {
+    const node = createLeader({});
+    node.raft.propose([20_000]);
+    node.raft.reportUnreachable(id(2));
+    expect(sent(node)).toEqual(['append 1>2 t1 prev=1/1 [] commit=1']);
+    expect(sent(ok(node, 2, 1))).toEqual(['append 1>2 t1 prev=1/1 [2/1:20000] commit=1']);
+  });
+
   it('limits in-flight bytes and bytes per append', () => {
     const node = createLeader({ maxInflightBytes: 25, maxAppendBytes: 10 });
     node.raft.propose([4, 4, 4, 30, 4]);

@@ -16,6 +16,7 @@ function startReceiving() {
       logEvent: () => undefined,
     } as never,
     {} as never,
+    {} as never,
   );
   return {
     sink: manager.receive(nodeId(1), { to: 3 } as never),

@@ -48,7 +48,7 @@ function receiver(spareBytes = HEADER.dataBytes) {
     replicas: { get: () => replica },
     logEvent: () => undefined,
   } as unknown as RaftStoreContext;
-  const sink = new SnapshotManager(deps, {} as never).receive(nodeId(1), HEADER);
+  const sink = new SnapshotManager(deps, {} as never, {} as never).receive(nodeId(1), HEADER);
   return { sink, events, offered, finish: () => finished(), fail: (error: Error) => fail(error) };
 }
 
@@ -157,7 +157,8 @@ function sender(group = 1, role = 'voter') {
       },
     },
   } as unknown as RaftStoreContext;
-  new SnapshotManager(deps, {} as never).send(groupId(group), to);
+  const catchUp = { onSnapshot: () => undefined, onSnapshotChunk: () => undefined };
+  new SnapshotManager(deps, {} as never, catchUp as never).send(groupId(group), to);
   return { delays, sent, headers, events, status };
 }
 

@@ -28,9 +28,9 @@ export const STORAGE_OPTIONS = {
     unit: 'bytes',
     min: MIB,
     max: 4096 * MIB,
-    default: 64 * MIB,
+    default: 1024 * MIB,
     hidden: true,
-    help: 'Raft log retained per group. Followers that lag further receive a snapshot.',
+    help: 'Maximum Raft log retained per group. Followers that lag further receive a snapshot.',
   },
   snapshotLogBytes: {
     type: 'int',
@@ -40,7 +40,7 @@ export const STORAGE_OPTIONS = {
     // The default `splitBytes`, so that the largest shard is copied unless writes outpace the copy.
     default: 5120 * MIB,
     hidden: true,
-    help: 'Maximum Raft log retained per node for followers that are receiving a snapshot.',
+    help: 'Maximum Raft log retained per node for lagging followers, including those that receive a snapshot.',
   },
   pageBytes: {
     type: 'int',

@@ -59,6 +59,12 @@ export class Applier {
     return this.#blocked;
   }
 
+  /** Bytes of committed entries up to `index` that await apply. 0 if apply waits for another replica. */
+  backlogBytes(index: LogIndex): number {
+    if (this.#paused || this.#blocked || this.#replica.stateMachine === null) return 0;
+    return this.#replica.raft.logBytes(this.#applied, Math.min(index, this.#committed) as LogIndex);
+  }
+
   onCommitted(to: LogIndex): void {
     assert(to >= this.#committed, 'commit index must not decrease');
     this.#committed = to;

@@ -15,7 +15,7 @@
 
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../common/ids.js';
-import { type Descriptor, emptyDescriptor } from '../../common/shard/descriptor.js';
+import { type Descriptor, emptyDescriptor, limitShare } from '../../common/shard/descriptor.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
 import type { ApplyFailure } from '../../common/status.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
@@ -71,6 +71,8 @@ export class Replica implements ReplicaHandle {
   readonly raft: Raft;
   /** Number of requests that have waited for a transaction's lock. */
   lockWaits = 0;
+  /** Set while `CatchUp` slows the group's writes, which then wait for a positive quota. */
+  throttle: ReplicaHandle['throttle'] = null;
   readonly #context: ReplicaContext;
   readonly #cache: EntryCache;
   readonly #requests: PendingRequests;
@@ -79,6 +81,8 @@ export class Replica implements ReplicaHandle {
   readonly #readyQueue: ReadyQueue;
   /** The node that each replica's last message came from. */
   readonly #senders = new Map<ReplicaId, NodeId>();
+  /** By match index. The leader's window of appends in flight bounds their number. */
+  readonly #delayedAcks = new Map<LogIndex, Message>();
   /** The snapshot being offered or installed. */
   #snapshot: { readonly received: ReceivedSnapshot; accepted: boolean } | null = null;
   #installing: Promise<void> | null = null;
@@ -115,7 +119,7 @@ export class Replica implements ReplicaHandle {
     if (stateMachine === null) this.#fallbackDescriptor = emptyDescriptor(group, self);
     this.#cache = new EntryCache(context.limits.maxUnappliedBytes);
     this.#sender = new MessageSender(context, this, this.#cache);
-    this.#readyQueue = new ReadyQueue(raft, (message) => this.#sender.send(message));
+    this.#readyQueue = new ReadyQueue(raft, (message) => this.#sendPersisted(message));
     this.#requests = new PendingRequests(context, this);
     this.#applier = new Applier(context, this, this.#cache, this.#requests);
   }
@@ -284,10 +288,10 @@ export class Replica implements ReplicaHandle {
     this.wakeIfNeeded();
   }
 
-  tick(): void {
+  tick(isMissed = false): void {
     if (this.#stopped) return;
-    this.raft.tick();
-    if (this.raft.hasReady()) this.wake();
+    this.raft.tick(isMissed);
+    if (this.raft.hasReady() || this.#delayedAcks.size > 0) this.wake();
   }
 
   rejectTimedOut(): void {
@@ -309,6 +313,7 @@ export class Replica implements ReplicaHandle {
         if (ready.mustSync && this.#applier.hasWork) this.wake();
         else if (shouldApply) this.#applier.run();
       }
+      if (this.#delayedAcks.size > 0) this.#sendDelayedAcks();
     } finally {
       this.#processing = false;
       this.#cache.clearStaged();
@@ -361,6 +366,33 @@ export class Replica implements ReplicaHandle {
     }
   }
 
+  /**
+   * Back-pressure: a follower acknowledges entries no faster than it applies them. Otherwise its
+   * WAL would grow without limit, while the leader considered it caught up.
+   */
+  #sendPersisted(message: Message): void {
+    if (
+      message.kind === 'append-reply' &&
+      message.result.ok &&
+      this.#isBacklogged(message.result.match)
+    )
+      this.#delayedAcks.set(message.result.match, message);
+    else this.#sender.send(message);
+  }
+
+  #sendDelayedAcks(): void {
+    for (const [match, message] of this.#delayedAcks) {
+      if (this.#isBacklogged(match)) return;
+      this.#delayedAcks.delete(match);
+      this.#sender.send(message);
+    }
+  }
+
+  #isBacklogged(index: LogIndex): boolean {
+    const maxBytes = limitShare(this.#context.limits.maxUnappliedBytes, this.descriptor.range);
+    return this.#applier.backlogBytes(index) > maxBytes;
+  }
+
   #onDurable(inFlight: PendingReady): void {
     if (this.#stopped) return;
     this.#cache.onDurable(inFlight.ready.entries);
@@ -387,6 +419,7 @@ export class Replica implements ReplicaHandle {
     const { term } = soft;
     const isLeader = soft.role === 'leader';
     const lost = this.#isLeader && (!isLeader || term !== this.#term);
+    if (term !== this.#term) this.#delayedAcks.clear();
     this.#isLeader = isLeader;
     this.#term = term;
     if (lost) this.#requests.onLeadershipLost();

@@ -110,6 +110,7 @@ export interface ReplicaHandle {
   readonly stopped: boolean;
   readonly unavailable: boolean;
   lockWaits: number;
+  readonly throttle: { quotaBytes: number } | null;
   nodeForReplica(replica: ReplicaId): NodeId | null;
   sendSnapshot(to: ReplicaId): void;
   wake(): void;

@@ -184,7 +184,7 @@ export class WriteQueue {
    */
   requestTurn(hasBlockedReads: boolean): boolean {
     const { limits, scheduler } = this.#context;
-    const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate;
+    const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
     let queued = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
@@ -205,7 +205,9 @@ export class WriteQueue {
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    if (isTxnOperation(pending.work) && this.#mayOvertake) {
+    // Throttling the later steps of a transaction would only keep its keys locked for longer.
+    const mustWait = this.#isThrottled && pending.work.kind === 'lock';
+    if (isTxnOperation(pending.work) && !mustWait && this.#mayOvertake) {
       const { work, requestId, deadline, done } = pending;
       this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
       // This overtakes the writes that are waiting, so it is not among the prefetched ones.
@@ -230,7 +232,7 @@ export class WriteQueue {
 
   /** Locks keys if that is possible without waiting. The lock must not need a log entry. */
   lockNow(work: OperationOf<'lock'>): OperationResults['lock'] | null {
-    if (!this.#mayOvertake) return null;
+    if (!this.#mayOvertake || this.#isThrottled) return null;
     const request = { work, requestId: null };
     const evaluation = this.#evaluator.evaluate(request, this.time(), this.#parked, false);
     return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
@@ -298,6 +300,7 @@ export class WriteQueue {
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
       if (pending.blocked === undefined && remaining-- === 0) return;
+      if (count === Infinity && this.#isThrottled) return;
       if (this.#prefetched === 0 && this.stateMachine.state.loadsMetaInBackground) {
         const upcoming = count === Infinity ? this.#waiting : [pending];
         const { count: covered, loaded } = this.#evaluator.prefetch(upcoming);
@@ -432,6 +435,10 @@ export class WriteQueue {
     );
   }
 
+  get #isThrottled(): boolean {
+    return (this.#replica.throttle?.quotaBytes ?? 1) <= 0;
+  }
+
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
     if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
@@ -531,6 +538,7 @@ export class WriteQueue {
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
     entry.bytes += bytes;
+    if (this.#replica.throttle) this.#replica.throttle.quotaBytes -= bytes;
     entry.memory += memory;
     this.#proposedBytes += memory;
   }

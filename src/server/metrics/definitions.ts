@@ -193,6 +193,11 @@ export const METRICS: readonly MetricDefinition[] = [
     perReplica(({ applied }) => applied),
   ),
   gauge(
+    'rkv_raft_writes_throttled',
+    '1 while the leader slows writes so that a follower can catch up.',
+    perReplica(({ isLeader, throttle }) => Number(isLeader && throttle !== null)),
+  ),
+  gauge(
     'rkv_raft_follower_lag_entries',
     'Committed entries that a follower has not acknowledged. Reported by the leader.',
     {

@@ -15,8 +15,10 @@ const APPLY_SLICE_COMMANDS = 256;
 const MAX_BATCH_COMMANDS = 256;
 /** Queued requests per shard. Further ones are rejected as overloaded. */
 const MAX_WAITING_REQUESTS = 65_536;
+/** The approximate memory that the WAL's index takes for an entry with a frame of its own. */
+const INDEX_BYTES_PER_ENTRY = 250;
 
-export function raftStoreLimits(options: Options): RaftStoreLimits {
+export function raftStoreLimits(options: Options, memoryBytes: number): RaftStoreLimits {
   return {
     tickMs: options.tickMs,
     heartbeatMs: options.heartbeatMs,
@@ -29,6 +31,9 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
     maxInflightMessages: options.maxInflightMessages,
     maxInflightBytes: options.maxInflightBytes,
     maxUncommittedBytes: options.maxUncommittedBytes,
+    logBytesPerGroup: options.logBytesPerGroup,
+    snapshotLogBytes: options.snapshotLogBytes,
+    maxHeldEntries: memoryBytes / 5 / INDEX_BYTES_PER_ENTRY,
     jobBytesPerSecond: options.jobBytesPerSecond,
     maxBatchCommands: MAX_BATCH_COMMANDS,
     maxBatchBytes: options.maxBatchBytes,

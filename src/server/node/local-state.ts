@@ -93,6 +93,8 @@ interface NodeDiskSpace {
    * Bytes that can be written before space is critical. Work that shrinks the data may use more.
    */
   spareBytes(shrinksData: boolean): Promise<number>;
+  /** Free space above the reserve, as of the last periodic check. */
+  freeBytes(): number;
   /** The status field for low disk space. Empty if there is enough. */
   shortage(): Pick<NodeStatus, 'nearlyFull'>;
   stop(): void;
@@ -102,6 +104,7 @@ const NO_DISK: NodeDiskSpace = {
   onReady: () => undefined,
   availableBytes: () => null,
   spareBytes: async () => Number.POSITIVE_INFINITY,
+  freeBytes: () => Number.POSITIVE_INFINITY,
   shortage: () => ({}),
   stop: () => undefined,
 };
@@ -138,6 +141,7 @@ async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDiskSpace
     },
     availableBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
     spareBytes: (shrinksData) => diskSpace.headroomBytes(shrinksData),
+    freeBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
     shortage() {
       const { level, freeBytes } = diskSpace;
       return level === 'ok'

@@ -32,7 +32,7 @@ import { pollUntil } from '../../common/clock.js';
 import { type GroupId, nodeId } from '../../common/ids.js';
 import { parseEventFlags } from '../../common/keyspace-events.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
-import { MemoryBudget } from '../../common/memory-budget.js';
+import { MAX_HEAP_BYTES, MemoryBudget } from '../../common/memory-budget.js';
 import { NodeMetrics } from '../../common/metrics.js';
 import type { MemoryStatus } from '../../common/status.js';
 import { NO_ADDRESSES } from '../../common/status.js';
@@ -359,9 +359,10 @@ function createRaftStore(
     store: storage.state,
     transport,
     peers,
-    limits: raftStoreLimits(nodeOptions.options),
+    limits: raftStoreLimits(nodeOptions.options, Math.min(memory.limitBytes, MAX_HEAP_BYTES)),
     lostReplicas: formerReplicasByGroup(dataDir.identity),
     seed: environment.random(0xffff_ffff),
+    freeDiskBytes: () => diskSpace.freeBytes(),
     spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
     clusterVersion: () => meta.metadata.clusterVersion,
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,

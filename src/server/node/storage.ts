@@ -184,8 +184,8 @@ export async function openLog(request: StorageOptions, files: LogFs): Promise<Lo
     maxFrameBytes: options.frameBytes,
     // The cache of frames read from disk adds half as much again.
     cacheBytes: environment.planMemory(options).reserved.walCache / 1.5,
-    maxLogBytesPerGroup: options.logBytesPerGroup,
-    maxHeldBytes: options.snapshotLogBytes,
+    // Every replica keeps this much, in case it becomes the leader of a lagging follower.
+    maxLogBytesPerGroup: Math.min(options.logBytesPerGroup, 64 * 1024 * 1024),
   });
 }
 

@@ -197,15 +197,13 @@ export interface RetentionLimits {
   /** Segments retained for slow followers, in addition to the required ones. */
   readonly keepSegments: number;
   readonly maxLogBytesPerGroup: number;
-  /** Holds are ignored above this total, and the affected followers need a new snapshot. */
-  readonly maxHeldBytes: number;
 }
 
 /** The active segment and its predecessor, since a write may span both. */
 const LOW_DISK_SEGMENTS = 2;
 
 /**
- * WAL retention policy. Entries that are unreleased, or held for a snapshot transfer, are required.
+ * WAL retention policy. Entries that are unreleased, or held for a lagging follower, are required.
  * Released entries are retained for slow followers until their group exceeds its size limit or
  * their segment is compacted.
  *
@@ -215,7 +213,6 @@ const LOW_DISK_SEGMENTS = 2;
  */
 export class Retention {
   readonly #limits: RetentionLimits;
-  #ignoreHolds = false;
   diskLow = false;
 
   constructor(limits: RetentionLimits) {
@@ -230,18 +227,13 @@ export class Retention {
 
   /** The highest index the group's compaction point may have. */
   maxCompactionIndex(log: GroupLog): LogIndex {
-    return Math.min(this.#ignoreHolds ? log.released : log.discardable, log.last) as LogIndex;
+    return Math.min(log.discardable, log.last) as LogIndex;
   }
 
   /** The segment count above which the oldest segment is compacted. */
   maxSegments(groups: Iterable<GroupLog>): number {
     let requiredBytes = 0;
-    let heldBytes = 0;
-    for (const log of groups) {
-      requiredBytes += log.bytesToKeep;
-      if (log.held !== null) heldBytes += log.bytesToKeep;
-    }
-    this.#ignoreHolds = heldBytes > this.#limits.maxHeldBytes;
+    for (const log of groups) requiredBytes += log.bytesToKeep;
     return this.keepSegments + Math.ceil((2 * requiredBytes) / this.#limits.segmentBytes);
   }
 

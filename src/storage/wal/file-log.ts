@@ -134,8 +134,6 @@ export interface FileLogOptions {
   readonly maxLogBytesPerGroup?: number;
   /** Segments retained for slow followers. Default: 8. */
   readonly keepSegments?: number;
-  /** Limit on entries retained for snapshot transfers. Default: 1 GiB. */
-  readonly maxHeldBytes?: number;
   /** Size of the cache of recent frames. Default: 8 MiB. */
   readonly cacheBytes?: number;
 }
@@ -188,7 +186,6 @@ export class FileLog implements Log {
       segmentBytes,
       keepSegments: options.keepSegments ?? 8,
       maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 * MIB,
-      maxHeldBytes: options.maxHeldBytes ?? 1024 * MIB,
     });
     this.#fdRetry = new FdRetry(clock, logger);
     const onDiskFull = () => this.#writer.onDiskFull();
@@ -328,7 +325,10 @@ export class FileLog implements Log {
   }
 
   hold(group: GroupId, index: LogIndex | null): void {
+    const wasHeld = this.#state.groups.get(group)?.held != null;
     this.#state.hold(group, index);
+    // On an idle node, no release or rotation would free the segments.
+    if (wasHeld && index === null) this.#compactor.maybeRun();
   }
 
   groupState(group: GroupId): RestoredGroup | null {

@@ -129,7 +129,7 @@ export interface Log {
    * While disk space is low, segments are not retained for slow followers, which get a snapshot.
    */
   setDiskLow(low: boolean): void;
-  /** Retains released entries above `index` during a snapshot transfer. Null ends the hold. */
+  /** Retains released entries above `index` for a lagging follower. Null ends the hold. */
   hold(group: GroupId, index: LogIndex | null): void;
   /** The group's current state, including unsynced records, or null if unknown. O(log length). */
   groupState(group: GroupId): RestoredGroup | null;

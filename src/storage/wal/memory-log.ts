@@ -39,7 +39,6 @@ class MemoryLog implements Log {
       segmentBytes: 1,
       keepSegments: 0,
       maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 << 20,
-      maxHeldBytes: 1 << 30,
     });
   }
 

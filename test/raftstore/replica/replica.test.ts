@@ -7,6 +7,28 @@ import { Follower } from './support/follower.js';
 
 const ENTRY = Uint8Array.of(0, 0);
 
+describe('a follower that cannot apply as fast as it appends', () => {
+  const acknowledged = ({ sent }: Follower) =>
+    sent.flatMap((reply) =>
+      reply.kind === 'append-reply' && reply.result.ok ? [reply.result.match] : [],
+    );
+
+  it.each(['apply resumes', 'it is quarantined'])(
+    'delays its acknowledgments until %s',
+    async (event) => {
+      const follower = new Follower([], { maxUnappliedBytes: 100 });
+      follower.saturated = true;
+      for (const [i, size] of [200, 1, 1].entries())
+        await follower.append(i + 1, [new Uint8Array(size)], i + 1).sync();
+      expect(acknowledged(follower)).toEqual([1]);
+      if (event === 'apply resumes') follower.saturated = false;
+      else follower.replica.quarantine();
+      await follower.process().sync();
+      expect(acknowledged(follower)).toEqual([1, 2, 3]);
+    },
+  );
+});
+
 describe('entries that a restarted replica reads back from its log', () => {
   it('are applied', async () => {
     const follower = new Follower([ENTRY, ENTRY]).process();

@@ -20,6 +20,8 @@ export interface Wire {
   loss: number;
   duplication: number;
   reordering: number;
+  /** Bandwidth of each stream. */
+  bytesPerSecond: number;
 }
 
 export const HEALTHY_WIRE: Readonly<Wire> = {
@@ -29,6 +31,7 @@ export const HEALTHY_WIRE: Readonly<Wire> = {
   loss: 0,
   duplication: 0,
   reordering: 0,
+  bytesPerSecond: Infinity,
 };
 
 export type StreamKind = 'control' | 'append' | 'call' | 'snapshot' | 'client';
@@ -131,12 +134,11 @@ export class Network {
   }
 
   /** Delivers a frame in stream order, holding it while the wire is cut. */
-  transmit(from: number, to: number, stream: StreamKind, deliver: () => void): void {
+  transmit(from: number, to: number, stream: StreamKind, deliver: () => void, bytes = 0): void {
     const state = this.#state(from, to);
-    const arrival = Math.max(
-      this.timeline.now + this.latency(from, to),
-      state.arrivals.get(stream) ?? 0,
-    );
+    const arrival =
+      Math.max(this.timeline.now + this.latency(from, to), state.arrivals.get(stream) ?? 0) +
+      (1000 * bytes) / state.wire.bytesPerSecond;
     state.arrivals.set(stream, arrival);
     this.timeline.at(arrival, null, stream, () => {
       if (state.wire.cut || state.held.length > 0) {

@@ -399,16 +399,22 @@ export class Link {
     const to = this.otherEnd(from);
     from.sent.bytes += bytes.length;
     from.network.timeline.trace.bytes(bytes);
-    from.network.transmit(from.self, to.self, stream, () => {
-      to.process.receive(stream, () => {
-        const lanes = to.lanesTo(from.self);
-        // Frames in flight are lost when their connection closes.
-        if (lanes === null || to.linkTo(from.self) !== this) return;
-        const received = decode(bytes);
-        if (received.kind === 'frame') deliver(to, lanes, received.frame);
-        else throw new Error(`cannot decode a ${stream} frame`);
-      });
-    });
+    from.network.transmit(
+      from.self,
+      to.self,
+      stream,
+      () => {
+        to.process.receive(stream, () => {
+          const lanes = to.lanesTo(from.self);
+          // Frames in flight are lost when their connection closes.
+          if (lanes === null || to.linkTo(from.self) !== this) return;
+          const received = decode(bytes);
+          if (received.kind === 'frame') deliver(to, lanes, received.frame);
+          else throw new Error(`cannot decode a ${stream} frame`);
+        });
+      },
+      bytes.length,
+    );
   }
 
   /** Drops, duplicates or delays the frame's messages. */

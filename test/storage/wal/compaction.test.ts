@@ -197,12 +197,11 @@ test('discards only released entries when a group exceeds its size limit', async
   expect(liveBytes(log, G(1))).toBe(1000);
 });
 
-test('retains held entries up to maxHeldBytes', async () => {
+test('retains held entries until the hold ends', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, {
     ...OPTIONS,
     maxLogBytesPerGroup: 1000,
-    maxHeldBytes: 15_000,
   });
   const { log, clock } = opened;
   await appendMany(opened, 1, 10);
@@ -218,8 +217,9 @@ test('retains held entries up to maxHeldBytes', async () => {
     await appendMany(opened, i, i + 9);
     log.release(G(1), I(i + 9));
   }
-  await until(() => (log.lastCompacted(G(1))?.index ?? 0) > 100, clock);
+  expect(log.lastCompacted(G(1))?.index).toBe(5);
   log.hold(G(1), null);
+  await until(() => (log.lastCompacted(G(1))?.index ?? 0) > 100, clock);
   log.release(G(1), I(200));
   expect(liveBytes(log, G(1))).toBeLessThanOrEqual(1000);
 });
