@@ -9,6 +9,8 @@ import { RkvError } from './errors.js';
 const INITIAL_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this is released on reset. */
 const MAX_RETAINED_BYTES = 1024 * 1024;
+/** Room for the fields after a large value, which would otherwise cause a second copy of it. */
+const TRAILER_BYTES = 1024;
 /** 2^53 needs eight bytes, but protobuf allows a varint to be padded to ten. */
 const MAX_VARINT_BYTES = 10;
 /** For copies up to this size, a loop is faster than a native call. */
@@ -58,7 +60,7 @@ export class ByteWriter {
     const needed = this.offset + bytes;
     if (needed <= this.buffer.length) return;
     assert(this.#isGrowable, 'encoded size exceeds the computed size');
-    const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.buffer.length * 2));
+    const larger = Buffer.allocUnsafeSlow(Math.max(needed + TRAILER_BYTES, this.buffer.length * 2));
     this.buffer.copy(larger, 0, 0, this.offset);
     this.buffer = larger;
   }
@@ -163,6 +165,9 @@ export class ByteWriter {
   finish(): Buffer {
     const { buffer, offset } = this;
     if (!this.#isGrowable) return offset === buffer.length ? buffer : buffer.subarray(0, offset);
+    // `reset` replaces such a buffer, and a view of a nearly full one wastes no memory.
+    if (buffer.length > MAX_RETAINED_BYTES && buffer.length - offset <= TRAILER_BYTES)
+      return buffer.subarray(0, offset);
     return copyRange(buffer, 0, offset);
   }
 }

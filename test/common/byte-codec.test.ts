@@ -42,3 +42,17 @@ test('a malformed record is an RkvError, but not the other way around', () => {
   expect(new MalformedRecord('flag 2')).toBeInstanceOf(RkvError);
   expect(new RkvError('CORRUPT', 'other')).not.toBeInstanceOf(MalformedRecord);
 });
+
+test('a large value is copied once, into memory that is not reused', () => {
+  const out = new ByteWriter();
+  const encoded = [1, 2].map((fill) => {
+    out.reset();
+    out.bytes(Buffer.alloc(1 << 20, fill));
+    const { buffer } = out.buffer;
+    out.text('a later field');
+    const bytes = out.finish();
+    expect(bytes.buffer === buffer).toBe(true);
+    return bytes;
+  });
+  expect(encoded.map((bytes) => bytes[100])).toEqual([1, 2]);
+});

@@ -39,9 +39,9 @@ export interface GrpcTransportOptions {
  * so a test cross-checks them for every valid configuration.
  */
 export interface TransportLimits {
-  /** Envelopes larger than this are split into fragments. */
+  /** The size up to which envelopes are filled, and of the fragments of an oversized one. */
   readonly fragmentBytes: number;
-  /** Maximum gRPC message size. */
+  /** Maximum gRPC message size. It fits the largest value, because fragments cost two more copies. */
   readonly maxMessageBytes: number;
   /** Maximum size of a reassembled envelope, which bounds the largest entry or request. */
   readonly maxEnvelopeBytes: number;
@@ -94,7 +94,7 @@ const MIB = 1024 * KIB;
 
 export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
   fragmentBytes: MIB,
-  maxMessageBytes: 4 * MIB,
+  maxMessageBytes: 9 * MIB,
   maxEnvelopeBytes: 24 * MIB,
   flowWindowBytes: 8 * MIB,
   writeBufferBytes: 2 * MIB,

@@ -83,7 +83,7 @@ export class SendStreams {
   #write(name: StreamName, bytes: Buffer, encode: (fragment: FragmentFrame) => Buffer): void {
     const writer = this.#writers.get(name);
     if (writer === undefined) return;
-    if (bytes.length <= this.#limits.fragmentBytes) {
+    if (bytes.length <= this.#limits.maxMessageBytes) {
       writer.write(bytes);
       return;
     }

@@ -34,8 +34,8 @@ describe('messages', () => {
     const [a, b] = await pair();
     let prev = 0;
     for (let i = 0; i < 40; i++) {
-      // Entries from a few bytes to 5 MiB: several in one envelope, and one in several fragments.
-      const sizes = i % 10 === 9 ? [5 * 1024 * 1024] : [10, 1000, i * 7000];
+      // Entries from a few bytes to 10 MiB: several in one envelope, and one in several fragments.
+      const sizes = i % 20 === 9 ? [(i < 20 ? 8.5 : 10) * 1024 * 1024] : [10, 1000, i * 7000];
       a.transport.send(b.id, append(1, prev, sizes));
       prev += sizes.length;
       if (i % 5 === 0) a.transport.flush();
