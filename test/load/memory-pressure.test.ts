@@ -15,8 +15,10 @@ import {
 } from '../integration/writers.js';
 import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
+import { largeWrites } from './pressure/large.js';
 
 const SCENARIOS = {
+  '32 writers of large values': largeWrites,
   'subscribers that stop reading': slowSubscribers,
   '400 clients with large values': crowdOfLargeValues,
   '60 deep pipelines': crowdOfPipelines,

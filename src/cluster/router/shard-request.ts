@@ -19,6 +19,7 @@ import { SLOT_MS } from '../../kv/sessions/table.js';
 import { Relays } from './relays.js';
 import { type NodeSession, NodeSessions } from './sessions.js';
 import type { LocalShard, Routed, Routing, ShardRoute } from './types.js';
+import { createWriteWindows, type WriteWindow } from './write-window.js';
 
 /** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
@@ -43,6 +44,9 @@ export class RoutingContext {
   readonly routing: Routing;
   readonly sessions: NodeSessions;
   readonly relays: Relays;
+  readonly writeWindow: (commandBytes: number) => WriteWindow | null;
+  /** By client session that has a write waiting for its window: the session's later writes. */
+  readonly heldWrites = new Map<string, ShardRequest[]>();
   /** Number of routing changes so far. */
   changeCount = 0;
   #waiting: ShardRequest[] = [];
@@ -52,6 +56,7 @@ export class RoutingContext {
     this.routing = routing;
     this.sessions = new NodeSessions(() => routing.newSession());
     this.relays = new Relays(routing);
+    this.writeWindow = createWriteWindows(routing.clock);
     routing.onChange(() => {
       this.changeCount++;
       if (this.#waiting.length > 0) routing.clock.defer(this.#runWaiting);
@@ -116,6 +121,8 @@ export class ShardRequest {
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
   #waitUntil = 0 as MonoMs;
+  /** Set once a `WriteWindow` has let this try start. A successor keeps the place until it ends. */
+  #releaseWindow: (() => void) | null = null;
 
   /**
    * @param otherBuckets - Must be in the same shard as `bucket`, or the work is handed over.
@@ -165,9 +172,10 @@ export class ShardRequest {
         return;
       }
     }
+    const route = routing.route(this.#bucket);
+    if (route !== null && this.#enterWindow(route)) return;
     this.#attempts++;
     this.#changeCountAtLastTry = this.#context.changeCount;
-    const route = routing.route(this.#bucket);
     if (route === null) this.#retry();
     else if (this.#spansShards(route)) this.#handOver('spans-shards');
     else {
@@ -175,6 +183,32 @@ export class ShardRequest {
       if (this.#access === 'read') this.#read(route);
       else this.#write(route);
     }
+  }
+
+  /** Returns true if this write is large, or follows a large one, and will run again in its turn. */
+  #enterWindow({ group }: ShardRoute): boolean {
+    const { work, deadline, requestId } = this.#routed;
+    if (this.#access !== 'write' || this.#releaseWindow !== null || !isRequest(work)) return false;
+    const { heldWrites, writeWindow, routing } = this.#context;
+    if (heldWrites.size > 0 && requestId !== null && heldWrites.has(requestId.session)) {
+      heldWrites.get(requestId.session)?.push(this);
+      return true;
+    }
+    const window = writeWindow(work.bytes / (work.kind === 'group' ? work.members.length : 1));
+    if (window === null || routing.leader(group) === null) return false;
+    const writes: ShardRequest[] = [this];
+    if (requestId !== null) heldWrites.set(requestId.session, writes);
+    window.acquire(work.bytes, deadline, (release) => {
+      this.#releaseWindow = release;
+      if (requestId !== null) heldWrites.delete(requestId.session);
+      for (const write of writes) {
+        const isLate =
+          write === this ? release === null : routing.clock.monotonic() >= write.#routed.deadline;
+        if (isLate) write.#finish(write.#deadlineError());
+        else write.run();
+      }
+    });
+    return true;
   }
 
   #handOver(reason: Handover['reason']): void {
@@ -443,6 +477,8 @@ export class ShardRequest {
   }
 
   #retry(): void {
+    this.#releaseWindow?.();
+    this.#releaseWindow = null;
     if (this.#waitUntil === 0) {
       this.#waitUntil = (this.#context.routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
     }
@@ -456,6 +492,7 @@ export class ShardRequest {
   }
 
   #end(): void {
+    this.#releaseWindow?.();
     this.#releaseRequestId();
     this.#parent?.end();
   }

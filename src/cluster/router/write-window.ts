@@ -1,0 +1,97 @@
+/**
+ * Flow control for large writes, on the node that received them.
+ *
+ * The queues between the router and the disks are FIFO, so a small write waits for every byte ahead
+ * of it. Large writes therefore wait here, where the memory budget counts them as client buffers.
+ * The window is per node, because all shards share the WAL and the peer connections.
+ */
+import type { Clock, Timer } from '../../common/clock.js';
+import type { MonoMs } from '../../common/ids.js';
+
+const MIB = 1024 * 1024;
+
+/**
+ * The window holds what the cluster commits in this time (Little's law). Beside 32 writers of 1 MiB,
+ * that shortens a small write about twentyfold, while fast or distant replicas still get a pipeline.
+ */
+const TARGET_DELAY_MS = 150;
+const MIN_WINDOW_BYTES = MIB / 2;
+const MAX_WINDOW_BYTES = 4 * MIB;
+
+/**
+ * A write stops counting after this long, since it is probably waiting for a lock or a quorum that the
+ * other writes do not need. A write of more than 1 MiB gets proportionally longer.
+ */
+export const STALL_MS = 500;
+
+interface WindowWrite {
+  readonly bytes: number;
+  readonly start: (release: (() => void) | null) => void;
+  readonly timeout: Timer;
+}
+
+export class WriteWindow {
+  readonly #clock: Clock;
+  /** A write of any size starts while less than this is in flight. */
+  #windowBytes = MIN_WINDOW_BYTES;
+  /** In arrival order. */
+  readonly #waiting = new Set<WindowWrite>();
+  #inFlightBytes = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Calls `start` exactly once, possibly synchronously.
+   *
+   * @param start - Receives an idempotent function to call when the write has been answered, or
+   *   null if the deadline has passed.
+   */
+  acquire(bytes: number, deadline: MonoMs, start: WindowWrite['start']): void {
+    const timeout = this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), () => {
+      this.#waiting.delete(write);
+      start(null);
+    });
+    const write = { bytes, start, timeout };
+    this.#waiting.add(write);
+    this.#startWaiting();
+  }
+
+  #startWaiting(): void {
+    for (const write of this.#waiting) {
+      if (this.#inFlightBytes >= this.#windowBytes) break;
+      this.#waiting.delete(write);
+      write.timeout.cancel();
+      write.start(this.#hold(write.bytes));
+    }
+  }
+
+  #hold(bytes: number): () => void {
+    this.#inFlightBytes += bytes;
+    const queuedBytes = this.#inFlightBytes;
+    const startedAt = this.#clock.monotonic();
+    let isReleased = false;
+    const release = (): void => {
+      if (isReleased) return;
+      isReleased = true;
+      stall.cancel();
+      this.#inFlightBytes -= bytes;
+      const targetBytes = (queuedBytes * TARGET_DELAY_MS) / (this.#clock.monotonic() - startedAt);
+      this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(targetBytes, MAX_WINDOW_BYTES));
+      if (this.#waiting.size > 0) this.#clock.defer(() => this.#startWaiting());
+    };
+    const stall = this.#clock.after(STALL_MS * Math.max(1, bytes / MIB), release);
+    return release;
+  }
+}
+
+/**
+ * Returns a function that picks the window for commands of a size in bytes, or null for small ones.
+ * There are two, so that a write of 50 kB does not wait for dozens of 1 MiB.
+ */
+export function createWriteWindows(clock: Clock): (commandBytes: number) => WriteWindow | null {
+  const medium = new WriteWindow(clock);
+  const large = new WriteWindow(clock);
+  return (bytes) => (bytes < MIB / 32 ? null : bytes < MIB / 4 ? medium : large);
+}
