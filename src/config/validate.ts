@@ -4,15 +4,12 @@
  */
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
-import { MAX_REQUEST_BYTES } from '../common/limits.js';
 import { minMemoryBytes } from './memory.js';
 import { flagName, OFF } from './option-spec.js';
 import type { Options } from './options.js';
 
 const MIB = 1024 * 1024;
 
-/** Allowance for a request's wire and WAL overhead: headers, request IDs and length prefixes. */
-export const FRAMING_BYTES = 64 * 1024;
 /**
  * The store retains the sequence numbers of its most recent write batches, up to this total batch
  * size.
@@ -27,7 +24,6 @@ export interface Constraint {
 }
 
 export function evaluateConstraints(options: Options): readonly Constraint[] {
-  const largestEntry = MAX_REQUEST_BYTES + FRAMING_BYTES;
   return [
     {
       name: 'replicas is odd',
@@ -63,21 +59,6 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       name: 'maxAppendBytes <= maxInflightBytes',
       holds: options.maxAppendBytes <= options.maxInflightBytes,
       reason: 'an append message must fit in the in-flight window',
-    },
-    {
-      name: 'maxInflightBytes <= peerQueueBytes',
-      holds: options.maxInflightBytes <= options.peerQueueBytes,
-      reason: 'the peer queue would drop messages that flow control allowed',
-    },
-    {
-      name: 'largest request <= peerQueueBytes',
-      holds: largestEntry <= options.peerQueueBytes,
-      reason: 'the largest entry must fit in the peer queue',
-    },
-    {
-      name: 'largest request <= maxUncommittedBytes',
-      holds: largestEntry <= options.maxUncommittedBytes,
-      reason: 'the largest request could never be proposed',
     },
     {
       name: '2 frames <= segmentBytes',

@@ -9,13 +9,11 @@ import {
   MAX_VALUE_BYTES,
 } from '../../src/common/limits.js';
 import { defaultOptions, type Options } from '../../src/config/options.js';
-import {
-  evaluateConstraints,
-  FRAMING_BYTES,
-  NUMBERED_BATCH_BYTES,
-} from '../../src/config/validate.js';
+import { evaluateConstraints, NUMBERED_BATCH_BYTES } from '../../src/config/validate.js';
 import { LOSS_DETECTION_WINDOW_BYTES } from '../../src/storage/store/batch-writer.js';
 
+/** Allowance for a request's wire and WAL overhead: headers, request IDs and length prefixes. */
+const FRAMING_BYTES = 64 * 1024;
 const MIB = 1024 * 1024;
 
 const VIOLATIONS: readonly (readonly [string, Partial<Options>])[] = [
@@ -26,9 +24,6 @@ const VIOLATIONS: readonly (readonly [string, Partial<Options>])[] = [
   ['2 elections <= requestTimeoutMs', { requestTimeoutMs: 1900 }],
   ['maxBatchBytes <= maxAppendBytes', { maxBatchBytes: 2 * MIB }],
   ['maxAppendBytes <= maxInflightBytes', { maxAppendBytes: 16 * MIB }],
-  ['maxInflightBytes <= peerQueueBytes', { maxInflightBytes: 64 * MIB }],
-  ['largest request <= peerQueueBytes', { peerQueueBytes: 8 * MIB }],
-  ['largest request <= maxUncommittedBytes', { maxUncommittedBytes: 8 * MIB }],
   ['2 frames <= segmentBytes', { segmentBytes: MIB }],
   ['maxBatchBytes <= frameBytes', { frameBytes: 64 * 1024 }],
   ['flushBytes <= writeStallBytes', { writeStallBytes: MIB }],

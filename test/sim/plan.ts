@@ -143,11 +143,10 @@ export function randomPlan(rng: Rng): Plan {
       maxBatchBytes: 4 * KIB,
       maxAppendBytes,
       maxInflightMessages: rng.pick([1, 4, 256]),
-      ...rng.pick([
-        {},
-        { maxInflightBytes: 4 * maxAppendBytes, peerQueueBytes: 8 * maxAppendBytes },
-      ]),
-      maxUncommittedBytes: rng.pick([16 * KIB, 64 * KIB * KIB]),
+      maxInflightBytes: Math.min(
+        rng.pick([Infinity, 4 * maxAppendBytes]),
+        rng.pick([16 * KIB, 8 * KIB * KIB]),
+      ),
       snapshotBytesPerSecond: rng.pick([64 * KIB, 64 * KIB * KIB]),
       logBytesPerGroup: (focus === 'snapshots' ? 1 : rng.pick([1, 2, 4, 32])) * KIB,
       snapshotLogBytes: 1024 * KIB,

@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 
 /**
  * The window holds what the cluster commits in this time (Little's law). Beside 32 writers of 1 MiB,
- * that shortens a small write about twentyfold, while fast or distant replicas still get a pipeline.
+ * that shortens a small write about tenfold, while fast or distant replicas still get a pipeline.
  */
 const TARGET_DELAY_MS = 150;
 const MIN_WINDOW_BYTES = MIB / 2;

@@ -27,11 +27,11 @@ export const contains = ({ first, last }: BucketRange, bucket: number): boolean 
   first <= bucket && bucket <= last;
 
 /**
- * A shard's part of a limit that is set for the whole keyspace. It is at least a quarter, because a
+ * A shard's part of a limit that is set for the whole keyspace. It is at least `minShare`, because a
  * narrow shard may receive most of the traffic.
  */
-export const limitShare = (limit: number, { first, last }: BucketRange): number =>
-  Math.ceil(limit * Math.max(1 / 4, (last - first + 1) / BUCKETS));
+export const limitShare = (limit: number, { first, last }: BucketRange, minShare = 1 / 4): number =>
+  Math.ceil(limit * Math.max(minShare, (last - first + 1) / BUCKETS));
 
 /** A contiguous range of a replica's buckets and the storage prefix of their data on this node. */
 export interface Span {

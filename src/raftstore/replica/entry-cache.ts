@@ -23,6 +23,8 @@ interface StagedPayload {
   readonly next: StagedPayload | null;
 }
 
+const LARGE_ENTRY_BYTES = 64 * 1024;
+
 export class EntryCache {
   readonly #entries = new Map<LogIndex, CachedEntry>();
   readonly #staged = new Map<LogIndex, StagedPayload>();
@@ -66,11 +68,17 @@ export class EntryCache {
     }
   }
 
-  /** Evicts newly durable entries if the cache is over its limit. */
-  onDurable(entries: readonly EntryMeta[]): void {
-    if (this.#bytes <= this.#maxBytes) return;
-    for (const { index, term } of entries) {
-      if (this.get(index, term) !== undefined) this.#delete(index);
+  /**
+   * Evicts newly durable entries if the cache is over its limit.
+   *
+   * @param isApplyStalled - Evicts large entries anyway, or every shard would fill its cache at once.
+   */
+  onDurable(entries: readonly EntryMeta[], isApplyStalled = false): void {
+    const isFull = this.#bytes > this.#maxBytes;
+    if (!isFull && !isApplyStalled) return;
+    for (const { index, term, size } of entries) {
+      if ((isFull || size >= LARGE_ENTRY_BYTES) && this.get(index, term) !== undefined)
+        this.#delete(index);
     }
   }
 

@@ -35,6 +35,8 @@ export class PendingRequests {
   readonly #replica: ReplicaHandle;
   /** Created by the first write of a term. */
   #writes: WriteQueue | null = null;
+  /** Stops evaluation, or large writes could keep the uncommitted log full and starve a split. */
+  #isInternalDelayed = false;
   #writeQueueCount = 0;
   readonly #reads: ReadQueue;
   readonly #internal = new InternalProposals();
@@ -179,13 +181,15 @@ export class PendingRequests {
     };
     if (writes !== null) {
       const hasTurn = writes.requestTurn(this.#reads.hasBlockedReads);
-      if (hasTurn && !scheduler.postponeCommands(group)) writes.evaluate();
+      const mustYield = this.#isInternalDelayed && this.#internal.hasWork;
+      if (hasTurn && !mustYield && !scheduler.postponeCommands(group)) writes.evaluate();
       // An internal entry must not overtake batches that were evaluated before it.
       const mustPropose = hasTurn || writes.hasRejectedEntry || this.#internal.hasWork;
       if (mustPropose && !writes.propose(propose)) return;
     }
     if (this.#internal.hasWork)
       this.#internal.propose(writes?.time().now ?? clusterClock.now(), propose);
+    this.#isInternalDelayed = this.#internal.hasWork;
   }
 
   /** Whether any request is waiting for `submit`. */

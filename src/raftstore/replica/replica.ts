@@ -395,7 +395,7 @@ export class Replica implements ReplicaHandle {
 
   #onDurable(inFlight: PendingReady): void {
     if (this.#stopped) return;
-    this.#cache.onDurable(inFlight.ready.entries);
+    this.#cache.onDurable(inFlight.ready.entries, this.#context.store.saturated);
     const durable = (): void => this.#complete(inFlight);
     // If the snapshot's data is corrupt, the replica is quarantined but its log must keep
     // advancing.

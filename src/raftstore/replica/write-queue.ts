@@ -65,7 +65,7 @@ export interface WritePause {
   resume(): void;
 }
 
-/** Evaluation pauses while unapplied batches hold this much memory. */
+/** Evaluation pauses while unapplied batches hold the shard's share of this much memory. */
 export const MAX_PROPOSED_BYTES = 32 * 1024 * 1024;
 
 /** Evaluated writes that share a log entry. */
@@ -432,6 +432,7 @@ export class WriteQueue {
     return limitShare(
       this.#context.limits.maxWaitingBytes,
       this.stateMachine.state.descriptor.range,
+      1 / 2,
     );
   }
 
@@ -441,7 +442,9 @@ export class WriteQueue {
 
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
-    if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
+    if (detached || this.#isLoading) return false;
+    if (this.#proposedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
+      return false;
     if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
     return descriptor.applied.index >= this.#barrier;
   }

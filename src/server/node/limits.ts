@@ -30,7 +30,8 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     maxAppendBytes: options.maxAppendBytes,
     maxInflightMessages: options.maxInflightMessages,
     maxInflightBytes: options.maxInflightBytes,
-    maxUncommittedBytes: options.maxUncommittedBytes,
+    // Entries beyond the replication window could not be sent, and would only delay later writes.
+    maxUncommittedBytes: options.maxInflightBytes,
     logBytesPerGroup: options.logBytesPerGroup,
     snapshotLogBytes: options.snapshotLogBytes,
     maxHeldEntries: memoryBytes / 5 / INDEX_BYTES_PER_ENTRY,
@@ -38,8 +39,8 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     maxBatchCommands: MAX_BATCH_COMMANDS,
     maxBatchBytes: options.maxBatchBytes,
     maxWaitingRequests: MAX_WAITING_REQUESTS,
-    // Even the smallest `limitShare`, a quarter, can refill the uncommitted log.
-    maxWaitingBytes: 4 * options.maxUncommittedBytes,
+    // Half of this, a shard's smallest share, fits one of the largest values from three nodes.
+    maxWaitingBytes: 8 * options.maxInflightBytes,
     maxEntriesInFlight: ENTRIES_IN_FLIGHT,
     maxReadRounds: READ_ROUNDS,
     // One full replication window can await commit while another is being applied.
@@ -53,7 +54,7 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
 export function transportLimits(options: Options): TransportLimits {
   return {
     ...DEFAULT_TRANSPORT_LIMITS,
-    appendQueueBytes: options.peerQueueBytes,
+    appendQueueBytes: 2 * options.maxInflightBytes,
     appendWindowBytes: options.maxInflightBytes,
     snapshotBytesPerSecond: options.snapshotBytesPerSecond,
     keepaliveMs: options.keepaliveMs,

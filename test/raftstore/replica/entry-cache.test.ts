@@ -56,6 +56,17 @@ describe('EntryCache', () => {
     expect(cache.size).toBe(2);
   });
 
+  it('evicts large durable entries below its limit only while apply is stalled', () => {
+    const cache = new EntryCache(Infinity);
+    const entries = [entry(1, 1, 100_000), entry(2, 1, 10)];
+    const metas = entries.map(({ bytes, ...meta }) => ({ ...meta, size: bytes.length }));
+    cache.fill(entries);
+    cache.onDurable(metas, false);
+    expect(cache.size).toBe(2);
+    cache.onDurable(metas, true);
+    expect(metas.map(({ index }) => cache.get(index, null))).toEqual([undefined, entries[1]]);
+  });
+
   it('caches staged payloads only for entries that Raft accepts', () => {
     const cache = new EntryCache(MAX_BYTES);
     cache.put(entry(7, 3, 4));

@@ -226,3 +226,13 @@ describe('a leader', () => {
     expect(requests.hasWork).toBe(false);
   });
 });
+
+it('proposes an internal entry that found the log full before any later write', async () => {
+  const { driver, requests, raft, unapplied, submit, drain } = await openLeader();
+  raft.isOverloaded = true;
+  requests.queue({ kind: 'digest', timestamp: driver.machine.clusterTime });
+  submit();
+  raft.isOverloaded = false;
+  expect([submit(command('set', 'a', 1)), unapplied.length]).toEqual([0, 1]);
+  expect(await drain()).toHaveLength(1);
+});

@@ -32,7 +32,6 @@ test('the default limits are consistent', () => expectConsistent(DEFAULT_TRANSPO
 test('every valid configuration gives consistent limits', () => {
   const configurations = fc
     .record({
-      peerQueueBytes: extremes(OPTION_SPECS.peerQueueBytes),
       maxInflightBytes: extremes(OPTION_SPECS.maxInflightBytes),
       snapshotBytesPerSecond: extremes(OPTION_SPECS.snapshotBytesPerSecond),
       keepaliveMs: extremes(OPTION_SPECS.keepaliveMs),

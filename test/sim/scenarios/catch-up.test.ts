@@ -14,7 +14,6 @@ const SIZES = {
   maxBatchBytes: SCALED_MIB / 4,
   maxAppendBytes: SCALED_MIB,
   maxInflightBytes: 8 * SCALED_MIB,
-  peerQueueBytes: 32 * SCALED_MIB,
   segmentBytes: 8 * SCALED_MIB,
   logBytesPerGroup: 1024 * SCALED_MIB,
   balanceMs: 0,

@@ -19,7 +19,6 @@ import {
 } from '../../../src/common/limits.js';
 import { MAX_REPLY_DEPTH } from '../../../src/common/reply.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
-import { FRAMING_BYTES } from '../../../src/config/validate.js';
 import { decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
 import { HASH } from '../../../src/kv/txn/txn.js';
 import {
@@ -27,7 +26,7 @@ import {
   MAX_CHUNK_BYTES,
   MAX_CHUNK_RECORDS,
 } from '../../../src/rpc/codec/backup-chunk.js';
-import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/options.js';
+import { DEFAULT_TRANSPORT_LIMITS, OVERHEAD_BYTES } from '../../../src/rpc/transport/options.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { encodeMarker } from '../../../src/storage/store/pages/page-store.js';
 import { ChunkReader, ChunkWriter } from '../../../src/storage/store/snapshot/chunk-codec.js';
@@ -181,7 +180,7 @@ type Wrapper = (typeof WRAPPERS)[number];
 const entryChecker: Watcher = {
   onApplied(node, _, { entry: { bytes } }) {
     if (node !== 1 || bytes.length === 0) return;
-    expect(bytes.length).toBeLessThanOrEqual(MAX_BATCH_BYTES + FRAMING_BYTES);
+    expect(bytes.length).toBeLessThanOrEqual(MAX_BATCH_BYTES + OVERHEAD_BYTES);
     expect(encodeEntry(decodeEntry(bytes)).equals(bytes)).toBe(true);
   },
 };

@@ -524,7 +524,7 @@ it('releases its locks without waiting for the lease if a prepare is refused', a
 });
 
 it("accepts a write that alone exceeds the write queue's capacity", async () => {
-  const options = { shards: 4, balanceMs: 0, maxUncommittedBytes: 16 * 1024 };
+  const options = { shards: 4, balanceMs: 0, maxInflightBytes: 4096 };
   const scenario = await Scenario.open({ options });
   const value = 'x'.repeat(20_000);
   await scenario.awaitReply(scenario.send(command('set', 'e', value)));
