@@ -125,6 +125,14 @@ groups:
           summary: "Over 1% of {{ $labels.api }} requests fail"
           runbook: docs/guide/runbook.md#rkvhigherrorrate
 
+      - alert: RkvSheddingLoad
+        expr: rate(rkv_shed_requests_total[1m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests because of overload"
+          runbook: docs/guide/runbook.md#rkvsheddingload
+
       - alert: RkvEventLoopBlocked
         expr: histogram_quantile(0.99, rate(rkv_event_loop_delay_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -80,6 +80,8 @@ export class NodeMetrics {
   /** Keys that the local replicas have removed or replaced after they expired. */
   readonly expiry = { keys: 0 };
   readonly walSync = new LatencyHistogram();
+  /** Requests that admission control has refused. */
+  shedRequests = 0;
 
   requestTotals(): RequestTotals {
     const { resp, grpc, http } = this.api;

@@ -3,7 +3,7 @@
  * commands and replies, so both APIs share validation, limits and errors.
  */
 
-import type { RoutedResponse, Router } from '../cluster/router/types.js';
+import type { Requester, RoutedResponse, Router } from '../cluster/router/types.js';
 import { toByteKey } from '../common/bytes.js';
 import type { Clock, Timer } from '../common/clock.js';
 import { encodeConditionalTxn, type TxnResult } from '../common/conditional-txn.js';
@@ -39,6 +39,7 @@ export const MAX_BATCH_KEYS = 10_000;
 /** Settings common to all operations. */
 export interface CallContext {
   readonly caller: Caller;
+  readonly requester?: Requester | undefined;
   readonly database: number;
   readonly timeoutMs: number;
   /** Whether the timeout also ends the wait for a long command. Default: false. */
@@ -331,7 +332,8 @@ export class KvService {
         const remainingMs = Math.max(0, deadline - this.#clock.monotonic());
         timer ??= this.#clock.after(remainingMs, () => resolve(stillRunning(work.isWrite)));
       };
-      const routed = caller.scope({ work, requestId: null, read, deadline, onLong });
+      const { requester } = context;
+      const routed = caller.scope({ work, requestId: null, read, deadline, onLong, requester });
       this.#router.execute(routed, (result) => {
         timer?.cancel();
         resolve(result);

@@ -24,6 +24,10 @@ export class RequestScheduler {
   #timingStart = 0;
   #spentMs = 0;
   #resetScheduled = false;
+  /** The position of the task whose wait is being measured, and the start of that wait. */
+  #probe = { position: 0, since: 0 };
+  /** How long a recent task waited in the queue, in milliseconds. Zero once the queue has emptied. */
+  delayMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -124,5 +128,16 @@ export class RequestScheduler {
     }
     this.#queue = queue.slice(served);
     if (this.#queue.length > 0) this.#scheduleReset();
+    this.#measureDelay(served);
+  }
+
+  #measureDelay(served: number): void {
+    const { position, since } = this.#probe;
+    const { length } = this.#queue;
+    if (position > served) this.#probe.position -= served;
+    else {
+      this.delayMs = position > 0 && length > 0 ? this.#timingStart - since : 0;
+      this.#probe = { position: length, since: this.#timingStart };
+    }
   }
 }

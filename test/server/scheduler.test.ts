@@ -36,6 +36,22 @@ describe('RequestScheduler', () => {
     expect(log).toEqual(['a0', 'b1', 'a2', 'b3', 'a4', 'b5']);
   });
 
+  it('reports the queueing delay until the queue is empty', async () => {
+    const { scheduler, steps } = setUp();
+    const task = () => {
+      steps('a', 1, 10).next();
+      return scheduler.delayMs;
+    };
+    const loop = async () => {
+      for (let i = 0; i < 3; i++) await scheduler.runTimed(task);
+      return scheduler.runTimed(task);
+    };
+    const delaysMs = await Promise.all(Array.from({ length: 20 }, loop));
+    expect(Math.min(...delaysMs)).toBeGreaterThanOrEqual(150);
+    expect(Math.max(...delaysMs)).toBeLessThanOrEqual(200);
+    expect(scheduler.delayMs).toBe(0);
+  });
+
   it('fills each slice with fast steps', async () => {
     const { scheduler, steps, log } = setUp();
     await scheduler.runSteps(steps('a', 7, 2));

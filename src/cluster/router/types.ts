@@ -26,6 +26,14 @@ export interface Authority {
   widen(range: NameRange): NameRange;
 }
 
+/** The current state of the connection or call that a request came from. */
+export interface Requester {
+  /** Whether the client has closed the connection or canceled the call. */
+  readonly hasLeft: boolean;
+  /** Whether earlier commands of the same pipeline have run. */
+  readonly isMidPipeline?: boolean;
+}
+
 /** A request or an operation, with the settings for routing it. */
 export interface Routed<Work extends ShardWork = Request> {
   readonly work: Work;
@@ -40,6 +48,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly scriptPermissions?: Uint8Array | undefined;
   /** Absent for the node's own requests. */
   readonly authority?: Authority | undefined;
+  /** If absent, the request is exempt from admission control. */
+  readonly requester?: Requester | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */

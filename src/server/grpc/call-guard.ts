@@ -107,6 +107,10 @@ export class CallGuard {
     this.#charge(OVERHEAD_BYTES.call + headerBytes);
   }
 
+  get hasLeft(): boolean {
+    return this.#hasEnded;
+  }
+
   /** Makes the handler responsible for the oldest delivered message. Call the result to free it. */
   takeMessage(): () => void {
     return this.#delivered.shift() ?? (() => undefined);

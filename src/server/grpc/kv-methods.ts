@@ -1,5 +1,6 @@
 /** Implements the typed RPCs of proto/kv.proto. */
 
+import type { Requester } from '../../cluster/router/types.js';
 import { COMPARE_OPERATORS, type TxnOperationResult } from '../../common/conditional-txn.js';
 import { RkvError } from '../../common/errors.js';
 import type { KeyedValue, StoredValue } from '../../common/kv-json.js';
@@ -23,12 +24,12 @@ const SCAN_PAGE_KEYS = 1000;
 const SCAN_MESSAGE_BYTES = 1024 * 1024;
 
 export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
-  methods.unary(method('Kv/Get', v1.GetRequest, v1.GetReply), async (request, timeout, caller) =>
-    toItem(await kv.get(context(request, timeout, caller), request.key)),
+  methods.unary(method('Kv/Get', v1.GetRequest, v1.GetReply), async (request, ...call) =>
+    toItem(await kv.get(context(request, ...call), request.key)),
   );
 
-  methods.unary(method('Kv/Put', v1.PutRequest, v1.PutReply), async (request, timeout, caller) => ({
-    revision: await kv.put(context(request, timeout, caller), request.key, request.value, {
+  methods.unary(method('Kv/Put', v1.PutRequest, v1.PutReply), async (request, ...call) => ({
+    revision: await kv.put(context(request, ...call), request.key, request.value, {
       ttlMs: request.ttlMs ?? undefined,
       condition: toCondition(request),
     }),
@@ -36,9 +37,9 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/Delete', v1.DeleteRequest, v1.DeleteReply),
-    async (request, timeout, caller) => ({
+    async (request, ...call) => ({
       deleted: await kv.delete(
-        context(request, timeout, caller),
+        context(request, ...call),
         request.key,
         request.ifRevision ?? undefined,
       ),
@@ -47,8 +48,8 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/BatchGet', v1.BatchGetRequest, v1.BatchGetReply),
-    async (request, timeout, caller) => {
-      const values = await kv.batchGet(context(request, timeout, caller), request.keys);
+    async (request, ...call) => {
+      const values = await kv.batchGet(context(request, ...call), request.keys);
       return {
         results: values.map((value, i) => ({
           key: request.keys[i]!,
@@ -60,24 +61,24 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/BatchPut', v1.BatchPutRequest, v1.BatchPutReply),
-    async (request, timeout, caller) => {
-      await kv.batchPut(context(request, timeout, caller), request.items as rkv.v1.KeyValue[]);
+    async (request, ...call) => {
+      await kv.batchPut(context(request, ...call), request.items as rkv.v1.KeyValue[]);
       return {};
     },
   );
 
   methods.unary(
     method('Kv/Increment', v1.IncrementRequest, v1.IncrementReply),
-    async (request, timeout, caller) => {
+    async (request, ...call) => {
       // An int64 is declared as a number, but is decoded as a Long and can be encoded from text.
       const by = BigInt(String(request.by ?? 1));
-      const value = await kv.increment(context(request, timeout, caller), request.key, by);
+      const value = await kv.increment(context(request, ...call), request.key, by);
       return { value: String(value) as unknown as number };
     },
   );
 
-  methods.unary(method('Kv/Txn', v1.TxnRequest, v1.TxnReply), async (request, timeout, caller) => {
-    const { succeeded, results } = await kv.txn(context(request, timeout, caller), {
+  methods.unary(method('Kv/Txn', v1.TxnRequest, v1.TxnReply), async (request, ...call) => {
+    const { succeeded, results } = await kv.txn(context(request, ...call), {
       compare: request.compare.map(toCompare),
       success: request.success.map(toOperation),
       failure: request.failure.map(toOperation),
@@ -115,12 +116,14 @@ function context(
   },
   timeout: Timeout,
   caller: Caller,
+  requester?: Requester,
 ): CallContext {
   const kind = READ_MODES[request.read ?? 0];
   if (kind === undefined) throw new RkvError('USAGE', `unknown read mode ${request.read}`);
   const read = toReadMode(kind, request.maxStalenessMs ?? undefined);
   const idempotencyKey = request.idempotencyKey || undefined;
-  return { caller, database: request.database, timeoutMs: timeout(), read, idempotencyKey };
+  const { database } = request;
+  return { caller, requester, database, timeoutMs: timeout(), read, idempotencyKey };
 }
 
 function toCondition({ ifAbsent, ifPresent, ifRevision }: rkv.v1.PutRequest) {

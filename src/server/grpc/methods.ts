@@ -1,5 +1,6 @@
 /** Adapts async functions and generators to gRPC methods, with rkv's error reporting. */
 import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } from '@grpc/grpc-js';
+import type { Requester } from '../../cluster/router/types.js';
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { Reader } from '../../rpc/codec/generated/runtime.js';
@@ -84,7 +85,12 @@ export class MethodRegistry {
 
   unary<Request, Response>(
     spec: Method<Request, Response>,
-    run: (request: Request, timeout: Timeout, caller: Caller) => Promise<NoInfer<Response>>,
+    run: (
+      request: Request,
+      timeout: Timeout,
+      caller: Caller,
+      requester: Requester,
+    ) => Promise<NoInfer<Response>>,
   ): void {
     const handle = async (call: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>) => {
       const guard = guardOf(call);
@@ -92,7 +98,7 @@ export class MethodRegistry {
       const freeRequest = guard.takeMessage();
       try {
         const response = await this.#scheduler.runTimed(() =>
-          run(decode(spec, call.request), this.#timeout(call.getDeadline()), guard.caller),
+          run(decode(spec, call.request), this.#timeout(call.getDeadline()), guard.caller, guard),
         );
         await this.#scheduler.runTimed(() => {
           if (!call.cancelled) done(null, spec.response.encode(response));

@@ -115,6 +115,10 @@ export class SessionStream {
     this.#onMalformed = onMalformed;
   }
 
+  get hasLeft(): boolean {
+    return this.#closed;
+  }
+
   get idle(): boolean {
     return this.#inFlight === 0 && this.#outbox.length === 0 && this.#frame === null;
   }
@@ -232,7 +236,10 @@ export class SessionStream {
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
         else
-          router.execute(caller.scope({ work, requestId, read, deadline, onLong, onAudit }), done);
+          router.execute(
+            caller.scope({ work, requestId, read, deadline, onLong, onAudit, requester: this }),
+            done,
+          );
       }
     };
     const tooLarge = checkRequestSize(bytes);

@@ -1,6 +1,7 @@
 /** Limits the number of HTTP connections, their memory, and the time spent parsing their input. */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Requester } from '../../cluster/router/types.js';
 import type { RkvError } from '../../common/errors.js';
 import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
@@ -40,6 +41,7 @@ interface Connection {
   nextHeaderBytes: number;
   bodyBytes: number;
   isScheduled: boolean;
+  hasLeft: boolean;
 }
 
 type ConnectionOptions = Pick<
@@ -109,6 +111,10 @@ export class Connections {
     this.#account(connection);
   }
 
+  requesterOf(socket: Socket): Requester {
+    return this.#all.get(socket) ?? { hasLeft: true };
+  }
+
   /** Logs at most one line per host and minute. */
   warn(socket: Socket, reason: string, message = 'closed an HTTP connection'): void {
     const client = peerAddress(socket);
@@ -131,12 +137,16 @@ export class Connections {
       nextHeaderBytes: 0,
       bodyBytes: 0,
       isScheduled: false,
+      hasLeft: false,
     };
     this.#all.set(socket, connection);
     const onInput = (): void => this.#schedule(connection);
     // With a `readable` listener, Node's parser receives only what `#parse` reads.
     socket.on('readable', onInput).on('resume', onInput);
-    socket.once('close', () => this.#forget(socket));
+    socket.once('close', () => {
+      connection.hasLeft = true;
+      this.#forget(socket);
+    });
   }
 
   #onRequest(request: IncomingMessage, response: ServerResponse): void {

@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Static, Type } from '@sinclair/typebox';
+import type { FastifyRequest } from 'fastify';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { COMPARE_OPERATORS, operationJson } from '../../common/conditional-txn.js';
 import { RkvError } from '../../common/errors.js';
@@ -16,7 +17,6 @@ import {
   valueJson,
 } from '../../common/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
-import type { Caller } from '../auth/caller.js';
 import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
 import { listPayload } from './flow-control.js';
 import {
@@ -107,9 +107,12 @@ const OperationResult = Type.Object({
   deleted: optionalFlag('Whether a deleted key existed.'),
 });
 
+type Origin = Pick<FastifyRequest, 'caller' | 'socket'>;
+
 export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
-  const context = (caller: Caller, query: Static<typeof ReadQuery>): CallContext => ({
+  const context = ({ caller, socket }: Origin, query: Static<typeof ReadQuery>): CallContext => ({
     caller,
+    requester: app.connections.requesterOf(socket),
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),
     isTimeoutStrict: Boolean(parseDuration('timeout', query.timeout)),
@@ -119,10 +122,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     ),
   });
   const writeContext = (
-    caller: Caller,
+    request: Origin,
     query: Static<typeof WriteQuery>,
     headers: { 'idempotency-key'?: string },
-  ): CallContext => ({ ...context(caller, query), idempotencyKey: headers['idempotency-key'] });
+  ): CallContext => ({ ...context(request, query), idempotencyKey: headers['idempotency-key'] });
 
   app.route({
     method: 'GET',
@@ -141,7 +144,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
     async handler(request, reply) {
       const { value, revision, expiresAt } = await kv.get(
-        context(request.caller, request.query),
+        context(request, request.query),
         requestKey(request),
       );
       const { 'if-match': ifMatch = '*', 'if-none-match': ifNoneMatch = '' } = request.headers;
@@ -183,9 +186,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ ...KEY, revision: Type.Integer() })),
     },
     async handler(request, reply) {
-      const { caller, query, body = EMPTY_BYTES } = request;
+      const { query, body = EMPTY_BYTES } = request;
       const key = requestKey(request);
-      const revision = await kv.put(writeContext(caller, query, request.headers), key, body, {
+      const revision = await kv.put(writeContext(request, query, request.headers), key, body, {
         ttlMs: parseDuration('ttl', query.ttl),
         condition: parseCondition(request.headers),
       });
@@ -211,7 +214,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       const condition = parseCondition(request.headers);
       if (condition === 'absent') throw new RkvError('USAGE', 'DELETE supports only If-Match');
       const deleted = await kv.delete(
-        writeContext(request.caller, request.query, request.headers),
+        writeContext(request, request.query, request.headers),
         key,
         condition,
       );
@@ -242,7 +245,8 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
         Type.Object({ items: Type.Array(Item), cursor: nullable(Type.String()) }),
       ),
     },
-    async handler({ caller, query }, reply) {
+    async handler(request, reply) {
+      const { query } = request;
       const { limit = DEFAULT_SCAN_LIMIT, reverse = false, keysOnly = false } = query;
       const cursor = query.cursor ? decodeCursor(query.cursor) : null;
       if (query.cursor && cursor === null) {
@@ -250,7 +254,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       }
       const bytes = (text = '') => Buffer.from(text, 'latin1');
       const range = { prefix: bytes(query.prefix), from: bytes(query.from), to: bytes(query.to) };
-      const page = await kv.scan(context(caller, query), {
+      const page = await kv.scan(context(request, query), {
         ...range,
         limit,
         reverse,
@@ -283,12 +287,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ ...KEY, value: Type.String() })),
     },
     async handler(request) {
-      const { caller, query, body, headers } = request;
+      const { query, body, headers } = request;
       if (body !== undefined) throw new RkvError('USAGE', 'pass the amount as ?by=N, with no body');
       rejectCondition(headers);
       const key = requestKey(request);
       const value = await kv.increment(
-        writeContext(caller, query, headers),
+        writeContext(request, query, headers),
         key,
         BigInt(query.by ?? 1),
       );
@@ -308,9 +312,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: Keys,
       response: responses(Type.Object({ items: Type.Array(Item) })),
     },
-    async handler({ caller, query, body }, reply) {
+    async handler(request, reply) {
+      const { query, body } = request;
       const keys = body.keys.map(decodeKey);
-      const values = await kv.batchGet(context(caller, query), keys);
+      const values = await kv.batchGet(context(request, query), keys);
       return listPayload(reply, {
         items: values,
         bytesOf: (item, i) => keys[i]!.length + (item?.value.length ?? 0),
@@ -333,13 +338,14 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: strict({ items: Type.Array(strict({ ...KEY, ...VALUE })) }),
       response: responses(Type.Object({ written: Type.Integer() })),
     },
-    async handler({ caller, query, body, headers }) {
+    async handler(request) {
+      const { query, body, headers } = request;
       rejectCondition(headers);
       const items = body.items.map((item) => ({
         key: decodeKey(item),
         value: decodeBytesField('value', item.value, item.valueBase64),
       }));
-      await kv.batchPut(writeContext(caller, query, headers), items);
+      await kv.batchPut(writeContext(request, query, headers), items);
       return { written: items.length };
     },
   });
@@ -357,11 +363,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: Keys,
       response: responses(Type.Object({ deleted: Type.Integer() })),
     },
-    async handler({ caller, query, body, headers }) {
+    async handler(request) {
+      const { query, body, headers } = request;
       rejectCondition(headers);
       return {
         deleted: await kv.batchDelete(
-          writeContext(caller, query, headers),
+          writeContext(request, query, headers),
           body.keys.map(decodeKey),
         ),
       };
@@ -387,9 +394,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
         Type.Object({ succeeded: Type.Boolean(), results: Type.Array(OperationResult) }),
       ),
     },
-    async handler({ caller, query, body, headers }, reply) {
+    async handler(request, reply) {
+      const { query, body, headers } = request;
       rejectCondition(headers);
-      const { succeeded, results } = await kv.txn(writeContext(caller, query, headers), body);
+      const { succeeded, results } = await kv.txn(writeContext(request, query, headers), body);
       const hasWritten = results.some(({ op }) => op !== 'get');
       return listPayload(
         reply,

@@ -148,6 +148,11 @@ export const METRICS: readonly MetricDefinition[] = [
     },
   ),
   counter(
+    'rkv_shed_requests_total',
+    'Requests that admission control refused under overload. A refused pipeline counts once.',
+    perNode(({ metrics }) => metrics.shedRequests),
+  ),
+  counter(
     'rkv_dropped_writes_total',
     'Redis writes and publishes of closed connections that did not run. A lower bound for long pipelines.',
     perNode(({ metrics }) => metrics.api.resp.droppedWrites),

@@ -13,6 +13,7 @@ import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 import type { Admin } from '../admin.js';
+import { AdmissionControl } from '../admission.js';
 import { ClientMemory } from '../client-pool.js';
 import type { GrpcServerLimits } from '../grpc/types.js';
 import type { HttpLimits, HttpServer, HttpServerOptions } from '../http/types.js';
@@ -59,9 +60,10 @@ export async function startApiServers(
 ): Promise<readonly { close(): Promise<void> }[]> {
   const { environment, metrics, closers } = context;
   const { options, clock, logger, raftStore } = cluster;
-  const { router, blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
+  const { blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
   const clientMemory = new ClientMemory(cluster.memory);
   const shared = { clientMemory, auth, scheduler, clock, logger };
+  const router = new AdmissionControl({ ...services, logger, metrics });
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
 

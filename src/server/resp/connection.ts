@@ -377,7 +377,7 @@ export class Connection implements ClientControl {
       this.#awaitTurn();
     }
     this.#pumping = false;
-    if (this.#pipeline.hasFailed && this.#isBetweenPipelines) this.#pipeline.recover();
+    if (this.#isBetweenPipelines) this.#pipeline.onPipelineEnd();
     const { error } = this.#parser;
     if (error !== null && !more && !this.#draining) {
       const { address } = this.client;

@@ -29,6 +29,7 @@ import {
   isPublishRequest,
   type Request,
 } from '../../kv/request.js';
+import { SHED } from '../admission.js';
 import { CHANGED } from '../auth/caller.js';
 import { parseRequest } from '../validator.js';
 import { audit, authorize } from './authorize.js';
@@ -121,7 +122,9 @@ export class Pipeline {
   #ordering: Ordering = 'sequential';
   /** Until this `sequential` command completes, `by-bucket` commands join its lane. */
   #lastSequential: PendingCommand | null = null;
+  /** Whether commands are being refused after a failure. A bucket's lane fails by itself instead. */
   #hasFailed = false;
+  isMidPipeline = false;
   /** The first command's large reply is being encoded. No request is sent until its size is known. */
   #isEncoding = false;
   /** Commands whose replies have not been written. */
@@ -153,13 +156,13 @@ export class Pipeline {
     return this.#head === null;
   }
 
-  /** Whether commands are being refused after a failure. A bucket's lane fails by itself instead. */
-  get hasFailed(): boolean {
-    return this.#hasFailed;
+  get hasLeft(): boolean {
+    return this.#hasInputEnded || this.#closed;
   }
 
-  /** Runs commands again. Call once those that were sent behind the failed one have been refused. */
-  recover(): void {
+  /** Call once all that the client has sent is answered. After a failure, commands then run again. */
+  onPipelineEnd(): void {
+    this.isMidPipeline = false;
     this.#hasFailed = false;
   }
 
@@ -449,13 +452,14 @@ export class Pipeline {
   #onResponse(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): void {
     if (this.#closed) return;
     if (this.#shouldDrop(lane, group, response)) lane.isThrottled = true;
-    else if (group.length === 1 || mayHaveApplied(response)) {
+    else if (group.length === 1 || response === SHED || mayHaveApplied(response)) {
       lane.onResponse(group.length, group.length);
       if (isFailure(response) && lane === this.#sequentialLane) this.#hasFailed = true;
       for (const { request } of group) {
         // A read has no outcome to be unsure about, but the writes behind it may have run.
         const isRead = !request?.isWrite && !isPublishRequest(request as Request);
-        this.#complete(lane.shift(), isRead && group.length > 1 ? REPLY_LOST : response);
+        const isLost = isRead && group.length > 1 && response !== SHED;
+        this.#complete(lane.shift(), isLost ? REPLY_LOST : response);
       }
       if (isFailure(response)) while (lane.head !== null) this.#complete(lane.shift(), SKIPPED);
     } else if (response instanceof RkvError || !isArrayReply(response)) {
@@ -529,10 +533,18 @@ export class Pipeline {
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
     const { caller, address } = this.#client;
     const onAudit = auth.scriptAuditor(caller, address);
-    const routed = caller.scope({ work, requestId: null, read, deadline, onAudit });
+    const routed = caller.scope({
+      work,
+      requestId: null,
+      read,
+      deadline,
+      onAudit,
+      requester: this,
+    });
     router.execute(
       this.#client.tracker === null ? routed : withKeyReports(routed, commands),
       (result) => {
+        if (result !== SHED) this.isMidPipeline = true;
         // The user may still be allowed to run the command. A group is divided by `#onResponse`, and
         // the check above would not cover a local command inside an EXEC.
         const shouldResend =
@@ -582,8 +594,9 @@ export class Pipeline {
       this.replyError(moved, pending.silent);
       return;
     }
-    const { scheduler } = this.#context;
-    if (this.#paused || scheduler.mustWait || (spec.isBarrier === true && this.#head !== null)) {
+    // MULTI costs less than queueing it, and its transaction should reach admission control at once.
+    const mustWait = this.#context.scheduler.mustWait && pending.entry.fullName !== 'multi';
+    if (this.#paused || mustWait || (spec.isBarrier === true && this.#head !== null)) {
       this.#append(pending);
       this.#barrier = pending;
       this.#barrierRunning = false;

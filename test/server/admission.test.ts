@@ -1,0 +1,178 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Routed, RoutedResponse, ShardRoute } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
+import type { NodeId } from '../../src/common/ids.js';
+import { commandRequest } from '../../src/kv/request.js';
+import { AdmissionControl, SHED } from '../../src/server/admission.js';
+import { startRespServer } from '../../src/server/resp/server.js';
+import { command } from '../kv/support/memory-keyspace.js';
+import { manualClock } from '../support/manual-clock.js';
+import { FakeRouter, serverOptions } from './resp/support/fake-server.js';
+import { RespClient } from './resp/support/resp-client.js';
+
+const INCR = commandRequest(command('incr', 'k'));
+const TICK_MS = 10;
+const CAPACITY = 2000;
+
+/** A shard that serves `CAPACITY` requests a second in order of arrival, in simulated time. */
+class Model {
+  now = 0;
+  leader: NodeId | null = 1 as NodeId;
+  response: RoutedResponse = 1;
+  answeredInTime = 0;
+  readonly queue: ((response: RoutedResponse) => void)[] = [];
+  readonly metrics = { shedRequests: 0 };
+  readonly warn = vi.fn();
+  #timers: { at: number; run: () => void }[] = [];
+  readonly admission = new AdmissionControl({
+    router: { execute: (_, done) => void this.queue.push(done) },
+    routing: {
+      clock: {
+        ...manualClock(),
+        monotonic: () => this.now as never,
+        // The manual clock is too slow for thousands of timers.
+        after: (ms, run) => this.#timers.push({ at: this.now + ms, run }) as never,
+      },
+      route: () => ({ group: 1 }) as ShardRoute,
+      leader: () => this.leader,
+    },
+    scheduler: { delayMs: 0 },
+    logger: { warn: this.warn },
+    metrics: this.metrics,
+  });
+
+  send(patienceMs: number, next?: () => void): void {
+    const leavesAt = this.now + patienceMs;
+    const hasLeft = () => this.now > leavesAt;
+    const requester = {
+      get hasLeft() {
+        return hasLeft();
+      },
+    };
+    this.admission.execute({ work: INCR, requester } as Routed, (response) => {
+      if (response !== SHED && !hasLeft()) this.answeredInTime++;
+      next?.();
+    });
+  }
+
+  startPatientClients(count: number): void {
+    const loop = (): void => this.send(Infinity, loop);
+    for (let i = 0; i < count; i++) loop();
+  }
+
+  /** Offers `rate` requests a second, and returns the rates of the outcomes. */
+  run(seconds: number, rate: number, patienceMs = 1000) {
+    this.answeredInTime = 0;
+    this.metrics.shedRequests = 0;
+    for (const end = this.now + 1000 * seconds; this.now < end; ) {
+      this.now += TICK_MS;
+      for (const done of this.queue.splice(0, (CAPACITY * TICK_MS) / 1000)) done(this.response);
+      const due = this.#timers.filter(({ at }) => at <= this.now);
+      this.#timers = this.#timers.filter(({ at }) => at > this.now);
+      for (const { run } of due) run();
+      for (let i = 0; i < (rate * TICK_MS) / 1000; i++) this.send(patienceMs);
+    }
+    return {
+      answered: this.answeredInTime / seconds,
+      refused: this.metrics.shedRequests / seconds,
+    };
+  }
+
+  admits(requester: Routed['requester'], work = INCR): boolean {
+    const before = this.queue.length;
+    this.admission.execute({ work, requester } as Routed, () => undefined);
+    return this.queue.length > before;
+  }
+}
+
+describe('AdmissionControl', () => {
+  it.each([3000, 5000])('keeps answering at %i requests a second, and recovers', (rate) => {
+    const model = new Model();
+    model.run(8, rate);
+    expect(model.run(30, rate).answered).toBeGreaterThan(0.7 * CAPACITY);
+    model.run(2, 300);
+    expect(model.run(1, 300)).toEqual({ answered: 300, refused: 0 });
+    expect(model.warn).toHaveBeenCalledOnce();
+  });
+
+  it('lets patient clients wait, even if a few others leave', () => {
+    const model = new Model();
+    model.startPatientClients(6000);
+    for (let i = 0; i < 20; i++) model.send(100);
+    expect(model.run(10, 0).refused).toBe(0);
+  });
+
+  it('stops refusing patient clients after a storm', () => {
+    const model = new Model();
+    model.startPatientClients(3000);
+    expect(model.run(5, 1000).refused).toBeGreaterThan(0);
+    model.run(15, 0);
+    expect(model.run(5, 0)).toEqual({ answered: CAPACITY, refused: 0 });
+  });
+
+  it('refuses nothing after a stall that made clients leave', () => {
+    const model = new Model();
+    for (let i = 0; i < 300; i++) model.send(1000);
+    model.now += 3000;
+    model.run(0.2, 0);
+    model.startPatientClients(3000);
+    expect(model.queue).toHaveLength(3000);
+  });
+
+  it('counts timeouts like clients that leave', () => {
+    const model = new Model();
+    model.response = new RkvError('TIMEOUT', 'late');
+    expect(model.run(2, 5000, Infinity).refused).toBeGreaterThan(0);
+  });
+
+  it('refuses only new work of the overloaded class, and work of closed connections', () => {
+    const model = new Model();
+    const [waiting, closed] = [{ hasLeft: false }, { hasLeft: true, isMidPipeline: true }];
+    expect(model.admits(closed)).toBe(true);
+    model.run(3, 5000);
+    expect(model.admits(closed)).toBe(false);
+    expect(model.admits(waiting)).toBe(false);
+    expect(model.admits({ hasLeft: false, isMidPipeline: true })).toBe(true);
+    expect(model.admits(undefined)).toBe(true);
+    expect(model.admits(waiting, commandRequest(command('get', 'k')))).toBe(true);
+    expect(model.admits(waiting, commandRequest(command('flushall')))).toBe(true);
+    model.leader = null;
+    expect(model.admits(waiting)).toBe(true);
+  });
+});
+
+describe('a Redis connection', () => {
+  async function open(refusals: number) {
+    const inner = new FakeRouter(() => 0);
+    const midPipeline: unknown[] = [];
+    const server = await startRespServer(
+      serverOptions({
+        execute(routed, done) {
+          if (midPipeline.push(routed.requester?.isMidPipeline) > refusals)
+            inner.execute(routed, done);
+          else setImmediate(done, SHED);
+        },
+      }),
+    );
+    onTestFinished(() => server.close(0));
+    const client = await RespClient.connect(server.address!);
+    onTestFinished(() => client.close());
+    const send = (...lines: string[]) => client.pipeline(lines.map((line) => line.split(' ')));
+    return { send, midPipeline };
+  }
+
+  it('runs nothing of a refused pipeline, and then works again', async () => {
+    const { send } = await open(1);
+    const replies = await send('INCR k', 'GET k', 'MULTI', 'INCR k', 'EXEC', 'INCR k');
+    const refused = replies.map((reply) => JSON.stringify(reply).includes('TRYAGAIN'));
+    expect(refused).toEqual([true, true, false, false, true, true]);
+    expect(await send('GET k')).toEqual([null]);
+  });
+
+  it('is subject to refusal only at the start of a pipeline', async () => {
+    const { send, midPipeline } = await open(0);
+    await send('INCR k', 'DBSIZE', 'INCR k');
+    await send('INCR k');
+    expect(midPipeline).toEqual([false, true, true, false]);
+  });
+});
