@@ -14,6 +14,7 @@ import {
   type Writers,
 } from '../integration/writers.js';
 import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
+import { retryStorm } from './pressure/admit.js';
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
 import { largeWrites } from './pressure/large.js';
 
@@ -22,6 +23,7 @@ const SCENARIOS = {
   'subscribers that stop reading': slowSubscribers,
   '400 clients with large values': crowdOfLargeValues,
   '60 deep pipelines': crowdOfPipelines,
+  'a retry storm': retryStorm,
 };
 
 describe.skipIf(process.platform !== 'linux')(`nodes with ${CONTAINER_MIB} MiB`, () => {
