@@ -8,7 +8,7 @@
 import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import type { Chunk, Intent } from '../../kv/locks/intent.js';
+import type { ChunkLock, Intent } from '../../kv/locks/intent.js';
 import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operation.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
@@ -133,7 +133,7 @@ export class Resolver {
         const locks = replica.isLeader && !replica.unavailable && replica.stateMachine?.locks;
         if (!locks) continue;
         const now = this.#routing.clusterNow();
-        const hasExpired = ({ expiresAt }: Intent | Chunk): boolean => expiresAt <= now;
+        const hasExpired = ({ expiresAt }: Intent | ChunkLock): boolean => expiresAt <= now;
         for (const [id, intents] of locks.intents)
           if (intents.every(hasExpired)) void this.recover(id, (intents[0] as Intent).participants);
         // A running command renews only its grant, and not the leases of its chunks.

@@ -9,7 +9,7 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
 import {
-  type Chunk,
+  type ChunkLock,
   FULL_CHUNK_WEIGHT,
   fromKeyId,
   type Intent,
@@ -291,8 +291,8 @@ export class Participant {
   }
 
   /** One operation's worth of an attempt's first chunks in these buckets. */
-  #nextChunks(id: string, buckets: readonly number[]): Chunk[] {
-    const next: Chunk[] = [];
+  #nextChunks(id: string, buckets: readonly number[]): ChunkLock[] {
+    const next: ChunkLock[] = [];
     let weight = 0;
     for (const chunk of this.#locks.chunks.get(id) ?? NONE) {
       if (!buckets.includes(chunk.bucket)) continue;
@@ -307,8 +307,8 @@ export class Participant {
    * Applies the chunks whose buckets have one of the intents, and drops the others. The first such
    * operation leaves commit markers, so that even `rkv recover` cannot abort a half-applied collection.
    */
-  #resolveChunks(chunks: readonly Chunk[], intents: readonly Intent[]): Effects<'resolve'> {
-    const { id } = chunks[0] as Chunk;
+  #resolveChunks(chunks: readonly ChunkLock[], intents: readonly Intent[]): Effects<'resolve'> {
+    const { id } = chunks[0] as ChunkLock;
     const marked = new Set(
       this.#locks.intents
         .get(id)
@@ -321,7 +321,7 @@ export class Participant {
     for (const chunk of chunks) {
       changes.push({ kind: 'end-chunk', id, sequence: chunk.sequence });
       const own = intents.some(({ buckets }) => buckets.includes(chunk.bucket))
-        ? writesOf(chunk)
+        ? this.#source.stagedWrites(chunk)
         : NONE;
       if (own[0] !== undefined)
         writes.push({ revision: own[0].revision, mutations: own.map(({ mutation }) => mutation) });

@@ -15,7 +15,8 @@ import { SLICE_MS } from '../../common/steps.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { KeyWrite } from '../entry/types.js';
-import { type Lock, type LockTable, onlyReads } from '../locks/lock-table.js';
+import type { ChunkLock, IntentWrite } from '../locks/intent.js';
+import { type Lock, type LockTable, onlyReads, readStagedWrites } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { commandsOf, declaredKeys, type Request } from '../request.js';
 import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../txn/budget.js';
@@ -224,6 +225,10 @@ export class ShardSource implements TxnSource {
   findPage(tree: TreeRef, page: PageVersion): Page | null {
     const proposed = this.#proposed?.pages(tree)?.get(page.id);
     return proposed?.version === page.version ? proposed : this.#state.findPage(tree, page);
+  }
+
+  stagedWrites(chunk: ChunkLock): readonly IntentWrite[] {
+    return readStagedWrites(this.#state, chunk);
   }
 
   scanKeys(): never {

@@ -84,10 +84,13 @@ export interface Chunk extends LockScope {
   readonly writes: Uint8Array;
 }
 
+/** What a lock table keeps of a chunk. Its writes stay on disk; see `readStagedWrites`. */
+export type ChunkLock = Omit<Chunk, 'writes'>;
+
 /** In keys. */
 export const FULL_CHUNK_WEIGHT = 1024;
 
-export const writesOf = ({ writes }: Intent | Chunk): readonly IntentWrite[] =>
+export const writesOf = ({ writes }: Pick<Intent, 'writes'>): readonly IntentWrite[] =>
   writes instanceof Uint8Array ? new ByteReader(writes).list(readWrite) : writes;
 
 /** Returns one intent for each bucket, which is how they are stored and divided among shards. */

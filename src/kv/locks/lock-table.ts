@@ -4,9 +4,11 @@
  *
  * @see docs/internals/transactions.md
  */
+
 import { LRUCache } from 'lru-cache';
 import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import type { RequestId } from '../../common/request.js';
@@ -15,8 +17,10 @@ import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import type { LockChange, RestoreMarker } from '../entry/types.js';
 import {
   type Chunk,
+  type ChunkLock,
   divideByBucket,
   type Intent,
+  type IntentWrite,
   type KeyId,
   type KeyIdRange,
   type LockScope,
@@ -43,7 +47,7 @@ export interface Grant extends LockScope {
   readonly unprepared: Map<number, KeyId[]>;
 }
 
-export type Lock = Grant | Intent | Chunk;
+export type Lock = Grant | Intent | ChunkLock;
 
 /** Followed by the attempt's ID. */
 const INTENTS = 'i';
@@ -85,15 +89,31 @@ function removeFrom<Key, Item>(
 
 const writer = new ByteWriter();
 
-const chunkKey = ({ id, sequence }: Chunk): string => `${CHUNKS}${sequence} ${id}`;
+const chunkKey = ({ id, sequence }: ChunkLock): string => `${CHUNKS}${sequence} ${id}`;
+
+const withoutWrites = (chunk: Chunk): Chunk => ({ ...chunk, writes: EMPTY_BYTES });
+
+/**
+ * Reads the writes of a chunk whose entry has been applied. That holds for all chunks of a prepared
+ * bucket, because a coordinator prepares only after its stage operations have been answered.
+ *
+ * @throws {RkvError} `CORRUPT` if the record is damaged.
+ */
+export const readStagedWrites = (state: ShardState, chunk: ChunkLock): readonly IntentWrite[] =>
+  writesOf({ writes: state.readRecord('stagedWrites', chunk.bucket, chunkKey(chunk)) });
+
+/** The heap that a lock on this key takes up in a table, in bytes. */
+export const lockMemory = (key: KeyId): number => 128 + key.length;
 
 export class LockTable {
+  /** The `lockMemory` of the indexed keys. */
+  memoryBytes = 0;
   /** By attempt ID. Includes commit markers. */
   readonly intents = new Map<string, Intent[]>();
   /** By attempt ID. */
   readonly grants = new Map<string, Grant>();
   /** By attempt ID, in order of sequence number. */
-  readonly chunks = new Map<string, Chunk[]>();
+  readonly chunks = new Map<string, ChunkLock[]>();
   /** By bucket. */
   readonly restores = new Map<number, RestoreMarker>();
   /** Like grants, they exist only in the leader's copy. */
@@ -213,12 +233,12 @@ export class LockTable {
   }
 
   /** The staged locks on keys that have expired by `now`, but that their holders may still revive. */
-  locksOnExpiredKeys(now: number): Chunk[] {
+  locksOnExpiredKeys(now: number): ChunkLock[] {
     const chunks = [...this.chunks.values()].flat();
     return chunks.filter(({ firstKeyExpiry = Infinity }) => firstKeyExpiry <= now);
   }
 
-  findChunk(id: string, sequence: number): Chunk | undefined {
+  findChunk(id: string, sequence: number): ChunkLock | undefined {
     return this.chunks.get(id)?.find((chunk) => chunk.sequence === sequence);
   }
 
@@ -294,15 +314,20 @@ export class LockTable {
   /** Applies a change to the applied table. Stores a chunk at once, and notes anything else for `store`. */
   apply(change: LockChange, state: ShardState): void {
     if (change.kind === 'chunk') {
+      const chunk = withoutWrites(change.chunk);
       writer.reset();
-      writeChunk(writer, change.chunk);
-      state.putRecord('locks', change.chunk.bucket, chunkKey(change.chunk), writer.finish(), true);
-      this.#addChunk(change.chunk);
+      writeChunk(writer, chunk);
+      state.putRecord('locks', chunk.bucket, chunkKey(chunk), writer.finish(), true);
+      // A view would keep its whole log entry alive until the flush.
+      const writes = Buffer.from(change.chunk.writes);
+      state.putRecord('stagedWrites', chunk.bucket, chunkKey(chunk), writes, true);
+      this.#addChunk(chunk);
       return;
     }
     if (change.kind === 'end-chunk') {
       const chunk = this.#removeChunk(change);
       state.deleteRecord('locks', chunk.bucket, chunkKey(chunk));
+      state.deleteRecord('stagedWrites', chunk.bucket, chunkKey(chunk));
       return;
     }
     if (change.kind === 'restore') {
@@ -322,7 +347,7 @@ export class LockTable {
   propose(change: LockChange): void {
     if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
     else if (change.kind === 'intent') this.#add(change.intent);
-    else if (change.kind === 'chunk') this.#addChunk(change.chunk);
+    else if (change.kind === 'chunk') this.#addChunk(withoutWrites(change.chunk));
     else if (change.kind === 'end-chunk') this.#removeChunk(change);
     else if (change.kind === 'forget') {
       const kept = this.intents.get(change.id)?.filter(({ state }) => state !== 'committed');
@@ -371,14 +396,14 @@ export class LockTable {
       this.#bySequence.get(sequence)?.push(intent) ?? this.#bySequence.set(sequence, [intent]);
   }
 
-  #addChunk(chunk: Chunk): void {
+  #addChunk(chunk: ChunkLock): void {
     const chunks = this.chunks.get(chunk.id) ?? [];
     chunks.splice(chunks.findLastIndex(({ sequence }) => sequence < chunk.sequence) + 1, 0, chunk);
     this.chunks.set(chunk.id, chunks);
     this.#index(chunk);
   }
 
-  #removeChunk({ id, sequence }: Pick<Chunk, 'id' | 'sequence'>): Chunk {
+  #removeChunk({ id, sequence }: Pick<Chunk, 'id' | 'sequence'>): ChunkLock {
     const chunk = must(this.findChunk(id, sequence), 'the chunk to end');
     removeFrom(this.chunks, id, chunk);
     this.#unindex(chunk);
@@ -393,6 +418,7 @@ export class LockTable {
   }
 
   #indexKey(key: KeyId, lock: Lock): void {
+    this.memoryBytes += lockMemory(key);
     this.#keyIndex.get(key)?.push(lock) ?? this.#keyIndex.set(key, [lock]);
   }
 
@@ -400,7 +426,10 @@ export class LockTable {
     this.#locks.delete(lock);
     this.#withRanges.delete(lock);
     if (!this.#unindexed.delete(lock))
-      for (const key of lock.keys) removeFrom(this.#keyIndex, key, lock);
+      for (const key of lock.keys) {
+        removeFrom(this.#keyIndex, key, lock);
+        this.memoryBytes -= lockMemory(key);
+      }
     if (lock.state === 'granted' || lock.state === 'chunk') return;
     for (const { requestId } of lock.replies)
       removeFrom(this.#bySequence, requestId.sequence, lock);

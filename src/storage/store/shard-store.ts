@@ -3,6 +3,7 @@
  * keys, pages, auxiliary records and counters. Writes are synchronous and in memory; the next
  * flush persists them atomically with the descriptor.
  */
+
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
@@ -26,7 +27,9 @@ import {
 } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { mergeStateFields } from './encoding/descriptor.js';
+import { recordKey } from './encoding/keys.js';
 import { pageName } from './encoding/pages.js';
+import { decodeRecord } from './encoding/records.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
 import type { GcMarker } from './overlay/cached-records.js';
@@ -280,6 +283,20 @@ export class ShardStore implements ShardState, ShardAccess {
   deleteRecord(table: Table, bucket: number, key: ByteKey): void {
     this.aux.delete(table, bucket, key);
     this.markChanged(0);
+  }
+
+  readRecord(table: Table, bucket: number, key: ByteKey): Uint8Array {
+    const unflushed = this.aux.find(table, bucket, key);
+    if (unflushed !== undefined) return must(unflushed.value, 'a record that has not been deleted');
+    try {
+      const storeKey = recordKey(this.prefixForBucket(bucket), bucket, table, key);
+      const stored = this.context.store.getSync(storeKey);
+      const value = stored && decodeRecord(storeKey, stored);
+      if (value) return value;
+      throw new Error(`a record in table ${table} of bucket ${bucket} is damaged or missing`);
+    } catch (error) {
+      throw toCorruptionError(this, error);
+    }
   }
 
   beforeSeal(collect: () => void): void {

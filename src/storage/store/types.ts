@@ -23,6 +23,7 @@ export type Table =
   | 'locks'
   | 'clusterMetadata'
   | 'sessions'
+  | 'stagedWrites'
   | 'expiryIndex';
 
 /** A key's metadata: everything in its record except the value. */
@@ -189,6 +190,12 @@ export interface ShardState {
    */
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void;
   deleteRecord(table: Table, bucket: number, key: ByteKey): void;
+  /**
+   * Reads a record of an auxiliary table synchronously.
+   *
+   * @throws {RkvError} `CORRUPT` if it is damaged or missing.
+   */
+  readRecord(table: Table, bucket: number, key: ByteKey): Uint8Array;
   /**
    * Registers a hook that runs synchronously, between log entries, just before a flush captures
    * this shard's changes. Records that it puts are part of that flush. This lets session records be

@@ -6,7 +6,7 @@ import { fromByteKey } from '../../common/bytes.js';
 import { NameSet } from '../../common/map-key.js';
 import { decodeEntry } from '../../kv/entry/codec.js';
 import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/locks/intent.js';
-import type { LockTable } from '../../kv/locks/lock-table.js';
+import { type LockTable, readStagedWrites } from '../../kv/locks/lock-table.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
@@ -52,7 +52,7 @@ export async function dropTransactions(
       for (const {
         revision,
         mutation: { kind, ref },
-      } of writesOf(lock)) {
+      } of lock.state === 'chunk' ? readStagedWrites(state, lock) : writesOf(lock)) {
         if (seen.has(toKeyId(ref))) continue;
         seen.add(toKeyId(ref));
         // Only an earlier chunk can have given a locked key this revision. Its edits cannot be

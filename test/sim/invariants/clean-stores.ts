@@ -125,6 +125,7 @@ class StoreAudit {
     switch (tableOfKey(key)) {
       case TABLE_CODES.gcMarkers:
         return `GC marker in bucket ${bucketOfKey(key)}`;
+      case TABLE_CODES.stagedWrites:
       case TABLE_CODES.locks:
         // A restore marker stays, and has the only name of one character.
         return key.length > TABLE_PREFIX_BYTES + 1

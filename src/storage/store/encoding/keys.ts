@@ -17,6 +17,7 @@ export const TABLE_CODES = {
   locks: 0x6c,
   clusterMetadata: 0x6d,
   sessions: 0x73,
+  stagedWrites: 0x77,
   expiryIndex: 0x78,
 } as const satisfies Record<Table, number>;
 

@@ -70,6 +70,11 @@ export class AuxOverlay {
     if (table === 'clusterMetadata') this.#updateMetadataDigest(record, null);
   }
 
+  /** Returns the record if it has an unflushed change. */
+  find(table: Table, bucket: number, key: ByteKey): AuxRecord | undefined {
+    return this.#maps.get(tableIndex(table, bucket))?.get(key);
+  }
+
   /** The unflushed changes to one table and bucket. A null value is a deletion. */
   unflushedChanges(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
     const records = this.#maps.get(tableIndex(table, bucket));
