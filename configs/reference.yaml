@@ -168,10 +168,6 @@ scriptTimeoutMs: 30000ms
 # a duration from 100ms to 3600000ms · --long-command-timeout-ms · RKV_LONG_COMMAND_TIMEOUT_MS
 longCommandTimeoutMs: 120000ms
 
-# Memory that one long command may use, including its reply. Not part of --memory.
-# a size from 32 MiB to 16 GiB · --long-command-memory-bytes · RKV_LONG_COMMAND_MEMORY_BYTES
-longCommandMemoryBytes: 1 GiB
-
 # Maximum worker threads for long commands. One user may occupy all but one, and one script half of them.
 # an integer from 2 to 64 · --long-command-workers · RKV_LONG_COMMAND_WORKERS
 longCommandWorkers: 4

@@ -17,7 +17,7 @@ export const MAX_HEAP_BYTES = getHeapStatistics().heap_size_limit / 2;
 const emptyUsage = () => ({
   /** Requests and unsent replies of all three APIs. */
   clients: 0,
-  /** Worker threads, and the arguments, replies and writes of their commands. */
+  /** Worker threads, and the arguments, replies and key locks of their commands. */
   longCommands: 0,
   /** Interpreters on the main thread. */
   lua: 0,
@@ -44,6 +44,8 @@ export class MemoryBudget {
   readonly sharedBytes: number;
   /** The part of `sharedBytes` that fits on the main thread's heap. */
   readonly heapBytes: number;
+  /** Measures the process. Null where that is impossible, or the node shares it with others. */
+  residentBytes: (() => number) | null = null;
   readonly #usage = emptyUsage();
   readonly #refreshers: (() => void)[] = [];
   #usedBytes = 0;

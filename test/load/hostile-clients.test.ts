@@ -37,8 +37,7 @@ let client: Client;
 let writers: Writers;
 
 beforeAll(async () => {
-  // The workers' memory comes on top of the buffers, and a runaway script outlives its client.
-  sandbox.env.RKV_LONG_COMMAND_MEMORY_BYTES = String(64 * 1024 ** 2);
+  // A runaway script outlives its client.
   sandbox.env.RKV_SCRIPT_TIMEOUT_MS = '1000';
   cluster = await sandbox.up(['--secure']);
   const security = await readClientFiles({

@@ -123,9 +123,11 @@ it('runs scripts over 200,000 undeclared keys', async () => {
 }, 400_000);
 
 it('writes nothing if a command exceeds its memory limit', async () => {
-  const redis = connect(await start({ RKV_LONG_COMMAND_MEMORY_BYTES: String(64 * 1024 ** 2) }));
+  const redis = connect(await start({ RKV_MEMORY: '400MiB' }));
   const fill = "for i = 1, 1e9 do redis.call('rpush', KEYS[1], string.rep('x', 1000)) end";
-  await expect(redis.eval(fill, 1, 'list')).rejects.toThrow(/64 MiB \(--long-command-memory-bytes/);
+  await expect(redis.eval(fill, 1, 'list')).rejects.toThrow(
+    '(--memory is 400 MiB); nothing was written',
+  );
   expect(await redis.exists('list')).toBe(0);
 });
 

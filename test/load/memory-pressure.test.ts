@@ -2,6 +2,7 @@
  * Loads that exhaust the memory of similar products, against a default cluster in small containers.
  * Beside each, another client keeps writing. No node may die, hold an election or lose a write.
  */
+
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -17,6 +18,7 @@ import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
 import { retryStorm } from './pressure/admit.js';
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
 import { largeWrites } from './pressure/large.js';
+import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js';
 
 const SCENARIOS = {
   '32 writers of large values': largeWrites,
@@ -24,6 +26,9 @@ const SCENARIOS = {
   '400 clients with large values': crowdOfLargeValues,
   '60 deep pipelines': crowdOfPipelines,
   'a retry storm': retryStorm,
+  'Lua memory bombs': luaBombs,
+  'commands on a million elements': millionElements,
+  'BITOP on the largest bitmaps': largestBitmaps,
 };
 
 describe.skipIf(process.platform !== 'linux')(`nodes with ${CONTAINER_MIB} MiB`, () => {

@@ -25,6 +25,8 @@ interface Transcript {
  */
 export class InlineWorker implements CommandWorker {
   isUsable = true;
+  /** Real memory use is not deterministic, so only what a job announces counts. */
+  readonly usedBytes = 0;
   /** All jobs of the current request, because a runner remembers the keys of earlier attempts. */
   #transcripts: Transcript[] = [];
   #onTerminated: (() => void) | null = null;
@@ -42,7 +44,7 @@ export class InlineWorker implements CommandWorker {
     });
   }
 
-  terminate(): void {
+  async terminate(): Promise<void> {
     this.isUsable = false;
     this.#onTerminated?.();
   }
@@ -78,7 +80,11 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     hasDiverged ||= Buffer.compare(exchange.call, encodeMessage(call)) !== 0;
     return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
   };
-  const runner = new JobRunner({ callBlocking, exceedsMemory: () => false });
+  const runner = new JobRunner({
+    callBlocking,
+    usedBytes: () => 0,
+    collectGarbage: () => undefined,
+  });
   for (const { job } of transcripts) runner.run(decodeMessage(job.slice()));
   if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
   return unanswered;

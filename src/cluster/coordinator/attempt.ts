@@ -13,6 +13,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import { errorReply, fromRecorded, isGroupResult, type Result } from '../../common/reply.js';
 import { isSameRequest, type RequestId } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
@@ -56,6 +57,7 @@ import { type InDoubt, type Outcome, type Transaction, timedOut } from './transa
 
 export interface AttemptDeps {
   readonly routing: Routing;
+  readonly memory: MemoryBudget;
   readonly operations: OperationClient;
   readonly resolver: Resolver;
   readonly scheduler: StepRunner;

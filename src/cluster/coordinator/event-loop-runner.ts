@@ -18,6 +18,9 @@ import {
 import { type Fetched, RemoteSource } from './remote-source.js';
 import { type Outcome, type Transaction, timedOut } from './transaction.js';
 
+/** Ordinary transactions fetch less than this, and keep running while the memory budget is full. */
+const UNRESERVED_BYTES = 256 * 1024;
+
 /** Makes one attempt, in any mode but `worker`. */
 export class EventLoopRunner {
   readonly #deps: AttemptDeps;
@@ -27,6 +30,7 @@ export class EventLoopRunner {
   /** For everything before the prepare. */
   readonly #deadline: MonoMs;
   #fetchedBytes = 0;
+  #reservedBytes = 0;
   #listedKeys = 0;
 
   constructor(deps: AttemptDeps, txn: Transaction, id: string) {
@@ -58,7 +62,12 @@ export class EventLoopRunner {
   }
 
   async run(): Promise<Outcome> {
-    const outcome = await this.#commit(await this.execute());
+    let outcome: Outcome;
+    try {
+      outcome = await this.#commit(await this.execute());
+    } finally {
+      this.#deps.memory.charge('longCommands', -this.#reservedBytes);
+    }
     if (outcome.kind === 'committed') return outcome;
     this.#txn.footprint = this.#source.footprint();
     const now = this.#deps.routing.clock.monotonic();
@@ -131,7 +140,16 @@ export class EventLoopRunner {
       this.#source.lockedBytes > EVENT_LOOP_LIMITS.lockedBytes ||
       this.#fetchedBytes > EVENT_LOOP_LIMITS.fetchedBytes ||
       this.#listedKeys > EVENT_LOOP_LIMITS.listedKeys;
-    if (isOverBudget) this.#attempt.fail({ kind: 'over-budget' });
+    // As a long command, the request waits for memory without holding any.
+    if (isOverBudget || !this.#tryReserve()) this.#attempt.fail({ kind: 'over-budget' });
+  }
+
+  #tryReserve(): boolean {
+    const growth = this.#fetchedBytes - UNRESERVED_BYTES - this.#reservedBytes;
+    if (growth <= 0 || this.#attempt.failure !== null) return true;
+    if (!this.#deps.memory.tryReserve('longCommands', growth)) return false;
+    this.#reservedBytes += growth;
+    return true;
   }
 
   /** Whether the intent and its resolve would fit even if one shard had all the keys. */

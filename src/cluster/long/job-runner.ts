@@ -33,17 +33,25 @@ import {
 } from '../coordinator/remote-source.js';
 import { readWork } from '../peers/forward-codec.js';
 import { toChunks } from './chunks.js';
-import type { Answer, Call, Job } from './protocol.js';
+import { type Answer, type Call, ITEM_HEAP_BYTES, type Job, MIN_WORKER_BYTES } from './protocol.js';
 
 /** The thread that runs the jobs. */
 export interface Thread {
   /** Blocks until the main thread has answered. */
   callBlocking(call: Call): Answer;
-  exceedsMemory(limitBytes: number): boolean;
+  /** Includes buffers, WebAssembly memory and garbage. */
+  usedBytes(): number;
+  collectGarbage(): void;
 }
 
 const INLINE_VALUE_BYTES = 1024;
-const STEPS_PER_MEMORY_CHECK = 250_000;
+/** A check takes 2 µs. A handler allocates about a megabyte in this many steps. */
+const STEPS_PER_MEMORY_CHECK = 50_000;
+const BYTES_PER_MEMORY_CHECK = 1024 * 1024;
+/** A job reserves this share more than it needs, which bounds its round trips and collections. */
+const RESERVE_AHEAD = 1 / 16;
+/** Covers the tags and lengths that `replyBytes` does not count. */
+const RESULT_FRAMING_BYTES = 64;
 /** A run blocks on new keys, at this cost each, until that has cost as much as repeating the run. */
 const ROUND_TRIP_STEPS = 20_000;
 const MIN_BLOCKING_KEYS = 16;
@@ -89,7 +97,12 @@ class RunningJob implements Budget {
   readonly source: RemoteSource;
   readonly #job: Job;
   readonly #thread: Thread;
+  readonly #pages: LRUCache<string, Page>;
   #hasEnded = false;
+  #reservedBytes = MIN_WORKER_BYTES;
+  /** What the main thread holds of the reservation, once it has the output. */
+  #outputBytes = 0;
+  #uncheckedBytes = 0;
   /** The steps that the current run took before it became speculative. */
   #usedSteps = 0;
   /** The keys on which the current run has blocked one at a time. */
@@ -100,8 +113,9 @@ class RunningJob implements Budget {
     this.#thread = thread;
     this.bytes = job.memoryBytes;
     const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
+    this.#pages = new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory });
     this.source = new RemoteSource(job, {
-      pages: new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory }),
+      pages: this.#pages,
       inlineValueBytes: INLINE_VALUE_BYTES,
       firstReadAheadBytes: 8 * 1024,
       baseMissedKeyLimit: 16 * 1024,
@@ -128,12 +142,15 @@ class RunningJob implements Budget {
   }
 
   sendOutput({ result, writes: [mutations = []] }: Execution): void {
-    const out = new ByteWriter();
-    writeResult(out, result as SingleResult);
-    const encoded = out.buffer.subarray(0, out.offset);
     const bytes = replyBytes(toRecorded(result));
     // Charging one more byte for each item counts the items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
+    this.#outputBytes = bytes + itemCount * ITEM_HEAP_BYTES;
+    this.#reserve(0);
+    if (this.#hasEnded) return;
+    const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
+    writeResult(out, result as SingleResult);
+    const encoded = out.finish();
     this.#call({ kind: 'output', encoded, bytes, itemCount, hasWrites: mutations.length > 0 });
     const { logsIntent, chunkEdits } = this.#job;
     if (!logsIntent) return;
@@ -147,6 +164,7 @@ class RunningJob implements Budget {
         this.#call({ kind: 'stage', chunks });
         [chunks, weight] = [[], 0];
       }
+      this.#reserve(2 * chunk.writes.length);
       if (this.#hasEnded) return;
       chunks.push(chunk);
       weight += chunk.weight;
@@ -159,14 +177,46 @@ class RunningJob implements Budget {
     if (missed === 0) this.#usedSteps = usedSteps;
     else if (usedSteps > 2 * this.#usedSteps + (MIN_BLOCKING_KEYS + missed) * STEPS_PER_MISSED_KEY)
       throw OVER_BUDGET;
-    if (this.#thread.exceedsMemory(this.bytes)) this.onTooManyBytes();
+    this.allocate(BYTES_PER_MEMORY_CHECK);
     return usedSteps + STEPS_PER_MEMORY_CHECK;
   }
 
-  onTooManyBytes(): never {
+  allocate(bytes: number): void {
+    this.#uncheckedBytes += bytes;
+    if (this.#uncheckedBytes < BYTES_PER_MEMORY_CHECK) return;
+    this.#uncheckedBytes = 0;
+    if (!this.#tryReserve(bytes)) this.onTooManyBytes(this.#wantedBytes(bytes));
+  }
+
+  onTooManyBytes(bytes = this.bytes): never {
     // A speculative run is repeated instead, since it may need less with the real data.
-    if (this.source.missedKeyCount === 0) this.#call({ kind: 'out-of-memory' });
+    if (this.source.missedKeyCount === 0) this.#call({ kind: 'out-of-memory', bytes });
     throw OVER_BUDGET;
+  }
+
+  /** Ends the job unless it can allocate this many more bytes. */
+  #reserve(newBytes: number): void {
+    if (!this.#tryReserve(newBytes))
+      this.#call({ kind: 'out-of-memory', bytes: this.#wantedBytes(newBytes) });
+  }
+
+  /** Garbage and cached pages are reserved while memory is free, but never make a job fail. */
+  #tryReserve(newBytes: number): boolean {
+    if (this.#wantedBytes(newBytes, 0) <= this.#reservedBytes || this.#ask(newBytes)) return true;
+    this.#pages.clear();
+    this.#thread.collectGarbage();
+    return this.#ask(newBytes);
+  }
+
+  #ask(newBytes: number): boolean {
+    const bytes = this.#wantedBytes(newBytes);
+    if (!this.#call({ kind: 'reserve', bytes })) return false;
+    this.#reservedBytes = Math.max(this.#reservedBytes, bytes);
+    return true;
+  }
+
+  #wantedBytes(newBytes: number, ahead = RESERVE_AHEAD): number {
+    return Math.ceil((1 + ahead) * this.#thread.usedBytes()) + this.#outputBytes + newBytes;
   }
 
   #fetchDuringRun(fetch: Fetch): Fetched | null {
@@ -179,7 +229,7 @@ class RunningJob implements Budget {
   }
 
   #fetch(fetch: Fetch): Fetched | null {
-    if (this.#thread.exceedsMemory(this.bytes)) this.#call({ kind: 'out-of-memory' });
+    this.#reserve(BYTES_PER_MEMORY_CHECK);
     return this.#call(fetch) as Fetched | null;
   }
 

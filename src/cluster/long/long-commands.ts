@@ -9,6 +9,7 @@ import { toByteKey } from '../../common/bytes.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import { type ErrorReply, errorReply } from '../../common/reply.js';
 import type { Options } from '../../config/options.js';
 import { arg } from '../../kv/commands/args.js';
@@ -16,13 +17,14 @@ import { isFunctionCall } from '../../kv/commands/functions.js';
 import { commandsOf, namedKeys, type Request } from '../../kv/request.js';
 import { sha1Hex } from '../../kv/scripting/source.js';
 import type { Authority } from '../router/types.js';
-import type { CommandWorker } from './protocol.js';
+import type { LockCheck } from './lock-memory.js';
+import { type CommandWorker, ITEM_HEAP_BYTES, MIN_WORKER_BYTES } from './protocol.js';
+import { WorkerPool } from './worker-pool.js';
 
 export type LongCommandOptions = Pick<
   Options,
   | 'scriptTimeoutMs'
   | 'longCommandTimeoutMs'
-  | 'longCommandMemoryBytes'
   | 'longCommandWorkers'
   | 'chunkEdits'
   | 'requestTimeoutMs'
@@ -35,8 +37,10 @@ export type Phase = (typeof PHASES)[number];
 /** How a long command ended. `failed` means an unavailable shard or no free worker. */
 export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
 
-/** An idle worker ends after this long, which frees its memory. */
-const IDLE_MS = 10_000;
+/** A request is encoded and copied on its way to the worker. */
+const REQUEST_COPIES = 3;
+/** A command that fails alone although it had this share of a worker's maximum is not worth retrying. */
+const FINAL_SHARE = 0.8;
 const MAX_NAME_BYTES = 256;
 const MIN_CHECKED_HEAP_BYTES = 4 * 1024 * 1024;
 const MAX_QUEUED_PER_USER = 1024;
@@ -74,6 +78,9 @@ export class LongCommand {
   readonly script: string | null;
   readonly requestBytes: number;
   readonly startedAt: MonoMs;
+  /** The memory that it waits for in the queue. */
+  startBytes: number;
+  worker: CommandWorker | null = null;
   phase: Phase = 'queued';
   lockedKeys = 0;
   /** The chunks that have been staged, and how many of those have been applied. */
@@ -94,7 +101,8 @@ export class LongCommand {
     this.user = user;
     this.authority = authority;
     this.script = firstScript(request);
-    this.requestBytes = request.bytes;
+    this.requestBytes = request.bytes + request.argumentCount * ITEM_HEAP_BYTES;
+    this.startBytes = MIN_WORKER_BYTES + REQUEST_COPIES * this.requestBytes;
     this.startedAt = now;
   }
 
@@ -132,18 +140,18 @@ function firstScript(request: Request): string | null {
 
 export class LongCommands {
   readonly options: LongCommandOptions;
+  readonly memory: MemoryBudget;
+  readonly workers: WorkerPool;
+  readonly checkLocks: LockCheck;
   /** By ID, oldest first. */
   readonly active = new Map<number, LongCommand>();
   /** How many have ended since the node started. */
   readonly ended: Record<Ending, number> = { completed: 0, canceled: 0, limit: 0, failed: 0 };
   readonly #clock: Clock;
-  /** In arrival order. The value admits the command. */
-  readonly #queued = new Map<LongCommand, () => void>();
+  /** In arrival order. The value admits the command, or rejects it with an error. */
+  readonly #queued = new Map<LongCommand, (error?: unknown) => void>();
   /** The commands that have a worker, with the timers for their time limits. */
   readonly #admitted = new Map<LongCommand, Timer>();
-  /** Most recently used last. */
-  readonly #idle = new Map<CommandWorker, Timer>();
-  readonly #startWorker: (memoryBytes: number) => CommandWorker;
   #nextId = 1;
   #isClosed = false;
 
@@ -151,34 +159,45 @@ export class LongCommands {
     clock: Clock,
     options: LongCommandOptions,
     startWorker: (memoryBytes: number) => CommandWorker,
+    memory: MemoryBudget,
+    checkLocks: LockCheck,
   ) {
     this.#clock = clock;
     this.options = options;
-    this.#startWorker = startWorker;
+    this.memory = memory;
+    this.checkLocks = checkLocks;
+    this.workers = new WorkerPool(clock, memory, startWorker, () => this.#admitNext());
   }
 
-  /** Busy and idle. */
   get workerCount(): number {
-    return this.#admitted.size + this.#idle.size;
+    return this.workers.reserved.size;
   }
 
-  /** The reply of a command that needs too much memory. */
-  get memoryLimitError(): ErrorReply {
-    const mib = Math.round(this.options.longCommandMemoryBytes / 1024 ** 2);
-    return limitError(
-      `the command exceeded its memory limit of ${mib} MiB`,
-      'long-command-memory-bytes',
-    );
+  /**
+   * Decides what becomes of a command whose worker could not reserve `bytes`. Waiting for them while it
+   * holds memory and locks could deadlock, so its attempt ends in any case.
+   *
+   * @returns `LIMIT` or `OVERLOADED`, or null if it should queue again, for twice as much.
+   */
+  onShortage(command: LongCommand, bytes: number): RkvError | null {
+    const { maxBytes, freeBytes, reserved } = this.workers;
+    const mostBytes = Math.max(bytes, command.startBytes);
+    const ownBytes = reserved.get(command.worker as CommandWorker) ?? 0;
+    const availableBytes = ownBytes + Math.max(0, freeBytes);
+    if (mostBytes >= maxBytes || (reserved.size === 1 && bytes > availableBytes)) {
+      const isFinal = bytes >= maxBytes || availableBytes >= FINAL_SHARE * maxBytes;
+      return this.memory.refusal('the command', isFinal ? Infinity : bytes);
+    }
+    command.startBytes = 2 * mostBytes;
+    return null;
   }
 
   /** Returns the error for a command that needs this much of the main thread's heap, if that is too much. */
   checkHeap(bytes: number): ErrorReply | null {
-    const { longCommandMemoryBytes, longCommandWorkers } = this.options;
-    if (bytes > longCommandMemoryBytes) return this.memoryLimitError;
     if (bytes < MIN_CHECKED_HEAP_BYTES) return null;
     // Running out of heap would end the process. The other workers may need as much at the same time.
     const heap = getHeapStatistics();
-    const share = (heap.heap_size_limit - heap.used_heap_size) / longCommandWorkers;
+    const share = (heap.heap_size_limit - heap.used_heap_size) / this.options.longCommandWorkers;
     const limit = `the reply needs more than the ${Math.floor(share / 1024 ** 2)} MiB of heap that Node.js has for it`;
     return bytes > share ? limitError(limit, 'max-old-space-size') : null;
   }
@@ -195,31 +214,32 @@ export class LongCommands {
   close(): void {
     this.#isClosed = true;
     for (const command of this.active.values()) command.stop(SHUTTING_DOWN);
-    for (const worker of this.#idle.keys()) this.#endIdle(worker).terminate();
+    void this.workers.endIdle();
   }
 
   /**
-   * Waits for a worker, and starts the command's time limit. Call `release` whatever the result.
+   * Gives up any worker that the command has, waits for another, and starts the command's time limit.
+   * Call `release` whatever the result.
    *
    * @returns Null if the command was stopped while it was queued.
-   * @throws {RkvError} `OVERLOADED` if the user's queue is full, or no worker became free in time.
+   * @throws {RkvError} `OVERLOADED` if the user's queue is full, or it gets no worker or memory.
    */
   async acquire(command: LongCommand): Promise<CommandWorker | null> {
     this.active.set(command.id, command);
+    this.#releaseWorker(command);
+    command.phase = 'queued';
     if (this.#isClosed) command.stop(SHUTTING_DOWN);
-    else await this.#waitForWorker(command);
-    return command.stoppedBy === null ? this.#takeWorker() : null;
+    if (command.stoppedBy === null) await this.#waitForWorker(command);
+    return command.stoppedBy === null ? command.worker : null;
   }
 
   /** Ends a command, and gives its worker to the next one. */
-  release(command: LongCommand, worker: CommandWorker | null, hasFailed: boolean): void {
+  release(command: LongCommand, hasFailed: boolean): void {
     const code = command.stoppedBy?.code;
     if (code === undefined) this.ended[hasFailed ? 'failed' : 'completed']++;
     else this.ended[code.endsWith('TOO_LARGE') ? 'limit' : 'canceled']++;
-    if (worker !== null) this.#putIdle(worker);
     this.active.delete(command.id);
-    this.#admitted.get(command)?.cancel();
-    this.#admitted.delete(command);
+    this.#releaseWorker(command);
     this.#admitNext();
   }
 
@@ -237,71 +257,89 @@ export class LongCommands {
     return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
   }
 
-  #takeWorker(): CommandWorker {
-    for (const worker of [...this.#idle.keys()].reverse())
-      if (this.#endIdle(worker).isUsable) return worker;
-    return this.#startWorker(this.options.longCommandMemoryBytes);
-  }
-
-  #putIdle(worker: CommandWorker): void {
-    if (this.#isClosed || !worker.isUsable) worker.terminate();
-    else
-      this.#idle.set(
-        worker,
-        this.#clock.after(IDLE_MS, () => this.#endIdle(worker).terminate()),
-      );
-  }
-
-  #endIdle(worker: CommandWorker): CommandWorker {
-    this.#idle.get(worker)?.cancel();
-    this.#idle.delete(worker);
-    return worker;
+  #releaseWorker(command: LongCommand): void {
+    if (command.worker !== null) this.workers.putIdle(command.worker);
+    if (this.#isClosed) void this.workers.endIdle();
+    command.worker = null;
+    this.#admitted.get(command)?.cancel();
+    this.#admitted.delete(command);
   }
 
   #waitForWorker(command: LongCommand): Promise<void> {
     const own = [...this.#queued.keys()].filter(({ user }) => user === command.user);
     const ownBytes = own.reduce((sum, { requestBytes }) => sum + requestBytes, 0);
-    if (own.length >= MAX_QUEUED_PER_USER || ownBytes >= MAX_QUEUED_BYTES_PER_USER)
+    if (
+      own.length >= MAX_QUEUED_PER_USER ||
+      ownBytes >= this.memory.scaled(MAX_QUEUED_BYTES_PER_USER)
+    )
       throw this.#overloaded();
+    if (!this.memory.tryReserve('longCommands', command.requestBytes))
+      throw this.memory.refusal('the command', command.requestBytes);
     return new Promise((resolve, reject) => {
-      const leave = (then: () => void) => (): void => {
+      const leave = (error?: unknown): void => {
         timer.cancel();
         this.#queued.delete(command);
+        this.memory.charge('longCommands', -command.requestBytes);
         command.onStop = null;
-        then();
+        if (error === undefined) resolve();
+        else reject(error);
       };
-      const timer = this.#clock.after(
-        this.options.longCommandTimeoutMs,
-        leave(() => reject(this.#overloaded())),
+      const timer = this.#clock.after(this.options.longCommandTimeoutMs, () =>
+        leave(this.#overloaded()),
       );
-      command.onStop = leave(resolve);
-      this.#queued.set(command, leave(resolve));
+      command.onStop = () => leave();
+      this.#queued.set(command, leave);
       this.#admitNext();
     });
   }
 
   #overloaded(): RkvError {
     const limit = `${this.options.longCommandWorkers} workers (--long-command-workers)`;
-    return new RkvError('OVERLOADED', `too many long commands are waiting for the ${limit}`);
+    return new RkvError(
+      'OVERLOADED',
+      `too many long commands are waiting for the ${limit} or for memory (--memory)`,
+    );
   }
 
   /** Worker quotas keep runaway scripts from delaying other users, and other work of the same user. */
   #admitNext(): void {
     const workers = this.options.longCommandWorkers;
-    for (const [command, admit] of this.#queued) {
+    // A user's small commands must not starve a large one that is ahead of them.
+    const waitingUsers = new Set<string>();
+    for (const [command, leave] of this.#queued) {
+      if (waitingUsers.has(command.user)) continue;
       const admitted = [...this.#admitted.keys()];
       if (admitted.length >= workers) return;
       const own = admitted.filter(({ user }) => user === command.user);
       const same = own.filter(({ script }) => script !== null && script === command.script);
       if (own.length >= workers - 1 || same.length >= Math.floor(workers / 2)) continue;
-      const [limitMs, reply] = this.timeLimit(command);
-      const timer = this.#clock.after(limitMs, () => {
-        command.overdueReply = reply;
-        if (command.phase === 'running') command.stop(reply);
-      });
-      this.#admitted.set(command, timer);
-      command.phase = 'running';
-      admit();
+      try {
+        if (this.#tryAdmit(command)) leave();
+        else waitingUsers.add(command.user);
+      } catch (error) {
+        leave(error);
+      }
     }
+    if (waitingUsers.size > 0) void this.workers.endIdle();
+  }
+
+  /** Returns false if the command must wait for the memory of other workers. Throws if none can start. */
+  #tryAdmit(command: LongCommand): boolean {
+    const { workers } = this;
+    const bytes = Math.min(
+      command.startBytes,
+      this.workerCount === 0 ? workers.freeBytes : Infinity,
+    );
+    if (bytes < MIN_WORKER_BYTES) throw this.memory.refusal('the command', MIN_WORKER_BYTES);
+    command.worker = workers.take(bytes);
+    if (command.worker === null) return false;
+    const [limitMs, reply] = this.timeLimit(command);
+    const timer = this.#clock.after(limitMs, () => {
+      command.overdueReply = reply;
+      if (command.phase === 'running') command.stop(reply);
+    });
+    this.#admitted.set(command, timer);
+    command.phase = 'running';
+    return true;
   }
 }

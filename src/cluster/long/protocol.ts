@@ -10,6 +10,11 @@ import { readValue, writeValue } from '../../kv/entry/value.js';
 import type { NewChunk } from '../../kv/operation.js';
 import type { Fetch, Fetched, SourceSettings } from '../coordinator/remote-source.js';
 
+/** What every job has reserved when it starts: a new thread, with room for a modest command. */
+export const MIN_WORKER_BYTES = 40 * 1024 * 1024;
+/** The memory of a decoded argument or reply item, apart from its bytes. */
+export const ITEM_HEAP_BYTES = 112;
+
 /** One attempt at a request. */
 export interface Job extends SourceSettings {
   /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
@@ -18,13 +23,14 @@ export interface Job extends SourceSettings {
   readonly logsIntent: boolean;
   readonly seed: number;
   readonly chunkEdits: number;
+  /** The most that it could ever reserve. */
   readonly memoryBytes: number;
 }
 
 /** The result of a handler that has completed. */
 export interface Output {
   readonly kind: 'output';
-  /** Written by `writeResult`. */
+  /** Written by `writeResult`, to a buffer of its own. */
   readonly encoded: Uint8Array;
   /** As measured by `replyBytes`. */
   readonly bytes: number;
@@ -36,24 +42,30 @@ export type Call =
   | Fetch
   | Output
   | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] }
-  | { readonly kind: 'out-of-memory' }
+  /** Asks to raise the job's reservation to this total. The answer says whether it was raised. */
+  | { readonly kind: 'reserve'; readonly bytes: number }
+  /** The job cannot continue without this total. */
+  | { readonly kind: 'out-of-memory'; readonly bytes: number }
   /** The command has exceeded another limit, and must end with this reply. */
   | { readonly kind: 'stop'; readonly error: ErrorReply };
 
-/** The data for a `Fetch`, or true for any other call. Null ends the job. */
-export type Answer = Fetched | true | null;
+/** The data for a `Fetch`, or whether any other call has succeeded. Null ends the job. */
+export type Answer = Fetched | boolean | null;
 
 /** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */
 export interface CommandWorker {
-  /** Whether it can take another command. False once it has ended, or if it holds much memory. */
+  /** False once it has ended. */
   readonly isUsable: boolean;
+  /** Its memory at the end of the last job. */
+  readonly usedBytes: number;
   /**
    * @param serve - Never rejects.
    * @returns False if the worker was terminated, or ran out of memory.
    * @throws If the worker has a bug.
    */
   run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean>;
-  terminate(): void;
+  /** Resolves once its memory is free. Idempotent. */
+  terminate(): Promise<void>;
 }
 
 const writer = new ByteWriter();

@@ -14,8 +14,8 @@ import { type Answer, type Call, decodeMessage, encodeMessage, type Job } from '
 /** Gives the main thread about three times a worker's share of a contended core. */
 const NICENESS = 5;
 const MAX_NICENESS = 19;
-/** After a collection, the next one waits until memory has grown by this factor. */
-const HEAP_GROWTH = 1.25;
+/** Measured memory of a thread that V8's statistics omit: its stack, isolate and compiled code. */
+const NATIVE_BYTES = 10 * 1024 * 1024;
 
 const port = parentPort as MessagePort;
 const signal = workerData as Int32Array;
@@ -30,27 +30,21 @@ function receive<Message extends Job | Answer>(): Message {
 }
 
 function callBlocking(call: Call): Answer {
-  const bytes = encodeMessage(call);
-  port.postMessage(bytes, [bytes.buffer as ArrayBuffer]);
+  // Encoding a large output again would copy it twice.
+  const bytes = call.kind === 'output' ? call.encoded : encodeMessage(call);
+  port.postMessage(call.kind === 'output' ? call : bytes, [bytes.buffer as ArrayBuffer]);
   return receive();
 }
 
 function usedBytes(): number {
   const heap = getHeapStatistics();
-  return heap.used_heap_size + heap.external_memory;
+  return NATIVE_BYTES + heap.total_physical_size + heap.external_memory;
 }
 
-let collectAbove = 0;
-
-/** Garbage does not count, so the outcome does not depend on when V8 last collected it. */
-function exceedsMemory(limit: number): boolean {
-  if (usedBytes() <= Math.max(limit, collectAbove)) return false;
+function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   // Buffers are freed in the background, until the next collection waits for that.
   runInNewContext('gc(); gc()');
-  const used = usedBytes();
-  collectAbove = Math.min(used, limit) * HEAP_GROWTH;
-  return used > limit;
 }
 
 try {
@@ -60,7 +54,7 @@ try {
   // A sandbox may forbid the system call.
 }
 
-const runner = new JobRunner({ callBlocking, exceedsMemory });
+const runner = new JobRunner({ callBlocking, usedBytes, collectGarbage });
 for (;;) {
   runner.run(receive<Job>());
   port.postMessage(usedBytes());

@@ -18,6 +18,7 @@ import {
   toRecorded,
 } from '../../common/reply.js';
 import { readResultInSteps } from '../../kv/entry/reply.js';
+import { lockMemory } from '../../kv/locks/lock-table.js';
 import type { GroupMember } from '../../kv/request.js';
 import { Attempt, type AttemptDeps } from '../coordinator/attempt.js';
 import {
@@ -28,15 +29,33 @@ import {
 } from '../coordinator/limits.js';
 import type { Outcome, Transaction } from '../coordinator/transaction.js';
 import { encodeRequestInSteps } from '../peers/forward-codec.js';
+import { LOCK_BYTES_PER_CHECK } from './lock-memory.js';
 import type { LongCommand, LongCommands } from './long-commands.js';
-import type { Answer, Call, CommandWorker, Job, Output } from './protocol.js';
+import {
+  type Answer,
+  type Call,
+  ITEM_HEAP_BYTES,
+  type Job,
+  MIN_WORKER_BYTES,
+  type Output,
+} from './protocol.js';
 
-/** The memory of a decoded item, apart from its bytes. */
-const ITEM_HEAP_BYTES = 112;
+/** Listed keys are collected, encoded, copied and decoded. */
+const LISTING_COPIES = 3;
 const REPLY_NOT_STORABLE = errorReply(
   'REPLY_TOO_LARGE',
   `ERR the reply of a write that a client can retry is limited to ${MAX_REPLY_BYTES} bytes; nothing was written`,
 );
+
+/** @param refusal - From `MemoryBudget.refusal`, or null to make another attempt. */
+function toOutcome(refusal: RkvError | null): Outcome {
+  if (refusal === null) return { kind: 'conflict' };
+  if (refusal.retryable) return { kind: 'failed', error: refusal };
+  return {
+    kind: 'stopped',
+    reply: errorReply('TOO_LARGE', `ERR ${refusal.message}; nothing was written`),
+  };
+}
 
 export class WorkerRunner {
   readonly #deps: AttemptDeps;
@@ -49,7 +68,10 @@ export class WorkerRunner {
   readonly #random: Prng;
   /** The results for which only a placeholder was logged, by the placeholder's text. */
   readonly #unstored = new Map<string, Result>();
-  #worker: CommandWorker | null = null;
+  /** What the worker has last reserved for itself. */
+  #workerBytes = MIN_WORKER_BYTES;
+  /** The `lockMemory` of the keys that the current attempt has acquired, and of those that it has staged. */
+  #lockBytes = { acquired: 0, staged: 0 };
   /** The heap that the keys of the current query take up. */
   #listedBytes = 0;
 
@@ -66,7 +88,8 @@ export class WorkerRunner {
   }
 
   /**
-   * Makes one attempt. The first waits for a worker, which the request keeps until `finish`.
+   * Makes one attempt. The first waits for a worker, which the request keeps until `finish`, or
+   * until it runs short of memory.
    *
    * @throws {RkvError} `OVERLOADED` if it gets no worker.
    */
@@ -74,10 +97,11 @@ export class WorkerRunner {
     const { routing, scheduler } = this.#deps;
     const command = this.#command;
     let request: Uint8Array | null = null;
-    if (this.#worker === null) {
-      this.#worker = await this.#pool.acquire(command);
+    if (!command.worker?.isUsable) {
+      this.#workerBytes = MIN_WORKER_BYTES;
+      const worker = await this.#pool.acquire(command);
       this.#txn.waitingSince ??= routing.clusterNow();
-      if (this.#worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
+      if (worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
     const outcome = await this.#run(id, request);
@@ -90,7 +114,7 @@ export class WorkerRunner {
 
   /** Releases the worker. Returns the response, or the result for which it is a placeholder. */
   finish(response: Result | RkvError): Result | RkvError {
-    this.#pool.release(this.#command, this.#worker, response instanceof RkvError);
+    this.#pool.release(this.#command, response instanceof RkvError);
     if (response instanceof RkvError || isGroupResult(response)) return response;
     return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
   }
@@ -98,12 +122,10 @@ export class WorkerRunner {
   async #run(id: string, request: Job['request']): Promise<Outcome> {
     const { clock } = this.#deps.routing;
     const command = this.#command;
-    const worker = must(this.#worker, 'a worker');
-    const {
-      requestTimeoutMs,
-      chunkEdits,
-      longCommandMemoryBytes: memoryBytes,
-    } = this.#pool.options;
+    const worker = must(command.worker, 'a worker');
+    const { requestTimeoutMs, chunkEdits } = this.#pool.options;
+    const { workers } = this.#pool;
+    this.#lockBytes = { acquired: 0, staged: 0 };
     const logsIntent = this.#member.isWrite || this.#txn.mayHaveOtherTries;
     const minTimeoutMs = Math.max(LONG_OPERATION_TIMEOUT_MS, requestTimeoutMs);
     // The random part keeps two deadlocked commands from both timing out.
@@ -117,28 +139,46 @@ export class WorkerRunner {
       deadline,
       onListed: (keys) => {
         for (const { length } of keys) this.#listedBytes += ITEM_HEAP_BYTES + length;
-        this.#checkHeap(this.#listedBytes);
+        const bytes = this.#workerBytes + LISTING_COPIES * this.#listedBytes;
+        if (workers.tryReserve(worker, bytes)) this.#checkHeap(this.#listedBytes);
+        else this.#onShortage(attempt, bytes);
       },
     });
     const { seed } = this.#txn;
+    const memoryBytes = workers.maxBytes;
     const job = { ...attempt.settings, request, logsIntent, seed, chunkEdits, memoryBytes };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
-      worker.terminate();
+      void worker.terminate();
     };
 
     const inFlight: Partial<Record<'fetch' | 'stage' | 'renew', Promise<unknown>>> = {};
     let output: Output | undefined;
     const serve = async (call: Call): Promise<Answer> => {
-      if (call.kind === 'stop') command.stop(call.error);
-      else if (call.kind === 'out-of-memory') command.stop(this.#pool.memoryLimitError);
+      if (call.kind === 'reserve') {
+        if (!workers.tryReserve(worker, call.bytes)) await workers.endIdle();
+        if (!workers.tryReserve(worker, call.bytes)) return false;
+        this.#workerBytes = call.bytes;
+      } else if (call.kind === 'stop') command.stop(call.error);
+      else if (call.kind === 'out-of-memory') this.#onShortage(attempt, call.bytes);
       else if (call.kind === 'output') output = this.#onOutput(call, job);
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
         await inFlight.stage;
+        await this.#addLocks(
+          attempt,
+          'staged',
+          call.chunks.flatMap(({ keys }) => keys),
+        );
         inFlight.stage = attempt.stage(call.chunks);
       } else {
         this.#listedBytes = 0;
+        if (call.kind === 'acquire' || call.kind === 'start')
+          await this.#addLocks(
+            attempt,
+            'acquired',
+            call.items.map(({ key }) => key),
+          );
         inFlight.fetch = attempt.fetch(call);
         return inFlight.fetch as Promise<Answer>;
       }
@@ -153,7 +193,7 @@ export class WorkerRunner {
     let result: Result | undefined;
     try {
       // A worker that ends without having been stopped has run out of memory.
-      if (!(await worker.run(job, serve))) command.stop(this.#pool.memoryLimitError);
+      if (!(await worker.run(job, serve))) this.#onShortage(attempt, this.#workerBytes);
       if (attempt.failure === null) {
         result = await this.#resultToStore(id, must(output, "the handler's output"), job);
         await inFlight.stage;
@@ -173,6 +213,26 @@ export class WorkerRunner {
     command.phase = 'committing';
     const { hasWrites } = output as Output;
     return attempt.prepare({ result: result as Result, writes: [] }, hasWrites, deadline());
+  }
+
+  /** Ends the attempt of a command that cannot get this many bytes, and frees its memory. */
+  #onShortage(attempt: Attempt, bytes: number): void {
+    if (attempt.failure === null)
+      attempt.fail(toOutcome(this.#pool.onShortage(this.#command, bytes)));
+    void this.#command.worker?.terminate();
+  }
+
+  /** Ends the attempt if a node has no room for the locks. */
+  async #addLocks(
+    attempt: Attempt,
+    kind: 'acquired' | 'staged',
+    keys: readonly string[],
+  ): Promise<void> {
+    const bytes = keys.reduce((sum, key) => sum + lockMemory(key), 0);
+    this.#lockBytes[kind] += bytes;
+    const hasPassedCheckpoint = this.#lockBytes[kind] % LOCK_BYTES_PER_CHECK < bytes;
+    const error = hasPassedCheckpoint && (await this.#pool.checkLocks(this.#lockBytes[kind]));
+    if (error) attempt.fail(toOutcome(error));
   }
 
   #onOutput(output: Output, { logsIntent }: Job): Output {

@@ -88,7 +88,7 @@ export class ShardRouter implements Router {
     const operations = new OperationClient(this.#context, scheduler);
     const resolver = new Resolver(routing, operations);
     this.#coordinator = new Coordinator(
-      { routing, operations, resolver, scheduler, runCommand, pubsub },
+      { routing, operations, resolver, scheduler, runCommand, pubsub, memory: longCommands.memory },
       longCommands,
     );
     this.operations = operations;

@@ -34,14 +34,6 @@ export const CLIENT_OPTIONS = {
     default: 120_000,
     help: 'How long a command other than a script may run, and how long any may wait for a worker thread.',
   },
-  longCommandMemoryBytes: {
-    type: 'int',
-    unit: 'bytes',
-    min: 32 * 1024 ** 2,
-    max: 16 * 1024 ** 3,
-    default: 1024 ** 3,
-    help: 'Memory that one long command may use, including its reply. Not part of --memory.',
-  },
   longCommandWorkers: {
     type: 'int',
     unit: 'count',

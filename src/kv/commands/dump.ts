@@ -37,7 +37,7 @@ function serialize(txn: Txn, key: Key): Buffer {
 /** Appends the version and the checksum. */
 export function toPayload(txn: Txn, chunks: Args, version: number): Buffer {
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
-  txn.checkSize(length);
+  txn.checkSize(length, length);
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const payload = Buffer.concat([...chunks, Buffer.alloc(FOOTER_BYTES)], length);
   payload.writeUInt16LE(version, length - FOOTER_BYTES);

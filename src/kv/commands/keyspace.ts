@@ -338,7 +338,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     summary: 'Lists the keys that match a pattern.',
     differs:
       'Outside MULTI and scripts, not a point-in-time snapshot. The reply is limited by ' +
-      '--long-command-memory-bytes.',
+      '--memory.',
     accesses: (args) => [scanPrefix(literalPrefix(arg(args, 0)))],
     handler: listKeys,
   },

@@ -28,7 +28,8 @@ function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
   const cellCount = (a.length + 1) * width;
   if (cellCount > MAX_CELLS) throw TABLE_TOO_LARGE;
   // The limit keeps the shorter string, and so every length, below 2^16.
-  txn.checkSize(cellCount * Uint16Array.BYTES_PER_ELEMENT);
+  const bytes = cellCount * Uint16Array.BYTES_PER_ELEMENT;
+  txn.checkSize(bytes, bytes);
   txn.charge(cellCount);
   const table = new Uint16Array(cellCount);
   const lengthAt = (i: number, j: number): number => table[i * width + j] as number;

@@ -206,6 +206,11 @@ export class Evaluator {
     return this.#lockTables?.proposed.reservations;
   }
 
+  /** The memory of the grants and the proposed locks. */
+  get lockBytes(): number {
+    return this.#lockTables?.proposed.memoryBytes ?? 0;
+  }
+
   /** Does not copy the applied table, which a new leader may not have brought up to date yet. */
   holdsGrant(id: string): boolean {
     return this.#lockTables?.proposed.grants.has(id) ?? false;

@@ -8,7 +8,7 @@ import { assert, must } from '../../common/assert.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { PROBE_DATABASE } from '../../common/limits.js';
+import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../../common/limits.js';
 import { replyError } from '../../common/reply.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLICE_MS } from '../../common/steps.js';
@@ -50,7 +50,7 @@ type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 const INTERRUPTED = new Error('the attempt was interrupted');
 
 /** Limit on the values that one request loads in advance. It reads any others synchronously. */
-const MAX_LOADED_BYTES = 96 * 1024 * 1024;
+const MAX_LOADED_BYTES = MAX_REPLY_BYTES;
 const UNTIMED_READS = 16;
 /** A request that blocks on reading more than this, however little of it is returned, is long. */
 const MAX_READ_BYTES = 16 * 1024 * 1024;

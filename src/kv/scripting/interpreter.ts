@@ -2,9 +2,11 @@
  * Compiles and runs scripts and functions. Each user has a Lua interpreter with its own memory, so a script that
  * exploits a bug in Lua cannot read or alter the scripts of another user.
  */
+
 import { LRUCache } from 'lru-cache';
 import { assert, must } from '../../common/assert.js';
 import { toByteKey } from '../../common/bytes.js';
+import type { MemoryBudget } from '../../common/memory-budget.js';
 import type { Reply } from '../../common/reply.js';
 import type { Args } from '../commands/spec.js';
 import { BYTES_PER_STEP, OVER_BUDGET, SHORT_STEPS } from '../txn/budget.js';
@@ -53,6 +55,8 @@ const MAX_COMPILED_SOURCE_BYTES = 4 * 1024 * 1024;
 const MAX_IDLE_MEMORY_BYTES = 48 * 1024 * 1024;
 /** Holds about 60 interpreters. An evicted one is created again when needed. */
 const MAX_POOL_BYTES = 320 * 1024 * 1024;
+/** Even without free memory, a few users' scripts must not each pay for a new interpreter. */
+const MIN_POOL_BYTES = 16 * 1024 * 1024;
 const SCRIPT_STEPS = 200;
 const MAX_OPENED_SOURCE_BYTES = 8 * 1024 * 1024;
 
@@ -209,7 +213,7 @@ export class Interpreter {
         steps += more;
         if (steps > limit) throw LOAD_TIMEOUT;
       },
-      checkSize: (bytes) => invocation.checkSize(bytes),
+      checkSize: (bytes, newBytes) => invocation.checkSize(bytes, newBytes),
     };
     this.isIntact = false;
     try {
@@ -286,6 +290,19 @@ export class Interpreter {
 }
 
 const pool = new LRUCache<string, Interpreter>({ maxSize: MAX_POOL_BYTES });
+let poolBudget: MemoryBudget | null = null;
+
+/** Charges this thread's interpreters to a budget. They keep at most a third of what others leave. */
+export function meterInterpreters(memory: MemoryBudget): void {
+  poolBudget = memory;
+  let chargedBytes = 0;
+  memory.meter('lua', () => {
+    const maxBytes = Math.max(MIN_POOL_BYTES, (memory.freeBytes + chargedBytes) / 3);
+    while (pool.calculatedSize > maxBytes) pool.pop();
+    chargedBytes = pool.calculatedSize;
+    return chargedBytes;
+  });
+}
 
 /**
  * Calls `use` with an interpreter, charging its work to the invocation's transaction.
@@ -317,6 +334,7 @@ export function withInterpreter<T>(
     // The cache updates the size of an entry only when it is inserted.
     if (!isReusable || size !== pooledBytes) pool.delete(owner);
     if (isReusable && size !== pooledBytes) pool.set(owner, interpreter, { size });
+    if (size !== pooledBytes) poolBudget?.refresh();
   }
 }
 

@@ -80,8 +80,8 @@ export class Invocation {
     if (this.#unwindSteps > UNWIND_STEPS) throw this.abandonedBy;
   }
 
-  checkSize(bytes: number): void {
-    this.#txn.checkSize(bytes);
+  checkSize(bytes: number, newBytes?: number): void {
+    this.#txn.checkSize(bytes, newBytes);
   }
 
   /** @param tokens - The command name, followed by its arguments. */

@@ -143,7 +143,7 @@ function compileModules(): NonNullable<typeof modules> {
 /** The execution budget of the running script. See `Txn`. */
 export interface Meter {
   charge(steps: number): void;
-  checkSize(bytes: number): void;
+  checkSize(bytes: number, newBytes?: number): void;
 }
 
 /**
@@ -202,13 +202,16 @@ export class LuaInstance {
   /** Call before building a host value. A small table can refer to the same value any number of times. */
   allocateOnHost(bytes: number): void {
     this.hostBytes += bytes;
-    this.#meter()?.checkSize(this.hostBytes);
+    this.#meter()?.checkSize(this.hostBytes, bytes);
   }
 
   /** Copies bytes or latin1 text into the heap. Call `release` before the next copy. */
   copyIn(data: Uint8Array | string): number {
     const pointer = data.length <= PAGE_BYTES ? this.#scratch : this.api.malloc(data.length);
     this.chargeRegion(pointer, data.length);
+    // V8 flattens concatenated text into a copy.
+    if (typeof data === 'string' && pointer !== this.#scratch)
+      this.#meter()?.checkSize(0, data.length);
     if (typeof data === 'string') putLatin1(this.heap, pointer, data);
     else this.heap.set(data, pointer);
     return pointer;
@@ -233,7 +236,7 @@ export class LuaInstance {
       },
       emscripten_resize_heap: (requestedBytes) => {
         const bytes = Math.ceil((requestedBytes >>> 0) / GROWTH_BYTES) * GROWTH_BYTES;
-        this.#meter()?.checkSize(bytes - this.idleBytes);
+        this.#meter()?.checkSize(bytes - this.idleBytes, bytes - this.heap.length);
         if (bytes > MAX_MEMORY_MIB * MIB) throw OUT_OF_MEMORY;
         verify(bytes > this.heap.length);
         this.api.memory.grow((bytes - this.heap.length) / PAGE_BYTES);

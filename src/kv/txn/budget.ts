@@ -15,6 +15,8 @@ export interface Budget {
   /** Returns the step count at which to call it again. */
   extend(usedSteps: number): number;
   onTooManyBytes(): never;
+  /** Called before the run allocates this many bytes at once. */
+  allocate?(bytes: number): void;
 }
 
 /** Discards a run on the event loop. The request must run again as a long command. */

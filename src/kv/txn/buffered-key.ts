@@ -41,7 +41,7 @@ export interface KeyOwner {
   /** Null outside of a nested command. */
   readonly undoLog: UndoLog | null;
   charge(steps: number): void;
-  checkSize(bytes: number): void;
+  checkSize(bytes: number, newBytes?: number): void;
   /** Accounts for a change in the size of the buffered values. */
   retain(bytes: number): void;
 }
@@ -227,7 +227,7 @@ export class BufferedKey implements Key {
     const { stringLength } = this.#state;
     if (stringLength === null) return this.#load().subarray(start, rangeEnd);
     const end = Math.max(start, Math.min(rangeEnd, stringLength));
-    this.#txn.checkSize(end - start);
+    this.#txn.checkSize(end - start, end - start);
     this.#txn.charge((end - start) / BYTES_PER_STEP);
     return joinSegments(this.segments(start, end), start, end);
   }

@@ -226,8 +226,9 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (this.steps > this.#maxSteps) this.#maxSteps = this.#budget.extend(this.steps);
   }
 
-  checkSize(bytes: number): void {
+  checkSize(bytes: number, newBytes?: number): void {
     if (bytes > this.#budget.bytes) this.#budget.onTooManyBytes();
+    if (newBytes !== undefined) this.#budget.allocate?.(newBytes);
   }
 
   retain(bytes: number): void {

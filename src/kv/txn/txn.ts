@@ -106,8 +106,12 @@ export interface Txn {
    */
   charge(steps: number): void;
 
-  /** Call before building a reply or a value of this many bytes. Ends the run if that is too large. */
-  checkSize(bytes: number): void;
+  /**
+   * Call before building a reply or a value of this many bytes. Ends the run if that is too large.
+   *
+   * @param newBytes - The part that is about to be allocated at once, which a worker reserves first.
+   */
+  checkSize(bytes: number, newBytes?: number): void;
 
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;

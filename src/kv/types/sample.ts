@@ -65,7 +65,7 @@ export function randomMembers(
     return distinct[index < used ? index : used++] as Element;
   });
   const nameBytes = sample.reduce((sum, { name }) => sum + name.length, 0);
-  txn.checkSize(nameBytes);
+  txn.checkSize(nameBytes, nameBytes + size * SAMPLE_BYTES);
   txn.charge(nameBytes / BYTES_PER_STEP);
   return sample;
 }

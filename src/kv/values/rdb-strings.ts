@@ -178,7 +178,8 @@ export class RdbReader {
     const end = this.position + inputBytes;
     if (end > this.#source.length || length > MAX_LZF_RATIO * inputBytes) throw BAD_FORMAT;
     this.#decompressedBytes += length;
-    this.txn?.checkSize(this.#decompressedBytes);
+    // The pieces are concatenated, which takes as much again.
+    this.txn?.checkSize(this.#decompressedBytes, 2 * length);
     this.txn?.charge(length / 2);
     return { length, pieces: this.#decompress(end, length) };
   }

@@ -114,6 +114,10 @@ export class PendingRequests {
     return this.#writes?.hasEntriesInFlight ?? false;
   }
 
+  get lockBytes(): number {
+    return this.#writes?.lockBytes ?? 0;
+  }
+
   holdsGrant(id: string): boolean {
     return this.#writes?.holdsGrant(id) ?? false;
   }

@@ -233,6 +233,11 @@ export class Replica implements ReplicaHandle {
     return proposed ?? this.#stateMachine?.state.findPage(tree, page) ?? null;
   }
 
+  /** The memory of its key locks. */
+  get lockBytes(): number {
+    return this.#requests.lockBytes + (this.stateMachine?.locks.memoryBytes ?? 0);
+  }
+
   /** Whether this replica is the leader, and an attempt with this ID holds locks in its memory. */
   holdsGrant(id: string): boolean {
     return this.#requests.holdsGrant(id);

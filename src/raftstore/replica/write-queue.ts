@@ -238,6 +238,10 @@ export class WriteQueue {
     return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
   }
 
+  get lockBytes(): number {
+    return this.#evaluator.lockBytes;
+  }
+
   holdsGrant(id: string): boolean {
     return this.#evaluator.holdsGrant(id);
   }

@@ -158,7 +158,7 @@ function respLimits(options: Options, { maxBytes }: ClientMemory): Partial<RespL
     ...requestSizeLimits(requestBytes),
     inputBytes: requestBytes,
     largeRequestBytes: maxBytes / 8,
-    keysReplyBytes: options.longCommandMemoryBytes,
+    keysReplyBytes: maxBytes,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,
   };

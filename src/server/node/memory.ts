@@ -1,6 +1,8 @@
 /** Connects the replicas, the page cache and the process's real memory to the node's budget. */
+
 import type { MemoryStatus } from '../../common/status.js';
 import { PAGE_CACHE_COST } from '../../config/memory.js';
+import { meterInterpreters } from '../../kv/scripting/interpreter.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OpenedNodeState } from '../../storage/store/node-state.js';
@@ -41,6 +43,11 @@ export function startMemoryAccounting(
     'sessions',
     sumOverReplicas(({ sessions }) => sessions.memoryBytes),
   );
+  memory.meter('longCommands', () =>
+    [...replicas.values()].reduce((sum, { lockBytes }) => sum + lockBytes, 0),
+  );
+  // The nodes of one process would share its interpreters.
+  if (environment.monitorMemory) meterInterpreters(memory);
   const cacheBytes = (): number =>
     Math.min(
       pageCacheBytes,
@@ -49,11 +56,11 @@ export function startMemoryAccounting(
   memory.onRefresh(() => pageCache.resize(cacheBytes()));
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
-  const residentBytes = monitor?.(memory, () => PAGE_CACHE_COST * cacheBytes());
+  memory.residentBytes = monitor?.(memory, () => PAGE_CACHE_COST * cacheBytes()) ?? null;
   return () => ({
     limitBytes,
     source,
-    residentBytes: residentBytes?.() ?? 0,
+    residentBytes: memory.residentBytes?.() ?? 0,
     sharedBytes,
     usedBytes: { ...memory.usage(), pageCache: pageCache.cachedBytes },
   });

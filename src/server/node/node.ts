@@ -8,6 +8,7 @@ import { RestoreService } from '../../cluster/backup/restore-service.js';
 import { Balancer } from '../../cluster/balancer/balancer.js';
 import { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../../cluster/context.js';
+import { defineLockCheck } from '../../cluster/long/lock-memory.js';
 import { LongCommandService } from '../../cluster/long/long-command-service.js';
 import { LongCommands } from '../../cluster/long/long-commands.js';
 import { formerReplicasByGroup } from '../../cluster/membership/identity-file.js';
@@ -205,15 +206,17 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     budget: shortBudget(options.shortCommandSteps),
   });
   const scheduler = new RequestScheduler(clock);
-  const pubsub = new PubSub(
-    messenger,
-    () => [...link.connected.keys()].filter(routing.alive),
-    scheduler,
-    memory,
-  );
+  const livePeers = () => [...link.connected.keys()].filter(routing.alive);
+  const pubsub = new PubSub(messenger, livePeers, scheduler, memory);
   raftStore.expiry.publishTo((message) => pubsub.publish(message));
   const keyspaceEvents = keyspaceEventSetting(cluster, messenger);
-  const longCommands = new LongCommands(clock, options, environment.startCommandWorker);
+  const longCommands = new LongCommands(
+    clock,
+    options,
+    environment.startCommandWorker,
+    memory,
+    defineLockCheck(messenger, memory, livePeers),
+  );
   closers.push(async () => longCommands.close());
   const shardRouter = new ShardRouter(
     routing,

@@ -10,6 +10,7 @@ import type { LocalShard, Routing } from '../../../src/cluster/router/types.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { groupId, type MonoMs, revision } from '../../../src/common/ids.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { replyOf } from '../../../src/common/reply.js';
 import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
 import { toKeyId } from '../../../src/kv/locks/intent.js';
@@ -60,6 +61,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     } as unknown as Routing,
     operations: { send } as unknown as OperationClient,
     scheduler: new RequestScheduler(systemClock),
+    memory: new MemoryBudget(),
     runCommand: async (work) => work(),
   };
   const deadline = Infinity as MonoMs;

@@ -1,9 +1,11 @@
 /** The real queues and services of several nodes, with commands that do no work. */
+
 import { LongCommandService } from '../../../src/cluster/long/long-command-service.js';
 import { type LongCommandOptions, LongCommands } from '../../../src/cluster/long/long-commands.js';
 import type { CommandWorker } from '../../../src/cluster/long/protocol.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { nodeId } from '../../../src/common/ids.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { commandRequest, type Request } from '../../../src/kv/request.js';
 import { command } from '../../kv/support/memory-keyspace.js';
@@ -17,7 +19,7 @@ export const COPY = request('copy', 'from', 'to');
 /** Lets admitted commands start, and stopped ones end. */
 export const settle = () => new Promise(setImmediate);
 
-export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
+export function fakeLongCommands(options: Partial<LongCommandOptions> = {}, sharedBytes?: number) {
   const clock = manualClock();
   /** Nodes that send no heartbeats, and nodes that do but drop calls. */
   const down = new Set<number>();
@@ -26,7 +28,8 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
   const startWorker = () => {
     const worker = {
       isUsable: true,
-      terminate() {
+      usedBytes: 30 * 1024 ** 2,
+      async terminate() {
         worker.isUsable = false;
       },
     };
@@ -45,7 +48,13 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
       }),
   );
   const nodes = messengers.map((messenger) => {
-    const queue = new LongCommands(clock, defaultOptions(options), startWorker);
+    const queue = new LongCommands(
+      clock,
+      defaultOptions(options),
+      startWorker,
+      new MemoryBudget(sharedBytes),
+      async () => null,
+    );
     const cluster = {
       node: messenger.node,
       clock,
@@ -75,12 +84,12 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
         });
       const runInWorker = async (worker: CommandWorker | null) => {
         const result = worker && (await run());
-        queue.release(running, worker, false);
+        queue.release(running, false);
         return result;
       };
       /** Null if it never ran, or the error of `acquire`. */
       const result = queue.acquire(running).then(runInWorker, (error: unknown) => {
-        queue.release(running, null, true);
+        queue.release(running, true);
         return error;
       });
       return Object.assign(running, { result, finish: () => finish() });

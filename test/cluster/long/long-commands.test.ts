@@ -48,9 +48,9 @@ describe('admission', () => {
   it('frees the worker of a command that fails', async () => {
     const { start, queue } = fakeLongCommands({ longCommandWorkers: 2 });
     const failing = queue.create(COPY);
-    const worker = await queue.acquire(failing);
+    await queue.acquire(failing);
     const next = start(COPY);
-    queue.release(failing, worker, true);
+    queue.release(failing, true);
     expect(next.phase).toBe('running');
     expect(queue.ended.failed).toBe(1);
   });
@@ -72,8 +72,9 @@ describe('workers', () => {
     workers[0]!.isUsable = false;
     await runOne();
     expect(workers).toMatchObject([{ isUsable: false }, { isUsable: true }]);
-    expect(queue.workerCount).toBe(1);
     clock.advance(60_000);
+    await settle();
+    expect(queue.memory.usage().longCommands).toBe(0);
     expect(workers[1]!.isUsable).toBe(false);
     expect(queue.workerCount).toBe(0);
   });
@@ -87,6 +88,49 @@ describe('workers', () => {
     expect(await Promise.all(commands.map(({ result }) => result))).toEqual(['ran', null, null]);
     for (const { stoppedBy } of commands) expect(stoppedBy?.code).toBe('NOT_READY');
     expect(workers).toMatchObject([{ isUsable: false }]);
+  });
+});
+
+describe('memory', () => {
+  const MIB = 1024 ** 2;
+
+  it("makes a command wait, with its arguments charged, and keeps it ahead of its user's smaller ones", async () => {
+    const { start, queue } = fakeLongCommands({}, 170 * MIB);
+    const first = start(COPY);
+    const others = [start({ ...COPY, bytes: 28 * MIB }), start(COPY)];
+    expect(phases(others)).toBe('queued queued');
+    expect(queue.memory.usage().longCommands / MIB).toBeCloseTo(40 + 28);
+    await settle();
+    first.finish();
+    await settle();
+    expect(phases(others)).toBe('running queued');
+  });
+
+  it('refuses a command for good only if it had nearly all of the budget', () => {
+    const { start, queue } = fakeLongCommands({}, 170 * MIB);
+    const command = start(COPY);
+    // The memory has become free since the worker asked for it.
+    expect(queue.onShortage(command, 60 * MIB)).toBeNull();
+    queue.memory.charge('clients', 10 * MIB);
+    expect(queue.onShortage(command, 155 * MIB)?.code).toBe('LIMIT');
+    queue.memory.charge('clients', 60 * MIB);
+    expect(queue.onShortage(command, 100 * MIB)?.code).toBe('OVERLOADED');
+  });
+
+  it('rejects a command as retryable while other components hold the budget', async () => {
+    const { start, queue } = fakeLongCommands({}, 170 * MIB);
+    queue.memory.charge('clients', 150 * MIB);
+    expect(await start(COPY).result).toMatchObject({ code: 'OVERLOADED' });
+    expect(queue.memory.usage().longCommands).toBe(0);
+  });
+
+  it('ends the largest worker when the process exceeds its limit', () => {
+    const { start, queue, clock, workers } = fakeLongCommands({}, 170 * MIB);
+    queue.memory.residentBytes = () => (workers[1]!.isUsable ? 171 : 100) * MIB;
+    start(COPY);
+    start({ ...COPY, bytes: MIB });
+    clock.advance(100);
+    expect(workers).toMatchObject([{ isUsable: true }, { isUsable: false }]);
   });
 });
 

@@ -6,6 +6,7 @@ import type { RoutedResponse, Routing } from '../../../src/cluster/router/types.
 import { systemClock } from '../../../src/common/clock.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
+import { MemoryBudget } from '../../../src/common/memory-budget.js';
 import { CommitMetrics } from '../../../src/common/metrics.js';
 import {
   type Command,
@@ -116,7 +117,13 @@ export function setup() {
     { publish: async () => 0, countReceivers: async () => [] },
     new RequestScheduler(systemClock),
     async (work) => work(),
-    new LongCommands(clock, defaultOptions(), () => new InlineWorker()),
+    new LongCommands(
+      clock,
+      defaultOptions(),
+      () => new InlineWorker(),
+      new MemoryBudget(),
+      async () => null,
+    ),
   );
   const responses: RoutedResponse[] = [];
   const run = (

@@ -1,5 +1,6 @@
 /** Long commands, with a budget and chunks so small that a few elements make one. */
 
+import { serialize } from 'node:v8';
 import { expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { isErrorReply, unwrapReply } from '../../../src/common/reply.js';
@@ -12,6 +13,10 @@ import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const TINY = { shards: 4, balanceMs: 0, shortCommandSteps: 3000, pageBytes: 64 };
+
+/** Leaves about 60 MiB to requests. */
+const SMALL_MEMORY = { memory: 320 * 1024 ** 2 };
+const OVER_LIMIT = '(--memory is 320 MiB); nothing was written';
 
 const open = (chunkEdits: number, options = {}): Promise<Scenario> =>
   Scenario.open({ options: { ...TINY, chunkEdits, ...options } });
@@ -144,11 +149,51 @@ it('refuses a chain of renames that would not fit in a log entry, and keeps serv
 });
 
 it('counts the objects of a reply against the memory limit', async () => {
-  const scenario = await open(4096, { longCommandMemoryBytes: 32 * 1024 ** 2 });
+  const scenario = await open(4096, SMALL_MEMORY);
   await scenario.execute(command('sadd', 'set', 'a'));
-  await expect(scenario.execute(command('srandmember', 'set', '-400000'))).rejects.toThrow(
-    'memory limit of 32 MiB (--long-command-memory-bytes)',
+  await expect(scenario.execute(command('srandmember', 'set', '-600000'))).rejects.toThrow(
+    OVER_LIMIT,
   );
+});
+
+it('runs commands in turn that only fit alone, and applies each once', async () => {
+  const scenario = await open(4096, { memory: 360 * 1024 ** 2 });
+  const keys = ['a', 'b', 'c'];
+  for (const key of keys) await scenario.execute(command('setrange', key, '60000000', 'x'));
+  const attempts = keys.map((key) =>
+    scenario.send(buildExec([`incr n${key}`, `set ${key} v ifeq other`].map(parse))),
+  );
+  for (const attempt of attempts) await scenario.awaitReply(attempt);
+  for (const key of keys) expect(await scenario.get(`n${key}`)).toBe('1');
+});
+
+it('refuses a command whose locks do not fit a smaller replica', async () => {
+  const scenario = await Scenario.open({
+    options: { shortCommandSteps: 3000 },
+    before: (created) => {
+      const { deps } = created.node(3);
+      Object.assign(deps, { options: { ...deps.options, ...SMALL_MEMORY } });
+    },
+  });
+  const fill = script(
+    "local p = ('x'):rep(30000) for i = 1, 600 do redis.call('set', i .. p, 1) end",
+  );
+  await expect(scenario.execute(fill)).rejects.toThrow(/on node 3, .*--memory is 320 MiB/);
+  expect(await scenario.execute(command('dbsize'))).toBe('0');
+});
+
+it('keeps the writes of staged chunks out of the lock tables', async () => {
+  const scenario = await open(16);
+  const values = numbers(100).map((i) => i.padEnd(10_000));
+  const attempt = scenario.send(command('rpush', 'list', ...values));
+  const chunks = () =>
+    [...scenario.node(2).running!.raftStore!.replicas.values()].flatMap(({ stateMachine }) =>
+      [...(stateMachine?.locks.chunks.values() ?? [])].flat(),
+    );
+  await scenario.until('half is staged', () => chunks().length >= 50);
+  expect(serialize(chunks()).length).toBeLessThan(20_000);
+  expect(await scenario.awaitReply(attempt)).toBe('100');
+  expect(await scenario.execute(command('lindex', 'list', '7'))).toBe(values[7]);
 });
 
 it('lists the keys of many long prefixes', async () => {

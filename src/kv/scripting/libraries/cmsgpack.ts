@@ -165,7 +165,9 @@ function unpack(lua: LuaStack, limit: number, offset: number): number {
 export const CMSGPACK: Library = {
   pack(lua) {
     if (lua.top === 0) lua.failArgument(0, 'MessagePack pack needs input.');
-    return lua.push(Array.from({ length: lua.top }, (_, i) => pack(lua, i + 1, 0)).join(''));
+    let packed = '';
+    for (let i = 1; i <= lua.top; i++) packed += pack(lua, i, 0);
+    return lua.push(packed);
   },
   unpack: (lua) => unpack(lua, 0, 0),
   unpack_one: (lua) => unpack(lua, 1, lua.integer(2, 0)),

@@ -62,7 +62,7 @@ const HASH = Buffer.from('HASH');
 const PAGE_SIZE = 1000;
 
 const tooManyKeys = (limitBytes: number): string =>
-  `ERR the matching keys exceed the limit of ${limitBytes} bytes (--long-command-memory-bytes); use SCAN`;
+  `ERR the matching keys exceed the limit of ${limitBytes} bytes (--memory); use SCAN`;
 
 interface KeyPage {
   readonly keys: readonly Uint8Array[];

@@ -234,9 +234,7 @@ describe('a forged cursor', () => {
 describe('KEYS', () => {
   it('rejects an oversized reply, and names the limit and its option', async () => {
     const { plain } = await connectTo(ENDLESS, 1, SHARDS, { keysReplyBytes: 20_000_000 });
-    expect(await plain.call('KEYS', '*')).toMatch(
-      /^-ERR .* 20000000 bytes .--long-command-memory-bytes/,
-    );
+    expect(await plain.call('KEYS', '*')).toMatch(/^-ERR .* 20000000 bytes .--memory/);
   });
 });
 
