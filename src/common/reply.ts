@@ -47,6 +47,9 @@ export interface AggregateReply {
   readonly items: readonly Reply[];
 }
 
+/** A piece of a large reply. All pieces have the shape of the whole, which is their concatenation. */
+export type ReplyPart = Uint8Array | readonly Reply[] | AggregateReply;
+
 /** A pub/sub message for a channel or a shard channel. */
 export type ChannelMessage =
   | readonly [kind: 'channel' | 'shard', channel: Uint8Array, payload: Uint8Array]

@@ -22,6 +22,14 @@ import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js
 
 const SCENARIOS = {
   '32 writers of large values': largeWrites,
+import { frozenFollower } from './pressure/catchup.js';
+import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
+import { largeReplies } from './pressure/replies.js';
+import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js';
+
+const SCENARIOS = {
+  'replies larger than their memory': largeReplies,
+  'a frozen follower': frozenFollower,
   'subscribers that stop reading': slowSubscribers,
   '400 clients with large values': crowdOfLargeValues,
   '60 deep pipelines': crowdOfPipelines,

@@ -328,6 +328,11 @@ export class RemoteSource implements TxnSource {
     return key.snapshot?.tree ? MISSED_TREE : EMPTY_BYTES;
   }
 
+  forgetValue(ref: KeyRef): void {
+    const key = this.#key(toKeyId(ref), ref.bucket);
+    key.value = key.snapshot?.value ?? null;
+  }
+
   absence(ref: KeyRef): Absence {
     return this.#keys.get(toKeyId(ref))?.snapshot?.absence ?? UNKNOWN_ABSENCE;
   }

@@ -4,10 +4,12 @@
  *
  * @see docs/internals/long-commands.md
  */
+
 import { LRUCache } from 'lru-cache';
 import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
+import type { ReplyPart } from '../../common/reply.js';
 import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
@@ -16,12 +18,13 @@ import {
   toRecorded,
 } from '../../common/reply.js';
 import { runToEnd } from '../../common/steps.js';
-import { writeResult } from '../../kv/entry/reply.js';
+import { encodeReply, writeResult } from '../../kv/entry/reply.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../kv/locks/intent.js';
 import type { NewChunk } from '../../kv/operation.js';
 import { type GroupMember, namedKeys } from '../../kv/request.js';
 import { type Budget, OVER_BUDGET } from '../../kv/txn/budget.js';
 import type { Execution } from '../../kv/txn/execute.js';
+import { ReplyStream, STREAMED } from '../../kv/txn/reply-stream.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../coordinator/limits.js';
 import {
@@ -50,6 +53,10 @@ const STEPS_PER_MEMORY_CHECK = 50_000;
 const BYTES_PER_MEMORY_CHECK = 1024 * 1024;
 /** A job reserves this share more than it needs, which bounds its round trips and collections. */
 const RESERVE_AHEAD = 1 / 16;
+/** A streamed reply visits each page once, so the cache only has to hold the read-ahead. */
+const STREAMING_CACHE_BYTES = 4 * 1024 * 1024;
+/** A part is copied as it is encoded, passed to the main thread and converted. */
+const PART_COPIES = 4;
 /** Covers the tags and lengths that `replyBytes` does not count. */
 const RESULT_FRAMING_BYTES = 64;
 /** A run blocks on new keys, at this cost each, until that has cost as much as repeating the run. */
@@ -95,6 +102,7 @@ class RunningJob implements Budget {
   readonly steps = STEPS_PER_MEMORY_CHECK;
   readonly bytes: number;
   readonly source: RemoteSource;
+  readonly replyStream: ReplyStream | undefined;
   readonly #job: Job;
   readonly #thread: Thread;
   readonly #pages: LRUCache<string, Page>;
@@ -112,6 +120,11 @@ class RunningJob implements Budget {
     this.#job = job;
     this.#thread = thread;
     this.bytes = job.memoryBytes;
+    const send = (part: ReplyPart, isFirst: boolean): void => {
+      this.#sendPart(part, isFirst);
+      if (this.#hasEnded) throw OVER_BUDGET;
+    };
+    this.replyStream = job.streams ? new ReplyStream(send) : undefined;
     const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
     this.#pages = new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory });
     this.source = new RemoteSource(job, {
@@ -141,7 +154,10 @@ class RunningJob implements Budget {
     return null;
   }
 
-  sendOutput({ result, writes: [mutations = []] }: Execution): void {
+  sendOutput({ result: whole, writes: [mutations = []] }: Execution): void {
+    const result = { ...(whole as SingleResult) };
+    if (this.#job.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
+    const isStreamed = result.reply === STREAMED;
     const bytes = replyBytes(toRecorded(result));
     // Charging one more byte for each item counts the items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
@@ -149,9 +165,16 @@ class RunningJob implements Budget {
     this.#reserve(0);
     if (this.#hasEnded) return;
     const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
-    writeResult(out, result as SingleResult);
+    writeResult(out, result);
     const encoded = out.finish();
-    this.#call({ kind: 'output', encoded, bytes, itemCount, hasWrites: mutations.length > 0 });
+    this.#call({
+      kind: 'output',
+      encoded,
+      bytes,
+      itemCount,
+      isStreamed,
+      hasWrites: mutations.length > 0,
+    });
     const { logsIntent, chunkEdits } = this.#job;
     if (!logsIntent) return;
     let chunks: NewChunk[] = [];
@@ -193,6 +216,12 @@ class RunningJob implements Budget {
     if (this.source.missedKeyCount === 0) this.#call({ kind: 'out-of-memory', bytes });
     throw OVER_BUDGET;
   }
+
+  readonly #sendPart = (part: ReplyPart, isFirst: boolean): void => {
+    while (this.#pages.calculatedSize > STREAMING_CACHE_BYTES) this.#pages.pop();
+    this.#reserve(PART_COPIES * replyBytes(part));
+    if (!this.#hasEnded) this.#call({ kind: 'part', encoded: encodeReply(part), isFirst });
+  };
 
   /** Ends the job unless it can allocate this many more bytes. */
   #reserve(newBytes: number): void {

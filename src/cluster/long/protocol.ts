@@ -21,6 +21,8 @@ export interface Job extends SourceSettings {
   readonly request: Uint8Array | null;
   /** True for a write, and for a group's first read if another try of the group may commit. */
   readonly logsIntent: boolean;
+  /** Whether a large reply is sent in parts. */
+  readonly streams: boolean;
   readonly seed: number;
   readonly chunkEdits: number;
   /** The most that it could ever reserve. */
@@ -36,11 +38,15 @@ export interface Output {
   readonly bytes: number;
   readonly itemCount: number;
   readonly hasWrites: boolean;
+  /** Whether the parts that were sent replace the result's reply. */
+  readonly isStreamed: boolean;
 }
 
 export type Call =
   | Fetch
   | Output
+  /** A `ReplyPart`, written by `encodeReply`. */
+  | { readonly kind: 'part'; readonly encoded: Uint8Array; readonly isFirst: boolean }
   | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] }
   /** Asks to raise the job's reservation to this total. The answer says whether it was raised. */
   | { readonly kind: 'reserve'; readonly bytes: number }

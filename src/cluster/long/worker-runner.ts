@@ -4,12 +4,14 @@
  *
  * @see docs/internals/long-commands.md
  */
+
 import { must } from '../../common/assert.js';
 import { ByteReader } from '../../common/byte-codec.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import { createPrng, type Prng } from '../../common/prng.js';
+import type { ReplyPart } from '../../common/reply.js';
 import {
   errorReply,
   isErrorReply,
@@ -17,7 +19,7 @@ import {
   type Result,
   toRecorded,
 } from '../../common/reply.js';
-import { readResultInSteps } from '../../kv/entry/reply.js';
+import { decodeReply, readResultInSteps } from '../../kv/entry/reply.js';
 import { lockMemory } from '../../kv/locks/lock-table.js';
 import type { GroupMember } from '../../kv/request.js';
 import { Attempt, type AttemptDeps } from '../coordinator/attempt.js';
@@ -29,6 +31,7 @@ import {
 } from '../coordinator/limits.js';
 import type { Outcome, Transaction } from '../coordinator/transaction.js';
 import { encodeRequestInSteps } from '../peers/forward-codec.js';
+import type { ReplySink } from '../router/types.js';
 import { LOCK_BYTES_PER_CHECK } from './lock-memory.js';
 import type { LongCommand, LongCommands } from './long-commands.js';
 import {
@@ -74,6 +77,8 @@ export class WorkerRunner {
   #lockBytes = { acquired: 0, staged: 0 };
   /** The heap that the keys of the current query take up. */
   #listedBytes = 0;
+  /** Has the parts of the current attempt's reply. */
+  #sink: ReplySink | undefined;
 
   /** @param hasClientId - Whether a retry can come from outside this node, and needs the reply. */
   constructor(deps: AttemptDeps, pool: LongCommands, txn: Transaction, hasClientId: boolean) {
@@ -105,7 +110,10 @@ export class WorkerRunner {
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
     const outcome = await this.#run(id, request);
-    if (outcome.kind !== 'committed') command.restart();
+    if (outcome.kind !== 'committed') {
+      this.#sink?.close();
+      command.restart();
+    }
     if (outcome.kind === 'stopped') command.stop(outcome.reply);
     // A lock request times out behind another long command.
     const hasTimedOut = outcome.kind === 'failed' && outcome.error.code === 'TIMEOUT';
@@ -146,7 +154,18 @@ export class WorkerRunner {
     });
     const { seed } = this.#txn;
     const memoryBytes = workers.maxBytes;
-    const job = { ...attempt.settings, request, logsIntent, seed, chunkEdits, memoryBytes };
+    // A logged reply may be needed again by a retry.
+    const streams =
+      !logsIntent && this.#member.kind === 'command' && this.#txn.request.openSink !== undefined;
+    const job = {
+      ...attempt.settings,
+      request,
+      logsIntent,
+      streams,
+      seed,
+      chunkEdits,
+      memoryBytes,
+    };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
       void worker.terminate();
@@ -162,6 +181,7 @@ export class WorkerRunner {
       } else if (call.kind === 'stop') command.stop(call.error);
       else if (call.kind === 'out-of-memory') this.#onShortage(attempt, call.bytes);
       else if (call.kind === 'output') output = this.#onOutput(call, job);
+      else if (call.kind === 'part') await this.#writePart(attempt, call);
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
         await inFlight.stage;
@@ -235,6 +255,20 @@ export class WorkerRunner {
     if (error) attempt.fail(toOutcome(error));
   }
 
+  async #writePart(attempt: Attempt, { encoded, isFirst }: Call & { kind: 'part' }): Promise<void> {
+    if (attempt.failure !== null) return;
+    if (isFirst) {
+      this.#sink?.close();
+      this.#sink = this.#txn.request.openSink?.();
+    }
+    const sink = must(this.#sink, 'a sink');
+    try {
+      await this.#deps.scheduler.runTimed(() => sink.write(decodeReply(encoded) as ReplyPart));
+    } catch (thrown) {
+      attempt.fail(toOutcome(toRkvError(thrown)));
+    }
+  }
+
   #onOutput(output: Output, { logsIntent }: Job): Output {
     this.#checkHeap(output.itemCount * ITEM_HEAP_BYTES);
     if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
@@ -246,10 +280,11 @@ export class WorkerRunner {
   /** Only this node can need the reply to a request without a client's ID, so a large one stays here. */
   async #resultToStore(
     id: string,
-    { encoded, bytes }: Output,
+    { encoded, bytes, isStreamed }: Output,
     { logsIntent }: Job,
   ): Promise<Result> {
-    const own = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
+    const decoded = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
+    const own = isStreamed ? { ...decoded, reply: must(this.#sink, 'a sink') } : decoded;
     const isGroup = this.#txn.request.work.kind === 'group';
     const result = isGroup ? { memberResults: [toRecorded(own)] } : own;
     if (!logsIntent || this.#hasClientId || bytes <= MAX_STORED_REPLY_BYTES) return result;

@@ -5,7 +5,7 @@ import type { RkvError } from '../../common/errors.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
 import type { CommitMetrics } from '../../common/metrics.js';
-import type { KeyReport, Reply } from '../../common/reply.js';
+import type { ErrorReply, KeyReport, Reply, ReplyPart } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
@@ -34,6 +34,17 @@ export interface Requester {
   readonly isMidPipeline?: boolean;
 }
 
+/**
+ * Receives a long read's reply in parts, and then takes its place in the response. It is an error reply,
+ * so that code which does not expect it cannot mistake it for data.
+ */
+export interface ReplySink extends ErrorReply {
+  /** @throws {RkvError} If there is no room, or the sink is closed. */
+  write(part: ReplyPart): Promise<void>;
+  /** Frees the parts. Idempotent. */
+  close(): void;
+}
+
 /** A request or an operation, with the settings for routing it. */
 export interface Routed<Work extends ShardWork = Request> {
   readonly work: Work;
@@ -54,6 +65,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
   readonly onLong?: (() => void) | undefined;
+  /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
+  readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */
   readonly onKeyReport?: (report: KeyReport, member: number) => void;
 }

@@ -126,7 +126,9 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields and values.',
-    handler: (txn, args) => mapReply(openHash(txn, args).liveFields().flatMap(fieldPair)),
+    handler: (txn, args) =>
+      txn.replyStream?.items(openHash(txn, args).iterateLiveFields(), fieldPair, 'map') ??
+      mapReply(openHash(txn, args).liveFields().flatMap(fieldPair)),
   },
   {
     name: 'hkeys',
@@ -136,7 +138,9 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields.',
-    handler: (txn, args) => openHash(txn, args).liveFields().map(fieldName),
+    handler: (txn, args) =>
+      txn.replyStream?.items(openHash(txn, args).iterateLiveFields(), ({ name }) => [name]) ??
+      openHash(txn, args).liveFields().map(fieldName),
   },
   {
     name: 'hvals',
@@ -146,7 +150,9 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all values.',
-    handler: (txn, args) => openHash(txn, args).liveFields().map(fieldValue),
+    handler: (txn, args) =>
+      txn.replyStream?.items(openHash(txn, args).iterateLiveFields(), ({ value }) => [value]) ??
+      openHash(txn, args).liveFields().map(fieldValue),
   },
   {
     name: 'hdel',

@@ -116,7 +116,11 @@ function lset(txn: Txn, args: Args): Reply {
 function lrange(txn: Txn, args: Args): Reply {
   const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
   const list = openList(txn, args);
-  return list.slice(...clampIndexes(first, last, list.length));
+  const [start, end] = clampIndexes(first, last, list.length);
+  return (
+    txn.replyStream?.items(list.key.select(start, end), ({ value }) => [value]) ??
+    list.slice(start, end)
+  );
 }
 
 function ltrim(txn: Txn, args: Args): Reply {

@@ -1,4 +1,5 @@
 /** Set commands. Arguments and keys are checked in Redis's order, so that errors match. */
+
 import { type Reply, setReply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { KeyspaceEvent } from '../txn/events.js';
@@ -12,6 +13,7 @@ import {
   difference,
   inSetOrder,
   intersection,
+  MAX_INTSET_MEMBERS,
   memberRecords,
   removeFromSet,
   type SetOperation,
@@ -200,7 +202,15 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N members',
     summary: 'Lists the members of a set.',
     usage: 'key',
-    handler: (txn, args) => setReply(decodeMembers(memberRecords(openSet(txn, args)))),
+    handler(txn, args) {
+      const key = openSet(txn, args);
+      // A small set is sorted as a whole.
+      const stream = key.elementCount > MAX_INTSET_MEMBERS ? txn.replyStream : undefined;
+      return (
+        stream?.items(key.select(0, key.elementCount), ({ name }) => [decodeMember(name)], 'set') ??
+        setReply(decodeMembers(memberRecords(key)))
+      );
+    },
   },
   {
     name: 'smove',

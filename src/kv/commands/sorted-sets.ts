@@ -301,25 +301,30 @@ function rangeOptions(args: Args, fixed: RangeOptions): RangeOptions {
   return options;
 }
 
-function readRange(txn: Txn, args: Args, options: RangeOptions): ScoredMember[] {
+function findRange(txn: Txn, args: Args, options: RangeOptions): ReturnType<typeof openSlice> {
   const { by = 'BYRANK', reverse = false, withScores, offset = 0, count = -1 } = options;
   if (by === 'BYRANK') {
     if (count !== -1) throw LIMIT_BY_RANK;
-    const [set, start, end] = openSlice(txn, args);
-    return set.slice(start, end, reverse);
+    return openSlice(txn, args);
   }
   if (by === 'BYLEX' && withScores) throw SCORES_BY_LEX;
   const limit =
     offset < 0 ? { offset: 0, count: 0 } : { offset, count: count < 0 ? Infinity : count };
-  const [set, start, end] = openRange(txn, args, by, { reverse, ...limit });
-  return set.slice(start, end, reverse);
+  return openRange(txn, args, by, { reverse, ...limit });
 }
 
 const zrange =
   (fixed: RangeOptions): Handler =>
   (txn, args) => {
     const options = rangeOptions(args, fixed);
-    return entriesReply(readRange(txn, args, options), options.withScores === true);
+    const { reverse, withScores = false } = options;
+    const [set, start, end] = findRange(txn, args, options);
+    const stream = txn.replyStream;
+    if (stream === undefined) return entriesReply(set.slice(start, end, reverse), withScores);
+    const entries = set.select(start, end, reverse);
+    return withScores
+      ? stream.items(entries, entryReply, 'pairs')
+      : stream.items(entries, ({ member }) => [member]);
   };
 
 /** Replaces a key with a sorted set, or deletes it if there are no entries. Returns their number. */
@@ -335,7 +340,9 @@ export function storeEntries(
 
 function zrangestore(txn: Txn, args: Args): Reply {
   const query = args.slice(1);
-  const entries = readRange(txn, query, rangeOptions(query, { withScores: false }));
+  const options = rangeOptions(query, { withScores: false });
+  const [set, start, end] = findRange(txn, query, options);
+  const entries = set.slice(start, end, options.reverse);
   return storeEntries(txn.key(arg(args, 0)), entries.map(toScoredName), 'zrangestore');
 }
 

@@ -188,7 +188,12 @@ const rangeHandler =
     }
     const stream = openStream(txn, args);
     if (stream === null) return [];
-    return count <= 0 ? NULL_ARRAY : stream.entries(start, end, count, reverse).map(entryReply);
+    if (count <= 0) return NULL_ARRAY;
+    return (
+      txn.replyStream?.items(stream.iterate(start, end, count, reverse), (entry) => [
+        entryReply(entry),
+      ]) ?? stream.entries(start, end, count, reverse).map(entryReply)
+    );
   };
 
 const idBelow = (bound: string): CommandError =>

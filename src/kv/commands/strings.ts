@@ -1,7 +1,9 @@
 /** String commands. */
+
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../common/decimal.js';
 import { MAX_PATCHED_STRING_BYTES } from '../../common/limits.js';
+import type { Reply } from '../../common/reply.js';
 import { bulk, OK } from '../../common/reply.js';
 import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, NOT_AN_INTEGER, VALUE_TOO_LARGE, wrongArity } from '../txn/errors.js';
@@ -90,6 +92,9 @@ const counterCommand = (
   },
 });
 
+const streamSubstring = (txn: Txn, key: Key, start: number, end: number): Reply | undefined =>
+  txn.replyStream?.bytes(start, Math.min(end, key.size), (from, to) => key.substring(from, to));
+
 const substringCommand = (name: string, since: string): CommandSpec => ({
   name,
   arity: 4,
@@ -105,7 +110,8 @@ const substringCommand = (name: string, since: string): CommandSpec => ({
     if (!key.holds(STRING) || (start < 0n && start > end)) return EMPTY_BYTES;
     const resolve = (index: bigint): number =>
       index < 0n ? Math.max(Number(index) + key.size, 0) : Math.min(Number(index), key.size);
-    return key.substring(resolve(start), resolve(end) + 1);
+    const [from, to] = [resolve(start), resolve(end) + 1];
+    return streamSubstring(txn, key, from, to) ?? key.substring(from, to);
   },
 });
 
@@ -118,7 +124,10 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns the value of a key.',
-    handler: (txn, args) => readString(txn.key(arg(args, 0))),
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return key.holds(STRING) ? (streamSubstring(txn, key, 0, Infinity) ?? key.value()) : null;
+    },
   },
   {
     name: 'set',
@@ -217,6 +226,10 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys',
     summary: 'Returns the values of several keys.',
     handler: (txn, args) =>
+      txn.replyStream?.items(args, (name) => {
+        const key = txn.key(name);
+        return [key.type === STRING ? key.takeValue() : null];
+      }) ??
       mapToReplies(txn, args, (name) => {
         const key = txn.key(name);
         return key.type === STRING ? key.value() : null;

@@ -4,7 +4,9 @@
  *
  * @see docs/internals/long-commands.md
  */
+
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
+import type { ReplyStream } from './reply-stream.js';
 
 /** What one run of a request may use. Its methods end the run by throwing. */
 export interface Budget {
@@ -12,6 +14,8 @@ export interface Budget {
   readonly steps: number;
   /** Limit on the size of the reply, and on the strings that the run keeps in memory. */
   readonly bytes: number;
+  /** See `Txn.replyStream`. */
+  readonly replyStream?: ReplyStream | undefined;
   /** Returns the step count at which to call it again. */
   extend(usedSteps: number): number;
   onTooManyBytes(): never;

@@ -223,6 +223,13 @@ export class BufferedKey implements Key {
     return stringLength === null ? this.#load() : this.substring(0, stringLength);
   }
 
+  takeValue(): Uint8Array {
+    if (this.#state.value !== null || this.#state.base !== null) return this.value();
+    const value = this.#txn.source.value(this.ref);
+    this.#txn.source.forgetValue?.(this.ref);
+    return value;
+  }
+
   substring(start: number, rangeEnd: number): Uint8Array {
     const { stringLength } = this.#state;
     if (stringLength === null) return this.#load().subarray(start, rangeEnd);

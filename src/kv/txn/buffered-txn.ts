@@ -33,6 +33,7 @@ import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './er
 import { KeyListing } from './key-listing.js';
 import { KeyReporter } from './key-report.js';
 import { Notifier } from './notifier.js';
+import type { ReplyStream } from './reply-stream.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
 import { UndoLog } from './undo-log.js';
@@ -87,6 +88,10 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   get wallOffsetMs(): number {
     return this.source.wallOffsetMs;
+  }
+
+  get replyStream(): ReplyStream | undefined {
+    return this.undoLog === null ? this.#budget.replyStream : undefined;
   }
 
   get random(): Prng {

@@ -14,6 +14,8 @@ export interface TreeSource {
   meta(ref: KeyRef): { readonly tree: TreeStats | null } | null;
   /** The stored value of an existing key: a string, or that of `encodeTreeValue`. */
   value(ref: KeyRef): Uint8Array;
+  /** Frees a string, which is fetched again if it is needed. */
+  forgetValue?(ref: KeyRef): void;
   page(tree: TreeRef, ref: PageRef): Page;
 }
 

@@ -8,6 +8,7 @@
  *
  * Byte arrays are shared, not copied. Never modify one that was passed to or returned by a `Txn`.
  */
+
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
@@ -16,6 +17,7 @@ import type { ChannelMessage, Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import type { Element } from '../../storage/tree/page.js';
 import type { KeyspaceEvent } from './events.js';
+import type { ReplyStream } from './reply-stream.js';
 
 // Type codes are stored in key metadata and must never change.
 export const NONE = 0;
@@ -71,6 +73,8 @@ export interface Txn {
   readonly scriptIdentity: ScriptIdentity | undefined;
   /** For a running FCALL: see `CommandRequest.library`. */
   readonly library: FunctionLibrary | null | undefined;
+  /** Set for a long read whose reply goes straight to a Redis client, and not to a script or MULTI. */
+  readonly replyStream: ReplyStream | undefined;
 
   /** Opens a key, which need not exist. Opening it again returns the same object. */
   key(name: Uint8Array, database?: number): Key;
@@ -177,6 +181,8 @@ export interface Key {
   holds(type: number): boolean;
   /** The string, or the collection's header. Empty if the key does not exist. */
   value(): Uint8Array;
+  /** Like `value`, for a read that need not keep the string in memory afterward. */
+  takeValue(): Uint8Array;
   /** The bytes `start <= offset < end` of a string, as far as it goes. */
   substring(start: number, end: number): Uint8Array;
   /** Iterates over the parts of a substring that may be nonzero, in order. */

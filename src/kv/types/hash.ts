@@ -178,6 +178,15 @@ export class Hash {
     return inInsertionOrder(this.key.slice(0, length).map(toNamedField));
   }
 
+  /** Like `liveFields`, but lazy, unless the hash must be sorted as a whole. */
+  *iterateLiveFields(): Generator<NamedField, void> {
+    if (this.length <= MAX_LISTPACK_FIELDS) return yield* this.liveFields();
+    for (const record of this.key.select(0, this.length)) {
+      const field = toNamedField(record);
+      if (!this.#txn.isExpired(field.expiresAt)) yield field;
+    }
+  }
+
   liveFields(): NamedField[] {
     return this.fields().filter(({ expiresAt }) => !this.#txn.isExpired(expiresAt));
   }

@@ -17,7 +17,7 @@ import { decodeMember, memberName } from './element-names.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
-const MAX_INTSET_MEMBERS = 512;
+export const MAX_INTSET_MEMBERS = 512;
 export const MAX_LISTPACK_MEMBERS = 128;
 const MAX_LISTPACK_MEMBER_BYTES = 64;
 

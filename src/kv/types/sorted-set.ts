@@ -249,6 +249,12 @@ export class SortedSet {
     return this.key.slice(...this.#indexRanks(start, end, reverse), reverse).map(decodeIndexRecord);
   }
 
+  /** Like `slice`, but lazy. */
+  *select(start: number, end: number, reverse = false): Generator<ScoredMember, void> {
+    for (const record of this.key.select(...this.#indexRanks(start, end, reverse), reverse))
+      yield decodeIndexRecord(record);
+  }
+
   /** Removes the entries with `start <= rank < end <= size`. */
   removeSlice(start: number, end: number): void {
     const { size, key } = this;

@@ -115,6 +115,17 @@ export class Stream {
     });
   }
 
+  /** Like `entries`, but lazy. */
+  *iterate(
+    start: StreamId,
+    end: StreamId,
+    limit: number,
+    reverse: boolean,
+  ): Generator<StreamEntry> {
+    const elements = this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse });
+    for (const { name, value } of elements) yield this.#decode(idInName(name), value);
+  }
+
   lastEntry(): StreamEntry | null {
     return this.entries(0n, MAX_ID, 1, true)[0] ?? null;
   }

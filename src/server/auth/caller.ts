@@ -142,7 +142,7 @@ export class Caller implements Authority {
   }
 
   /** Confines a request to the user's script permissions, idempotency keys and quotas. */
-  scope({ work, requestId, read, deadline, onAudit, onLong, requester }: Routed): Routed {
+  scope({ work, requestId, read, deadline, onAudit, onLong, requester, openSink }: Routed): Routed {
     const user = this.user === DEFAULT_USER ? undefined : this.user;
     const { isUnrestricted, encoded } = this.#permissions;
     // Listing the fields is faster than a spread, and every request passes through here.
@@ -154,6 +154,7 @@ export class Caller implements Authority {
       onAudit,
       onLong,
       requester,
+      openSink,
       user,
       scriptPermissions: isUnrestricted ? undefined : encoded,
       authority: this,

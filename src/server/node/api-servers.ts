@@ -86,6 +86,7 @@ export async function startApiServers(
   const node = createNodeView(cluster, services, metrics.expiry, sentinel);
   const slotMaps = new SlotMaps(node, services.messenger, clock, !context.dataDir.fresh);
   services.routing.onChange(() => slotMaps.onTopologyChange());
+  const { availableBytes } = local.diskSpace;
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
@@ -97,13 +98,13 @@ export async function startApiServers(
     keyChanges: services.keyChanges,
     node,
     slotMaps,
+    spoolSpace: { dir: options.dataDir, availableBytes, usedBytes: 0 },
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: respLimits(options, clientMemory),
   });
   if (redis) closers.push(() => redis.close());
 
-  const { availableBytes } = local.diskSpace;
   const http = await services.startHttpServer?.({
     ...api,
     listen: options.listenHttp,
@@ -158,7 +159,6 @@ function respLimits(options: Options, { maxBytes }: ClientMemory): Partial<RespL
     ...requestSizeLimits(requestBytes),
     inputBytes: requestBytes,
     largeRequestBytes: maxBytes / 8,
-    keysReplyBytes: maxBytes,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,
   };

@@ -36,6 +36,11 @@ export interface ClientControl extends PushTarget {
   readonly unsentBytes: number;
   /** Call before writing a reply that may by itself exceed the limit on unsent bytes. */
   exemptFromOutputLimit(bytes: number): void;
+  /**
+   * Sends an encoded reply after the output so far, as fast as the client reads. Never rejects: a
+   * failure closes the connection, since part of the reply may have been sent.
+   */
+  stream(chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** @param line - RESP-encoded, and shared by all monitors. */
   sendMonitorLine(line: Buffer): void;
 }

@@ -10,6 +10,7 @@
  */
 
 import type { Socket } from 'node:net';
+import { asBuffer } from '../../common/bytes.js';
 import type { Timer } from '../../common/clock.js';
 import type { Caller } from '../auth/caller.js';
 import { ClientSlot } from '../client-pool.js';
@@ -87,6 +88,10 @@ export class Connection implements ClientControl {
   /** The unsent part of large replies. It does not count toward the output limits. */
   #exemptBytes = 0;
   #isWritingInSteps = false;
+  /** While a reply is streamed, pushed messages stay in `#out`. */
+  #isStreaming = false;
+  /** Set while a streamed reply waits for the client to read. */
+  #onOutputSent: (() => void) | null = null;
   #awaitsTurn = false;
   #arrivedAt = 0;
   #wasReadFull = false;
@@ -189,6 +194,31 @@ export class Connection implements ClientControl {
     this.#exemptBytes += bytes;
   }
 
+  async stream(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#isStreaming = true;
+    const out = new ReplyWriter();
+    for (const earlier of this.#out.take()) out.reference(earlier);
+    try {
+      for await (const chunk of chunks) {
+        if (this.#isStopped || this.#isSocketClosed) break;
+        out.reference(asBuffer(chunk));
+        if (out.pendingBytes < BYTES_PER_WRITE_STEP) continue;
+        await new Promise<void>((resolve) => {
+          this.#onOutputSent = resolve;
+          this.#send(out);
+          // Starts the stall timeout.
+          this.#scheduleFlush();
+        });
+        this.#onOutputSent = null;
+      }
+      this.#send(out);
+    } catch (thrown) {
+      if (!this.#isStopped) this.#evict(`cannot read its reply from disk: ${thrown}`);
+    }
+    this.#isStreaming = false;
+    this.#scheduleFlush();
+  }
+
   sendMonitorLine(line: Buffer): void {
     if (!this.#isStopped) this.#finishPush(line);
   }
@@ -243,7 +273,7 @@ export class Connection implements ClientControl {
 
   onTimeout(): void {
     if (this.#socket.writableLength === 0) return;
-    if (this.unsentBytes > this.#limits.outputBytes) {
+    if (this.#isStreaming || this.unsentBytes > this.#limits.outputBytes) {
       this.#closeSlowClient();
       return;
     }
@@ -261,6 +291,7 @@ export class Connection implements ClientControl {
     this.#isSocketClosed = true;
     this.#output = [];
     this.#outputBytes = 0;
+    this.#onOutputSent?.();
     for (const chunk of unread) this.#parser.push(chunk);
     if (this.#isDestroyed || (this.idle && (this.#draining || !this.#parser.hasInput))) {
       this.#release();
@@ -447,7 +478,8 @@ export class Connection implements ClientControl {
     const blocked =
       hasBacklog &&
       this.unreadBytes >= (waitsForClient || isWaiting ? inputBytes : MAX_UNREAD_BYTES);
-    const mustRead = waitsForClient && (blocked || this.unsentBytes > outputBytes);
+    const mustRead =
+      waitsForClient && (blocked || this.#isStreaming || this.unsentBytes > outputBytes);
     if (mustRead !== this.#mustRead) {
       this.#mustRead = mustRead;
       // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
@@ -486,8 +518,7 @@ export class Connection implements ClientControl {
   #onIterationEnd(): void {
     this.#flushScheduled = false;
     if (this.#isStopped) return;
-    const bytes = this.#out.pendingBytes;
-    if (bytes > 0) this.#send(bytes);
+    if (!this.#isStreaming) this.#send(this.#out);
     if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.#resume();
     else if (this.#isSocketClosed) this.#release();
     // Close both directions, or a client that never disconnects would keep its connection slot.
@@ -499,8 +530,10 @@ export class Connection implements ClientControl {
     this.#pump();
   }
 
-  #send(bytes: number): void {
-    const chunks = this.#out.take();
+  #send(out: ReplyWriter): void {
+    const bytes = out.pendingBytes;
+    if (bytes === 0) return;
+    const chunks = out.take();
     if (this.#isSocketClosed) return;
     this.#context.stats.outputBytes += bytes;
     if (bytes > SHORT_MEMORY_WINDOW_BYTES) this.#replyGate?.onBuffered();
@@ -516,7 +549,7 @@ export class Connection implements ClientControl {
   /** Writes the next part of `#output`, and continues once the kernel has accepted it. */
   #writeStep(): void {
     this.#isWritingInSteps = this.#outputBytes > 0;
-    if (!this.#isWritingInSteps) return;
+    if (!this.#isWritingInSteps) return void this.#onOutputSent?.();
     void this.#context.scheduler.runTimed(() => {
       if (!this.#socket.writable) return;
       let count = 0;
@@ -550,7 +583,7 @@ export class Connection implements ClientControl {
       socket.write(last, onWritten);
       socket.uncork();
     }
-    if (this.#flushedBytes === 0) this.#out.rewind();
+    if (this.#flushedBytes === 0 && !this.#isStreaming) this.#out.rewind();
   }
 
   #enforceOutputLimit(limitBytes: number): void {

@@ -53,6 +53,7 @@ import {
   writeResult,
   writeResultInSteps,
 } from './results.js';
+import { Spool } from './spool.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
@@ -127,6 +128,8 @@ export class Pipeline {
   isMidPipeline = false;
   /** The first command's large reply is being encoded. No request is sent until its size is known. */
   #isEncoding = false;
+  /** Those of the unanswered commands, and of replies that were dropped. Null if there are none. */
+  #spools: Set<Spool> | null = null;
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
@@ -210,6 +213,7 @@ export class Pipeline {
         this.#context.stats.onDropped(pending.entry);
     this.stopBlocking();
     this.#closed = true;
+    this.#closeSpools();
     this.#head = null;
     this.#tail = null;
   }
@@ -533,6 +537,8 @@ export class Pipeline {
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
     const { caller, address } = this.#client;
     const onAudit = auth.scriptAuditor(caller, address);
+    // A local command needs to see its replies.
+    const openSink = first.request === null ? undefined : this.#openSpool;
     const routed = caller.scope({
       work,
       requestId: null,
@@ -540,6 +546,7 @@ export class Pipeline {
       deadline,
       onAudit,
       requester: this,
+      openSink,
     });
     router.execute(
       this.#client.tracker === null ? routed : withKeyReports(routed, commands),
@@ -736,6 +743,10 @@ export class Pipeline {
     while (head?.completed) {
       // The first result was never buffered: it is written as soon as it arrives.
       if (head !== first) this.bufferedBytes -= head.resultBytes;
+      if (head.result instanceof Spool) {
+        void this.#writeSpool(head, head.result);
+        return;
+      }
       if (head.result !== undefined && !head.silent && isLargeResult(head.result)) {
         void this.#writeLargeReply(head, head.result);
         return;
@@ -749,7 +760,34 @@ export class Pipeline {
       this.#head = next;
       head = next;
     }
-    if (head === null) this.#tail = null;
+    if (head !== null) return;
+    this.#tail = null;
+    this.#closeSpools();
+  }
+
+  readonly #openSpool = (): Spool => {
+    const { pool, spoolSpace } = this.#context;
+    const spool = new Spool(pool.memory.budget, spoolSpace, this.#out.protocol);
+    this.#spools = (this.#spools ?? new Set<Spool>()).add(spool);
+    if (this.#closed) this.#closeSpools();
+    return spool;
+  };
+
+  #closeSpools(): void {
+    if (this.#spools !== null) for (const spool of this.#spools) spool.close();
+    this.#spools = null;
+  }
+
+  async #writeSpool(pending: PendingCommand, spool: Spool): Promise<void> {
+    this.#isEncoding = true;
+    pending.result = undefined;
+    await (pending.silent || this.#client.control.stream(spool.read()));
+    spool.close();
+    this.#spools?.delete(spool);
+    if (this.#closed) return;
+    this.#isEncoding = false;
+    this.#drain();
+    this.#onProgress();
   }
 
   /** Uses a separate writer, because messages may be pushed to the client in the meantime. */

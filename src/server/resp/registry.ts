@@ -40,7 +40,7 @@ import type { SlotMaps } from './slot-maps.js';
 import type { Slowlog } from './slowlog.js';
 import type { RespStats } from './stats.js';
 import type { Tracking } from './tracking.js';
-import type { RespLimits, RespLogger, RespNodeView } from './types.js';
+import type { RespLimits, RespLogger, RespNodeView, SpoolSpace } from './types.js';
 
 /**
  * How a pipeline orders a data command. Commands of different kinds never overlap.
@@ -189,6 +189,7 @@ export interface RespContext {
   readonly scheduler: RequestScheduler;
   readonly inputQuota: InputQuota;
   readonly largeRequests: Semaphore;
+  readonly spoolSpace: SpoolSpace | undefined;
   readonly pool: ClientPool;
   readonly idle: IdleSweeper;
   readonly debugCommand: boolean;

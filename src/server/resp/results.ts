@@ -32,16 +32,22 @@ export const isLargeResult = (result: RoutedResponse): result is NonNullable<Rep
   replyBytesUpTo(result, LARGE_REPLY_COST, ITEM_COST_BYTES) > LARGE_REPLY_COST;
 
 /** Returns whether every two items must be wrapped in an array. */
-function writeHeader({ kind, items }: AggregateReply, out: ReplyOut): boolean {
+export function writeHeader(
+  kind: AggregateReply['kind'] | 'array',
+  itemCount: number,
+  out: ReplyOut,
+): boolean {
   const isPaired = kind === (out.protocol === 3 ? 'pairs' : 'nested-map');
-  if (isPaired) out.array(items.length / 2);
-  else if (kind === 'set') out.set(items.length);
-  else out.map(items.length / 2);
+  if (isPaired || kind === 'array') out.array(isPaired ? itemCount / 2 : itemCount);
+  else if (kind === 'set') out.set(itemCount);
+  else out.map(itemCount / 2);
   return isPaired;
 }
 
 function writeAggregate(reply: AggregateReply, out: ReplyOut): void {
-  const items = writeHeader(reply, out) ? toPairs(reply.items) : reply.items;
+  const items = writeHeader(reply.kind, reply.items.length, out)
+    ? toPairs(reply.items)
+    : reply.items;
   for (const item of items) writeReply(item, out);
 }
 
@@ -53,7 +59,7 @@ function* writeReplyInSteps(reply: Reply, out: ReplyOut): Steps {
     out.array(items.length);
   } else if (typeof reply === 'object' && reply !== null && 'items' in reply) {
     items = reply.items;
-    isPaired = writeHeader(reply, out);
+    isPaired = writeHeader(reply.kind, reply.items.length, out);
   } else return writeReply(reply, out);
   let spent = 0;
   for (let i = 0; i < items.length; i++) {

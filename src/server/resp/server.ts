@@ -220,6 +220,7 @@ export function createContext(options: RespServerOptions): RespContext {
       },
       options.clientMemory,
     ),
+    spoolSpace: options.spoolSpace,
     idle: new IdleSweeper(clock, clients, settings),
     debugCommand: options.debugCommand,
     startedAt: clock.monotonic(),

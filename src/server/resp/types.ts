@@ -116,6 +116,14 @@ export interface LocalStats {
   readonly wal: { readonly bytes: number; readonly writable: boolean } | null;
 }
 
+/** The disk space of a node's spools. */
+export interface SpoolSpace {
+  readonly dir: string;
+  /** Free bytes above the disk's reserve, or null without a disk. */
+  availableBytes(): number | null;
+  usedBytes: number;
+}
+
 export interface RespLogger {
   info(fields: Readonly<Record<string, unknown>>, message: string): void;
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;
@@ -141,6 +149,8 @@ export interface RespServerOptions {
   readonly logger: RespLogger;
   readonly node: RespNodeView;
   readonly slotMaps: SlotMaps;
+  /** If absent, large replies must fit in memory. */
+  readonly spoolSpace?: SpoolSpace;
   /** Enables the DEBUG command. */
   readonly debugCommand: boolean;
   /** Overrides of the default limits. */

@@ -24,9 +24,9 @@ import {
   keyHash,
   type ScanPosition,
 } from '../../../kv/scan-cursor.js';
-import { ReplyWriter } from '../codec/reply-writer.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { ALL_BUCKETS } from '../slot-maps.js';
+import { Spool } from '../spool.js';
 
 /**
  * The keys of recent SCAN cursors, so that a scan can resume without searching by hash. This is only
@@ -62,7 +62,7 @@ const HASH = Buffer.from('HASH');
 const PAGE_SIZE = 1000;
 
 const tooManyKeys = (limitBytes: number): string =>
-  `ERR the matching keys exceed the limit of ${limitBytes} bytes (--memory); use SCAN`;
+  `ERR the matching keys exceed the limit of ${limitBytes} bytes; use SCAN`;
 
 interface KeyPage {
   readonly keys: readonly Uint8Array[];
@@ -142,21 +142,20 @@ async function readPage(
   return { keys, examined, next: next && clampToBuckets(buckets, next) };
 }
 
-/** Collects matching keys. They are encoded as they arrive, so that memory use stays close to the reply size. */
+/** Collects matching keys. Their number precedes them in the reply, so they are spooled. */
 class KeyCollector {
   readonly #call: LocalCall;
   readonly #pattern: Uint8Array | null;
-  readonly #encoded: ReplyWriter;
-  #count = 0;
+  readonly #spool: Spool;
 
-  constructor(call: LocalCall, pattern: Uint8Array | null) {
+  constructor(call: LocalCall, spool: Spool, pattern: Uint8Array | null) {
     this.#call = call;
     this.#pattern = pattern;
-    this.#encoded = new ReplyWriter(call.out.protocol);
+    this.#spool = spool;
   }
 
   get isFull(): boolean {
-    return this.#encoded.pendingBytes > this.#call.context.limits.keysReplyBytes;
+    return this.#spool.bytes > this.#call.context.limits.keysReplyBytes;
   }
 
   async add(keys: readonly Uint8Array[]): Promise<void> {
@@ -167,24 +166,29 @@ class KeyCollector {
           keys.filter((key) => matches(toByteKey(key))),
         )
       : keys;
-    this.#count += found.length;
-    for (const key of found) this.#encoded.bulk(copyBytes(key));
+    await this.#spool.write(found);
   }
 
-  writeArray(): void {
-    const { client, out } = this.#call;
-    out.array(this.#count);
-    client.control.exemptFromOutputLimit(this.#encoded.pendingBytes);
-    out.append(this.#encoded);
+  async writeArray(): Promise<void> {
+    const isSuppressed = this.#call.pushOut !== null;
+    if (!isSuppressed) await this.#call.client.control.stream(this.#spool.read());
   }
 }
 
-async function scan(call: LocalCall): Promise<void> {
+const withSpool =
+  (handle: (call: LocalCall, spool: Spool) => Promise<void>) =>
+  (call: LocalCall): Promise<void> => {
+    const { pool, spoolSpace } = call.context;
+    const spool = new Spool(pool.memory.budget, spoolSpace, call.out.protocol);
+    return handle(call, spool).finally(() => spool.close());
+  };
+
+async function scan(call: LocalCall, spool: Spool): Promise<void> {
   const { args, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
   const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
   const filter = { type, prefix: literalPrefix(pattern ?? EMPTY_BYTES) };
-  const found = new KeyCollector(call, pattern);
+  const found = new KeyCollector(call, spool, pattern);
   // A cursor that rkv cannot have issued ends the scan.
   const start = resolveCursor(call, cursor);
   const scanCall = { ...call, buckets: await listedBuckets(call, 'scan') };
@@ -206,7 +210,7 @@ async function scan(call: LocalCall): Promise<void> {
   }
   out.array(2);
   out.text(String(position === null ? 0 : cacheCursor(position)));
-  found.writeArray();
+  await found.writeArray();
 }
 
 /** Whether a node without this cursor in its cache would resume at an earlier key. */
@@ -221,9 +225,9 @@ async function cursorWouldRewind(
   return next?.bucket === bucket && next.after !== null && Buffer.compare(next.after, after) <= 0;
 }
 
-async function keys(call: LocalCall): Promise<void> {
+async function keys(call: LocalCall, spool: Spool): Promise<void> {
   const { args, context, out } = call;
-  const found = new KeyCollector(call, args[0] as Uint8Array);
+  const found = new KeyCollector(call, spool, args[0] as Uint8Array);
   const scanCall = { ...call, buckets: await listedBuckets(call, 'keys') };
   const filter = { type: null, prefix: literalPrefix(args[0] as Uint8Array) };
   let from = clampToBuckets(scanCall.buckets, { bucket: 0, after: null });
@@ -233,7 +237,7 @@ async function keys(call: LocalCall): Promise<void> {
     if (found.isFull) return out.error(tooManyKeys(context.limits.keysReplyBytes));
     from = page.next;
   }
-  found.writeArray();
+  await found.writeArray();
 }
 
 async function dbsize(call: LocalCall): Promise<void> {
@@ -252,7 +256,7 @@ function localSpec(name: string, handle: LocalSpec['handle']): LocalSpec {
 }
 
 export const KEYSPACE_SPECS: readonly LocalSpec[] = [
-  localSpec('scan', scan),
-  localSpec('keys', keys),
+  localSpec('scan', withSpool(scan)),
+  localSpec('keys', withSpool(keys)),
   localSpec('dbsize', dbsize),
 ];

@@ -232,9 +232,9 @@ describe('a forged cursor', () => {
 });
 
 describe('KEYS', () => {
-  it('rejects an oversized reply, and names the limit and its option', async () => {
+  it('rejects an oversized reply, and names the limit', async () => {
     const { plain } = await connectTo(ENDLESS, 1, SHARDS, { keysReplyBytes: 20_000_000 });
-    expect(await plain.call('KEYS', '*')).toMatch(/^-ERR .* 20000000 bytes .--memory/);
+    expect(await plain.call('KEYS', '*')).toMatch(/^-ERR .* 20000000 bytes; use SCAN/);
   });
 });
 
