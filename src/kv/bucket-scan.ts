@@ -241,8 +241,8 @@ export async function randomKey(
   else lastPicks.delete(pickId);
   const { first, last } = buckets;
   const count = last - first + 1;
+  let pageKeys = FIRST_PAGE;
   for (let i = 0; i <= count; i++) {
-    let pageKeys = FIRST_PAGE;
     while (state.keyCount(cursor.bucket, database) > 0) {
       const page = await readPage(state, request, cursor, pageKeys, time.deadline);
       for (const { key, meta } of page.items) {

@@ -6,20 +6,22 @@
 import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
-import { type ChannelMessage, isGroupResult } from '../common/reply.js';
-import { limitShare } from '../common/shard/descriptor.js';
-import { PURGE_COMMAND } from '../kv/commands/purge.js';
+import { type ChannelMessage, isGroupResult, OK, type Reply } from '../common/reply.js';
+import { MORE_TO_PURGE, PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
-import type { ExpiredKey } from '../storage/store/types.js';
+import type { KeyRef } from '../storage/store/types.js';
 import type { RaftStoreContext } from './context.js';
 import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 import type { ShardResult } from './replica/types.js';
 
-/** Keys per scan, of which each shard gets its `limitShare`. */
-const EXPIRY_BATCH = 1024;
-/** Limits catch-up work so that client requests are not starved. */
-const MAX_EXTRA_KEYS_PER_TICK = 512;
+/** The keys of one round. V8 shifts a much longer write queue by copying it. */
+const MIN_ROUND_KEYS = 256;
+const MAX_ROUND_KEYS = 12_288;
+/** Client writes queue behind a round's purges, so it is sized to take about this long. */
+const ROUND_MS = 100;
+/** Purges of large hashes that the node repeats at once. Together they take about as long as a round. */
+const MAX_REPEATING_PURGES = 32;
 
 type Publish = (message: ChannelMessage) => Promise<unknown>;
 
@@ -27,7 +29,7 @@ export class ExpiryScheduler {
   readonly #context: RaftStoreContext;
   /** Groups with a scan or purges in progress. Another scan would find the same keys. */
   readonly #busy = new Set<GroupId>();
-  #extraKeysLeft = 0;
+  #repeatingPurges = 0;
   #publish: Publish = async () => undefined;
 
   constructor(context: RaftStoreContext) {
@@ -40,63 +42,67 @@ export class ExpiryScheduler {
   }
 
   onTick(): void {
-    this.#extraKeysLeft = MAX_EXTRA_KEYS_PER_TICK;
-    for (const replica of this.#context.replicas.values()) {
-      this.#expire(replica);
-    }
+    for (const replica of this.#context.replicas.values())
+      if (!this.#busy.has(replica.group) && this.#isDue(replica)) void this.#expire(replica);
   }
 
-  #purge(replica: Replica, expired: readonly ExpiredKey[], limit: number): void {
-    let remaining = expired.length;
-    if (remaining === 0) this.#busy.delete(replica.group);
-    const onFinished = (): void => {
-      if (--remaining > 0) return;
+  #isDue({ isLeader, unavailable, stateMachine }: Replica): boolean {
+    if (!isLeader || unavailable || stateMachine === null || isFrozen(stateMachine)) return false;
+    const { state, locks } = stateMachine;
+    const next = state.nextExpiry();
+    if (next === null || next > this.#context.clusterClock.now()) return false;
+    return !locks.isRestoringAny(state.descriptor.range);
+  }
+
+  /** Runs rounds for as long as there is a backlog, and most of its purges succeed. */
+  async #expire(replica: Replica): Promise<void> {
+    const { clock, clusterClock } = this.#context;
+    this.#busy.add(replica.group);
+    try {
+      for (let limit = MIN_ROUND_KEYS; this.#isDue(replica); ) {
+        const { state } = replica.stateMachine!;
+        const keysBefore = state.counts().keys;
+        const expired = await state.findExpired(clusterClock.now(), limit);
+        const startedAt = clock.monotonic();
+        const replies = await Promise.all(expired.map(({ ref }) => this.#purge(replica, ref)));
+        const purged = replies.filter((reply) => reply === OK).length;
+        if (purged <= MIN_ROUND_KEYS / 2) return;
+        const affordable = Math.min(
+          4 * purged,
+          (purged * ROUND_MS) / (clock.monotonic() - startedAt),
+        );
+        // Taking a larger part of the write queue slows down clients that would outrun expiry.
+        const created = state.counts().keys - keysBefore + purged;
+        limit = Math.ceil(
+          Math.min(Math.max(MIN_ROUND_KEYS, affordable, 2 * created), MAX_ROUND_KEYS),
+        );
+      }
+    } catch (error) {
+      // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
+      if (!(error instanceof RkvError && error.kind === 'refused')) replica.fail(error);
+    } finally {
       this.#busy.delete(replica.group);
-      // A full batch suggests a backlog, for which one batch per tick would be too slow.
-      if (expired.length < limit || this.#extraKeysLeft === 0) return;
-      const extraKeys = Math.min(limit, this.#extraKeysLeft);
-      this.#extraKeysLeft -= extraKeys;
-      this.#expire(replica, extraKeys);
-    };
-    const done = (result: ShardResult): void => {
-      // Waiting for delivery bounds the number of queued messages.
-      if (result.kind === 'reply' && !isGroupResult(result) && result.messages !== undefined) {
-        void Promise.all(result.messages.map(this.#publish)).then(onFinished);
-      } else onFinished();
-    };
-    for (const { ref } of expired) {
-      const command = {
-        name: PURGE_COMMAND.name,
-        database: ref.database,
-        args: [fromByteKey(ref.key)],
-      };
-      replica.write({
-        work: commandRequest(command),
-        requestId: null,
-        deadline: Infinity as MonoMs,
-        done,
-      });
     }
   }
 
-  #expire(replica: Replica, maxKeys?: number): void {
-    const { stateMachine, group } = replica;
-    if (!replica.isLeader || replica.unavailable || stateMachine === null) return;
-    if (isFrozen(stateMachine) || this.#busy.has(group)) return;
-    const now = this.#context.clusterClock.now();
-    const next = stateMachine.state.nextExpiry();
-    if (next === null || next > now) return;
-    if (stateMachine.locks.isRestoringAny(stateMachine.state.descriptor.range)) return;
-    this.#busy.add(group);
-    const limit = maxKeys ?? limitShare(EXPIRY_BATCH, stateMachine.state.descriptor.range);
-    stateMachine.state.findExpired(now, limit).then(
-      (expired) => this.#purge(replica, expired, limit),
-      (error: unknown) => {
-        this.#busy.delete(group);
-        // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
-        if (error instanceof RkvError && error.kind === 'refused') return;
-        replica.fail(error);
-      },
+  /** Resolves with the reply, or with null if the purge did not run. */
+  async #purge(replica: Replica, ref: KeyRef): Promise<Reply> {
+    const { database, key } = ref;
+    const work = commandRequest({ name: PURGE_COMMAND.name, database, args: [fromByteKey(key)] });
+    const result = await new Promise<ShardResult>((done) =>
+      replica.write({ work, requestId: null, deadline: Infinity as MonoMs, done }),
     );
+    if (result.kind !== 'reply' || isGroupResult(result)) return null;
+    // Waiting for delivery bounds the number of queued messages.
+    if (result.messages !== undefined) await Promise.all(result.messages.map(this.#publish));
+    if (result.reply === MORE_TO_PURGE) this.#repeat(replica, ref);
+    return result.reply;
+  }
+
+  /** Continues outside the round. Each round that finds the hash again adds to the pace. */
+  #repeat(replica: Replica, ref: KeyRef): void {
+    if (this.#repeatingPurges >= MAX_REPEATING_PURGES) return;
+    this.#repeatingPurges++;
+    void this.#purge(replica, ref).then(() => this.#repeatingPurges--);
   }
 }

@@ -24,10 +24,12 @@ const SCENARIOS = {
   '32 writers of large values': largeWrites,
 import { frozenFollower } from './pressure/catchup.js';
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
+import { massExpiry } from './pressure/expiry.js';
 import { largeReplies } from './pressure/replies.js';
 import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js';
 
 const SCENARIOS = {
+  'mass expiry': massExpiry,
   'replies larger than their memory': largeReplies,
   'a frozen follower': frozenFollower,
   'subscribers that stop reading': slowSubscribers,

@@ -10,12 +10,10 @@ import { descriptorWith } from '../support/descriptor.js';
 const GROUP = groupId(1);
 
 /** Creates a leader that always has expired keys, with the given scan function. */
-function leaderWith(
-  findExpired: (now: number, limit: number) => Promise<ExpiredKey[]>,
-  lastBucket = 63,
-) {
+function leaderWith(findExpired: (now: number, limit: number) => Promise<ExpiredKey[]>) {
   const fatal: unknown[] = [];
   const queued: PendingWrite[] = [];
+  const world = { keys: 1e6, nowMs: 0 };
   const replica = {
     isLeader: true,
     group: GROUP,
@@ -24,7 +22,8 @@ function leaderWith(
       state: {
         nextExpiry: () => 1,
         findExpired,
-        descriptor: descriptorWith({ range: { first: 0, last: lastBucket } }),
+        counts: () => world,
+        descriptor: descriptorWith({ range: { first: 0, last: 255 } }),
       },
       locks: { isRestoringAny: () => false },
     },
@@ -33,9 +32,10 @@ function leaderWith(
   };
   const deps = {
     replicas: new Map([[GROUP, replica]]),
+    clock: { monotonic: () => world.nowMs },
     clusterClock: { now: () => 2 },
   } as unknown as RaftStoreContext;
-  return { expiry: new ExpiryScheduler(deps), fatal, queued };
+  return { expiry: new ExpiryScheduler(deps), fatal, queued, world };
 }
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
@@ -58,47 +58,46 @@ describe('expiry', () => {
     expect(fatal).toEqual([errors[2]]);
   });
 
+  const KEY = { ref: { bucket: 0, database: 0, key: 'k' }, expiresAt: 1 as EpochMs };
+  const endless = () => leaderWith(async (_now, limit) => Array(limit).fill(KEY));
+
   it.each([
-    [255, [1024, 512]],
-    [127, [512, 512]],
-    [0, [256, 256, 256]],
-  ])('gives a shard with buckets 0 to %i batches of %j in a tick', async (lastBucket, expected) => {
-    const { expiry, queued } = leaderWith(
-      async (_now, limit) => Array(limit).fill({ ref: { bucket: 0, database: 0, key: 'k' } }),
-      lastBucket,
-    );
-    const batches: number[] = [];
+    ['fast purges', 1 / 32, 0, [256, 1024, 3200, 3200]],
+    ['slow purges', 2, 0, [256, 256, 256, 256]],
+    ['clients that create keys faster', 2, 5000, [256, 10_000, 10_000, 10_000]],
+  ])('works off a backlog without waiting for ticks: %s', async (_, keyMs, created, expected) => {
+    const { expiry, queued, world } = endless();
     expiry.onTick();
-    for (await nextIteration(); queued.length > 0; await nextIteration()) {
-      batches.push(queued.length);
+    for (const count of expected) {
+      await nextIteration();
+      expect(queued.length).toBe(count);
+      world.nowMs += keyMs * count;
+      world.keys += created - count;
       for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
     }
-    expect(batches).toEqual(expected);
   });
 
-  it('follows a full batch immediately, a limited number of times per tick', async () => {
-    const expiredKey = { ref: { bucket: 0, database: 0, key: 'k' }, expiresAt: 1 as EpochMs };
-    let count = 256;
-    let scans = 0;
-    const { expiry, queued } = leaderWith(async () => {
-      scans++;
-      return Array(count).fill(expiredKey);
-    });
-    const scansAfter = async (action: () => void): Promise<number> => {
-      scans = 0;
-      action();
+  it('starts no scan while purges are pending, and waits for a tick if they fail', async () => {
+    const { expiry, queued } = endless();
+    for (let round = 0; round < 2; round++) {
+      expiry.onTick();
+      expiry.onTick();
       await nextIteration();
-      return scans;
-    };
-    const tick = () => scansAfter(() => expiry.onTick());
-    const applied = () =>
-      scansAfter(() => {
-        for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
-      });
-    expect([await tick(), await applied(), await applied(), await applied()]).toEqual([1, 1, 1, 0]);
-    // No scan starts while purges are pending.
-    expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 0]);
-    count = 255;
-    expect([await applied(), await applied(), await tick()]).toEqual([1, 0, 1]);
+      expect(queued.length).toBe(256);
+      for (const { done } of queued.splice(0)) done({ kind: 'busy' });
+      await nextIteration();
+      expect(queued).toEqual([]);
+    }
+  });
+
+  it('repeats the purge of a large hash until it is done', async () => {
+    const { expiry, queued } = leaderWith(async () => [KEY]);
+    expiry.onTick();
+    for (const reply of [...Array(100).fill('MORE'), 'OK']) {
+      await nextIteration();
+      queued.pop()!.done({ kind: 'reply', reply });
+    }
+    await nextIteration();
+    expect(queued).toEqual([]);
   });
 });

@@ -9,11 +9,15 @@ const ELEMENTS_PER_ROUND = 8;
 const MAX_ROUNDS = 32;
 const MAX_PURGED_BYTES = 4 * 1024 * 1024;
 
+/** The reply if the key still has expired elements. */
+export const MORE_TO_PURGE = 'MORE';
+
 export const PURGE_COMMAND: CommandSpec = {
   name: 'rkv.purge',
   arity: 2,
   flags: ['write'],
-  keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
+  // RM has the leader load the metadata of many such keys together.
+  keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
   group: 'rkv',
   since: '1.0.0',
   complexity: 'O(N) with N expired elements, at most 256',
@@ -30,6 +34,6 @@ export const PURGE_COMMAND: CommandSpec = {
       valueType(key.type).expireElements?.(txn, key, ELEMENTS_PER_ROUND);
     }
     if (key.elementCount < elementCount) key.notify('hexpired');
-    return OK;
+    return txn.isExpired(key.nextElementExpiry) ? MORE_TO_PURGE : OK;
   },
 };

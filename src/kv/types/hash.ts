@@ -275,6 +275,9 @@ export const HASH_TYPE: ValueType<'hash'> = {
 
   expireElements(txn, key, limit) {
     const hash = new Hash(txn, key);
+    const [last] = key.slice(key.elementCount - 1, key.elementCount);
+    if (last && expiringCount(key) === hash.length && txn.isExpired(expiryIndexTime(last.name)))
+      return void key.delete();
     const earliest = key.slice(hash.length, hash.length + limit + 1);
     for (const [i, { name }] of earliest.entries()) {
       const expiresAt = expiryIndexTime(name);

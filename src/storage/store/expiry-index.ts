@@ -4,7 +4,6 @@
  * nothing can have expired.
  */
 
-import TinyQueue from 'tinyqueue';
 import { asBuffer } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { mapKey } from '../../common/map-key.js';
@@ -17,10 +16,22 @@ import { PrefixReader } from './scan/prefix-reader.js';
 import { ownedBuckets, withShardIterator } from './spans.js';
 import type { ExpiredKey, KeyRef } from './types.js';
 
-/** Size of each bucket's first page when `count` keys are needed from `buckets` buckets. */
-const firstPageSize = (count: number, buckets: number): number =>
-  // Twice an even share is usually enough. Double that for keys deleted since the last search.
-  Math.min(Math.max(4, Math.ceil((4 * count) / buckets)), 64);
+/** A busy node completes one read per event-loop iteration, so a backlog needs large pages. */
+const MAX_PAGE_RECORDS = 2048;
+const MAX_PAGE_BYTES = 128 * 1024;
+const MIN_PAGE_RECORDS = 4;
+/** A long name counts as one more key for each this many bytes. */
+const BYTES_PER_KEY = 256;
+
+/** The state of one search. */
+interface Search {
+  readonly until: EpochMs;
+  readonly found: ExpiredKey[];
+  /** How many more keys are wanted. */
+  remaining: number;
+  /** By bucket, the earliest expiry of a dirty key, of a key put since, or of the first stored key. */
+  readonly earliest: Float64Array;
+}
 
 export class ExpiryIndex {
   readonly #shard: ShardAccess;
@@ -31,6 +42,10 @@ export class ExpiryIndex {
    */
   #recent: Float64Array | null = null;
   readonly #dirty = new Set<CachedKey>();
+  /** Where the last search stopped. Starting over would read the records of its keys again. */
+  #resumeAfter: ExpiredKey | null = null;
+  /** Follows the number of records that the last bucket needed. */
+  #pageRecords = MIN_PAGE_RECORDS;
   #searching: Promise<unknown> = Promise.resolve();
 
   constructor(shard: ShardAccess) {
@@ -104,71 +119,106 @@ export class ExpiryIndex {
       (bucket) => (this.#bounds[bucket] as number) <= until,
     );
     if (buckets.length === 0) return [];
-    const recent = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-    this.#recent = recent;
     const earliest = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-    const found = this.#findInOverlay(until, earliest);
+    const search: Search = { until, found: [], remaining: count, earliest };
+    this.#recent = earliest;
+    this.#findInOverlay(search);
     try {
-      await withShardIterator(this.#shard, {}, async (iterator) => {
-        await this.#findInStore(iterator, buckets, until, count, found, earliest);
-      });
+      await withShardIterator(this.#shard, { readAheadBytes: MAX_PAGE_BYTES }, (iterator) =>
+        this.#findInStore(iterator, buckets, search),
+      );
     } finally {
       this.#recent = null;
     }
-    for (const bucket of buckets) {
-      // The bucket left the shard during the search.
-      if (this.#shard.prefixForBucket(bucket) === 0) continue;
-      this.#bounds[bucket] = Math.min(earliest[bucket] as number, recent[bucket] as number);
-    }
-    found.sort((a, b) => a.expiresAt - b.expiresAt);
-    return deduplicate(found).slice(0, count);
+    return deduplicate(search.found.sort((a, b) => a.expiresAt - b.expiresAt));
   }
 
-  #findInOverlay(until: EpochMs, earliest: Float64Array): ExpiredKey[] {
-    const found: ExpiredKey[] = [];
+  #findInOverlay(search: Search): void {
+    const { until, found, earliest } = search;
     for (const cachedKey of this.#dirty) {
       const expiresAt = earliestExpiry(cachedKey.meta);
       if (expiresAt === null) continue;
       earliest[cachedKey.bucket] = Math.min(earliest[cachedKey.bucket] as number, expiresAt);
-      if (expiresAt <= until) found.push({ ref: toKeyRef(cachedKey), expiresAt });
+      if (expiresAt > until || search.remaining === 0) continue;
+      found.push({ ref: toKeyRef(cachedKey), expiresAt });
+      search.remaining--;
     }
-    return found;
   }
 
-  /**
-   * Adds up to `count` expired keys from the store to `found`, and updates `earliest` per bucket.
-   */
+  /** Goes around the buckets once, from where the last search stopped. */
   async #findInStore(
     iterator: StoreIterator,
     buckets: readonly number[],
-    until: EpochMs,
-    count: number,
-    found: ExpiredKey[],
-    earliest: Float64Array,
+    search: Search,
   ): Promise<void> {
-    const cursors: ExpiryCursor[] = [];
-    for (const bucket of buckets) {
-      const from = this.#bounds[bucket] as number;
-      const cursor = new ExpiryCursor(this.#shard, iterator, bucket, from);
-      await cursor.read(firstPageSize(count, buckets.length));
-      if (cursor.current === undefined) continue;
-      earliest[bucket] = Math.min(earliest[bucket] as number, cursor.current.expiresAt);
-      cursors.push(cursor);
-    }
-    const heap = new TinyQueue(cursors, byExpiry);
-    for (let taken = 0; taken < count; taken++) {
-      const cursor = heap.pop();
-      if (cursor?.current === undefined || cursor.current.expiresAt > until) return;
-      found.push(cursor.current);
-      const reading = cursor.advance();
-      if (reading !== undefined) await reading;
-      if (cursor.current !== undefined) heap.push(cursor);
+    if (search.remaining === 0) return;
+    const after = this.#resumeAfter;
+    this.#resumeAfter = null;
+    if (after !== null) await this.#findInBucket(iterator, after.ref.bucket, after, search);
+    const next = Math.max(
+      0,
+      buckets.findIndex((bucket) => bucket > (after?.ref.bucket ?? -1)),
+    );
+    for (const bucket of [...buckets.slice(next), ...buckets.slice(0, next)]) {
+      if (search.remaining <= 0) return;
+      await this.#findInBucket(iterator, bucket, null, search);
+      // The bucket may have left the shard during the search.
+      if (this.#shard.prefixForBucket(bucket) !== 0)
+        this.#bounds[bucket] = search.earliest[bucket] as number;
     }
   }
-}
 
-const byExpiry = (a: ExpiryCursor, b: ExpiryCursor): number =>
-  (a.current as ExpiredKey).expiresAt - (b.current as ExpiredKey).expiresAt;
+  async #findInBucket(
+    iterator: StoreIterator,
+    bucket: number,
+    after: ExpiredKey | null,
+    search: Search,
+  ): Promise<void> {
+    const storagePrefix = this.#shard.prefixForBucket(bucket);
+    if (storagePrefix === 0) return;
+    const table = tableStart(storagePrefix, bucket, TABLE_CODES.expiryIndex);
+    // The bound skips the tombstones of keys that expired earlier.
+    const from = after?.expiresAt ?? Math.min(this.#bounds[bucket] as number, search.until);
+    iterator.seek(
+      expiryKey(
+        storagePrefix,
+        bucket,
+        from,
+        after?.ref.database ?? 0,
+        after ? `${after.ref.key}\0` : '',
+      ),
+    );
+    let visited = 0;
+    for (
+      let pairs = await iterator.next(this.#pageRecords);
+      pairs.length > 0;
+      pairs = await iterator.next(this.#pageRecords)
+    ) {
+      for (const [key, stored] of pairs) {
+        this.#pageRecords = Math.min(MIN_PAGE_RECORDS + 2 * visited++, MAX_PAGE_RECORDS);
+        if (!table.equals(key.subarray(0, table.length))) return;
+        const record = decodeExpiryRecord(this.#shard, bucket, asBuffer(key), stored);
+        if (!this.#isLive(record)) continue;
+        search.earliest[bucket] = Math.min(search.earliest[bucket] as number, record.expiresAt);
+        if (record.expiresAt > search.until) return;
+        search.found.push(record);
+        search.remaining -= 1 + Math.floor(record.ref.key.length / BYTES_PER_KEY);
+        if (search.remaining > 0) continue;
+        this.#resumeAfter = record;
+        return;
+      }
+    }
+  }
+
+  /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
+  #isLive({ ref, expiresAt }: ExpiredKey): boolean {
+    const cachedKey = this.#shard.keys.peek(ref);
+    return (
+      cachedKey === undefined ||
+      (cachedKey.dirtyFlushNumber === 0 && earliestExpiry(cachedKey.meta) === expiresAt)
+    );
+  }
+}
 
 /** A key flushed during the search may be found in both the overlay and the store. */
 function deduplicate(found: readonly ExpiredKey[]): ExpiredKey[] {
@@ -184,81 +234,6 @@ const toKeyRef = (cachedKey: CachedKey): KeyRef => ({
   database: cachedKey.database,
   key: cachedKey.key,
 });
-
-const PAGE_SIZE = 64;
-const ZERO = Buffer.alloc(1);
-
-/**
- * Reads one bucket's stored expiry index in time order, skipping records superseded by the overlay.
- * Many cursors share one iterator.
- */
-class ExpiryCursor {
-  readonly #shard: ShardAccess;
-  readonly #iterator: StoreIterator;
-  readonly #bucket: number;
-  #records: ExpiredKey[] = [];
-  #index = 0;
-  #next: Buffer;
-  #ended = false;
-
-  /** Starts at expiry time `from`, to skip the tombstones of keys that expired earlier. */
-  constructor(shard: ShardAccess, iterator: StoreIterator, bucket: number, from: number) {
-    this.#shard = shard;
-    this.#iterator = iterator;
-    this.#bucket = bucket;
-    this.#next = expiryKey(shard.prefixForBucket(bucket), bucket, from, 0, '' as KeyRef['key']);
-  }
-
-  /** The current record, or undefined at the end. */
-  get current(): ExpiredKey | undefined {
-    return this.#records[this.#index];
-  }
-
-  /** Moves to the next record. Returns a promise only if a read is needed. */
-  advance(): Promise<void> | undefined {
-    this.#index++;
-    return this.#index < this.#records.length ? undefined : this.read(PAGE_SIZE);
-  }
-
-  /** Reads until a live record is found. `count` is the size of the first page. */
-  async read(count: number): Promise<void> {
-    this.#records = [];
-    this.#index = 0;
-    for (let size = count; this.#records.length === 0 && !this.#ended; size = PAGE_SIZE) {
-      await this.#readPage(size);
-    }
-  }
-
-  async #readPage(count: number): Promise<void> {
-    const shard = this.#shard;
-    const bucket = this.#bucket;
-    const iterator = this.#iterator;
-    const storagePrefix = shard.prefixForBucket(bucket);
-    this.#ended = storagePrefix === 0;
-    if (this.#ended) return;
-    const start = tableStart(storagePrefix, bucket, TABLE_CODES.expiryIndex);
-    iterator.seek(this.#next);
-    const pairs = await iterator.next(count);
-    this.#ended = pairs.length === 0;
-    for (const [raw, stored] of pairs) {
-      const key = asBuffer(raw);
-      this.#ended = start.compare(key, 0, start.length) !== 0;
-      if (this.#ended) return;
-      this.#next = Buffer.concat([key, ZERO]);
-      const record = decodeExpiryRecord(shard, bucket, key, stored);
-      if (this.#isLive(record)) this.#records.push(record);
-    }
-  }
-
-  /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
-  #isLive({ ref, expiresAt }: ExpiredKey): boolean {
-    const cachedKey = this.#shard.keys.peek(ref);
-    return (
-      cachedKey === undefined ||
-      (cachedKey.dirtyFlushNumber === 0 && earliestExpiry(cachedKey.meta) === expiresAt)
-    );
-  }
-}
 
 /** @throws {RkvError} `CORRUPT` on a checksum mismatch. */
 function decodeExpiryRecord(

@@ -213,7 +213,7 @@ export interface ShardState {
    * may follow the last item.
    */
   scan(range: ScanRange): Promise<ScanPage>;
-  /** Returns up to `count` keys that expire at or before `until`, earliest first. */
+  /** Returns up to `count` keys that expire at or before `until`. The next call continues after them. */
   findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]>;
   /** A cheap lower bound on the next expiry time, or null if nothing expires. */
   nextExpiry(): EpochMs | null;

@@ -31,6 +31,7 @@ import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_PAGE = 2;
 const MAX_PAGE = 1000;
+const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 
 interface OverlayKey {
   readonly bucket: number;
@@ -67,7 +68,10 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const fail = (reason: string): never => {
     throw reportCorruption(shard.context, descriptor.shard, reason);
   };
-  return withShardIterator(shard, { reverse: range.reverse }, async (iterator, snapshot) => {
+  // A busy node completes one read per event-loop iteration. Many buckets would each hold a page.
+  const isOneBucket = buckets !== undefined && buckets.first === buckets.last;
+  const readAhead = isOneBucket ? { readAheadBytes: BUCKET_READ_AHEAD_BYTES } : {};
+  return withShardIterator(shard, { reverse: range.reverse, ...readAhead }, async (iterator, snapshot) => {
     const page = await new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read();
     for (const item of page.items) {
       if (item.meta.tree === null || item.value === null) continue;
@@ -111,8 +115,8 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
   const found: OverlayKey[] = [];
   const collect = (cachedKey: CachedKey): void => {
-    if (cachedKey.database !== range.database || cachedKey.key < from) return;
     if (range.buckets !== undefined && !contains(range.buckets, cachedKey.bucket)) return;
+    if (cachedKey.database !== range.database || cachedKey.key < from) return;
     if (to !== null && cachedKey.key >= to) return;
     const { bucket, key, meta, record } = cachedKey;
     found.push({ bucket, key, meta, record });
