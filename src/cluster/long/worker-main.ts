@@ -16,7 +16,16 @@ const NICENESS = 5;
 const MAX_NICENESS = 19;
 /** Measured memory of a thread that V8's statistics omit: its stack, isolate and compiled code. */
 const NATIVE_BYTES = 10 * 1024 * 1024;
+/**
+ * glibc maps a slab of this size separately, and so returns it when the thread ends. With Node's slabs, a
+ * node keeps most of a large job's buffers resident. One small buffer can keep a whole slab alive, so
+ * only a job whose buffers exceed `LARGE_SLAB_SHARE` of its limit uses them.
+ */
+const LARGE_SLAB_BYTES = 256 * 1024;
+const LARGE_SLAB_SHARE = 1 / 8;
+const DEFAULT_SLAB_BYTES = Buffer.poolSize;
 
+let limitBytes = Infinity;
 const port = parentPort as MessagePort;
 const signal = workerData as Int32Array;
 
@@ -36,8 +45,11 @@ function callBlocking(call: Call): Answer {
   return receive();
 }
 
+/** Also adapts the slab size to the result. */
 function usedBytes(): number {
   const heap = getHeapStatistics();
+  const isLarge = heap.external_memory > LARGE_SLAB_SHARE * limitBytes;
+  Buffer.poolSize = isLarge ? LARGE_SLAB_BYTES : DEFAULT_SLAB_BYTES;
   return NATIVE_BYTES + heap.total_physical_size + heap.external_memory;
 }
 
@@ -56,6 +68,8 @@ try {
 
 const runner = new JobRunner({ callBlocking, usedBytes, collectGarbage });
 for (;;) {
-  runner.run(receive<Job>());
+  const job = receive<Job>();
+  limitBytes = job.memoryBytes;
+  runner.run(job);
   port.postMessage(usedBytes());
 }

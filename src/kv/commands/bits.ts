@@ -188,7 +188,9 @@ function combineWindows(
       for (const segment of stored) padded.set(segment.bytes, segment.offset - offset);
       return new Int32Array(padded.buffer);
     });
-    windows.push({ offset, bytes: Buffer.from(operation(operands).buffer, 0, end - offset) });
+    // The copy comes from Node's buffer pool, whose slabs a worker returns to the system.
+    const bytes = Buffer.from(new Uint8Array(operation(operands).buffer, 0, end - offset));
+    windows.push({ offset, bytes });
   }
   return windows;
 }
