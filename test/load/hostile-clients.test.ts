@@ -1,6 +1,6 @@
 /**
  * An anonymous client and a restricted user attack every API of a `--secure` cluster while another
- * client writes. No node may crash, lose a write, report an internal error or outgrow its memory.
+ * client writes. No node may crash, lose a write, report an internal error or outgrow its container.
  * `npm run bench -- --only stalls` measures the event-loop stalls that the same attacks cause.
  *
  * Set RKV_HOSTILE_SEED and RKV_HOSTILE_RUNS to explore other inputs.
@@ -12,25 +12,24 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ATTACKER, type Attack, prepareAttack } from '../../scripts/hostile/attack.js';
 import { holdMsFor, KNOWN_ATTACKS } from '../../scripts/hostile/known-attacks.js';
 import { RANDOM_ATTACKS } from '../../scripts/hostile/random-attacks.js';
-import { residentMb } from '../../scripts/lib/process.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { readClientFiles } from '../../src/launcher/security.js';
-import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { type LocalCluster, waitFor } from '../integration/support.js';
 import {
   findLostWrites,
   grpcEndpoints,
   startWriters,
   type Writers,
 } from '../integration/writers.js';
+import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
 
 const SEED = Number(process.env.RKV_HOSTILE_SEED ?? 1);
 const RUNS = Number(process.env.RKV_HOSTILE_RUNS ?? 150);
-/** Allows for `redisBufferBytes` (1 GiB), worker threads and garbage. Several attacks offer a node over 3 GB. */
-const MAX_RESIDENT_MB = 2400;
 const CONCURRENT_ATTACKS = 10;
 
-const sandbox = useSandbox('all');
+const limited = useLimitedSandbox();
+const { sandbox } = limited;
 let cluster: LocalCluster;
 let ca: string;
 let client: Client;
@@ -39,7 +38,7 @@ let writers: Writers;
 beforeAll(async () => {
   // A runaway script outlives its client.
   sandbox.env.RKV_SCRIPT_TIMEOUT_MS = '1000';
-  cluster = await sandbox.up(['--secure']);
+  cluster = await limited.up(['--secure']);
   const security = await readClientFiles({
     caFile: join(cluster.dir, 'certs/ca.crt'),
     passwordFile: join(cluster.dir, 'admin-password'),
@@ -61,10 +60,9 @@ async function survive(attacks: Attack[], isLoggedIn: boolean, holdMs: number): 
   const replies = (await Promise.all(sends.map((send) => send()))).flat();
   const acknowledged = writers.acknowledged.size;
   await waitFor('the other client to write', () => writers.acknowledged.size > acknowledged + 2);
-  for (const { id, pid } of cluster.nodes) {
-    // This throws if the process has exited.
-    expect(residentMb(pid!, 'VmHWM'), `peak memory of node ${id}`).toBeLessThan(MAX_RESIDENT_MB);
-  }
+  const peaks = limited.takePeaksMib();
+  console.info('PEAK', expect.getState().currentTestName?.slice(18), peaks.join());
+  expect(Math.max(...peaks), 'peak memory').toBeLessThan(CONTAINER_MIB);
   expect(replies.filter((reply) => /INTERNAL|internal error|^HTTP\/1.1 500/.test(reply))).toEqual(
     [],
   );
