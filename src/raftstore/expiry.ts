@@ -15,7 +15,7 @@ import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 import type { ShardResult } from './replica/types.js';
 
-/** The keys of one round. V8 shifts a much longer write queue by copying it. */
+/** The keys of one round. Shards share the maximum. V8 shifts a much longer write queue by copying it. */
 const MIN_ROUND_KEYS = 256;
 const MAX_ROUND_KEYS = 12_288;
 /** Client writes queue behind a round's purges, so it is sized to take about this long. */
@@ -66,6 +66,8 @@ export class ExpiryScheduler {
         const startedAt = clock.monotonic();
         const replies = await Promise.all(expired.map(({ ref }) => this.#purge(replica, ref)));
         const purged = replies.filter((reply) => reply === OK).length;
+        for (const [i, { ref }] of expired.entries())
+          if (replies[i] === MORE_TO_PURGE) void this.#repeat(replica, ref);
         if (purged <= MIN_ROUND_KEYS / 2) return;
         const affordable = Math.min(
           4 * purged,
@@ -73,9 +75,11 @@ export class ExpiryScheduler {
         );
         // Taking a larger part of the write queue slows down clients that would outrun expiry.
         const created = state.counts().keys - keysBefore + purged;
-        limit = Math.ceil(
-          Math.min(Math.max(MIN_ROUND_KEYS, affordable, 2 * created), MAX_ROUND_KEYS),
+        const wanted = Math.min(
+          Math.max(affordable, 2 * created),
+          MAX_ROUND_KEYS / this.#busy.size,
         );
+        limit = Math.ceil(Math.max(MIN_ROUND_KEYS, wanted));
       }
     } catch (error) {
       // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
@@ -95,14 +99,14 @@ export class ExpiryScheduler {
     if (result.kind !== 'reply' || isGroupResult(result)) return null;
     // Waiting for delivery bounds the number of queued messages.
     if (result.messages !== undefined) await Promise.all(result.messages.map(this.#publish));
-    if (result.reply === MORE_TO_PURGE) this.#repeat(replica, ref);
     return result.reply;
   }
 
   /** Continues outside the round. Each round that finds the hash again adds to the pace. */
-  #repeat(replica: Replica, ref: KeyRef): void {
+  async #repeat(replica: Replica, ref: KeyRef): Promise<void> {
     if (this.#repeatingPurges >= MAX_REPEATING_PURGES) return;
     this.#repeatingPurges++;
-    void this.#purge(replica, ref).then(() => this.#repeatingPurges--);
+    while ((await this.#purge(replica, ref)) === MORE_TO_PURGE);
+    this.#repeatingPurges--;
   }
 }

@@ -83,7 +83,7 @@ class Accounts {
 
 /** The large requests of one user on one API. Further ones wait unread while these exceed a limit. */
 export class LargeRequests {
-  /** Retries of those that are waiting, oldest first. */
+  /** For each waiting request, oldest first, the function to call when there is room. */
   readonly waiting = new Set<() => void>();
   #freeBytes: number;
 
@@ -123,7 +123,7 @@ export class ClientMemory {
     this.budget = budget;
     const shareBytes = Math.floor(MAX_BUDGET_SHARE * budget.sharedBytes);
     this.maxBytes = Math.min(maxBytes, GUARANTEED_BYTES + shareBytes);
-    // Another component has grown. Its caller does not expect connections to close under it.
+    // Evicts later, because a refresh can run in the middle of another component's work.
     budget.onRefresh(() => {
       if (this.users.bytes > this.#limitBytes) queueMicrotask(() => this.enforceLimit());
     });

@@ -23,6 +23,7 @@ import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js
 const SCENARIOS = {
   '32 writers of large values': largeWrites,
 import { frozenFollower } from './pressure/catchup.js';
+
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
 import { massExpiry } from './pressure/expiry.js';
 import { largeReplies } from './pressure/replies.js';

@@ -108,7 +108,7 @@ class RunningJob implements Budget {
   readonly #pages: LRUCache<string, Page>;
   #hasEnded = false;
   #reservedBytes = MIN_WORKER_BYTES;
-  /** What the main thread holds of the reservation, once it has the output. */
+  /** The part of the reservation that is for the main thread's decoded copy of the reply. */
   #outputBytes = 0;
   #uncheckedBytes = 0;
   /** The steps that the current run took before it became speculative. */

@@ -24,7 +24,7 @@ export function defineLockCheck(
 ): LockCheck {
   const ask = messenger.define('checkLockMemory', (bytes: number): [ErrorCode, string] | null => {
     memory.refresh();
-    // The spare copy gives a final error before a lack of room gives a retryable one.
+    // With the margin, a command that can never fit fails here, and not with a retryable lack of room.
     const neededBytes = (LEADER_COPIES + 1) * bytes;
     if (neededBytes <= memory.sharedBytes && memory.freeBytes >= LOCK_BYTES_PER_CHECK) return null;
     const { code, message } = memory.refusal(

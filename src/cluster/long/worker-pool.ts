@@ -98,9 +98,15 @@ export class WorkerPool {
     this.#watchTimer = null;
     if (residentBytes === null || this.reserved.size === this.#idle.size) return;
     this.#watchTimer = this.#clock.after(WATCH_INTERVAL_MS, () => {
-      if (residentBytes() > limitBytes) {
-        const live = [...this.reserved].filter(([worker]) => worker.isUsable);
-        const [largest] = live.sort(([, a], [, b]) => b - a).map(([worker]) => worker);
+      // Collecting the main thread's garbage, or the exit of another worker, may be enough.
+      if (residentBytes() > limitBytes) this.#memory.refresh();
+      if (
+        residentBytes() > limitBytes &&
+        [...this.reserved.keys()].every(({ isUsable }) => isUsable)
+      ) {
+        const [largest] = [...this.reserved]
+          .sort(([, a], [, b]) => b - a)
+          .map(([worker]) => worker);
         void largest?.terminate();
       }
       this.#watch();

@@ -44,7 +44,7 @@ export interface SessionLimits {
   readonly maxSessions: number;
 }
 
-/** All replicas must evict the same records, so these are fixed, and fit a container of 512 MiB. */
+/** All replicas must evict the same records, so these do not follow the memory budget. */
 export const SESSION_LIMITS: SessionLimits = {
   maxRecords: 524_288,
   maxBytes: 64 * 1024 * 1024,

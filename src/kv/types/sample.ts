@@ -19,14 +19,13 @@ function drawDistinct(
   size: number,
   isLive?: Filter,
 ): Element[] {
-  let all: Element[] | undefined;
+  const all = size > READ_ALL_SHARE * memberCount ? key.slice(0, memberCount) : null;
   /** The ranks that the shuffle has moved, by their current index. */
   const moved = new Map<number, number>();
   const drawn: Element[] = [];
   // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
   // and drawing again for it would make the coordinator fetch the whole collection.
   for (let i = 0, draws = size; i < Math.min(draws, memberCount); i++) {
-    if (draws > READ_ALL_SHARE * memberCount) all ??= key.slice(0, memberCount);
     const other = i + txn.random.below(memberCount - i);
     const rank = moved.get(other) ?? other;
     moved.set(other, moved.get(i) ?? i);

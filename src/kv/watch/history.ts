@@ -42,7 +42,7 @@ import { parseSelector, type SelectorId, SelectorIndex, selectorBuckets } from '
 export interface HistoryLimits {
   readonly watchHistoryBytes: number;
   readonly watchRetentionMs: number;
-  /** What the node's memory allows during a burst. A quarter of it limits `watchHistoryBytes`. */
+  /** The memory for a burst. Outside one, at most a quarter of this is retained. */
   readonly maxBurstBytes?: number;
 }
 

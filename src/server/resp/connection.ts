@@ -54,6 +54,8 @@ const unpackedBytes = ({ bytes, argc }: Command): number =>
 /** Bounds the parsing that only serves to count dropped writes, to a few thousand commands. */
 const MAX_COUNTING_WORK = 64 * WORK_PER_TURN;
 
+/** The time in which a client must read one part of a streamed reply. */
+const MAX_STREAM_STALL_MS = 60_000;
 const LOGIN_TIMEOUT_MS = 10_000;
 /** The request limits are those of Redis. The output limit prevents CVE-2025-21605. */
 const LIMITS_BEFORE_LOGIN = {
@@ -182,6 +184,7 @@ export class Connection implements ClientControl {
     } else this.#loginTimer ??= clock.after(LOGIN_TIMEOUT_MS, () => this.destroy());
     this.#limits = caller.isAuthenticated ? limits : { ...limits, ...LIMITS_BEFORE_LOGIN };
     this.#parser.limits = this.#limits;
+    if (caller.user !== this.slot.user) this.#closeGates();
     // At the limit, a default user without a password stays in its host's account, and can use AUTH.
     this.slot.setUser(caller.isAuthenticated ? caller.user : null);
     this.#pipeline.reauthorize();
@@ -203,12 +206,15 @@ export class Connection implements ClientControl {
         if (this.#isStopped || this.#isSocketClosed) break;
         out.reference(asBuffer(chunk));
         if (out.pendingBytes < BYTES_PER_WRITE_STEP) continue;
+        // Not the socket's timeout, which the client could reset by sending.
+        const timer = this.#context.clock.after(MAX_STREAM_STALL_MS, () => this.#closeSlowClient());
         await new Promise<void>((resolve) => {
           this.#onOutputSent = resolve;
           this.#send(out);
-          // Starts the stall timeout.
+          // Lets a client that sends its whole pipeline first go on sending.
           this.#scheduleFlush();
         });
+        timer.cancel();
         this.#onOutputSent = null;
       }
       this.#send(out);
@@ -273,7 +279,7 @@ export class Connection implements ClientControl {
 
   onTimeout(): void {
     if (this.#socket.writableLength === 0) return;
-    if (this.#isStreaming || this.unsentBytes > this.#limits.outputBytes) {
+    if (this.unsentBytes > this.#limits.outputBytes) {
       this.#closeSlowClient();
       return;
     }
@@ -319,8 +325,7 @@ export class Connection implements ClientControl {
     this.#isStopped = true;
     if (this.client.caller.isAuthenticated) this.#countDroppedInput();
     this.slot.release();
-    this.#inputGate?.close();
-    this.#replyGate?.close();
+    this.#closeGates();
     this.#parser.close();
     this.#loginTimer?.cancel();
     this.#unwatchCaller?.();
@@ -360,7 +365,7 @@ export class Connection implements ClientControl {
     const parser = this.#parser;
     const { slot, unsentBytes } = this;
     slot.unshare(unsentBytes);
-    if (unsentBytes === 0) this.#replyGate?.onIdle();
+    if (unsentBytes === this.#pipeline.bufferedBytes) this.#replyGate?.onIdle();
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
       (this.#largeRequest?.isStarted === false ? unpackedBytes(parser.command) : 0) +
@@ -478,8 +483,7 @@ export class Connection implements ClientControl {
     const blocked =
       hasBacklog &&
       this.unreadBytes >= (waitsForClient || isWaiting ? inputBytes : MAX_UNREAD_BYTES);
-    const mustRead =
-      waitsForClient && (blocked || this.#isStreaming || this.unsentBytes > outputBytes);
+    const mustRead = waitsForClient && (blocked || this.unsentBytes > outputBytes);
     if (mustRead !== this.#mustRead) {
       this.#mustRead = mustRead;
       // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
@@ -493,10 +497,18 @@ export class Connection implements ClientControl {
     }
   }
 
+  #closeGates(): void {
+    this.#inputGate?.close();
+    this.#replyGate?.close();
+    this.#inputGate = this.#replyGate = null;
+  }
+
   #admitReply(bytes: number): boolean {
     const { user } = this.slot;
     if (bytes <= SHORT_MEMORY_WINDOW_BYTES || user === null) return true;
-    this.#replyGate ??= new MemoryGate(this.#context, user, () => this.#scheduleFlush());
+    this.#replyGate ??= new MemoryGate(this.#context, `replies:${user}`, () =>
+      this.#scheduleFlush(),
+    );
     return this.#replyGate.admit(bytes);
   }
 

@@ -18,9 +18,10 @@ export class MemoryGate {
   /** Frees the bytes of a client that stalls or blocks, so that it cannot hold up the others. */
   #lease: Timer | null = null;
 
-  constructor(context: RespContext, user: string, onAdmitted: () => void) {
+  /** @param queue - Names the user and the direction. Requests and replies must not wait for each other. */
+  constructor(context: RespContext, queue: string, onAdmitted: () => void) {
     this.#context = context;
-    this.#requests = context.pool.largeRequestsOf(user, context.limits.largeRequestBytes);
+    this.#requests = context.pool.largeRequestsOf(queue, context.limits.largeRequestBytes);
     this.#onAdmitted = onAdmitted;
   }
 
@@ -30,8 +31,12 @@ export class MemoryGate {
 
   /** Returns false if the current transfer must wait for `onAdmitted`. */
   admit(bytes: number): boolean {
-    if (this.#isOpen) return true;
+    // The size of a request with many arguments shows only as it arrives.
+    const growth = this.#isOpen && this.#heldBytes > 0 ? Math.max(0, bytes - this.#wantedBytes) : 0;
+    this.#heldBytes += growth;
+    this.#requests.charge(growth);
     this.#wantedBytes = bytes;
+    if (this.#isOpen) return true;
     if (this.#requests.hasRoom) this.#open();
     else this.#requests.waiting.add(this.#open);
     return this.#isOpen;

@@ -128,7 +128,7 @@ export class Pipeline {
   isMidPipeline = false;
   /** The first command's large reply is being encoded. No request is sent until its size is known. */
   #isEncoding = false;
-  /** Those of the unanswered commands, and of replies that were dropped. Null if there are none. */
+  /** The open spools of this connection's replies, or null if there are none. */
   #spools: Set<Spool> | null = null;
   /** Commands whose replies have not been written. */
   inFlight = 0;
@@ -439,7 +439,8 @@ export class Pipeline {
     if (this.#isEncoding || this.#listener.awaitsMemory()) return false;
     const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes();
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
-    return lane.head === this.#head ? room + this.bufferedBytes > 0 : room > 0 && !lane.isThrottled;
+    if (lane.head === this.#head) return room + this.bufferedBytes > 0;
+    return room > 0 && !lane.isThrottled && !this.#spools?.size;
   }
 
   #send(lane: Lane): void {

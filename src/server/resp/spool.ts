@@ -16,7 +16,7 @@ import { writeHeader, writeReply } from './results.js';
 import type { SpoolSpace } from './types.js';
 
 const KIB = 1024;
-/** Kept in memory however short that is, so that an ordinary SCAN never needs the disk. */
+/** Stays in memory even when the budget is used up, so that an ordinary SCAN never needs the disk. */
 const MIN_MEMORY_BYTES = 64 * KIB;
 const MAX_MEMORY_BYTES = 4096 * KIB;
 /** Dirty pages count toward a container's limit, and delay the WAL's syncs. */
@@ -57,8 +57,8 @@ export class Spool implements ReplySink {
     const hasDisk = space !== undefined && space.usedBytes + length < (space.availableBytes() ?? 0);
     const prefersMemory = total <= MAX_MEMORY_BYTES && memory.freeBytes > memory.sharedBytes / 2;
     const isInMemory = total <= MIN_MEMORY_BYTES || prefersMemory || !hasDisk;
-    if (isInMemory && total > MIN_MEMORY_BYTES && length > memory.freeBytes)
-      throw memory.refusal('without free disk space, the reply', Infinity);
+    if (isInMemory && total > MIN_MEMORY_BYTES && total > memory.freeBytes)
+      throw memory.refusal('without free disk space, the reply', 2 * total);
     this.bytes = total;
     this.#chunks.push(isInMemory ? chunk : length);
     if (isInMemory) return memory.charge('clients', length);

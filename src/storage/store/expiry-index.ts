@@ -20,8 +20,8 @@ import type { ExpiredKey, KeyRef } from './types.js';
 const MAX_PAGE_RECORDS = 2048;
 const MAX_PAGE_BYTES = 128 * 1024;
 const MIN_PAGE_RECORDS = 4;
-/** A long name counts as one more key for each this many bytes. */
-const BYTES_PER_KEY = 256;
+/** A long name counts as several keys, which bounds the memory of a search. */
+const weightOf = ({ key }: KeyRef): number => 1 + Math.floor(key.length / 256);
 
 /** The state of one search. */
 interface Search {
@@ -122,7 +122,8 @@ export class ExpiryIndex {
     const earliest = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
     const search: Search = { until, found: [], remaining: count, earliest };
     this.#recent = earliest;
-    this.#findInOverlay(search);
+    // Keys that expire before they are flushed must not starve the stored ones.
+    this.#findInOverlay(search, Math.floor(count / 4));
     try {
       await withShardIterator(this.#shard, { readAheadBytes: MAX_PAGE_BYTES }, (iterator) =>
         this.#findInStore(iterator, buckets, search),
@@ -133,15 +134,15 @@ export class ExpiryIndex {
     return deduplicate(search.found.sort((a, b) => a.expiresAt - b.expiresAt));
   }
 
-  #findInOverlay(search: Search): void {
+  #findInOverlay(search: Search, minRemaining: number): void {
     const { until, found, earliest } = search;
     for (const cachedKey of this.#dirty) {
       const expiresAt = earliestExpiry(cachedKey.meta);
       if (expiresAt === null) continue;
       earliest[cachedKey.bucket] = Math.min(earliest[cachedKey.bucket] as number, expiresAt);
-      if (expiresAt > until || search.remaining === 0) continue;
+      if (expiresAt > until || search.remaining <= minRemaining) continue;
       found.push({ ref: toKeyRef(cachedKey), expiresAt });
-      search.remaining--;
+      search.remaining -= weightOf(cachedKey);
     }
   }
 
@@ -151,7 +152,7 @@ export class ExpiryIndex {
     buckets: readonly number[],
     search: Search,
   ): Promise<void> {
-    if (search.remaining === 0) return;
+    if (search.remaining <= 0) return;
     const after = this.#resumeAfter;
     this.#resumeAfter = null;
     if (after !== null) await this.#findInBucket(iterator, after.ref.bucket, after, search);
@@ -202,7 +203,7 @@ export class ExpiryIndex {
         search.earliest[bucket] = Math.min(search.earliest[bucket] as number, record.expiresAt);
         if (record.expiresAt > search.until) return;
         search.found.push(record);
-        search.remaining -= 1 + Math.floor(record.ref.key.length / BYTES_PER_KEY);
+        search.remaining -= weightOf(record.ref);
         if (search.remaining > 0) continue;
         this.#resumeAfter = record;
         return;

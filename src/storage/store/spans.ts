@@ -35,6 +35,8 @@ export function ownedBuckets(descriptor: Descriptor): number[] {
 export interface IterateOptions {
   readonly reverse?: boolean;
   readonly readAheadBytes?: number;
+  /** An exclusive upper bound below the end of the replica's spans. */
+  readonly lt?: Uint8Array;
 }
 
 /**

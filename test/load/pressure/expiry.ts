@@ -37,7 +37,7 @@ export async function massExpiry({ redisPorts }: { readonly redisPorts: readonly
   figures.backlogKeys = Number(await client.call('DBSIZE'));
   await measure('drainMs', until(0, 'DBSIZE'));
 
-  let deadline = Date.now() + figures.writeShortLivedMs! + 1000;
+  let deadline = Date.now() + Math.min(10_000, figures.writeShortLivedMs!);
   await measure('writeMs', () => setAll(KEYS, 'PXAT', deadline));
   await client.call('SET', 'survivor', 'v');
   await sleep(Math.max(0, deadline + 100 - Date.now()));
@@ -48,9 +48,10 @@ export async function massExpiry({ redisPorts }: { readonly redisPorts: readonly
   ]);
 
   await client.call('HSET', 'hash', 'survivor', 'v');
-  deadline = Date.now() + 4000;
-  for (let first = 0; first < FIELDS; first += BATCH) {
+  for (let first = 0; first < FIELDS; first += BATCH)
     await client.call('HSET', 'hash', ...names(first).flatMap((name) => [name, 'v']));
+  deadline = Date.now() + 6000;
+  for (let first = 0; first < FIELDS; first += BATCH) {
     await client.call('HPEXPIREAT', 'hash', deadline, 'FIELDS', BATCH, ...names(first));
   }
   await sleep(Math.max(0, deadline + 100 - Date.now()));

@@ -31,6 +31,7 @@ import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_PAGE = 2;
 const MAX_PAGE = 1000;
+/** A busy node completes one read per event-loop iteration, so a single bucket is read in large pages. */
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
 
 interface OverlayKey {
@@ -68,10 +69,15 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const fail = (reason: string): never => {
     throw reportCorruption(shard.context, descriptor.shard, reason);
   };
-  // A busy node completes one read per event-loop iteration. Many buckets would each hold a page.
-  const isOneBucket = buckets !== undefined && buckets.first === buckets.last;
-  const readAhead = isOneBucket ? { readAheadBytes: BUCKET_READ_AHEAD_BYTES } : {};
-  return withShardIterator(shard, { reverse: range.reverse, ...readAhead }, async (iterator, snapshot) => {
+  // Without the bound, a page would run on through other tables and their tombstones.
+  const options =
+    buckets !== undefined && buckets.first === buckets.last && !range.reverse
+      ? {
+          readAheadBytes: BUCKET_READ_AHEAD_BYTES,
+          lt: tableStart(shard.prefixForBucket(buckets.first), buckets.first, TABLE_CODES.keys + 1),
+        }
+      : { reverse: range.reverse };
+  return withShardIterator(shard, options, async (iterator, snapshot) => {
     const page = await new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read();
     for (const item of page.items) {
       if (item.meta.tree === null || item.value === null) continue;
@@ -141,6 +147,8 @@ class ScanPageBuilder {
   readonly #items: Item[] = [];
   #bytes = 0;
   #buckets = 1;
+  /** Unflushed deletions that the scan has passed. More are likely to follow. */
+  #deletedCount = 0;
 
   constructor(
     shard: ShardAccess,
@@ -246,6 +254,7 @@ class ScanPageBuilder {
 
   #emitDirty(dirty: OverlayKey): void {
     const { key, meta, record } = dirty;
+    if (meta === null) this.#deletedCount++;
     if (meta === null || record === null) return;
     const value = this.#range.keysOnly
       ? null
@@ -282,7 +291,7 @@ class ScanPageBuilder {
   }
 
   async #refillCursor(cursor: BucketCursor): Promise<void> {
-    const remaining = this.#range.count - this.#items.length;
+    const remaining = this.#range.count - this.#items.length + this.#deletedCount;
     // A little over the fair share: keys are spread over the buckets by their hash.
     const share = Math.ceil((remaining / this.#buckets) * 1.25) + 1;
     if (cursor.current === undefined && !cursor.done) {
