@@ -15,28 +15,23 @@ import {
   type Writers,
 } from '../integration/writers.js';
 import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
-import { retryStorm } from './pressure/admit.js';
-import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
-import { largeWrites } from './pressure/large.js';
-import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js';
-
-const SCENARIOS = {
-  '32 writers of large values': largeWrites,
-import { frozenFollower } from './pressure/catchup.js';
-
+import { frozenFollower } from './pressure/catch-up.js';
 import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
 import { massExpiry } from './pressure/expiry.js';
+import { largeWrites } from './pressure/large-writes.js';
+import { largestBitmaps, luaBombs, millionElements } from './pressure/long-commands.js';
 import { largeReplies } from './pressure/replies.js';
-import { largestBitmaps, luaBombs, millionElements } from './pressure/workers.js';
+import { retryStorm } from './pressure/retry-storm.js';
 
 const SCENARIOS = {
   'mass expiry': massExpiry,
-  'replies larger than their memory': largeReplies,
-  'a frozen follower': frozenFollower,
+  'a retry storm': retryStorm,
   'subscribers that stop reading': slowSubscribers,
+  'replies larger than their memory': largeReplies,
+  '32 writers of large values': largeWrites,
+  'a frozen follower': frozenFollower,
   '400 clients with large values': crowdOfLargeValues,
   '60 deep pipelines': crowdOfPipelines,
-  'a retry storm': retryStorm,
   'Lua memory bombs': luaBombs,
   'commands on a million elements': millionElements,
   'BITOP on the largest bitmaps': largestBitmaps,
