@@ -18,7 +18,7 @@ const MAX_THROTTLED_SAMPLES = 8;
 const QUOTA_SECONDS = 0.25;
 /** The WAL may take twice the space of the entries that it must keep. */
 const FREE_DISK_SHARE = 1 / 4;
-/** A shorter silence must not cost a follower the log behind its snapshot. */
+/** A follower that is silent for less than this keeps the log that follows its snapshot. */
 const ABSENT_AFTER_MS = 10_000;
 
 /** A moving average of a byte rate. */
@@ -145,7 +145,11 @@ export class CatchUp {
     const allowance = { bytes, entries: limits.maxHeldEntries };
     const lagging: Replica[] = [];
     for (const throttle of this.#throttles.values()) throttle.lagBytes = 0;
-    for (const [replica, led] of [...this.#groups]) {
+    // The log after a snapshot gets its allowance first, or the snapshot would be repeated.
+    const groups = [...this.#groups].sort(
+      ([, a], [, b]) => b.snapshotIndexes.size - a.snapshotIndexes.size,
+    );
+    for (const [replica, led] of groups) {
       const [previous, view] = [led.view, replica.view()];
       const isLeading = replica.isLeader && !replica.stopped;
       led.view = view;
@@ -161,7 +165,7 @@ export class CatchUp {
     for (const { raft } of lagging) raft.setCatchUpWindow(limits.maxInflightBytes / lagging.length);
   }
 
-  /** Feeds the throttles, picks the group's, and returns the index after which to retain the log. */
+  /** Updates the followers' throttles, applies the strictest, and returns the index after which to retain the log. */
   #updateFollowers(replica: Replica, previous: RaftStatus, allowance: Allowance): LogIndex {
     const { raft } = replica;
     const { view, snapshotIndexes } = this.#led(replica);
@@ -186,7 +190,7 @@ export class CatchUp {
       if (position < view.lastCompacted.index || used > (gotSnapshot ? 1 : 1 / 4)) continue;
       if (lag > this.#maxLag(replica, node, gotSnapshot)) continue;
       if (position < held) held = position;
-      // Writes do not prolong a snapshot, so they are slowed only if its log might not fit.
+      // Writes do not prolong a snapshot, so they are slowed only if the log might outgrow the allowance.
       if (match >= position || used > 1 / 4) throttle.lagBytes += lag;
     }
     if (replica.throttle !== null && strictest === undefined) replica.wake();

@@ -140,7 +140,7 @@ export class EventLoopRunner {
       this.#source.lockedBytes > EVENT_LOOP_LIMITS.lockedBytes ||
       this.#fetchedBytes > EVENT_LOOP_LIMITS.fetchedBytes ||
       this.#listedKeys > EVENT_LOOP_LIMITS.listedKeys;
-    // As a long command, the request waits for memory without holding any.
+    // Without a reservation, the request becomes a long command, which can wait for memory.
     if (isOverBudget || !this.#tryReserve()) this.#attempt.fail({ kind: 'over-budget' });
   }
 

@@ -52,7 +52,7 @@ const INTERRUPTED = new Error('the attempt was interrupted');
 /** Limit on the values that one request loads in advance. It reads any others synchronously. */
 const MAX_LOADED_BYTES = MAX_REPLY_BYTES;
 const UNTIMED_READS = 16;
-/** A request that blocks on reading more than this, however little of it is returned, is long. */
+/** A request that reads more than this from the store runs again as a long command. */
 const MAX_READ_BYTES = 16 * 1024 * 1024;
 const UNLIMITED_STEPS = shortBudget(Infinity);
 

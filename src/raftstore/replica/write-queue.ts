@@ -184,7 +184,7 @@ export class WriteQueue {
    */
   requestTurn(hasBlockedReads: boolean): boolean {
     const { limits, scheduler } = this.#context;
-    const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isThrottled;
+    const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isHeadThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
     let queued = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
@@ -205,8 +205,7 @@ export class WriteQueue {
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    // Throttling the later steps of a transaction would only keep its keys locked for longer.
-    const mustWait = this.#isThrottled && pending.work.kind === 'lock';
+    const mustWait = this.#isThrottled(pending.work);
     if (isTxnOperation(pending.work) && !mustWait && this.#mayOvertake) {
       const { work, requestId, deadline, done } = pending;
       this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
@@ -232,7 +231,7 @@ export class WriteQueue {
 
   /** Locks keys if that is possible without waiting. The lock must not need a log entry. */
   lockNow(work: OperationOf<'lock'>): OperationResults['lock'] | null {
-    if (!this.#mayOvertake || this.#isThrottled) return null;
+    if (!this.#mayOvertake || this.#isThrottled(work)) return null;
     const request = { work, requestId: null };
     const evaluation = this.#evaluator.evaluate(request, this.time(), this.#parked, false);
     return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
@@ -304,7 +303,7 @@ export class WriteQueue {
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
       if (pending.blocked === undefined && remaining-- === 0) return;
-      if (count === Infinity && this.#isThrottled) return;
+      if (count === Infinity && this.#isHeadThrottled) return;
       if (this.#prefetched === 0 && this.stateMachine.state.loadsMetaInBackground) {
         const upcoming = count === Infinity ? this.#waiting : [pending];
         const { count: covered, loaded } = this.#evaluator.prefetch(upcoming);
@@ -440,8 +439,16 @@ export class WriteQueue {
     );
   }
 
-  get #isThrottled(): boolean {
-    return (this.#replica.throttle?.quotaBytes ?? 1) <= 0;
+  /** Throttling the later steps of a transaction would only keep its keys locked for longer. */
+  #isThrottled(work: PendingWrite['work']): boolean {
+    if ((this.#replica.throttle?.quotaBytes ?? 1) > 0) return false;
+    return work.kind === 'lock' ? !this.holdsGrant(work.id) : !isTxnOperation(work);
+  }
+
+  /** An unparked write has had its turn. Held at the head, it would keep out the resolve that it waits for. */
+  get #isHeadThrottled(): boolean {
+    const head = this.#waiting[0];
+    return head !== undefined && head.blocked === undefined && this.#isThrottled(head.work);
   }
 
   get #canEvaluate(): boolean {
@@ -545,7 +552,9 @@ export class WriteQueue {
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
     entry.bytes += bytes;
-    if (this.#replica.throttle) this.#replica.throttle.quotaBytes -= bytes;
+    // A long command's chunks are not throttled, so they must not use up the other writers' quota.
+    if (this.#replica.throttle && work.kind !== 'stage' && work.kind !== 'resolve')
+      this.#replica.throttle.quotaBytes -= bytes;
     entry.memory += memory;
     this.#proposedBytes += memory;
   }

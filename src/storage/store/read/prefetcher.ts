@@ -172,7 +172,7 @@ export class Prefetcher {
 
   /**
    * Reads a cached key's value synchronously, since apply cannot wait. The value stays cached
-   * because a transaction may access it thousands of times, but a large one only for this iteration.
+   * because a transaction may access it thousands of times, but a large one only for this event-loop iteration.
    */
   readValue(cachedKey: CachedKey): KeyRecord | null {
     const cached = cachedKey.keyRecord();
