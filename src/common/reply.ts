@@ -123,7 +123,7 @@ export type ScanItem<Value = Uint8Array> = readonly [
 export type ScanReply = readonly [next: Uint8Array | null, items: readonly ScanItem[]];
 /** An item of one shard's page. The value is null for a string that is too long for a scan. */
 export type ShardScanItem = ScanItem<Uint8Array | null>;
-/** The reply of RKV.WALK. `examined` also counts the keys that have expired or were filtered out. */
+/** The reply of RKV.WALK. `examined` also counts filtered keys, and expired ones in part. */
 export type WalkReply = readonly [
   next: Uint8Array | null,
   keys: readonly Uint8Array[],

@@ -24,6 +24,8 @@ import type { ReadResult, ReadTime } from './state-machine-types.js';
 const SEARCH_PAGE = 1000;
 /** Small, because the first key is rarely expired. */
 const FIRST_PAGE = 4;
+/** An expired key costs a page less than a live one, so that a backlog takes few round trips. */
+const EXPIRED_KEY_WEIGHT = 1 / 16;
 /** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
@@ -120,7 +122,8 @@ export async function scanBuckets(
     }
     if (state.keyCount(bucket, request.database) > 0) {
       const page = await readPage(state, request, cursor, remaining, time.deadline, prefix);
-      remaining -= page.items.length;
+      const expired = page.items.filter(({ meta }) => hasExpired(state, meta)).length;
+      remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
       for (const { key, meta } of page.items) {
         const { expiresAt } = meta;
         if (hasExpired(state, meta)) continue;
