@@ -159,6 +159,16 @@ export class AdmissionControl implements Router {
     }
     const position = ++limiter.inFlight;
     const wasWaiting = !requester.hasLeft;
+    // Contended transactions can queue for seconds, by when their clients have left.
+    if (workClass === 'transaction')
+      routed.checkShed = () => {
+        if (!requester.hasLeft) return null;
+        const now = routing.clock.monotonic();
+        if (wasWaiting) limiter.onGiveUp(requester, now);
+        if (limiter.admits(requester, now)) return null;
+        this.#reportRefusal(route.group, workClass, now);
+        return SHED;
+      };
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
       limiter.inFlight--;

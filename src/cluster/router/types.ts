@@ -61,6 +61,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly authority?: Authority | undefined;
   /** If absent, the request is exempt from admission control. */
   readonly requester?: Requester | undefined;
+  /** Set by admission control. Returns an error if a request that has not been applied should be dropped. */
+  checkShed?: (() => RkvError | null) | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */

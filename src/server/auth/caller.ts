@@ -155,6 +155,7 @@ export class Caller implements Authority {
       onLong,
       requester,
       openSink,
+      checkShed: undefined,
       user,
       scriptPermissions: isUnrestricted ? undefined : encoded,
       authority: this,
