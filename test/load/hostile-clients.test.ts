@@ -3,7 +3,7 @@
  * client writes. No node may crash, lose a write, report an internal error or outgrow its container.
  * `npm run bench -- --only stalls` measures the event-loop stalls that the same attacks cause.
  *
- * Set RKV_HOSTILE_SEED and RKV_HOSTILE_RUNS to explore other inputs.
+ * Set RKV_HOSTILE_SEED and RKV_HOSTILE_RUNS to explore other inputs, and RKV_HOSTILE_MIB for another container.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,13 +22,14 @@ import {
   startWriters,
   type Writers,
 } from '../integration/writers.js';
-import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
+import { useLimitedSandbox } from './memory-limit.js';
 
 const SEED = Number(process.env.RKV_HOSTILE_SEED ?? 1);
 const RUNS = Number(process.env.RKV_HOSTILE_RUNS ?? 150);
+const CONTAINER_MIB = Number(process.env.RKV_HOSTILE_MIB ?? 512);
 const CONCURRENT_ATTACKS = 10;
 
-const limited = useLimitedSandbox();
+const limited = useLimitedSandbox(CONTAINER_MIB);
 const { sandbox } = limited;
 let cluster: LocalCluster;
 let ca: string;
@@ -60,9 +61,7 @@ async function survive(attacks: Attack[], isLoggedIn: boolean, holdMs: number): 
   const replies = (await Promise.all(sends.map((send) => send()))).flat();
   const acknowledged = writers.acknowledged.size;
   await waitFor('the other client to write', () => writers.acknowledged.size > acknowledged + 2);
-  const peaks = limited.takePeaksMib();
-  console.info('PEAK', expect.getState().currentTestName?.slice(18), peaks.join());
-  expect(Math.max(...peaks), 'peak memory').toBeLessThan(CONTAINER_MIB);
+  expect(Math.max(...limited.takePeaksMib()), 'peak memory').toBeLessThan(CONTAINER_MIB);
   expect(replies.filter((reply) => /INTERNAL|internal error|^HTTP\/1.1 500/.test(reply))).toEqual(
     [],
   );

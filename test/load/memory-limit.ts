@@ -2,8 +2,6 @@
  * Starts each node of a sandbox in a memory cgroup of its own, as a container runtime does. Without a
  * writable cgroup v1 hierarchy, the nodes get the same budget through `--memory`, and only
  * `takePeaksMib` shows an excess.
- *
- * Set RKV_TEST_CONTAINER_MIB to try another size.
  */
 import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,7 +10,6 @@ import { residentMb } from '../../scripts/lib/process.js';
 import { type LocalCluster, Sandbox, waitFor } from '../integration/support.js';
 
 const MIB = 1024 * 1024;
-export const CONTAINER_MIB = Number(process.env.RKV_TEST_CONTAINER_MIB ?? 512);
 
 /** Creates a cgroup below this process's own. Returns null if that is not possible. */
 async function createCgroup(): Promise<string | null> {
@@ -26,12 +23,16 @@ async function createCgroup(): Promise<string | null> {
 }
 
 /** V8 sizes its heap when it starts, so a node must be in its cgroup before that. */
-async function launchNodesIn(cgroup: string, sandbox: Sandbox): Promise<void> {
+async function launchNodesIn(
+  cgroup: string,
+  containerMib: number,
+  sandbox: Sandbox,
+): Promise<void> {
   const [wrapper, preload] = [sandbox.path('node'), sandbox.path('preload.cjs')];
   const script = `#!/bin/sh -e
 case " $* " in *" serve "*)
   mkdir "${cgroup}/$$"
-  echo ${CONTAINER_MIB * MIB} > "${cgroup}/$$/memory.limit_in_bytes"
+  echo ${containerMib * MIB} > "${cgroup}/$$/memory.limit_in_bytes"
   echo 0 > "${cgroup}/$$/memory.swappiness"
   echo $$ > "${cgroup}/$$/cgroup.procs"
   unset NODE_OPTIONS
@@ -43,7 +44,7 @@ exec "${process.execPath}" "$@"
   sandbox.env.NODE_OPTIONS = `--require "${preload}"`;
 }
 
-export function useLimitedSandbox() {
+export function useLimitedSandbox(containerMib: number) {
   const sandbox = new Sandbox();
   let cgroup: string | null = null;
   let sampler: NodeJS.Timeout | undefined;
@@ -51,8 +52,8 @@ export function useLimitedSandbox() {
   beforeAll(async () => {
     await sandbox.begin();
     cgroup = await createCgroup();
-    if (cgroup !== null) await launchNodesIn(cgroup, sandbox);
-    else sandbox.env.RKV_MEMORY = `${Math.floor(0.9 * CONTAINER_MIB)}MiB`;
+    if (cgroup !== null) await launchNodesIn(cgroup, containerMib, sandbox);
+    else sandbox.env.RKV_MEMORY = `${Math.floor(0.9 * containerMib)}MiB`;
   });
   afterAll(async () => {
     clearInterval(sampler);

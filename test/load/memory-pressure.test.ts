@@ -1,98 +1,12 @@
-/**
- * Loads that exhaust the memory of similar products, against a default cluster in small containers.
- * Beside each, another client keeps writing. No node may die, hold an election or lose a write.
- */
+/** The quicker scenarios. The long tier runs all of them, in two sizes of container. */
+import { describe } from 'vitest';
+import { testUnderPressure } from './pressure/suite.js';
 
-import { readFile } from 'node:fs/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/client.js';
-import { splitAddress } from '../../src/common/address.js';
-import { type LocalCluster, waitFor } from '../integration/support.js';
-import {
-  connectToCluster,
-  findLostWrites,
-  startWriters,
-  type Writers,
-} from '../integration/writers.js';
-import { CONTAINER_MIB, useLimitedSandbox } from './memory-limit.js';
-import { frozenFollower } from './pressure/catch-up.js';
-import { crowdOfLargeValues, crowdOfPipelines, slowSubscribers } from './pressure/clients.js';
-import { massExpiry } from './pressure/expiry.js';
-import { largeWrites } from './pressure/large-writes.js';
-import { largestBitmaps, luaBombs, millionElements } from './pressure/long-commands.js';
-import { largeReplies } from './pressure/replies.js';
-import { retryStorm } from './pressure/retry-storm.js';
-
-const SCENARIOS = {
-  'mass expiry': massExpiry,
-  'a retry storm': retryStorm,
-  'subscribers that stop reading': slowSubscribers,
-  'replies larger than their memory': largeReplies,
-  '32 writers of large values': largeWrites,
-  'a frozen follower': frozenFollower,
-  '400 clients with large values': crowdOfLargeValues,
-  '60 deep pipelines': crowdOfPipelines,
-  'Lua memory bombs': luaBombs,
-  'commands on a million elements': millionElements,
-  'BITOP on the largest bitmaps': largestBitmaps,
-};
-
-describe.skipIf(process.platform !== 'linux')(`nodes with ${CONTAINER_MIB} MiB`, () => {
-  const limited = useLimitedSandbox();
-  let cluster: LocalCluster;
-  let client: Client;
-  let writers: Writers;
-  const shard = async () => (await client.admin.status()).shards[0]!;
-
-  beforeAll(async () => {
-    cluster = await limited.up(['--shards', '1']);
-    client = await connectToCluster(cluster);
-    await client.admin.transferLeader((await shard()).id, 1);
-    writers = startWriters(client, 2, { pauseMs: 20 });
-  });
-  afterAll(async () => {
-    await writers?.stop();
-    await client?.close();
-  });
-
-  it('report their limit and where it came from', async () => {
-    const limitMib = Math.floor(0.9 * CONTAINER_MIB);
-    const source = limited.hasCgroups() ? 'container' : 'option';
-    const { nodes } = await client.admin.status();
-    expect(nodes[0]!.memory).toMatchObject({ limitBytes: limitMib * 2 ** 20, source });
-    expect((await cluster.rkv('status', '-o', 'table')).stdout).toContain(`iB (${source})`);
-    expect(await readFile(cluster.nodes[0]!.log, 'utf8')).toContain(
-      `memory limit is ${limitMib} MiB`,
-    );
-  });
-
-  it.each(Object.entries(SCENARIOS))('survive %s', async (name, scenario) => {
-    const ports = (api: string) =>
-      cluster.nodes.map(({ addresses }) => splitAddress(addresses[api]!).port);
-    const pids = cluster.nodes.map(({ pid }) => pid!);
-    const target = {
-      redisPorts: ports('redis'),
-      httpPorts: ports('http'),
-      grpcPorts: ports('grpc'),
-      pids,
-    };
-    const { term } = await shard();
-    const figures = await scenario(target);
-    const peaksMib = limited.takePeaksMib();
-    console.info(name, JSON.stringify({ peaksMib, figures }));
-    expect(Math.max(...peaksMib)).toBeLessThan(CONTAINER_MIB);
-    const acknowledged = writers.acknowledged.size;
-    await waitFor('the other client to write', () => writers.acknowledged.size > acknowledged + 2);
-    expect((await shard()).term).toBe(term);
-  });
-
-  it('have kept every acknowledged write, and have freed what the clients held', async () => {
-    await writers.stop();
-    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
-    const clientBytes = async () =>
-      Math.max(
-        ...(await client.admin.status()).nodes.map(({ memory }) => memory!.usedBytes.clients!),
-      );
-    await expect.poll(clientBytes).toBeLessThan(2 ** 20);
-  });
-});
+describe.skipIf(process.platform !== 'linux')('nodes with 512 MiB', () =>
+  testUnderPressure(512, [
+    'subscribers that stop reading',
+    'replies larger than their memory',
+    '32 writers of large values',
+    'a retry storm',
+  ]),
+);

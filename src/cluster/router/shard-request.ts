@@ -198,7 +198,12 @@ export class ShardRequest {
     if (window === null || routing.leader(group) === null) return false;
     const writes: ShardRequest[] = [this];
     if (requestId !== null) heldWrites.set(requestId.session, writes);
-    window.acquire(work.bytes, deadline, (release) => {
+    const isPatient = this.#routed.requester?.isPatient === true;
+    const queuedAt = routing.clock.monotonic();
+    const latestStart = isPatient ? ((deadline + routing.maxBusyMs) as MonoMs) : deadline;
+    window.acquire(work.bytes, latestStart, (release) => {
+      const waitedMs = isPatient ? routing.clock.monotonic() - queuedAt : 0;
+      this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
       this.#releaseWindow = release;
       if (requestId !== null) heldWrites.delete(requestId.session);
       for (const write of writes) {

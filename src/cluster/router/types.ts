@@ -32,6 +32,8 @@ export interface Requester {
   readonly hasLeft: boolean;
   /** Whether earlier commands of the same pipeline have run. */
   readonly isMidPipeline?: boolean;
+  /** The deadline is the node's own, so back-pressure on large writes does not count against it. */
+  readonly isPatient?: boolean;
 }
 
 /**

@@ -126,6 +126,7 @@ export class Pipeline {
   /** Whether commands are being refused after a failure. A bucket's lane fails by itself instead. */
   #hasFailed = false;
   isMidPipeline = false;
+  readonly isPatient = true;
   /** The first command's large reply is being encoded. No request is sent until its size is known. */
   #isEncoding = false;
   /** The open spools of this connection's replies, or null if there are none. */
