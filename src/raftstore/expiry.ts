@@ -9,6 +9,7 @@ import type { GroupId, MonoMs } from '../common/ids.js';
 import { type ChannelMessage, isGroupResult, OK, type Reply } from '../common/reply.js';
 import { MORE_TO_PURGE, PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
+import { weightOf } from '../storage/store/expiry-index.js';
 import type { KeyRef } from '../storage/store/types.js';
 import type { RaftStoreContext } from './context.js';
 import { isFrozen } from './replica/read-queue.js';
@@ -65,7 +66,8 @@ export class ExpiryScheduler {
         const expired = await state.findExpired(clusterClock.now(), limit);
         const startedAt = clock.monotonic();
         const replies = await Promise.all(expired.map(({ ref }) => this.#purge(replica, ref)));
-        const purged = replies.filter((reply) => reply === OK).length;
+        const removed = expired.filter((_, i) => replies[i] === OK);
+        const purged = removed.reduce((sum, { ref }) => sum + weightOf(ref), 0);
         for (const [i, { ref }] of expired.entries())
           if (replies[i] === MORE_TO_PURGE) void this.#repeat(replica, ref);
         if (purged <= MIN_ROUND_KEYS / 2) return;
@@ -74,7 +76,7 @@ export class ExpiryScheduler {
           (purged * ROUND_MS) / (clock.monotonic() - startedAt),
         );
         // Taking a larger part of the write queue slows down clients that would outrun expiry.
-        const created = state.counts().keys - keysBefore + purged;
+        const created = ((state.counts().keys - keysBefore) * purged) / removed.length + purged;
         const wanted = Math.min(
           Math.max(affordable, 2 * created),
           MAX_ROUND_KEYS / this.#busy.size,

@@ -90,6 +90,16 @@ describe('expiry', () => {
     }
   });
 
+  it('also speeds up for long names, of which a round has fewer', async () => {
+    const long = { ...KEY, ref: { ...KEY.ref, key: 'k'.repeat(1000) } };
+    const { expiry, queued } = leaderWith(async (_now, limit) => Array(limit / 4).fill(long));
+    expiry.onTick();
+    await nextIteration();
+    for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
+    await nextIteration();
+    expect(queued.length).toBe(256);
+  });
+
   it('repeats the purge of a large hash until it is done', async () => {
     const { expiry, queued } = leaderWith(async () => [KEY]);
     expiry.onTick();

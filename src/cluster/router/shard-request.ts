@@ -187,7 +187,7 @@ export class ShardRequest {
 
   /** Returns true if this write is large, or follows a large one, and will run again in its turn. */
   #enterWindow({ group }: ShardRoute): boolean {
-    const { work, deadline, requestId } = this.#routed;
+    const { work, deadline, requestId, requester } = this.#routed;
     if (this.#access !== 'write' || this.#releaseWindow !== null || !isRequest(work)) return false;
     const { heldWrites, writeWindow, routing } = this.#context;
     if (heldWrites.size > 0 && requestId !== null && heldWrites.has(requestId.session)) {
@@ -198,21 +198,26 @@ export class ShardRequest {
     if (window === null || routing.leader(group) === null) return false;
     const writes: ShardRequest[] = [this];
     if (requestId !== null) heldWrites.set(requestId.session, writes);
-    const isPatient = this.#routed.requester?.isPatient === true;
+    // The write of a client that has left must not run much later, after what it has sent since.
+    const isPatient = (): boolean => requester?.isPatient === true && !requester.hasLeft;
     const queuedAt = routing.clock.monotonic();
-    const latestStart = isPatient ? ((deadline + routing.maxBusyMs) as MonoMs) : deadline;
-    window.acquire(work.bytes, latestStart, (release) => {
-      const waitedMs = isPatient ? routing.clock.monotonic() - queuedAt : 0;
-      this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
-      this.#releaseWindow = release;
-      if (requestId !== null) heldWrites.delete(requestId.session);
-      for (const write of writes) {
-        const isLate =
-          write === this ? release === null : routing.clock.monotonic() >= write.#routed.deadline;
-        if (isLate) write.#finish(write.#deadlineError());
-        else write.run();
-      }
-    });
+    window.acquire(
+      work.bytes,
+      deadline,
+      (release) => {
+        const waitedMs = isPatient() ? routing.clock.monotonic() - queuedAt : 0;
+        this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
+        this.#releaseWindow = release;
+        if (requestId !== null) heldWrites.delete(requestId.session);
+        for (const write of writes) {
+          const isLate =
+            write === this ? release === null : routing.clock.monotonic() >= write.#routed.deadline;
+          if (isLate) write.#finish(write.#deadlineError());
+          else write.run();
+        }
+      },
+      isPatient,
+    );
     return true;
   }
 

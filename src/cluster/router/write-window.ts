@@ -24,10 +24,12 @@ const MAX_WINDOW_BYTES = 4 * MIB;
  */
 export const STALL_MS = 500;
 
+const PATIENCE_CHECK_MS = 250;
+
 interface WindowWrite {
   readonly bytes: number;
   readonly start: (release: (() => void) | null) => void;
-  readonly timeout: Timer;
+  timeout: Timer;
 }
 
 export class WriteWindow {
@@ -47,12 +49,19 @@ export class WriteWindow {
    *
    * @param start - Receives an idempotent function to call when the write has been answered, or
    *   null if the deadline has passed.
+   * @param isPatient - While it returns true, the write keeps its place beyond the deadline.
    */
-  acquire(bytes: number, deadline: MonoMs, start: WindowWrite['start']): void {
-    const timeout = this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), () => {
-      this.#waiting.delete(write);
-      start(null);
-    });
+  acquire(
+    bytes: number,
+    deadline: MonoMs,
+    start: WindowWrite['start'],
+    isPatient = () => false,
+  ): void {
+    const onTimeout = (): void => {
+      if (isPatient()) write.timeout = this.#clock.after(PATIENCE_CHECK_MS, onTimeout);
+      else if (this.#waiting.delete(write)) start(null);
+    };
+    const timeout = this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), onTimeout);
     const write = { bytes, start, timeout };
     this.#waiting.add(write);
     this.#startWaiting();

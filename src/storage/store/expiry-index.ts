@@ -21,7 +21,7 @@ const MAX_PAGE_RECORDS = 2048;
 const MAX_PAGE_BYTES = 128 * 1024;
 const MIN_PAGE_RECORDS = 4;
 /** A long name counts as several keys, which bounds the memory of a search. */
-const weightOf = ({ key }: KeyRef): number => 1 + Math.floor(key.length / 256);
+export const weightOf = ({ key }: KeyRef): number => 1 + Math.floor(key.length / 256);
 
 /** The state of one search. */
 interface Search {
