@@ -17,11 +17,14 @@ function open() {
   const { clock, state, router } = setup();
   const responses: RoutedResponse[] = [];
   let sequence = 0;
-  const send = (work: Request, { session = '', timeoutMs = 60_000 } = {}) => {
+  const send = (
+    work: Request,
+    { session = '', timeoutMs = 60_000, requester = { hasLeft: false } } = {},
+  ) => {
     const id = { session, sequence: ++sequence, ackWatermark: 1, firstAttemptAt: 0 as EpochMs };
     const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
     router.execute(
-      { work, requestId: session ? id : null, read: LINEARIZABLE, deadline },
+      { work, requestId: session ? id : null, read: LINEARIZABLE, deadline, requester },
       (response) => responses.push(response),
     );
     return work;
@@ -99,4 +102,21 @@ it('reports a timeout in the window as a refusal only if the write was never sen
     { code: 'OUTCOME_UNKNOWN' },
   ]);
   expect([answer(1).length, answer(1).length]).toEqual([1, 0]);
+});
+
+it('lets a patient client wait beyond its deadline, but only while it is connected', () => {
+  const { responses, send, answer } = open();
+  const [staying, leaving] = [
+    { hasLeft: false, isPatient: true },
+    { hasLeft: false, isPatient: true },
+  ];
+  send(set(LARGE));
+  const kept = send(set(LARGE), { timeoutMs: 100, requester: staying });
+  send(set(LARGE), { timeoutMs: 100, requester: leaving });
+  answer(400);
+  expect(responses).toHaveLength(1);
+  leaving.hasLeft = true;
+  expect(answer(400).map((work) => work === kept)).toEqual([true]);
+  expect(responses[1]).toMatchObject({ code: 'TIMEOUT' });
+  expect(answer(1).length).toBe(0);
 });
