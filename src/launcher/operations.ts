@@ -2,9 +2,11 @@
  * Operations on an existing local cluster. Each reads the cluster record, then calls the supervisor
  * or, if none is running, works on the files directly.
  */
+
 import { constants } from 'node:os';
+import { pollUntil, systemClock } from '../common/clock.js';
 import { type ErrorCode, RkvError } from '../common/errors.js';
-import { lockHolder } from '../common/lockfile.js';
+import { isAlive, lockHolder } from '../common/lockfile.js';
 import { cleanUpOrphans, wipeCluster } from './cleanup.js';
 import { type ControlRequest, sendControlRequest } from './control.js';
 import type { Fault, FaultOutcome } from './fault-types.js';
@@ -252,6 +254,9 @@ async function stop(cluster: ClusterRef): Promise<ClusterView> {
   return recordedView(cluster.home, requireRecord(cluster));
 }
 
+/** A supervisor exits a moment after it has closed its socket, unless it is `rkv cluster run`. */
+const SUPERVISOR_EXIT_MS = 3000;
+
 /** Falls back to SIGTERM if the supervisor does not respond on its control socket. */
 async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (record.supervisor !== null) resume(record.supervisor);
@@ -260,9 +265,10 @@ async function stopSupervisor(record: ClusterRecord): Promise<void> {
     (await sendControlRequest(record, { op: 'stop' }, { waitForExit: true }).catch(
       ignoreNoResponse,
     )) !== null;
-  // The socket closes a moment before the process has exited, and until then its lock is held.
-  if (record.supervisor !== null)
-    await terminateSupervisor(record.supervisor, stopped ? 0 : 'SIGTERM');
+  const { supervisor } = record;
+  if (supervisor === null) return;
+  if (stopped) await pollUntil(systemClock, () => !isAlive(supervisor), SUPERVISOR_EXIT_MS, 10);
+  else await terminateSupervisor(supervisor);
 }
 
 /** Returns the names of the local clusters without a running supervisor. */

@@ -29,11 +29,8 @@ export function resume(target: ProcessIdentity): void {
 }
 
 /** Sends SIGTERM to a supervisor and waits for it to exit. Rejects with `NOT_READY` on timeout. */
-export async function terminateSupervisor(
-  target: ProcessIdentity,
-  signal: Signal = 'SIGTERM',
-): Promise<void> {
-  if (await signalAndWait([target], signal, STOP_TIMEOUT_MS)) return;
+export async function terminateSupervisor(target: ProcessIdentity): Promise<void> {
+  if (await signalAndWait([target], 'SIGTERM', STOP_TIMEOUT_MS)) return;
   throw new RkvError(
     'NOT_READY',
     `timed out waiting for the supervisor (process ${target.pid}) to exit`,
@@ -43,20 +40,17 @@ export async function terminateSupervisor(
   );
 }
 
-/** 0 sends nothing, as in kill(2). */
-type Signal = NodeJS.Signals | 0;
-
 /** Returns true if all processes exited within the timeout. */
 async function signalAndWait(
   targets: readonly ProcessIdentity[],
-  signal: Signal,
+  signal: NodeJS.Signals,
   timeoutMs: number,
 ): Promise<boolean> {
   for (const target of targets.filter(isAlive)) sendSignal(target, signal);
   return pollUntil(systemClock, () => !targets.some(isAlive), timeoutMs, 10);
 }
 
-function sendSignal({ pid }: ProcessIdentity, signal: Signal): void {
+function sendSignal({ pid }: ProcessIdentity, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
