@@ -20,6 +20,8 @@ import { type Outcome, type Transaction, timedOut } from './transaction.js';
 
 /** Ordinary transactions fetch less than this, and keep running while the memory budget is full. */
 const UNRESERVED_BYTES = 256 * 1024;
+/** The heap that an attempt and the local replicas hold for each key, with its garbage. */
+const KEY_BYTES = 1024;
 
 /** Makes one attempt, in any mode but `worker`. */
 export class EventLoopRunner {
@@ -145,7 +147,11 @@ export class EventLoopRunner {
   }
 
   #tryReserve(): boolean {
-    const growth = this.#fetchedBytes - UNRESERVED_BYTES - this.#reservedBytes;
+    const growth =
+      this.#fetchedBytes +
+      this.#txn.footprint.keys.length * KEY_BYTES -
+      UNRESERVED_BYTES -
+      this.#reservedBytes;
     if (growth <= 0 || this.#attempt.failure !== null) return true;
     if (!this.#deps.memory.tryReserve('longCommands', growth)) return false;
     this.#reservedBytes += growth;
