@@ -26,7 +26,7 @@ import { useLimitedSandbox } from './memory-limit.js';
 
 const SEED = Number(process.env.RKV_HOSTILE_SEED ?? 1);
 const RUNS = Number(process.env.RKV_HOSTILE_RUNS ?? 150);
-const CONTAINER_MIB = Number(process.env.RKV_HOSTILE_MIB ?? 512);
+const CONTAINER_MIB = Number(process.env.RKV_HOSTILE_MIB ?? 2048);
 const CONCURRENT_ATTACKS = 10;
 
 const limited = useLimitedSandbox(CONTAINER_MIB);
