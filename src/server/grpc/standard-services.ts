@@ -108,12 +108,13 @@ function fileDescriptors(): Uint8Array[] {
   });
 }
 
-/** protobufjs omits the `Entry` suffix of a map's implicit message, and grpcurl rejects that. */
+/** protobufjs does not name a map's implicit message `FieldNameEntry`, and grpcurl rejects that. */
 function fixMapEntryNames({ field = [], nestedType = [] }: IDescriptorProto): void {
   for (const nested of nestedType) {
     fixMapEntryNames(nested);
     if (!nested.options?.mapEntry || nested.name?.endsWith('Entry')) continue;
-    field.find(({ typeName }) => typeName === nested.name)!.typeName += 'Entry';
-    nested.name += 'Entry';
+    const name = `${nested.name?.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())}Entry`;
+    field.find(({ typeName }) => typeName === nested.name)!.typeName = name;
+    nested.name = name;
   }
 }

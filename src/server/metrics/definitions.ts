@@ -442,8 +442,12 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   gauge(
     'rkv_memory_budget_bytes',
-    'The parts of `--memory`. `shared` is for the components that have no part of their own.',
-    perComponent(({ memoryPlan }) => ({ ...memoryPlan.reserved, shared: memoryPlan.sharedBytes })),
+    'The parts of `--memory`. `shared` is for the components that have no part of their own, and lends `page_cache` its part.',
+    perComponent(({ memoryPlan }) => ({
+      ...memoryPlan.reserved,
+      pageCache: memoryPlan.pageCacheBytes,
+      shared: memoryPlan.sharedBytes,
+    })),
   ),
   gauge(
     'rkv_memory_used_bytes',
