@@ -12,6 +12,8 @@ type Tokens = Parameters<RespClient['callWithArgs']>[0];
 const MILLION = 1_000_000;
 /** Final, or retryable while other clients hold much memory. */
 const REFUSED = /^-.*--memory/;
+/** In a large budget, V8's limit of 512 MiB for one string can come first. */
+const STOPPED = /^-.*(--memory|Invalid string length)/;
 
 async function withClient<T>(port: number, use: (client: RespClient) => Promise<T>): Promise<T> {
   const client = (await RespClient.connect(`127.0.0.1:${port}`)).failAfter(200_000);
@@ -36,7 +38,7 @@ export async function luaBombs({ redisPorts }: Target): Promise<void> {
   const port = redisPorts[0]!;
   const bombs = BOMBS.map(async (bomb, i) => {
     const source = `redis.call('rpush', KEYS[1], 1) ${bomb}`;
-    expect(await call(port, 'EVAL', source, 1, `bomb:${i}`), bomb).toMatch(REFUSED);
+    expect(await call(port, 'EVAL', source, 1, `bomb:${i}`), bomb).toMatch(STOPPED);
     expect(await call(port, 'EXISTS', `bomb:${i}`)).toBe(0);
   });
   const hold = "local s, t = ('x'):rep(2^20), {} for i = 1, 50 do t[i] = s:sub(i) end return #t";
