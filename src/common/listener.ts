@@ -2,6 +2,7 @@
  * TCP listeners. grpc-js does not expose its connections, so they are
  * accepted here, where they can be counted and limited.
  */
+import { spawn } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import {
   type AddressInfo,
@@ -27,6 +28,53 @@ export type TlsTerminator = (onVerified: SocketHandler) => SocketHandler;
 /** The terminator of a port without TLS. */
 export const plaintext: TlsTerminator = (onSocket) => onSocket;
 
+/** A connection that arrives alone costs this many calls of `accept`. */
+const ACCEPTS_PER_ITERATION = 32;
+/** Sends a handle back several times, and exits. Each arrives as a new file descriptor. */
+const ECHO_HANDLE = `process.on('message', (count, handle) => {
+  const send = () => count-- > 0 ? process.send(0, handle, send) : process.disconnect();
+  send();
+})`;
+
+/**
+ * Lets a listening server accept several connections per event-loop iteration.
+ *
+ * libuv accepts one per iteration and file descriptor, so a busy node would accept about a hundred
+ * per second. The others would time out in the kernel's backlog, where they cannot be refused. Node.js
+ * has no `dup`, so a short-lived child process duplicates the descriptor, once the server has had
+ * enough clients for that to matter. If the child fails, the server keeps working as before.
+ *
+ * @param options - The socket options of `server`.
+ * @see https://github.com/libuv/libuv/pull/3696
+ */
+export function acceptInBatches(server: Server, options: ServerOpts): void {
+  const duplicates: Server[] = [];
+  let connections = 0;
+  const onConnection = (): void => {
+    if (++connections < ACCEPTS_PER_ITERATION || !server.listening) return;
+    server.off('connection', onConnection);
+    const child = spawn(process.execPath, ['-e', ECHO_HANDLE], {
+      env: { ...process.env, NODE_OPTIONS: '' },
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    });
+    child.on('error', () => undefined);
+    child.on('message', (_, handle) => {
+      if (!server.listening) return void (handle as Server | undefined)?.close();
+      const duplicate = createServer(options, (socket) => server.emit('connection', socket));
+      duplicates.push(duplicate.on('error', () => undefined).listen(handle));
+    });
+    // Given the server itself, the child would accept connections too.
+    child.send?.(ACCEPTS_PER_ITERATION - 1, (server as Server & { _handle: Server })._handle);
+  };
+  server.on('connection', onConnection);
+  const close = server.close.bind(server);
+  server.close = (callback) => {
+    // Each server waits for the connections that it has accepted.
+    const closed = duplicates.splice(0).map((each) => new Promise((done) => each.close(done)));
+    return close((error) => void Promise.all(closed).then(() => callback?.(error)));
+  };
+}
+
 function listenAt(
   host: string,
   port: number,
@@ -37,6 +85,7 @@ function listenAt(
     const server = createServer(options, onSocket);
     // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
+    acceptInBatches(server, options);
     server.listen({ host, port }, () => resolve(server));
   });
 }

@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { listen, peerAddress } from '../../src/common/listener.js';
 
@@ -24,4 +25,26 @@ it('listens on every resolved address and rejects if the port is in use', async 
   listener.close();
   const again = await listen(`localhost:${listener.port}`, onSocket);
   again.close();
+});
+
+it('accepts many connections per event-loop iteration, and frees the port when closed', async () => {
+  let batch = 0;
+  let largestBatch = 0;
+  const listener = await listen('127.0.0.1:0', (socket) => {
+    if (batch++ === 0)
+      setImmediate(() => {
+        largestBatch = Math.max(largestBatch, batch);
+        batch = 0;
+      });
+    socket.end('hello');
+  });
+  const burst = async () => {
+    const sockets = Array.from({ length: 64 }, () => connect(listener.port, '127.0.0.1'));
+    const replies = await Promise.all(sockets.map((socket) => text(socket)));
+    expect(new Set(replies)).toEqual(new Set(['hello']));
+    return largestBatch;
+  };
+  await expect.poll(burst).toBeGreaterThanOrEqual(32);
+  listener.close();
+  await expect(text(connect(listener.port, '127.0.0.1'))).rejects.toThrow('ECONNREFUSED');
 });
