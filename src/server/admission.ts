@@ -1,9 +1,10 @@
 /**
  * Admission control for the data requests of all client APIs.
  *
- * A standing queue alone is no reason to refuse work: thousands of patient clients cause one too, and
- * waiting is their back-pressure. A node sheds load only while latency stays high and clients give up.
- * It then limits the requests in flight to as many as finish within the target.
+ * A node limits its requests in flight to as many as finish within the target latency. The rest wait here,
+ * where they can still be refused. A standing queue alone is no reason to refuse work: thousands of
+ * patient clients cause one too, and waiting is their back-pressure. A node sheds load only while
+ * latency stays high and clients give up.
  *
  * The node that the client is connected to decides, before routing. The latency that it sees includes
  * the queues of other nodes, and a refused request has reached no shard.
@@ -19,7 +20,7 @@ import type {
   Routing,
 } from '../cluster/router/types.js';
 import { RkvError } from '../common/errors.js';
-import type { GroupId } from '../common/ids.js';
+import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import { isPublishRequest, type Request } from '../kv/request.js';
@@ -33,15 +34,18 @@ const MIN_SLOW_INTERVALS = 3;
 /** A few clients that exit must not cause errors for the others. */
 const MIN_GIVE_UPS = 32;
 /** Keeps batches large enough to amortize a Raft round. A transaction can cost ten times as much as a write. */
-const MIN_LIMITS = { read: 256, write: 256, transaction: 32 };
+const MIN_LIMITS = { read: 64, write: 64, transaction: 16, largeWrite: 64 };
+/** Large writes wait for the router's write window, and must not hold the places of small ones meanwhile. */
+const LARGE_WRITE_BYTES = 32 * 1024;
 /** Shedding ends after this long without a refusal, and give-ups are forgotten after this long without one. */
 const CALM_MS = 1000;
 /**
- * After this long without give-ups, the limit rises until clients give up again or none is refused.
- * Otherwise patient clients that retry would be refused forever.
+ * While clients are patient, the limit doubles at this interval until none waits or is refused. Latency
+ * that is high for another reason, such as distant replicas, then costs no throughput.
  */
-const PROBE_AFTER_MS = 5000;
 const PROBE_DOUBLING_MS = 2000;
+/** Give-ups suspend the doubling for this long. */
+const PROBE_AFTER_MS = 5000;
 /**
  * The minimum lets the rest of a pipeline arrive and be refused with its start. The delay grows with the
  * refusals that are pending, or clients that retry at once would leave a seventh of the throughput.
@@ -51,63 +55,19 @@ const LOG_INTERVAL_MS = 60_000;
 
 /** The response to a request that was not admitted. */
 export const SHED = new RkvError('OVERLOADED', 'the cluster is overloaded; retry after a delay');
-
-/** Tracks the requests that wait in the same queues: one class of work on one shard. */
-class Limiter {
-  inFlight = 0;
-  readonly #minLimit: number;
-  #limit: number;
-  #intervalEnd = 0;
-  /** The highest limit that a response of this interval supports. */
-  #estimate = 0;
-  /** The number of intervals that have ended since the last response within the target. */
-  #slowIntervals = 0;
-  readonly #gaveUp = new Set<Requester | Routed>();
-  #gaveUpAt = 0;
-  #probeAt = 0;
-  #calmAt = 0;
-
-  constructor(minLimit: number) {
-    this.#minLimit = minLimit;
-    this.#limit = minLimit;
-  }
-
-  admits({ hasLeft, isMidPipeline }: Requester, now: number): boolean {
-    if (now >= this.#calmAt) return true;
-    const limit = this.#limit * 2 ** (Math.max(0, now - this.#probeAt) / PROBE_DOUBLING_MS);
-    if (!hasLeft && (isMidPipeline || this.inFlight < limit)) return true;
-    if (this.inFlight >= limit) this.#calmAt = now + CALM_MS;
-    return false;
-  }
-
-  /** @param position - The requests in flight when this one was admitted, including itself. */
-  onResponse(position: number, latencyMs: number, now: number): void {
-    // Little's law. A request that overtakes stuck ones, such as those on a locked key, raises the limit.
-    this.#estimate = Math.max(this.#estimate, (position * TARGET_MS) / Math.max(1, latencyMs));
-    if (latencyMs <= TARGET_MS) {
-      this.#slowIntervals = 0;
-      this.#limit = Math.max(this.#limit, this.#estimate);
-    }
-    if (now < this.#intervalEnd) return;
-    if (this.#slowIntervals++ > 0) this.#limit = Math.max(this.#minLimit, this.#estimate);
-    if (now >= this.#gaveUpAt + CALM_MS) this.#gaveUp.clear();
-    this.#estimate = 0;
-    this.#intervalEnd = now + INTERVAL_MS;
-  }
-
-  /** @param source - A client that has left, or a request that has timed out. Each counts once. */
-  onGiveUp(source: Requester | Routed, now: number): void {
-    if (this.#slowIntervals <= MIN_SLOW_INTERVALS) return;
-    this.#gaveUpAt = now;
-    if (this.#gaveUp.add(source).size < MIN_GIVE_UPS) return;
-    this.#gaveUp.clear();
-    this.#probeAt = now + PROBE_AFTER_MS;
-    this.#calmAt = now + CALM_MS;
-  }
-}
+const TIMED_OUT = new RkvError('TIMEOUT', 'the request was not admitted before its deadline');
 
 type WorkClass = keyof typeof MIN_LIMITS;
 type Done = (response: RoutedResponse) => void;
+
+interface Arrival {
+  readonly routed: Routed;
+  readonly requester: Requester;
+  readonly done: Done;
+  readonly arrivedAt: MonoMs;
+  /** Whether the client was still connected on arrival. */
+  readonly wantsReply: boolean;
+}
 
 interface AdmissionDeps {
   readonly router: Router;
@@ -117,22 +77,172 @@ interface AdmissionDeps {
   readonly metrics: Pick<NodeMetrics, 'shedRequests'>;
 }
 
-/** Returns null for messages and keyspace-wide commands, which belong to no shard. */
-function classify(work: Request): WorkClass | null {
-  if (work.kind === 'command' && work.spec.plan !== undefined) return null;
-  const hasOneKey = work.kind === 'command' && work.keyIndexes.length <= 1;
-  if (work.isWrite) return hasOneKey ? 'write' : 'transaction';
-  return isPublishRequest(work) ? null : 'read';
-}
-
 const isTimeout = (response: RoutedResponse): boolean =>
   response instanceof RkvError &&
   (response.code === 'TIMEOUT' || response.code === 'OUTCOME_UNKNOWN');
 
-/** A router that may answer a request with {@link SHED}, if the request has a `requester`. */
+/** Limits the requests that compete for the same queues: one class of work on one shard. */
+class Limiter {
+  readonly #deps: AdmissionDeps;
+  readonly #minLimit: number;
+  readonly #refuse: (arrival: Arrival) => void;
+  #inFlight = 0;
+  /** In arrival order. Empty while shedding. */
+  readonly #waiting = new Set<Arrival>();
+  #isDequeuing = false;
+  #isCheckScheduled = false;
+  /** The number of requests that finish within the target. Probing multiplies it. */
+  #limit: number;
+  /** The highest limit that a response of this interval supports. */
+  #estimate = 0;
+  #intervalEnd = 0;
+  /** The number of intervals that have ended since the last response within the target. */
+  #slowIntervals = 0;
+  #atLimitAt = -Infinity;
+  #probeFrom = 0;
+  readonly #gaveUp = new Set<Requester | Routed>();
+  #gaveUpAt = 0;
+  #shedUntil = 0;
+
+  constructor(deps: AdmissionDeps, minLimit: number, refuse: (arrival: Arrival) => void) {
+    this.#deps = deps;
+    this.#minLimit = minLimit;
+    this.#limit = minLimit;
+    this.#refuse = refuse;
+  }
+
+  /** Routes, queues or refuses the request. */
+  submit(arrival: Arrival): void {
+    const now = arrival.arrivedAt;
+    if (this.#inFlight >= this.#limit) {
+      // A storm's clients give up before the probing has made the latency worse.
+      if (now >= this.#atLimitAt + CALM_MS)
+        this.#probeFrom = Math.max(this.#probeFrom, now + CALM_MS);
+      this.#atLimitAt = now;
+    }
+    if (now < this.#shedUntil) this.#routeOrRefuse(arrival, now);
+    else if (this.#waiting.size === 0 && this.#hasRoom(now)) this.#route(arrival, now);
+    else {
+      this.#waiting.add(arrival);
+      this.#scheduleCheck();
+    }
+  }
+
+  #hasRoom(now: number): boolean {
+    if (this.#inFlight < this.#limit) return true;
+    return this.#inFlight < this.#limit * 2 ** ((now - this.#probeFrom) / PROBE_DOUBLING_MS);
+  }
+
+  #routeOrRefuse(arrival: Arrival, now: MonoMs): void {
+    const { hasLeft, isMidPipeline } = arrival.requester;
+    const hasRoom = this.#hasRoom(now);
+    if (!hasLeft && (isMidPipeline || hasRoom)) this.#route(arrival, now);
+    else {
+      if (!hasRoom) this.#shedUntil = now + CALM_MS;
+      this.#refuse(arrival);
+    }
+  }
+
+  #route({ routed, requester, done, arrivedAt, wantsReply }: Arrival, routedAt: MonoMs): void {
+    const { router, routing, scheduler } = this.#deps;
+    const waitedMs = routedAt - arrivedAt;
+    const { onLong } = routed;
+    if (requester.isPatient) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
+    routed.onLong = () => {
+      // Requests that wait for a long command cause no load, and must not keep others from passing them.
+      if (routing.clock.monotonic() >= this.#shedUntil) this.#probeFrom = -Infinity;
+      onLong?.();
+    };
+    const position = ++this.#inFlight;
+    router.execute(routed, (response) => {
+      const now = routing.clock.monotonic();
+      this.#inFlight--;
+      // HTTP and gRPC requests queue in the scheduler before they are parsed.
+      this.#onResponse(position, now - routedAt + scheduler.delayMs, waitedMs, now);
+      if (wantsReply && requester.hasLeft) this.#onGiveUp(requester, now);
+      else if (isTimeout(response)) this.#onGiveUp(routed, now);
+      done(response);
+      if (this.#waiting.size > 0) this.#dequeue(now);
+    });
+  }
+
+  /**
+   * @param position - The requests in flight when this one was routed, including itself.
+   * @param latencyMs - Excludes `waitedMs`, the time in this limiter's queue.
+   */
+  #onResponse(position: number, latencyMs: number, waitedMs: number, now: number): void {
+    // Little's law. A request that overtakes stuck ones, such as those on a locked key, raises the limit.
+    this.#estimate = Math.max(this.#estimate, (position * TARGET_MS) / Math.max(1, latencyMs));
+    if (latencyMs <= TARGET_MS) this.#limit = Math.max(this.#limit, this.#estimate);
+    if (latencyMs + waitedMs <= TARGET_MS) this.#slowIntervals = 0;
+    if (now < this.#intervalEnd) return;
+    if (this.#slowIntervals++ > 0) this.#limit = Math.max(this.#minLimit, this.#estimate);
+    if (now >= this.#gaveUpAt + CALM_MS) this.#gaveUp.clear();
+    this.#estimate = 0;
+    this.#intervalEnd = now + INTERVAL_MS;
+  }
+
+  /** @param source - A client that has left, or a request that has timed out. Each counts once. */
+  #onGiveUp(source: Requester | Routed, now: number): void {
+    if (this.#slowIntervals <= MIN_SLOW_INTERVALS) return;
+    this.#gaveUpAt = now;
+    if (this.#gaveUp.add(source).size < MIN_GIVE_UPS) return;
+    this.#gaveUp.clear();
+    this.#probeFrom = now + PROBE_AFTER_MS;
+    this.#shedUntil = now + CALM_MS;
+  }
+
+  #dequeue(now: MonoMs): void {
+    // The router may respond synchronously.
+    if (this.#isDequeuing) return;
+    this.#isDequeuing = true;
+    for (const arrival of this.#waiting) {
+      const isShedding = now < this.#shedUntil;
+      if (!isShedding && !this.#hasRoom(now)) break;
+      this.#waiting.delete(arrival);
+      if (isShedding) this.#routeOrRefuse(arrival, now);
+      else this.#route(arrival, now);
+    }
+    this.#isDequeuing = false;
+  }
+
+  #scheduleCheck(): void {
+    if (this.#isCheckScheduled || this.#waiting.size === 0) return;
+    this.#isCheckScheduled = true;
+    this.#deps.routing.clock.after(INTERVAL_MS, () => {
+      this.#isCheckScheduled = false;
+      this.#checkWaiting(this.#deps.routing.clock.monotonic());
+      this.#scheduleCheck();
+    });
+  }
+
+  #checkWaiting(now: MonoMs): void {
+    this.#atLimitAt = now;
+    for (const arrival of this.#waiting) {
+      const { routed, requester, wantsReply } = arrival;
+      if (wantsReply && requester.hasLeft) this.#onGiveUp(requester, now);
+      if (now < routed.deadline || (requester.isPatient && !requester.hasLeft)) continue;
+      this.#waiting.delete(arrival);
+      if (!requester.hasLeft) this.#onGiveUp(routed, now);
+      arrival.done(TIMED_OUT);
+    }
+    this.#dequeue(now);
+  }
+}
+
+/** Returns null for messages and keyspace-wide commands, which belong to no shard. */
+function classify(work: Request): WorkClass | null {
+  if (work.kind === 'command' && work.spec.plan !== undefined) return null;
+  if (!work.isWrite) return isPublishRequest(work) ? null : 'read';
+  const commands = work.kind === 'group' ? work.members.length : 1;
+  if (work.bytes >= commands * LARGE_WRITE_BYTES) return 'largeWrite';
+  return work.kind === 'command' && work.keyIndexes.length <= 1 ? 'write' : 'transaction';
+}
+
+/** A router that may delay a request or answer it with {@link SHED}, if the request has a `requester`. */
 export class AdmissionControl implements Router {
   readonly #deps: AdmissionDeps;
-  readonly #limiters = new Map<GroupId, Record<WorkClass, Limiter>>();
+  readonly #limiters = new Map<GroupId, Partial<Record<WorkClass, Limiter>>>();
   #pendingRefusals = 0;
   #nextLogAt = 0;
 
@@ -142,7 +252,7 @@ export class AdmissionControl implements Router {
 
   execute(routed: Routed, done: Done): void {
     const { requester, work } = routed;
-    const { router, routing, scheduler } = this.#deps;
+    const { router, routing } = this.#deps;
     const workClass = classify(work);
     const route = workClass && routing.route(work.primaryBucket);
     // Waiting for an election is not overload.
@@ -150,63 +260,36 @@ export class AdmissionControl implements Router {
       router.execute(routed, done);
       return;
     }
-    const limiter = this.#limitersOf(route.group)[workClass];
-    const start = routing.clock.monotonic();
-    if (!limiter.admits(requester, start)) {
-      this.#reportRefusal(route.group, workClass, start);
-      this.#refuse(done);
-      return;
-    }
-    const position = ++limiter.inFlight;
-    const wasWaiting = !requester.hasLeft;
-    // Contended transactions can queue for seconds, by when their clients have left.
-    if (workClass === 'transaction')
-      routed.checkShed = () => {
-        if (!requester.hasLeft) return null;
-        const now = routing.clock.monotonic();
-        if (wasWaiting) limiter.onGiveUp(requester, now);
-        if (limiter.admits(requester, now)) return null;
-        this.#reportRefusal(route.group, workClass, now);
-        return SHED;
-      };
-    router.execute(routed, (response) => {
-      const now = routing.clock.monotonic();
-      limiter.inFlight--;
-      // HTTP and gRPC requests queue in the scheduler before they are parsed.
-      limiter.onResponse(position, now - start + scheduler.delayMs, now);
-      if (wasWaiting && requester.hasLeft) limiter.onGiveUp(requester, now);
-      else if (isTimeout(response)) limiter.onGiveUp(routed, now);
-      done(response);
-    });
+    const arrivedAt = routing.clock.monotonic();
+    const arrival = { routed, requester, done, arrivedAt, wantsReply: !requester.hasLeft };
+    this.#limiter(route.group, workClass).submit(arrival);
   }
 
-  #limitersOf(shard: GroupId): Record<WorkClass, Limiter> {
+  #limiter(shard: GroupId, workClass: WorkClass): Limiter {
     let limiters = this.#limiters.get(shard);
     if (limiters === undefined) {
-      limiters = {
-        read: new Limiter(MIN_LIMITS.read),
-        write: new Limiter(MIN_LIMITS.write),
-        transaction: new Limiter(MIN_LIMITS.transaction),
-      };
+      limiters = {};
       this.#limiters.set(shard, limiters);
     }
-    return limiters;
+    limiters[workClass] ??= new Limiter(this.#deps, MIN_LIMITS[workClass], (arrival) =>
+      this.#refuse(shard, workClass, arrival),
+    );
+    return limiters[workClass];
   }
 
-  #refuse(done: Done): void {
+  #refuse(shard: GroupId, workClass: WorkClass, { done, arrivedAt }: Arrival): void {
+    const { routing, metrics, logger } = this.#deps;
+    const now = routing.clock.monotonic();
     const { min, perPending, max } = REFUSAL_DELAY_MS;
-    const delayMs = Math.min(max, min + Math.floor(perPending * this.#pendingRefusals++));
-    this.#deps.routing.clock.after(delayMs, () => {
+    const delayMs = Math.min(max, min + perPending * this.#pendingRefusals++) - (now - arrivedAt);
+    routing.clock.after(Math.max(0, Math.floor(delayMs)), () => {
       this.#pendingRefusals--;
       done(SHED);
     });
-  }
-
-  #reportRefusal(shard: GroupId, workClass: WorkClass, now: number): void {
-    const total = ++this.#deps.metrics.shedRequests;
+    const total = ++metrics.shedRequests;
     if (now < this.#nextLogAt) return;
     this.#nextLogAt = now + LOG_INTERVAL_MS;
-    this.#deps.logger.warn(
+    logger.warn(
       { shard, workClass, total },
       'overloaded: refusing some requests, because latency stays high and clients are giving up',
     );

@@ -3,6 +3,7 @@ import type { Routed, RoutedResponse, ShardRoute } from '../../src/cluster/route
 import { RkvError } from '../../src/common/errors.js';
 import type { NodeId } from '../../src/common/ids.js';
 import { commandRequest } from '../../src/kv/request.js';
+import { BUSY_AFTER_MS } from '../../src/kv/routing.js';
 import { AdmissionControl, SHED } from '../../src/server/admission.js';
 import { startRespServer } from '../../src/server/resp/server.js';
 import { command } from '../kv/support/memory-keyspace.js';
@@ -11,6 +12,7 @@ import { FakeRouter, serverOptions } from './resp/support/fake-server.js';
 import { RespClient } from './resp/support/resp-client.js';
 
 const INCR = commandRequest(command('incr', 'k'));
+const LOCKED = commandRequest(command('incr', 'locked'));
 const TICK_MS = 10;
 const CAPACITY = 2000;
 
@@ -19,13 +21,25 @@ class Model {
   now = 0;
   leader: NodeId | null = 1 as NodeId;
   response: RoutedResponse = 1;
+  /** Added to each request's time in the queue. */
+  roundTripMs = 0;
+  /** Requests that the shard has received. Those for the key `locked` wait for a long command. */
+  readonly routed: Routed[] = [];
   answeredInTime = 0;
   readonly queue: ((response: RoutedResponse) => void)[] = [];
   readonly metrics = { shedRequests: 0 };
   readonly warn = vi.fn();
   #timers: { at: number; run: () => void }[] = [];
   readonly admission = new AdmissionControl({
-    router: { execute: (_, done) => void this.queue.push(done) },
+    router: {
+      execute: (routed, done) => {
+        this.routed.push(routed);
+        if (routed.work === LOCKED)
+          this.#timers.push({ at: this.now + BUSY_AFTER_MS, run: routed.onLong! });
+        else if (this.roundTripMs === 0) this.queue.push(done);
+        else this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(1) });
+      },
+    },
     routing: {
       clock: {
         ...manualClock(),
@@ -49,8 +63,9 @@ class Model {
         return hasLeft();
       },
     };
-    this.admission.execute({ work: INCR, requester } as Routed, (response) => {
-      if (response !== SHED && !hasLeft()) this.answeredInTime++;
+    const routed = { work: INCR, requester, deadline: Infinity } as Routed;
+    this.admission.execute(routed, (response) => {
+      if (!(response instanceof RkvError) && !hasLeft()) this.answeredInTime++;
       next?.();
     });
   }
@@ -79,9 +94,9 @@ class Model {
   }
 
   admits(requester: Routed['requester'], work = INCR): boolean {
-    const before = this.queue.length;
-    this.admission.execute({ work, requester } as Routed, () => undefined);
-    return this.queue.length > before;
+    const before = this.routed.length;
+    this.admission.execute({ work, requester, deadline: Infinity } as Routed, () => undefined);
+    return this.routed.length > before;
   }
 }
 
@@ -93,6 +108,65 @@ describe('AdmissionControl', () => {
     model.run(2, 300);
     expect(model.run(1, 300)).toEqual({ answered: 300, refused: 0 });
     expect(model.warn).toHaveBeenCalledOnce();
+  });
+
+  it.each([5000, 20_000])('loses less than a second when %i requests a second begin', (rate) => {
+    const model = new Model();
+    model.run(2, 300);
+    const seconds = Array.from({ length: 5 }, () => model.run(1, rate).answered);
+    expect(Math.min(...seconds)).toBeGreaterThan(0.7 * CAPACITY);
+  });
+
+  it('does not route the waiting requests of clients that have left a storm', () => {
+    const model = new Model();
+    model.run(3, 20_000);
+    expect(model.routed.length).toBeLessThan(1.2 * 3 * CAPACITY);
+  });
+
+  it('runs the waiting request of a client that has left, unless it is shedding', () => {
+    const model = new Model();
+    model.startPatientClients(1000);
+    const work = commandRequest(command('incr', 'fire-and-forget'));
+    expect(model.admits({ hasLeft: true }, work)).toBe(false);
+    model.run(1, 0);
+    expect(model.routed.some((routed) => routed.work === work)).toBe(true);
+  });
+
+  it('lets other requests pass thousands that wait for a long command', () => {
+    const model = new Model();
+    for (let i = 0; i < 2000; i++) model.admits({ hasLeft: false }, LOCKED);
+    expect(model.run(1, 300, 1500).refused).toBe(0);
+    expect(model.run(1, 300, 50)).toEqual({ answered: 300, refused: 0 });
+  });
+
+  it('does not make small writes wait behind large ones', () => {
+    const model = new Model();
+    const large = commandRequest(command('set', 'k', 'v'.repeat(100_000)));
+    for (let i = 0; i < 1000; i++) model.admits({ hasLeft: false }, large);
+    expect(model.admits({ hasLeft: false })).toBe(true);
+  });
+
+  it('does not limit the throughput of distant replicas for long', () => {
+    const model = new Model();
+    model.roundTripMs = 300;
+    model.startPatientClients(3000);
+    model.run(13, 0);
+    expect(model.run(3, 0)).toEqual({ answered: 10_000, refused: 0 });
+  });
+
+  it("ends a wait at the client's deadline, but does not count it against the node's own", () => {
+    const model = new Model();
+    model.startPatientClients(2000);
+    const responses: RoutedResponse[] = [];
+    for (const isPatient of [false, true]) {
+      const routed = { work: INCR, requester: { hasLeft: false, isPatient }, deadline: 250 };
+      model.admission.execute(routed as Routed, (response) => responses.push(response));
+    }
+    model.run(2, 0);
+    expect(responses).toMatchObject([{ code: 'TIMEOUT' }, 1]);
+    const [patient, ...others] = model.routed.filter(({ deadline }) => deadline < Infinity);
+    expect(others).toEqual([]);
+    expect(patient!.deadline).toBeGreaterThan(500);
   });
 
   it('lets patient clients wait, even if a few others leave', () => {
@@ -116,7 +190,7 @@ describe('AdmissionControl', () => {
     model.now += 3000;
     model.run(0.2, 0);
     model.startPatientClients(3000);
-    expect(model.queue).toHaveLength(3000);
+    expect(model.run(3, 0).refused).toBe(0);
   });
 
   it('counts timeouts like clients that leave', () => {

@@ -174,14 +174,7 @@ export class TransactionQueue {
   }
 
   /** Runs the members as one transaction, and gives each its outcome. */
-  async #commit(open: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
-    const members = open.members.filter(({ txn, resolve }) => {
-      // A group that has queued again holds the requests of other clients too.
-      const error = txn.memberIds === null && txn.request.checkShed?.();
-      if (error) resolve({ kind: 'failed', error });
-      return !error;
-    });
-    if (members.length === 0) return turn.end();
+  async #commit({ members }: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
     const requests: GroupMember[] = [];
     const memberIds: MemberId[] = [];
     const offsets = members.map(({ txn }) => {

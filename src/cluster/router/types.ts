@@ -32,7 +32,7 @@ export interface Requester {
   readonly hasLeft: boolean;
   /** Whether earlier commands of the same pipeline have run. */
   readonly isMidPipeline?: boolean;
-  /** The deadline is the node's own, so back-pressure on large writes does not count against it. */
+  /** The deadline is the node's own, so back-pressure does not count against it. */
   readonly isPatient?: boolean;
 }
 
@@ -53,8 +53,8 @@ export interface Routed<Work extends ShardWork = Request> {
   /** If null, the node allocates an ID so that its own retries are still deduplicated. */
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
-  /** On the node's monotonic clock. */
-  readonly deadline: MonoMs;
+  /** On the node's monotonic clock. Only admission control changes it and `onLong`, before routing. */
+  deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */
   readonly user?: string | undefined;
   /** The encoded permissions that the request's scripts run with. Absent means all. */
@@ -63,12 +63,10 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly authority?: Authority | undefined;
   /** If absent, the request is exempt from admission control. */
   readonly requester?: Requester | undefined;
-  /** Set by admission control. Returns an error if a request that has not been applied should be dropped. */
-  checkShed?: (() => RkvError | null) | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
-  readonly onLong?: (() => void) | undefined;
+  onLong?: (() => void) | undefined;
   /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
   readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */

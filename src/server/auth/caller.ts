@@ -155,7 +155,6 @@ export class Caller implements Authority {
       onLong,
       requester,
       openSink,
-      checkShed: undefined,
       user,
       scriptPermissions: isUnrestricted ? undefined : encoded,
       authority: this,

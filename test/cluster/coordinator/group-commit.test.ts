@@ -90,16 +90,6 @@ it('lets the members run alone only if the group has not been applied', async ()
   expect((await runQueued([{}, {}], lost)).outcomes).toEqual([lost, lost]);
 });
 
-it('leaves shed requests out of a group, but never a group that has queued again', async () => {
-  const shed = new RkvError('OVERLOADED', 'shed');
-  const left = { checkShed: () => shed };
-  const mixed = await runQueued([left, {}, { ...REQUEUED, ...left }], { memberResults: [1, 2, 3] });
-  expect(mixed.outcomes).toEqual([shed, { reply: 1 }, { memberResults: [2, 3] }]);
-  // The last request cannot join, and waits for the empty group's turn to end.
-  const empty = await runQueued([left, left, { user: 'ann' }], TWO_REPLIES);
-  expect(empty).toEqual({ outcomes: [shed, shed, 'alone'], groups: [] });
-});
-
 it('does not queue a request behind itself if it names a key twice', async () => {
   const work = commandRequest(command('del', 'x', 'y', 'x'));
   expect((await runQueued([{ work }], TWO_REPLIES)).outcomes).toEqual(['alone']);

@@ -9,6 +9,8 @@ import { RespClient } from '../../server/resp/support/resp-client.js';
 
 const POOL_SIZE = 4000;
 const PATIENCE_MS = 1000;
+/** Opening thousands of sockets at once would take longer than their patience, before any could send. */
+const MAX_SENDS_PER_TURN = 128;
 const CALM_RATE = 300;
 const [STORM_START_S, STORM_END_S, END_S] = [1, 9, 12];
 const KEYS = Array.from({ length: 1000 }, (_, i) => `storm:${i}`);
@@ -96,7 +98,6 @@ export async function retryStorm(
   }
 
   function send(): void {
-    if (busy.size === POOL_SIZE) return;
     const connection = idle.pop() ?? open();
     busy.set(connection, performance.now());
     connection.step = 0;
@@ -117,7 +118,8 @@ export async function retryStorm(
       unknown++;
       due++;
     }
-    for (; due >= 1 && !isOver; due--) send();
+    due = Math.min(due, POOL_SIZE - busy.size);
+    for (let sent = 0; due >= 1 && sent < MAX_SENDS_PER_TURN && !isOver; sent++, due--) send();
   }
   for (const { socket } of idle) socket.destroy();
 
