@@ -4,6 +4,7 @@
  * passes.
  */
 import { unreachable } from '../../common/assert.js';
+import type { Timer } from '../../common/clock.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import { LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
@@ -45,8 +46,8 @@ export class RoutingContext {
   readonly sessions: NodeSessions;
   readonly relays: Relays;
   readonly writeWindow: (commandBytes: number) => WriteWindow | null;
-  /** By client session that has a write waiting for its window: the session's later writes. */
-  readonly heldWrites = new Map<string, ShardRequest[]>();
+  /** By client session that has a write waiting for its window: its later writes and their timeouts. */
+  readonly heldWrites = new Map<string, Map<ShardRequest, Timer>>();
   /** Number of routing changes so far. */
   changeCount = 0;
   #waiting: ShardRequest[] = [];
@@ -190,29 +191,37 @@ export class ShardRequest {
     const { work, deadline, requestId, requester } = this.#routed;
     if (this.#access !== 'write' || this.#releaseWindow !== null || !isRequest(work)) return false;
     const { heldWrites, writeWindow, routing } = this.#context;
-    if (heldWrites.size > 0 && requestId !== null && heldWrites.has(requestId.session)) {
-      heldWrites.get(requestId.session)?.push(this);
+    const held = heldWrites.size > 0 && requestId !== null && heldWrites.get(requestId.session);
+    if (held) {
+      const timeout = routing.clock.after(Math.max(0, deadline - routing.clock.monotonic()), () => {
+        held.delete(this);
+        this.#finish(this.#deadlineError());
+      });
+      held.set(this, timeout);
       return true;
     }
     const window = writeWindow(work.bytes / (work.kind === 'group' ? work.members.length : 1));
     if (window === null || routing.leader(group) === null) return false;
-    const writes: ShardRequest[] = [this];
-    if (requestId !== null) heldWrites.set(requestId.session, writes);
+    const laterWrites = new Map<ShardRequest, Timer>();
+    if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
     // The write of a client that has left must not run much later, after what it has sent since.
     const isPatient = (): boolean => requester?.isPatient === true && !requester.hasLeft;
     const queuedAt = routing.clock.monotonic();
     window.acquire(
       work.bytes,
+      this.#bucket,
       deadline,
       (release) => {
         const waitedMs = isPatient() ? routing.clock.monotonic() - queuedAt : 0;
         this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
         this.#releaseWindow = release;
         if (requestId !== null) heldWrites.delete(requestId.session);
-        for (const write of writes) {
-          const isLate =
-            write === this ? release === null : routing.clock.monotonic() >= write.#routed.deadline;
-          if (isLate) write.#finish(write.#deadlineError());
+        if (release === null) this.#finish(this.#deadlineError());
+        else this.run();
+        for (const [write, timeout] of laterWrites) {
+          timeout.cancel();
+          if (routing.clock.monotonic() >= write.#routed.deadline)
+            write.#finish(write.#deadlineError());
           else write.run();
         }
       },

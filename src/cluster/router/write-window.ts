@@ -20,7 +20,8 @@ const MAX_WINDOW_BYTES = 4 * MIB;
 
 /**
  * A write stops counting after this long, since it is probably waiting for a lock or a quorum that the
- * other writes do not need. A write of more than 1 MiB gets proportionally longer.
+ * other writes do not need. A write of more than 1 MiB gets proportionally longer. Until it is
+ * answered, its bucket's writes are likely to stall too, and are counted apart from the others.
  */
 export const STALL_MS = 500;
 
@@ -28,6 +29,7 @@ const PATIENCE_CHECK_MS = 250;
 
 interface WindowWrite {
   readonly bytes: number;
+  readonly bucket: number;
   readonly start: (release: (() => void) | null) => void;
   timeout: Timer;
 }
@@ -38,7 +40,9 @@ export class WriteWindow {
   #windowBytes = MIN_WINDOW_BYTES;
   /** In arrival order. */
   readonly #waiting = new Set<WindowWrite>();
-  #inFlightBytes = 0;
+  readonly #inFlightBytes = { regular: 0, stalled: 0 };
+  /** The number of stalled writes by bucket. */
+  readonly #stalled = new Map<number, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -53,6 +57,7 @@ export class WriteWindow {
    */
   acquire(
     bytes: number,
+    bucket: number,
     deadline: MonoMs,
     start: WindowWrite['start'],
     isPatient = () => false,
@@ -62,36 +67,53 @@ export class WriteWindow {
       else if (this.#waiting.delete(write)) start(null);
     };
     const timeout = this.#clock.after(Math.max(0, deadline - this.#clock.monotonic()), onTimeout);
-    const write = { bytes, start, timeout };
+    const write = { bytes, bucket, start, timeout };
     this.#waiting.add(write);
     this.#startWaiting();
   }
 
   #startWaiting(): void {
     for (const write of this.#waiting) {
-      if (this.#inFlightBytes >= this.#windowBytes) break;
+      const lane = this.#stalled.has(write.bucket) ? 'stalled' : 'regular';
+      if (this.#inFlightBytes[lane] >= this.#windowBytes) {
+        if (this.#stalled.size === 0) break;
+        continue;
+      }
       this.#waiting.delete(write);
       write.timeout.cancel();
-      write.start(this.#hold(write.bytes));
+      write.start(this.#hold(write, lane));
     }
   }
 
-  #hold(bytes: number): () => void {
-    this.#inFlightBytes += bytes;
-    const queuedBytes = this.#inFlightBytes;
+  #hold({ bytes, bucket }: WindowWrite, lane: 'regular' | 'stalled'): () => void {
+    this.#inFlightBytes[lane] += bytes;
+    const queuedBytes = this.#inFlightBytes[lane];
     const startedAt = this.#clock.monotonic();
-    let isReleased = false;
-    const release = (): void => {
-      if (isReleased) return;
-      isReleased = true;
-      stall.cancel();
-      this.#inFlightBytes -= bytes;
-      const targetBytes = (queuedBytes * TARGET_DELAY_MS) / (this.#clock.monotonic() - startedAt);
-      this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(targetBytes, MAX_WINDOW_BYTES));
+    let state: 'counted' | 'stalled' | 'answered' = 'counted';
+    const moveTo = (next: typeof state): void => {
+      if (state === 'answered') return;
+      if (state === 'counted') {
+        stall.cancel();
+        this.#inFlightBytes[lane] -= bytes;
+        if (lane === 'regular') this.#resize(queuedBytes, this.#clock.monotonic() - startedAt);
+      } else this.#countStalled(bucket, -1);
+      if (next === 'stalled') this.#countStalled(bucket, 1);
+      state = next;
       if (this.#waiting.size > 0) this.#clock.defer(() => this.#startWaiting());
     };
-    const stall = this.#clock.after(STALL_MS * Math.max(1, bytes / MIB), release);
-    return release;
+    const stall = this.#clock.after(STALL_MS * Math.max(1, bytes / MIB), () => moveTo('stalled'));
+    return () => moveTo('answered');
+  }
+
+  #resize(committedBytes: number, elapsedMs: number): void {
+    const targetBytes = (committedBytes * TARGET_DELAY_MS) / elapsedMs;
+    this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(targetBytes, MAX_WINDOW_BYTES));
+  }
+
+  #countStalled(bucket: number, change: number): void {
+    const count = (this.#stalled.get(bucket) ?? 0) + change;
+    if (count > 0) this.#stalled.set(bucket, count);
+    else this.#stalled.delete(bucket);
   }
 }
 

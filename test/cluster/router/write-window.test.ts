@@ -80,6 +80,39 @@ it('shares the window between shards, but not for long with a stalled write', ()
   expect(state.local.length).toBe(1);
 });
 
+it('delays other buckets only once for any number of writes to a locked key', () => {
+  const { clock, state, send } = open();
+  for (let i = 0; i < 32; i++) send(set(LARGE));
+  for (let i = 0; i < 2; i++) send(set(LARGE, '{b}'));
+  clock.advance(STALL_MS);
+  clock.runDeferred();
+  expect([state.forwarded.length, state.local.length]).toEqual([2, 1]);
+  state.local[0]!.done(ok);
+  clock.runDeferred();
+  expect(state.local.length).toBe(2);
+});
+
+it('lets a bucket share the window again once its stalled write is answered', () => {
+  const { state, send, answer } = open();
+  send(set(LARGE));
+  answer(STALL_MS);
+  send(set(LARGE));
+  send(set(LARGE, '{b}'));
+  expect([state.forwarded.length, state.local.length]).toEqual([1, 0]);
+});
+
+it('times out a write at its own deadline while an earlier one of its session waits', () => {
+  const { clock, responses, send, answer } = open();
+  send(set(LARGE));
+  send(set(LARGE), { session: 'a' });
+  send(set(10), { session: 'a', timeoutMs: 100 });
+  send(set(20), { session: 'a', timeoutMs: 300 });
+  clock.advance(100);
+  expect(responses).toMatchObject([{ code: 'TIMEOUT' }]);
+  expect([answer(100).length, answer(200).length]).toEqual([1, 2]);
+  expect(responses.slice(1)).toEqual([1, 1, 1]);
+});
+
 it('gives no room to a shard without a leader', () => {
   const { state, send } = open();
   state.leaders.delete(groupId(2));
