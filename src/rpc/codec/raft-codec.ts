@@ -244,7 +244,7 @@ function readEntry(reader: ProtoReader, entries: EntryMeta[], payloads: Uint8Arr
     else reader.skip(tag);
   }
   reader.leave(outer);
-  const payload = bytes.length === 0 ? NO_BYTES : copyToSlab(bytes);
+  const payload = bytes.length === 0 ? NO_BYTES : retain(bytes);
   entries.push({
     index: 0 as LogIndex,
     term: validateField(toTerm, term),
@@ -439,9 +439,10 @@ const LARGE_BYTES = 8 * 1024;
 
 const slab = new Arena(SLAB_BYTES);
 
-/** Copies `bytes` into memory that is never reused. */
-function copyToSlab(bytes: Uint8Array): Buffer {
+/** Returns `bytes`, or a copy if it is small or less than half of the memory that it pins. */
+function retain(bytes: Buffer): Buffer {
   const { length } = bytes;
+  if (length > LARGE_BYTES && 2 * length >= bytes.buffer.byteLength) return bytes;
   const copy = length > LARGE_BYTES ? Buffer.allocUnsafeSlow(length) : slab.allocate(length);
   copy.set(bytes);
   return copy;

@@ -197,6 +197,18 @@ test('copies payloads out of the received buffer', () => {
   expect(received.kind === 'frame' && plain(received.frame.messages[0])).toEqual(plain(append));
 });
 
+test('does not copy a payload that makes up most of the received buffer', () => {
+  const sample = fc
+    .sample(anyMessage, { numRuns: 200, seed: 2 })
+    .find(({ payloads }) => payloads.length === 2)!;
+  const payloads = [Buffer.alloc(100_000, 1), Buffer.alloc(20_000, 2)];
+  const bytes = encodeAppends({ messages: [{ ...sample, payloads }], counted: true, acked: 0 });
+  const received = decodeAppends(bytes);
+  const decoded = received.kind === 'frame' ? received.frame.messages[0]!.payloads : [];
+  expect(decoded.map((payload, i) => payloads[i]!.equals(payload))).toEqual([true, true]);
+  expect(decoded.map(({ buffer }) => buffer === bytes.buffer)).toEqual([true, false]);
+});
+
 test('preserves zero-valued fields', () => {
   const message = { ...BASE_REPLY, result: { ok: true, match: 0 as never } } as const;
   const zeros = { group: groupId(0), message, payloads: [] };
