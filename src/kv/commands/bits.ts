@@ -293,10 +293,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
       const target = txn.key(arg(args, 1));
       target.delete();
       if (length > 0) target.patchString(length - 1, Buffer.of(0));
-      // Each window is freed once the target has its copy.
-      windows.reverse();
-      for (let next = windows.pop(); next; next = windows.pop())
-        target.patchString(next.offset, next.bytes);
+      for (const { offset, bytes } of windows) target.patchString(offset, bytes);
       notifyStored(target, 'set');
       return length;
     },

@@ -57,7 +57,9 @@ export function* patchChunks(
     const stored = tree.get(name);
     const old = stored ?? EMPTY_BYTES;
     const { offset, bytes } = clipSegment(patch, start, start + CHUNK_BYTES);
-    const patched = applyPatches(old, [{ offset: offset - start, bytes }]);
+    // A copy would share its slab of Node's buffer pool with the tree's garbage, and keep that alive.
+    const patched =
+      bytes.length === CHUNK_BYTES ? bytes : applyPatches(old, [{ offset: offset - start, bytes }]);
     let length = patched.length;
     while (length > 0 && patched[length - 1] === 0) length--;
     const value = patched.subarray(0, length);
