@@ -226,21 +226,22 @@ export class LongCommands {
    */
   async acquire(command: LongCommand): Promise<CommandWorker | null> {
     this.active.set(command.id, command);
-    this.#releaseWorker(command);
+    void this.#releaseWorker(command);
     command.phase = 'queued';
     if (this.#isClosed) command.stop(SHUTTING_DOWN);
     if (command.stoppedBy === null) await this.#waitForWorker(command);
     return command.stoppedBy === null ? command.worker : null;
   }
 
-  /** Ends a command, and gives its worker to the next one. */
-  release(command: LongCommand, hasFailed: boolean): void {
+  /** Ends a command, and gives its worker to the next one. Resolves like `WorkerPool.putIdle`. */
+  release(command: LongCommand, hasFailed: boolean): Promise<void> | null {
     const code = command.stoppedBy?.code;
     if (code === undefined) this.ended[hasFailed ? 'failed' : 'completed']++;
     else this.ended[code.endsWith('TOO_LARGE') ? 'limit' : 'canceled']++;
     this.active.delete(command.id);
-    this.#releaseWorker(command);
+    const freed = this.#releaseWorker(command);
     this.#admitNext();
+    return freed;
   }
 
   create(request: Request, user = '', authority?: Authority): LongCommand {
@@ -257,12 +258,13 @@ export class LongCommands {
     return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
   }
 
-  #releaseWorker(command: LongCommand): void {
-    if (command.worker !== null) this.workers.putIdle(command.worker);
+  #releaseWorker(command: LongCommand): Promise<void> | null {
+    const freed = command.worker && this.workers.putIdle(command.worker);
     if (this.#isClosed) void this.workers.endIdle();
     command.worker = null;
     this.#admitted.get(command)?.cancel();
     this.#admitted.delete(command);
+    return freed;
   }
 
   #waitForWorker(command: LongCommand): Promise<void> {

@@ -70,22 +70,23 @@ export class WorkerPool {
     return true;
   }
 
-  /** Keeps a worker for the next command, unless the last one has left much memory behind. */
-  putIdle(worker: CommandWorker): void {
-    if (!worker.isUsable || worker.usedBytes > MIN_WORKER_BYTES + this.maxBytes / 8)
-      this.#end(worker);
-    else {
-      this.#resize(worker, worker.usedBytes);
-      this.#idle.set(
-        worker,
-        this.#clock.after(IDLE_MS, () => this.#end(worker)),
-      );
-    }
+  /**
+   * Keeps a worker for the next command, unless the last one has left much memory behind. Then it
+   * resolves once that memory is free.
+   */
+  async putIdle(worker: CommandWorker): Promise<void> {
+    if (!worker.isUsable) return void this.#end(worker);
+    if (worker.usedBytes > MIN_WORKER_BYTES + this.maxBytes / 8) return this.#end(worker);
+    this.#resize(worker, worker.usedBytes);
+    this.#idle.set(
+      worker,
+      this.#clock.after(IDLE_MS, () => this.#end(worker)),
+    );
   }
 
   /** Resolves once the workers that have no command now have exited. */
   async endIdle(): Promise<void> {
-    for (const worker of this.#idle.keys()) this.#end(worker);
+    for (const worker of this.#idle.keys()) void this.#end(worker);
     await Promise.all(this.#exits);
   }
 
@@ -118,7 +119,7 @@ export class WorkerPool {
     this.#idle.delete(worker);
   }
 
-  #end(worker: CommandWorker): void {
+  #end(worker: CommandWorker): Promise<void> {
     this.#wake(worker);
     const exit = worker.terminate().then(() => {
       this.#resize(worker, 0);
@@ -127,6 +128,7 @@ export class WorkerPool {
       this.#onExit();
     });
     this.#exits.add(exit);
+    return exit;
   }
 
   #resize(worker: CommandWorker, bytes: number): void {

@@ -121,8 +121,9 @@ export class WorkerRunner {
   }
 
   /** Releases the worker. Returns the response, or the result for which it is a placeholder. */
-  finish(response: Result | RkvError): Result | RkvError {
-    this.#pool.release(this.#command, response instanceof RkvError);
+  async finish(response: Result | RkvError): Promise<Result | RkvError> {
+    // The worker's reservation covers the reply. Charging the connection for it too could evict the client.
+    await this.#pool.release(this.#command, response instanceof RkvError);
     if (response instanceof RkvError || isGroupResult(response)) return response;
     return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
   }

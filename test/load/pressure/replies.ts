@@ -9,15 +9,16 @@ import { RespClient } from '../../server/resp/support/resp-client.js';
 
 const MIB = 1024 * 1024;
 
-/** Sends one command, and keeps only the size and both ends of its reply. */
-async function measure(port: number, line: string, afterFirstByte?: () => Promise<unknown>) {
+/** Sends inline commands, and keeps only the size, first line, first error and end of their replies. */
+export async function measure(port: number, line: string, afterFirstByte?: () => Promise<unknown>) {
   const socket = connect(port, '127.0.0.1');
   socket.write(`${line}\r\nQUIT\r\n`);
   await once(socket, 'readable');
   await afterFirstByte?.();
-  const reply = { bytes: -'+OK\r\n'.length, head: '', tail: '' };
+  const reply = { bytes: -'+OK\r\n'.length, head: '', error: '', tail: '' };
   for await (const chunk of socket as AsyncIterable<Buffer>) {
     reply.head ||= chunk.toString('latin1', 0, chunk.indexOf('\r'));
+    if (reply.bytes < 1024) reply.error ||= /^-.*/m.exec(chunk.toString('latin1'))?.[0] ?? '';
     reply.tail = (reply.tail + chunk.subarray(-8).toString('latin1')).slice(-8);
     reply.bytes += chunk.length;
   }
@@ -28,6 +29,24 @@ const hasSpool = (pid: number): boolean =>
   readdirSync(`/proc/${pid}/fd`).some((fd) =>
     readlinkSync(`/proc/${pid}/fd/${fd}`).includes('spool-'),
   );
+
+/** Each of these must hold `bits` as a whole. It is refused and changes nothing, or it completes. */
+async function expectWholeOrNothing(client: RespClient, port: number): Promise<void> {
+  await client.call('RPUSH', 'suffixes', 's');
+  expect((await measure(port, 'SORT suffixes BY nosort GET bit*')).head).toMatch(/^\*1$|--memory/);
+  expect((await measure(port, 'DUMP bits')).head).toMatch(/^\$\d{9}$|--memory/);
+  for (const write of [
+    `EVAL "redis.call('del', KEYS[1]) return redis.call('get', KEYS[2])" 2 suffixes bits`,
+    'MULTI\r\nDEL suffixes\r\nGET bits\r\nEXEC',
+    'GETDEL bits',
+  ]) {
+    const { bytes, error } = await measure(port, write);
+    const isWhole = bytes > 512 * MIB;
+    expect(error, write).toMatch(isWhole ? /^$/ : /--memory.*nothing was written/);
+    expect(await client.call('EXISTS', 'suffixes', 'bits'), write).toBe(isWhole ? 1 : 2);
+    await client.call('RPUSH', 'suffixes', 's');
+  }
+}
 
 export async function largeReplies(
   target: Record<'redisPorts' | 'httpPorts' | 'grpcPorts' | 'pids', readonly number[]>,
@@ -41,7 +60,11 @@ export async function largeReplies(
     await waitFor('a spool file', () => hasSpool(target.pids[1]!));
     expect(await client.call('SETBIT', 'bits', 2 ** 32 - 1, 0)).toBe(1);
   });
-  expect(bits).toEqual({ head: `$${512 * MIB}`, bytes: 512 * MIB + 14, tail: '\x01\r\n+OK\r\n' });
+  expect(bits).toMatchObject({
+    head: `$${512 * MIB}`,
+    bytes: 512 * MIB + 14,
+    tail: '\x01\r\n+OK\r\n',
+  });
   const getMs = Math.round(performance.now() - startedAt);
 
   const tooLarge = /--memory|this API's limit/;
@@ -49,7 +72,7 @@ export async function largeReplies(
   expect(await response.text()).toMatch(tooLarge);
   const grpc = await connectGrpc({ endpoints: [`127.0.0.1:${target.grpcPorts[0]}`] });
   await expect(grpc.get('bits').finally(() => grpc.close())).rejects.toThrow(tooLarge);
-  expect((await measure(leader, 'DUMP bits')).head).toMatch(/^\$\d{9}$|--memory/);
+  await expectWholeOrNothing(client, leader);
 
   await client.call('SET', 'value', Buffer.alloc(4 * MIB, 'v'));
   const values = await measure(leader, `MGET${' value'.repeat(50)}`);
@@ -66,7 +89,7 @@ export async function largeReplies(
   ))
     expect(members).toMatchObject({ head: '*1000000', bytes: 13_000_010 });
 
-  await client.call('DEL', 'bits', 'value', 'members');
+  await client.call('DEL', 'bits', 'suffixes', 'value', 'members');
   client.close();
   await waitFor('the spool files to be closed', () => !target.pids.some(hasSpool));
   return { getMs };
