@@ -69,6 +69,7 @@ export const KNOWN_ATTACKS: Readonly<Record<string, Attack>> = {
   'DEL of 600,000 keys': redis(command(['DEL'], ['m:#'], 600_000)),
   'MGET of 200,000 keys': redis(command(['MGET'], ['m:#'], 200_000)),
   'EXISTS of 5,000 keys on 100 connections': redis(command(['EXISTS'], ['m:#'], 5000), 100),
+  'EXISTS of 15,000 keys on 200 connections': redis(command(['EXISTS'], ['m:#'], 15_000), 200),
   'RKV.EXEC of 200,000 GETs': redis(command(['RKV.EXEC', '0'], ['0', 'GET', '1', 'm:#'], 200_000)),
   'MULTI of 200,000 GETs': redis([
     command(['MULTI']),

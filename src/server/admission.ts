@@ -12,6 +12,7 @@
  * @see docs/adr/0040-admission-control.md
  * @see RFC 8289 (CoDel), for the minimum delay of an interval as the sign of a standing queue
  */
+import { EVENT_LOOP_LIMITS } from '../cluster/coordinator/limits.js';
 import type {
   Requester,
   Routed,
@@ -22,6 +23,7 @@ import type {
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Logger } from '../common/logging/logger.js';
+import type { MemoryBudget } from '../common/memory-budget.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import { isPublishRequest, type Request } from '../kv/request.js';
 import type { RequestScheduler } from './scheduler.js';
@@ -52,6 +54,10 @@ const PROBE_AFTER_MS = 5000;
  */
 const REFUSAL_DELAY_MS = { min: 20, perPending: 0.25, max: 500 };
 const LOG_INTERVAL_MS = 60_000;
+/** The heap that an argument can take up while its request is routed, queued and locked. */
+const ROUTED_ARGUMENT_BYTES = 512;
+/** Ordinary requests have fewer arguments, and do not wait for the memory that others hold. */
+const MIN_COUNTED_ARGUMENTS = 64;
 
 /** The response to a request that was not admitted. */
 export const SHED = new RkvError('OVERLOADED', 'the cluster is overloaded; retry after a delay');
@@ -75,6 +81,7 @@ interface AdmissionDeps {
   readonly scheduler: Pick<RequestScheduler, 'delayMs'>;
   readonly logger: Pick<Logger, 'warn'>;
   readonly metrics: Pick<NodeMetrics, 'shedRequests'>;
+  readonly memory: Pick<MemoryBudget, 'heapBytes'>;
 }
 
 const isTimeout = (response: RoutedResponse): boolean =>
@@ -245,12 +252,53 @@ export class AdmissionControl implements Router {
   readonly #limiters = new Map<GroupId, Partial<Record<WorkClass, Limiter>>>();
   #pendingRefusals = 0;
   #nextLogAt = 0;
+  #argumentBytes = 0;
+  /** Requests whose arguments do not fit yet, in arrival order. */
+  readonly #awaitingMemory = new Map<Routed, Done>();
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
   }
 
+  /**
+   * A request keeps running when its connection is closed or evicted, and then counts toward no client's
+   * memory. So the arguments in flight have their own limit, except for those of long commands, which
+   * reserve memory themselves.
+   */
   execute(routed: Routed, done: Done): void {
+    const { argumentCount, kind } = routed.work;
+    const isLong = argumentCount > EVENT_LOOP_LIMITS.keys && kind !== 'group';
+    if (argumentCount < MIN_COUNTED_ARGUMENTS || isLong) this.#admit(routed, done);
+    else {
+      this.#awaitingMemory.set(routed, done);
+      this.#admitThoseThatFit();
+    }
+  }
+
+  /** A request may wait only while it is charged to a connection, and if it has no deadline to miss. */
+  #admitThoseThatFit(): void {
+    const { memory, routing } = this.#deps;
+    for (const [routed, done] of this.#awaitingMemory) {
+      const { requester, work } = routed;
+      const fits = this.#argumentBytes < memory.heapBytes;
+      if (!fits && requester?.isPatient && !requester.hasLeft) continue;
+      this.#awaitingMemory.delete(routed);
+      if (!fits) {
+        this.#deps.metrics.shedRequests++;
+        done(SHED);
+        continue;
+      }
+      const bytes = work.argumentCount * ROUTED_ARGUMENT_BYTES;
+      this.#argumentBytes += bytes;
+      this.#admit(routed, (response) => {
+        this.#argumentBytes -= bytes;
+        done(response);
+        if (this.#awaitingMemory.size > 0) routing.clock.defer(() => this.#admitThoseThatFit());
+      });
+    }
+  }
+
+  #admit(routed: Routed, done: Done): void {
     const { requester, work } = routed;
     const { router, routing } = this.#deps;
     const workClass = classify(work);

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Routed, RoutedResponse, ShardRoute } from '../../src/cluster/router/types.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { NodeId } from '../../src/common/ids.js';
+import { MemoryBudget } from '../../src/common/memory-budget.js';
 import { commandRequest } from '../../src/kv/request.js';
 import { BUSY_AFTER_MS } from '../../src/kv/routing.js';
 import { AdmissionControl, SHED } from '../../src/server/admission.js';
@@ -53,6 +54,7 @@ class Model {
     scheduler: { delayMs: 0 },
     logger: { warn: this.warn },
     metrics: this.metrics,
+    memory: new MemoryBudget(16 * 1024 ** 2),
   });
 
   send(patienceMs: number, next?: () => void): void {
@@ -99,6 +101,18 @@ class Model {
     return this.routed.length > before;
   }
 }
+
+it('limits the arguments in flight, also those of clients that have left', () => {
+  const model = new Model();
+  const exists = (keys: number) =>
+    commandRequest({ ...command('exists'), args: Array(keys).fill(Buffer.from('k')) });
+  const admits = (keys: number) => model.admits({ hasLeft: true }, exists(keys));
+  expect([16_000, 16_000, 16_000, 700, 700].map(admits)).toEqual([true, true, false, true, false]);
+  // An ordinary request, and a long command.
+  expect([60, 20_000].map(admits)).toEqual([true, true]);
+  model.run(1, 0);
+  expect(admits(16_000)).toBe(true);
+});
 
 describe('AdmissionControl', () => {
   it.each([3000, 5000])('keeps answering at %i requests a second, and recovers', (rate) => {

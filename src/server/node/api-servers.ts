@@ -63,7 +63,7 @@ export async function startApiServers(
   const { blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
   const clientMemory = new ClientMemory(cluster.memory);
   const shared = { clientMemory, auth, scheduler, clock, logger };
-  const router = new AdmissionControl({ ...services, logger, metrics });
+  const router = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
 
