@@ -1,9 +1,10 @@
 /** Requests garbage collections that V8 would start too late for a node's memory budget. */
 
 import { existsSync, openSync, readSync } from 'node:fs';
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { MemoryBudget } from './memory-budget.js';
+import { MAX_HEAP_BYTES, type MemoryBudget } from './memory-budget.js';
 
 const MIB = 1024 * 1024;
 /** Twice V8's `kExternalAllocationSoftLimit`. */
@@ -18,6 +19,8 @@ const HEADROOM_BYTES = 32 * MIB;
 const MIN_GROWTH = 1.25;
 /** Likewise for the blocking collections near the limit. */
 const MIN_GROWTH_BYTES = 16 * MIB;
+/** While the heap is full, only a collection can show that evictions have made room. */
+const FULL_HEAP_RECHECK_MS = 500;
 
 /** Starts a full collection which, unlike `gc()`, is incremental. */
 export function requestCollection(): void {
@@ -47,6 +50,9 @@ export function createCollectionPolicy(): (leftBytes: number, oldBytes: number) 
  * An incremental collection starts when the process nears what it is expected to hold. Near the
  * limit, a blocking one runs, and whatever still exceeds the expectation is charged as `other`.
  *
+ * V8's heap limit is about half of a container, so the process can reach it while memory is left. While
+ * the live objects exceed `MAX_HEAP_BYTES`, `other` therefore overdraws the budget by the difference.
+ *
  * @param cacheBytes - Returns the memory that caches may currently borrow from the budget.
  * @returns A function that reads the resident bytes without mapped files, or 0 if they are unknown.
  */
@@ -62,10 +68,21 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
   // The lowest samples since the last blocking collection, which frees buffers in the background.
   const lowest = { residentBytes: 0, excessBytes: 0 };
   let collectedAt = 0;
-  budget.meter('other', () => otherBytes);
+  const heap = { excessBytes: 0, measuredAt: 0 };
+  onFullCollection(() => {
+    heap.excessBytes = oldGenerationBytes() - MAX_HEAP_BYTES;
+    heap.measuredAt = performance.now();
+    budget.refresh();
+  });
+  let chargedBytes = 0;
+  budget.meter('other', () => {
+    const overdraftBytes = budget.freeBytes + chargedBytes + heap.excessBytes;
+    chargedBytes = Math.max(otherBytes, heap.excessBytes > 0 ? overdraftBytes : 0);
+    return chargedBytes;
+  });
   budget.onRefresh(() => {
     resident = residentBytes();
-    excessBytes = resident - (budget.limitBytes - budget.freeBytes - otherBytes + cacheBytes());
+    excessBytes = resident - (budget.limitBytes - budget.freeBytes - chargedBytes + cacheBytes());
     lowest.residentBytes = Math.min(lowest.residentBytes, resident);
     lowest.excessBytes = Math.min(lowest.excessBytes, excessBytes);
     const mustCollect =
@@ -81,7 +98,12 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
   });
   const sample = (): void => {
     budget.refresh();
-    if (shouldCollect(-excessBytes, oldGenerationBytes())) requestCollection();
+    const oldBytes = oldGenerationBytes();
+    if (
+      shouldCollect(Math.min(-excessBytes, MAX_HEAP_BYTES - oldBytes), oldBytes) ||
+      (heap.excessBytes > 0 && performance.now() - heap.measuredAt > FULL_HEAP_RECHECK_MS)
+    )
+      requestCollection();
     const leftBytes = Math.max(MIN_GROWTH_BYTES, budget.limitBytes - HEADROOM_BYTES - resident);
     setTimeout(sample, Math.min(SAMPLE_INTERVAL_MS, leftBytes / MAX_BYTES_PER_MS)).unref();
   };
@@ -102,6 +124,14 @@ function openMemoryStatus(): () => number {
     const status = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0));
     return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0);
   };
+}
+
+function onFullCollection(listener: () => void): void {
+  new PerformanceObserver((list) => {
+    const entries = list.getEntries() as (PerformanceEntry & { detail: { kind: number } })[];
+    if (entries.some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR))
+      listener();
+  }).observe({ type: 'gc' });
 }
 
 const oldGenerationBytes = (): number =>
