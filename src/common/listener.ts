@@ -2,7 +2,7 @@
  * TCP listeners. grpc-js does not expose its connections, so they are
  * accepted here, where they can be counted and limited.
  */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import {
   type AddressInfo,
@@ -28,8 +28,10 @@ export type TlsTerminator = (onVerified: SocketHandler) => SocketHandler;
 /** The terminator of a port without TLS. */
 export const plaintext: TlsTerminator = (onSocket) => onSocket;
 
-/** A connection that arrives alone costs this many calls of `accept`. */
-const ACCEPTS_PER_ITERATION = 32;
+/** The file descriptors of one listening socket. Each accepts one connection per event-loop iteration. */
+export const DESCRIPTORS_PER_PORT = 16;
+/** A server that never has this many clients does not need the duplicates. */
+const DUPLICATE_AFTER_CONNECTIONS = 32;
 /** Sends a handle back several times, and exits. Each arrives as a new file descriptor. */
 const ECHO_HANDLE = `process.on('message', (count, handle) => {
   const send = () => count-- > 0 ? process.send(0, handle, send) : process.disconnect();
@@ -49,30 +51,44 @@ const ECHO_HANDLE = `process.on('message', (count, handle) => {
  */
 export function acceptInBatches(server: Server, options: ServerOpts): void {
   const duplicates: Server[] = [];
+  let child: ChildProcess | null = null;
   let connections = 0;
-  const onConnection = (): void => {
-    if (++connections < ACCEPTS_PER_ITERATION || !server.listening) return;
-    server.off('connection', onConnection);
+  server.on('connection', () => {
+    if (++connections !== DUPLICATE_AFTER_CONNECTIONS || !server.listening) return;
+    child = duplicateHandle(server, (handle) => {
+      if (!server.listening) return void handle.close();
+      const duplicate = createServer(options, (socket) => server.emit('connection', socket));
+      duplicates.push(duplicate.on('error', () => undefined).listen(handle));
+    });
+  });
+  const close = server.close.bind(server);
+  server.close = (callback) => {
+    // Each server waits for the connections that it has accepted, and the child holds the port too.
+    const closed = duplicates.splice(0).map((each) => new Promise((done) => each.close(done)));
+    if (child?.pid !== undefined && child.kill('SIGKILL'))
+      closed.push(new Promise((done) => child?.once('exit', done)));
+    return close((error) => void Promise.all(closed).then(() => callback?.(error)));
+  };
+}
+
+/** Returns the child process, or null if it cannot be started. */
+function duplicateHandle(
+  server: Server,
+  onHandle: (handle: { close(): void }) => void,
+): ChildProcess | null {
+  try {
     const child = spawn(process.execPath, ['-e', ECHO_HANDLE], {
       env: { ...process.env, NODE_OPTIONS: '' },
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
     child.on('error', () => undefined);
-    child.on('message', (_, handle) => {
-      if (!server.listening) return void (handle as Server | undefined)?.close();
-      const duplicate = createServer(options, (socket) => server.emit('connection', socket));
-      duplicates.push(duplicate.on('error', () => undefined).listen(handle));
-    });
-    // Given the server itself, the child would accept connections too.
-    child.send?.(ACCEPTS_PER_ITERATION - 1, (server as Server & { _handle: Server })._handle);
-  };
-  server.on('connection', onConnection);
-  const close = server.close.bind(server);
-  server.close = (callback) => {
-    // Each server waits for the connections that it has accepted.
-    const closed = duplicates.splice(0).map((each) => new Promise((done) => each.close(done)));
-    return close((error) => void Promise.all(closed).then(() => callback?.(error)));
-  };
+    child.on('message', (_, handle) => handle && onHandle(handle as Server));
+    // Given the server instead of its handle, the child would accept connections too.
+    child.send(DESCRIPTORS_PER_PORT - 1, (server as Server & { _handle: Server })._handle);
+    return child;
+  } catch {
+    return null;
+  }
 }
 
 function listenAt(

@@ -25,7 +25,8 @@ import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { MemoryBudget } from '../common/memory-budget.js';
 import type { NodeMetrics } from '../common/metrics.js';
-import { isPublishRequest, type Request } from '../kv/request.js';
+import { keyBucket } from '../common/shard/slot.js';
+import { isPublishRequest, namedKeys, type Request } from '../kv/request.js';
 import type { RequestScheduler } from './scheduler.js';
 
 /** Lets a connect, a WATCH and an EXEC fit in a client timeout of one second. */
@@ -35,10 +36,25 @@ const INTERVAL_MS = 100;
 const MIN_SLOW_INTERVALS = 3;
 /** A few clients that exit must not cause errors for the others. */
 const MIN_GIVE_UPS = 32;
-/** Keeps batches large enough to amortize a Raft round. A transaction can cost ten times as much as a write. */
-const MIN_LIMITS = { read: 64, write: 64, transaction: 16, largeWrite: 64 };
-/** Large writes wait for the router's write window, and must not hold the places of small ones meanwhile. */
+/**
+ * The classes of work, which have separate limits because the fast requests of one would hide the queue
+ * of another. The lowest limits keep batches large enough to amortize a Raft round.
+ */
+const MIN_LIMITS = {
+  read: 64,
+  write: 64,
+  /** Writes of several keys or commands. They can cost ten times as much. */
+  transaction: 16,
+  /** The same across shards. They share the node's coordinator, so all shards share this limit. */
+  crossShard: 64,
+  /** These mostly wait for the router's write window. */
+  largeWrite: 64,
+  /** These never wait here, which keeps each session's order. The shards drop them at their deadline. */
+  sessionWrite: 256,
+};
 const LARGE_WRITE_BYTES = 32 * 1024;
+const SAMPLED_KEYS = 8;
+const ALL_SHARDS = 'all';
 /** Shedding ends after this long without a refusal, and give-ups are forgotten after this long without one. */
 const CALM_MS = 1000;
 /**
@@ -64,6 +80,7 @@ export const SHED = new RkvError('OVERLOADED', 'the cluster is overloaded; retry
 const TIMED_OUT = new RkvError('TIMEOUT', 'the request was not admitted before its deadline');
 
 type WorkClass = keyof typeof MIN_LIMITS;
+type Scope = GroupId | typeof ALL_SHARDS;
 type Done = (response: RoutedResponse) => void;
 
 interface Arrival {
@@ -72,12 +89,12 @@ interface Arrival {
   readonly done: Done;
   readonly arrivedAt: MonoMs;
   /** Whether the client was still connected on arrival. */
-  readonly wantsReply: boolean;
+  readonly wasConnected: boolean;
 }
 
 interface AdmissionDeps {
   readonly router: Router;
-  readonly routing: Pick<Routing, 'clock' | 'route' | 'leader'>;
+  readonly routing: Pick<Routing, 'clock' | 'route' | 'leader' | 'firstBuckets'>;
   readonly scheduler: Pick<RequestScheduler, 'delayMs'>;
   readonly logger: Pick<Logger, 'warn'>;
   readonly metrics: Pick<NodeMetrics, 'shedRequests'>;
@@ -87,6 +104,9 @@ interface AdmissionDeps {
 const isTimeout = (response: RoutedResponse): boolean =>
   response instanceof RkvError &&
   (response.code === 'TIMEOUT' || response.code === 'OUTCOME_UNKNOWN');
+
+const isPatient = (requester: Requester | undefined): boolean =>
+  requester?.isPatient === true && !requester.hasLeft;
 
 /** Limits the requests that compete for the same queues: one class of work on one shard. */
 class Limiter {
@@ -105,7 +125,9 @@ class Limiter {
   #intervalEnd = 0;
   /** The number of intervals that have ended since the last response within the target. */
   #slowIntervals = 0;
+  /** When `#limit` was last reached. */
   #atLimitAt = -Infinity;
+  /** When the doubling of `#limit` starts. */
   #probeFrom = 0;
   readonly #gaveUp = new Set<Requester | Routed>();
   #gaveUpAt = 0;
@@ -119,16 +141,17 @@ class Limiter {
   }
 
   /** Routes, queues or refuses the request. */
-  submit(arrival: Arrival): void {
-    const now = arrival.arrivedAt;
+  submit(arrival: Arrival, now: MonoMs): void {
     if (this.#inFlight >= this.#limit) {
-      // A storm's clients give up before the probing has made the latency worse.
+      // Probing starts late, so that it does not raise the latency before a storm has been detected.
       if (now >= this.#atLimitAt + CALM_MS)
         this.#probeFrom = Math.max(this.#probeFrom, now + CALM_MS);
       this.#atLimitAt = now;
     }
+    const mayWait = arrival.routed.requestId === null;
     if (now < this.#shedUntil) this.#routeOrRefuse(arrival, now);
-    else if (this.#waiting.size === 0 && this.#hasRoom(now)) this.#route(arrival, now);
+    else if (!mayWait || (this.#waiting.size === 0 && this.#hasRoom(now)))
+      this.#route(arrival, now);
     else {
       this.#waiting.add(arrival);
       this.#scheduleCheck();
@@ -150,23 +173,18 @@ class Limiter {
     }
   }
 
-  #route({ routed, requester, done, arrivedAt, wantsReply }: Arrival, routedAt: MonoMs): void {
+  #route({ routed, requester, done, arrivedAt, wasConnected }: Arrival, routedAt: MonoMs): void {
     const { router, routing, scheduler } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
-    const { onLong } = routed;
-    if (requester.isPatient) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
-    routed.onLong = () => {
-      // Requests that wait for a long command cause no load, and must not keep others from passing them.
-      if (routing.clock.monotonic() >= this.#shedUntil) this.#probeFrom = -Infinity;
-      onLong?.();
-    };
+    // The write of a client that has left must not run much later, after what it has sent since.
+    if (isPatient(requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
     const position = ++this.#inFlight;
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
       this.#inFlight--;
       // HTTP and gRPC requests queue in the scheduler before they are parsed.
       this.#onResponse(position, now - routedAt + scheduler.delayMs, waitedMs, now);
-      if (wantsReply && requester.hasLeft) this.#onGiveUp(requester, now);
+      if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
       else if (isTimeout(response)) this.#onGiveUp(routed, now);
       done(response);
       if (this.#waiting.size > 0) this.#dequeue(now);
@@ -225,36 +243,67 @@ class Limiter {
 
   #checkWaiting(now: MonoMs): void {
     this.#atLimitAt = now;
+    let newest: Arrival | null = null;
     for (const arrival of this.#waiting) {
-      const { routed, requester, wantsReply } = arrival;
-      if (wantsReply && requester.hasLeft) this.#onGiveUp(requester, now);
-      if (now < routed.deadline || (requester.isPatient && !requester.hasLeft)) continue;
-      this.#waiting.delete(arrival);
-      if (!requester.hasLeft) this.#onGiveUp(routed, now);
+      const { routed, requester, wasConnected } = arrival;
+      if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
+      if (now < routed.deadline) newest = arrival;
+      else this.#endWait(arrival, now);
+    }
+    // Without any response, the requests in flight may be waiting for a lock or another shard. The newest
+    // is the least likely to share their cause, and if it overtakes them, it raises the limit.
+    if (newest !== null && now >= this.#intervalEnd && this.#waiting.delete(newest))
+      this.#route(newest, now);
+    this.#dequeue(now);
+  }
+
+  /** A patient request gets a second timeout for running. */
+  #endWait(arrival: Arrival, now: MonoMs): void {
+    this.#waiting.delete(arrival);
+    if (isPatient(arrival.requester)) this.#route(arrival, now);
+    else {
+      if (!arrival.requester.hasLeft) this.#onGiveUp(arrival.routed, now);
       arrival.done(TIMED_OUT);
     }
-    this.#dequeue(now);
   }
 }
 
 /** Returns null for messages and keyspace-wide commands, which belong to no shard. */
-function classify(work: Request): WorkClass | null {
+function classify(
+  { work, requestId }: Routed,
+  routing: AdmissionDeps['routing'],
+): WorkClass | null {
   if (work.kind === 'command' && work.spec.plan !== undefined) return null;
   if (!work.isWrite) return isPublishRequest(work) ? null : 'read';
+  if (requestId !== null) return 'sessionWrite';
   const commands = work.kind === 'group' ? work.members.length : 1;
   if (work.bytes >= commands * LARGE_WRITE_BYTES) return 'largeWrite';
-  return work.kind === 'command' && work.keyIndexes.length <= 1 ? 'write' : 'transaction';
+  if (work.kind === 'command' && work.keyIndexes.length <= 1) return 'write';
+  return routing.firstBuckets().length > 1 && spansShards(work, routing)
+    ? 'crossShard'
+    : 'transaction';
+}
+
+/** Judges by the first few keys. */
+function spansShards(work: Request, routing: AdmissionDeps['routing']): boolean {
+  const primary = routing.route(work.primaryBucket)?.group;
+  let sampled = 0;
+  for (const { key } of namedKeys(work)) {
+    if (routing.route(keyBucket(key))?.group !== primary) return true;
+    if (++sampled === SAMPLED_KEYS) break;
+  }
+  return false;
 }
 
 /** A router that may delay a request or answer it with {@link SHED}, if the request has a `requester`. */
 export class AdmissionControl implements Router {
   readonly #deps: AdmissionDeps;
-  readonly #limiters = new Map<GroupId, Partial<Record<WorkClass, Limiter>>>();
+  readonly #limiters = new Map<Scope, Partial<Record<WorkClass, Limiter>>>();
   #pendingRefusals = 0;
   #nextLogAt = 0;
   #argumentBytes = 0;
   /** Requests whose arguments do not fit yet, in arrival order. */
-  readonly #awaitingMemory = new Map<Routed, Done>();
+  readonly #awaitingMemory = new Set<Pick<Arrival, 'routed' | 'done' | 'arrivedAt'>>();
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
@@ -268,9 +317,11 @@ export class AdmissionControl implements Router {
   execute(routed: Routed, done: Done): void {
     const { argumentCount, kind } = routed.work;
     const isLong = argumentCount > EVENT_LOOP_LIMITS.keys && kind !== 'group';
-    if (argumentCount < MIN_COUNTED_ARGUMENTS || isLong) this.#admit(routed, done);
+    const arrivedAt = this.#deps.routing.clock.monotonic();
+    if (argumentCount < MIN_COUNTED_ARGUMENTS || isLong)
+      this.#admit(routed, arrivedAt, arrivedAt, done);
     else {
-      this.#awaitingMemory.set(routed, done);
+      this.#awaitingMemory.add({ routed, done, arrivedAt });
       this.#admitThoseThatFit();
     }
   }
@@ -278,19 +329,19 @@ export class AdmissionControl implements Router {
   /** A request may wait only while it is charged to a connection, and if it has no deadline to miss. */
   #admitThoseThatFit(): void {
     const { memory, routing } = this.#deps;
-    for (const [routed, done] of this.#awaitingMemory) {
-      const { requester, work } = routed;
+    for (const waiting of this.#awaitingMemory) {
+      const { routed, done, arrivedAt } = waiting;
       const fits = this.#argumentBytes < memory.heapBytes;
-      if (!fits && requester?.isPatient && !requester.hasLeft) continue;
-      this.#awaitingMemory.delete(routed);
+      if (!fits && isPatient(routed.requester)) continue;
+      this.#awaitingMemory.delete(waiting);
       if (!fits) {
         this.#deps.metrics.shedRequests++;
         done(SHED);
         continue;
       }
-      const bytes = work.argumentCount * ROUTED_ARGUMENT_BYTES;
+      const bytes = routed.work.argumentCount * ROUTED_ARGUMENT_BYTES;
       this.#argumentBytes += bytes;
-      this.#admit(routed, (response) => {
+      this.#admit(routed, arrivedAt, routing.clock.monotonic(), (response) => {
         this.#argumentBytes -= bytes;
         done(response);
         if (this.#awaitingMemory.size > 0) routing.clock.defer(() => this.#admitThoseThatFit());
@@ -298,22 +349,22 @@ export class AdmissionControl implements Router {
     }
   }
 
-  #admit(routed: Routed, done: Done): void {
+  #admit(routed: Routed, arrivedAt: MonoMs, now: MonoMs, done: Done): void {
     const { requester, work } = routed;
     const { router, routing } = this.#deps;
-    const workClass = classify(work);
+    const workClass = classify(routed, routing);
     const route = workClass && routing.route(work.primaryBucket);
     // Waiting for an election is not overload.
     if (!requester || !route || routing.leader(route.group) === null) {
       router.execute(routed, done);
       return;
     }
-    const arrivedAt = routing.clock.monotonic();
-    const arrival = { routed, requester, done, arrivedAt, wantsReply: !requester.hasLeft };
-    this.#limiter(route.group, workClass).submit(arrival);
+    const arrival = { routed, requester, done, arrivedAt, wasConnected: !requester.hasLeft };
+    const shard = workClass === 'crossShard' ? ALL_SHARDS : route.group;
+    this.#limiter(shard, workClass).submit(arrival, now);
   }
 
-  #limiter(shard: GroupId, workClass: WorkClass): Limiter {
+  #limiter(shard: Scope, workClass: WorkClass): Limiter {
     let limiters = this.#limiters.get(shard);
     if (limiters === undefined) {
       limiters = {};
@@ -325,7 +376,7 @@ export class AdmissionControl implements Router {
     return limiters[workClass];
   }
 
-  #refuse(shard: GroupId, workClass: WorkClass, { done, arrivedAt }: Arrival): void {
+  #refuse(shard: Scope, workClass: WorkClass, { done, arrivedAt }: Arrival): void {
     const { routing, metrics, logger } = this.#deps;
     const now = routing.clock.monotonic();
     const { min, perPending, max } = REFUSAL_DELAY_MS;

@@ -2,8 +2,8 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { expect, it } from 'vitest';
-import { listen, peerAddress } from '../../src/common/listener.js';
+import { expect, it, onTestFinished } from 'vitest';
+import { DESCRIPTORS_PER_PORT, listen, peerAddress } from '../../src/common/listener.js';
 
 it('listens on every resolved address and rejects if the port is in use', async () => {
   const accepted: string[] = [];
@@ -44,7 +44,21 @@ it('accepts many connections per event-loop iteration, and frees the port when c
     expect(new Set(replies)).toEqual(new Set(['hello']));
     return largestBatch;
   };
-  await expect.poll(burst).toBeGreaterThanOrEqual(32);
+  await expect.poll(burst).toBeGreaterThanOrEqual(DESCRIPTORS_PER_PORT);
   listener.close();
-  await expect(text(connect(listener.port, '127.0.0.1'))).rejects.toThrow('ECONNREFUSED');
+  const refusal = () => text(connect(listener.port, '127.0.0.1')).catch(({ code }) => code);
+  await expect.poll(refusal).toBe('ECONNREFUSED');
+});
+
+it('keeps accepting connections if it cannot start a child process', async () => {
+  const { execPath } = process;
+  // For ENOTDIR, `spawn` throws instead of emitting an error.
+  process.execPath = `${execPath}/missing`;
+  onTestFinished(() => {
+    process.execPath = execPath;
+  });
+  const listener = await listen('127.0.0.1:0', (socket) => socket.end('hello'));
+  for (let i = 0; i < 40; i++)
+    expect(await text(connect(listener.port, '127.0.0.1'))).toBe('hello');
+  listener.close();
 });

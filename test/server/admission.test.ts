@@ -4,7 +4,6 @@ import { RkvError } from '../../src/common/errors.js';
 import type { NodeId } from '../../src/common/ids.js';
 import { MemoryBudget } from '../../src/common/memory-budget.js';
 import { commandRequest } from '../../src/kv/request.js';
-import { BUSY_AFTER_MS } from '../../src/kv/routing.js';
 import { AdmissionControl, SHED } from '../../src/server/admission.js';
 import { startRespServer } from '../../src/server/resp/server.js';
 import { command } from '../kv/support/memory-keyspace.js';
@@ -13,7 +12,7 @@ import { FakeRouter, serverOptions } from './resp/support/fake-server.js';
 import { RespClient } from './resp/support/resp-client.js';
 
 const INCR = commandRequest(command('incr', 'k'));
-const LOCKED = commandRequest(command('incr', 'locked'));
+const LOCKED = commandRequest(command('incr', '{k}locked'));
 const TICK_MS = 10;
 const CAPACITY = 2000;
 
@@ -24,7 +23,7 @@ class Model {
   response: RoutedResponse = 1;
   /** Added to each request's time in the queue. */
   roundTripMs = 0;
-  /** Requests that the shard has received. Those for the key `locked` wait for a long command. */
+  /** Requests that the shard has received. `LOCKED` ones are never answered. */
   readonly routed: Routed[] = [];
   answeredInTime = 0;
   readonly queue: ((response: RoutedResponse) => void)[] = [];
@@ -35,9 +34,8 @@ class Model {
     router: {
       execute: (routed, done) => {
         this.routed.push(routed);
-        if (routed.work === LOCKED)
-          this.#timers.push({ at: this.now + BUSY_AFTER_MS, run: routed.onLong! });
-        else if (this.roundTripMs === 0) this.queue.push(done);
+        if (routed.work === LOCKED) return;
+        if (this.roundTripMs === 0) this.queue.push(done);
         else this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(1) });
       },
     },
@@ -47,8 +45,10 @@ class Model {
         monotonic: () => this.now as never,
         // The manual clock is too slow for thousands of timers.
         after: (ms, run) => this.#timers.push({ at: this.now + ms, run }) as never,
+        defer: (run) => void this.#timers.push({ at: this.now, run }),
       },
-      route: () => ({ group: 1 }) as ShardRoute,
+      route: (bucket) => ({ group: bucket < 128 ? 1 : 2 }) as ShardRoute,
+      firstBuckets: () => [0, 128],
       leader: () => this.leader,
     },
     scheduler: { delayMs: 0 },
@@ -65,7 +65,7 @@ class Model {
         return hasLeft();
       },
     };
-    const routed = { work: INCR, requester, deadline: Infinity } as Routed;
+    const routed = { work: INCR, requestId: null, requester, deadline: Infinity } as Routed;
     this.admission.execute(routed, (response) => {
       if (!(response instanceof RkvError) && !hasLeft()) this.answeredInTime++;
       next?.();
@@ -95,23 +95,41 @@ class Model {
     };
   }
 
-  admits(requester: Routed['requester'], work = INCR): boolean {
+  admits(requester: Routed['requester'], work = INCR, requestId: unknown = null): boolean {
     const before = this.routed.length;
-    this.admission.execute({ work, requester, deadline: Infinity } as Routed, () => undefined);
+    this.admission.execute(
+      { work, requestId, requester, deadline: Infinity } as Routed,
+      () => undefined,
+    );
     return this.routed.length > before;
   }
 }
 
-it('limits the arguments in flight, also those of clients that have left', () => {
-  const model = new Model();
+describe('the limit on arguments in flight', () => {
   const exists = (keys: number) =>
     commandRequest({ ...command('exists'), args: Array(keys).fill(Buffer.from('k')) });
-  const admits = (keys: number) => model.admits({ hasLeft: true }, exists(keys));
-  expect([16_000, 16_000, 16_000, 700, 700].map(admits)).toEqual([true, true, false, true, false]);
-  // An ordinary request, and a long command.
-  expect([60, 20_000].map(admits)).toEqual([true, true]);
-  model.run(1, 0);
-  expect(admits(16_000)).toBe(true);
+
+  it('counts the requests of clients that have left', () => {
+    const model = new Model();
+    const admits = (keys: number) => model.admits({ hasLeft: true }, exists(keys));
+    expect([16_000, 16_000, 1000, 700].map(admits)).toEqual([true, true, true, false]);
+    // An ordinary request, and a long command.
+    expect([60, 20_000].map(admits)).toEqual([true, true]);
+    expect(model.run(1, 0).refused).toBe(0);
+    expect(admits(16_000)).toBe(true);
+  });
+
+  it('makes patient clients wait for as long as they are connected', () => {
+    const model = new Model();
+    const clients = Array.from({ length: 10 }, () => ({ hasLeft: false, isPatient: true }));
+    for (const client of clients) model.admits(client, exists(16_000));
+    expect(model.routed).toHaveLength(3);
+    clients[9]!.hasLeft = true;
+    expect(model.run(1, 0).refused).toBe(1);
+    expect(model.routed.map(({ requester }) => clients.indexOf(requester as never))).toEqual([
+      0, 1, 2, 3, 4, 5, 6, 7, 8,
+    ]);
+  });
 });
 
 describe('AdmissionControl', () => {
@@ -140,17 +158,35 @@ describe('AdmissionControl', () => {
   it('runs the waiting request of a client that has left, unless it is shedding', () => {
     const model = new Model();
     model.startPatientClients(1000);
-    const work = commandRequest(command('incr', 'fire-and-forget'));
+    const work = commandRequest(command('incr', '{k}fire-and-forget'));
     expect(model.admits({ hasLeft: true }, work)).toBe(false);
     model.run(1, 0);
     expect(model.routed.some((routed) => routed.work === work)).toBe(true);
   });
 
-  it('lets other requests pass thousands that wait for a long command', () => {
+  it.each([0, 3])('lets a request pass thousands that have been stuck for %i s', (seconds) => {
     const model = new Model();
     for (let i = 0; i < 2000; i++) model.admits({ hasLeft: false }, LOCKED);
-    expect(model.run(1, 300, 1500).refused).toBe(0);
+    model.run(seconds, 0);
+    model.send(200);
+    expect(model.run(1, 0)).toEqual({ answered: 1, refused: 0 });
+    model.run(0.2, 300);
     expect(model.run(1, 300, 50)).toEqual({ answered: 300, refused: 0 });
+  });
+
+  it('does not make transactions in one shard wait behind those that span shards', () => {
+    const model = new Model();
+    const mset = (other: string) => commandRequest(command('mset', 'k', '1', other, '2'));
+    const admitted = Array.from({ length: 200 }, () => model.admits({ hasLeft: false }, mset('a')));
+    expect(admitted.at(-1)).toBe(false);
+    expect(model.admits({ hasLeft: false }, mset('{k}a'))).toBe(true);
+  });
+
+  it("never delays a session's writes, which would reorder them", () => {
+    const model = new Model();
+    for (let sequence = 1; sequence <= 1000; sequence++)
+      expect(model.admits({ hasLeft: false }, INCR, { session: 's', sequence })).toBe(true);
+    expect(model.admits({ hasLeft: false })).toBe(true);
   });
 
   it('does not make small writes wait behind large ones', () => {
@@ -173,14 +209,15 @@ describe('AdmissionControl', () => {
     model.startPatientClients(2000);
     const responses: RoutedResponse[] = [];
     for (const isPatient of [false, true]) {
-      const routed = { work: INCR, requester: { hasLeft: false, isPatient }, deadline: 250 };
+      const requester = { hasLeft: false, isPatient };
+      const routed = { work: INCR, requestId: null, requester, deadline: 250 };
       model.admission.execute(routed as Routed, (response) => responses.push(response));
     }
     model.run(2, 0);
     expect(responses).toMatchObject([{ code: 'TIMEOUT' }, 1]);
     const [patient, ...others] = model.routed.filter(({ deadline }) => deadline < Infinity);
     expect(others).toEqual([]);
-    expect(patient!.deadline).toBeGreaterThan(500);
+    expect(patient!.deadline).toBe(550);
   });
 
   it('lets patient clients wait, even if a few others leave', () => {

@@ -53,7 +53,7 @@ export interface Routed<Work extends ShardWork = Request> {
   /** If null, the node allocates an ID so that its own retries are still deduplicated. */
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
-  /** On the node's monotonic clock. Only admission control changes it and `onLong`, before routing. */
+  /** On the node's monotonic clock. Admission control extends it by the wait of a patient client. */
   deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */
   readonly user?: string | undefined;
@@ -66,7 +66,7 @@ export interface Routed<Work extends ShardWork = Request> {
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
-  onLong?: (() => void) | undefined;
+  readonly onLong?: (() => void) | undefined;
   /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
   readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */

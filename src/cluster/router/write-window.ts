@@ -40,7 +40,7 @@ export class WriteWindow {
   #windowBytes = MIN_WINDOW_BYTES;
   /** In arrival order. */
   readonly #waiting = new Set<WindowWrite>();
-  readonly #inFlightBytes = { regular: 0, stalled: 0 };
+  readonly #inFlightBytes = { regular: 0, stalledBuckets: 0 };
   /** The number of stalled writes by bucket. */
   readonly #stalled = new Map<number, number>();
 
@@ -74,28 +74,28 @@ export class WriteWindow {
 
   #startWaiting(): void {
     for (const write of this.#waiting) {
-      const lane = this.#stalled.has(write.bucket) ? 'stalled' : 'regular';
-      if (this.#inFlightBytes[lane] >= this.#windowBytes) {
+      const account = this.#stalled.has(write.bucket) ? 'stalledBuckets' : 'regular';
+      if (this.#inFlightBytes[account] >= this.#windowBytes) {
         if (this.#stalled.size === 0) break;
         continue;
       }
       this.#waiting.delete(write);
       write.timeout.cancel();
-      write.start(this.#hold(write, lane));
+      write.start(this.#hold(write, account));
     }
   }
 
-  #hold({ bytes, bucket }: WindowWrite, lane: 'regular' | 'stalled'): () => void {
-    this.#inFlightBytes[lane] += bytes;
-    const queuedBytes = this.#inFlightBytes[lane];
+  #hold({ bytes, bucket }: WindowWrite, account: 'regular' | 'stalledBuckets'): () => void {
+    this.#inFlightBytes[account] += bytes;
+    const queuedBytes = this.#inFlightBytes[account];
     const startedAt = this.#clock.monotonic();
     let state: 'counted' | 'stalled' | 'answered' = 'counted';
     const moveTo = (next: typeof state): void => {
       if (state === 'answered') return;
       if (state === 'counted') {
         stall.cancel();
-        this.#inFlightBytes[lane] -= bytes;
-        if (lane === 'regular') this.#resize(queuedBytes, this.#clock.monotonic() - startedAt);
+        this.#inFlightBytes[account] -= bytes;
+        if (account === 'regular') this.#resize(queuedBytes, this.#clock.monotonic() - startedAt);
       } else this.#countStalled(bucket, -1);
       if (next === 'stalled') this.#countStalled(bucket, 1);
       state = next;

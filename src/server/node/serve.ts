@@ -1,3 +1,4 @@
+import { DESCRIPTORS_PER_PORT } from '../../common/listener.js';
 /** Implements `rkv serve`: resolves options from flags, environment and file, then runs a node. */
 
 import { readFile } from 'node:fs/promises';
@@ -194,10 +195,10 @@ function logWarnings(logger: Logger, options: Options, bootstrapIgnored: boolean
 }
 
 /**
- * For the WAL, store, peers, pending handshakes and Node.js. LevelDB also uses up to a fifth of the
- * limit for table files.
+ * For the WAL, store, peers, pending handshakes, Node.js and the five ports. LevelDB also uses up to a
+ * fifth of the limit for table files.
  */
-const RESERVED_FILES = 100;
+const RESERVED_FILES = 100 + 5 * DESCRIPTORS_PER_PORT;
 /** The gRPC, RESP and HTTP servers each have their own connection limit. */
 const CLIENT_SERVERS = 3;
 
