@@ -30,11 +30,14 @@ function inheritedIdentity({ mayBeApplied, requestId, end }: Handover): Identity
 const toFailure = (thrown: unknown): Outcome => ({ kind: 'failed', error: toRkvError(thrown) });
 
 /**
- * A long wait or run must not hold up the requests that are queued for the other keys. After a conflict
- * on an undeclared key, queueing again lets the request share a commit with the others that need it.
+ * A long wait or run must not hold up the requests that are queued for the other keys. After a conflict,
+ * queueing again lets the request share a commit with the others that need its keys. That pays if it has
+ * found undeclared keys, and once for a group, which was queued only for the keys of its first member.
  */
-const leavesQueue = ({ footprint }: Transaction, { kind }: Outcome): boolean =>
-  kind === 'busy' || kind === 'over-budget' || (kind === 'conflict' && footprint.hasGrown === true);
+function leavesQueue({ footprint, memberIds, isContended }: Transaction, { kind }: Outcome) {
+  if (kind !== 'conflict') return kind === 'busy' || kind === 'over-budget';
+  return footprint.hasGrown === true || (memberIds !== null && !isContended);
+}
 
 export class Coordinator {
   readonly #deps: AttemptDeps;
@@ -103,8 +106,9 @@ export class Coordinator {
       }
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
+      const endsTurn = leavesQueue(txn, outcome);
       const transition = txn.next(outcome);
-      if (transition.kind === 'done' || leavesQueue(txn, outcome)) {
+      if (transition.kind === 'done' || endsTurn) {
         turn?.end();
         turn = null;
       }

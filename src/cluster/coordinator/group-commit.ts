@@ -148,7 +148,7 @@ export class TransactionQueue {
       joined = outcome === 'not-reached' ? this.#join(txn, joinKeys) : null;
     }
 
-    const { ahead, turn } = this.#enqueue(keys);
+    const { ahead, turn, claim } = this.#enqueue(keys);
     if (ahead.size === 0 && !isUnderLoad) return this.#start(turn);
     const { clock } = this.#routing;
     const group = new OpenGroup();
@@ -162,6 +162,8 @@ export class TransactionQueue {
       if (this.#openGroups.get(key) === group) this.#openGroups.delete(key);
     this.#start(turn);
     if (own === null || group.members.length === 1) return turn;
+    // Otherwise each later request for another member's key would compete with the group by itself.
+    for (const member of group.members) claim(member.txn);
     await this.#commit(group, txn, turn);
     const outcome = await own;
     // The turn has ended. The first member does not queue again, so that no group forms twice.
@@ -191,6 +193,8 @@ export class TransactionQueue {
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.prepareBy = first.prepareBy;
+    // Only a group that is not contended queues again after a conflict, so none does so forever.
+    group.isContended = members.some(({ txn }) => txn.isContended);
     const response = await this.#runGroup(group, turn);
     for (const [i, { txn, resolve }] of members.entries())
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
@@ -220,7 +224,13 @@ export class TransactionQueue {
     return group.add(txn);
   }
 
-  #enqueue(keys: readonly KeyId[]): { ahead: Set<Promise<void>>; turn: Turn } {
+  /** `claim` extends the turn to those keys of a transaction for which no other is queued. */
+  #enqueue(firstKeys: readonly KeyId[]): {
+    ahead: Set<Promise<void>>;
+    turn: Turn;
+    claim(txn: Transaction): void;
+  } {
+    const keys = [...firstKeys];
     let onEnded: () => void;
     const ended = new Promise<void>((resolve) => {
       onEnded = resolve;
@@ -238,6 +248,13 @@ export class TransactionQueue {
       onEnded();
     };
     const turn: Turn = { kind: 'turn', end };
-    return { ahead, turn };
+    const claim = ({ footprint }: Transaction): void => {
+      for (const { id } of footprint.keys) {
+        if (this.#tails.get(id) !== undefined) continue;
+        this.#tails.set(id, ended);
+        keys.push(id);
+      }
+    };
+    return { ahead, turn, claim };
   }
 }

@@ -111,3 +111,34 @@ it('tells every member while a group in doubt waits for a long command', async (
   expect((await later).kind).toBe('turn');
   expect(onLong).toHaveBeenCalledTimes(2);
 });
+
+it('queues a request behind a running group that has its key from a member that joined', async () => {
+  const clock = manualClock();
+  const del = (...keys: string[]) =>
+    newTransaction({ work: commandRequest(command('del', ...keys)) }, clock);
+  let onStarted: (turn: Turn) => void;
+  const started = new Promise<Turn>((resolve) => {
+    onStarted = resolve;
+  });
+  const queue = new TransactionQueue(environment(clock), (_, turn) => {
+    onStarted(turn);
+    return new Promise(() => undefined);
+  });
+  const running = (await queue.wait(del('a'))) as Turn;
+  for (const other of ['b', 'c']) void queue.wait(del('a', other));
+  running.end();
+  const groupTurn = await started;
+  const order: string[] = [];
+  const later = queue.wait(del('c')).then(() => order.push('later'));
+  await new Promise(setImmediate);
+  order.push('group');
+  groupTurn.end();
+  await later;
+  expect(order).toEqual(['group', 'later']);
+});
+
+it('treats a group as contended if a member is, so that it does not queue again forever', async () => {
+  const contended = { ...REQUEUED, isContended: true };
+  const { groups } = await runQueued([{}, contended], { memberResults: [1, 2, 3] });
+  expect(groups).toMatchObject([{ isContended: true }]);
+});

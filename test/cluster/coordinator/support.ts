@@ -3,6 +3,7 @@ import {
   type Identity,
   type InDoubt,
   type MemberId,
+  NO_ID,
   Transaction,
   type TransactionRequest,
 } from '../../../src/cluster/coordinator/transaction.js';
@@ -37,6 +38,7 @@ export const inDoubt = (sequence = 1): InDoubt => ({
 export interface TransactionOptions extends Partial<TransactionRequest> {
   readonly identity?: Identity;
   readonly memberIds?: readonly MemberId[];
+  readonly isContended?: boolean;
 }
 
 export const environment = (clock: ReturnType<typeof manualClock>) => ({
@@ -49,10 +51,11 @@ export const environment = (clock: ReturnType<typeof manualClock>) => ({
 
 /** A transaction that has made no attempt yet. By default, it is a write without an ID. */
 export function newTransaction(options: TransactionOptions = {}, clock = manualClock()) {
-  const { identity = { kind: 'not-applied', clientId: null }, memberIds, ...overrides } = options;
+  const { identity = NO_ID, memberIds, isContended = false, ...overrides } = options;
   const deadline = (clock.monotonic() + TIMEOUT_MS) as MonoMs;
   const request = { work: MSET, read: LINEARIZABLE, deadline, ...overrides };
   const txn = new Transaction(environment(clock), request, identity, 1, memberIds);
   txn.footprint = { keys: Array.from(namedKeys(request.work), toBucketKey), queries: [] };
+  txn.isContended = isContended;
   return txn;
 }
