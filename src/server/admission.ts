@@ -90,6 +90,8 @@ interface Arrival {
   readonly arrivedAt: MonoMs;
   /** Whether the client was still connected on arrival. */
   readonly wasConnected: boolean;
+  /** Whether others were answered while the client was kept waiting beyond the target. That rules out an outage. */
+  hasSeenProgress: boolean;
 }
 
 interface AdmissionDeps {
@@ -123,6 +125,7 @@ class Limiter {
   /** The highest limit that a response of this interval supports. */
   #estimate = 0;
   #intervalEnd = 0;
+  #respondedAt = 0;
   /** The number of intervals that have ended since the last response within the target. */
   #slowIntervals = 0;
   /** When `#limit` was last reached. */
@@ -184,8 +187,10 @@ class Limiter {
       this.#inFlight--;
       // HTTP and gRPC requests queue in the scheduler before they are parsed.
       this.#onResponse(position, now - routedAt + scheduler.delayMs, waitedMs, now);
-      if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
-      else if (isTimeout(response)) this.#onGiveUp(routed, now);
+      if (this.#slowIntervals > MIN_SLOW_INTERVALS) {
+        if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
+        else if (isTimeout(response)) this.#onGiveUp(routed, now);
+      }
       done(response);
       if (this.#waiting.size > 0) this.#dequeue(now);
     });
@@ -196,20 +201,20 @@ class Limiter {
    * @param latencyMs - Excludes `waitedMs`, the time in this limiter's queue.
    */
   #onResponse(position: number, latencyMs: number, waitedMs: number, now: number): void {
+    this.#respondedAt = now;
     // Little's law. A request that overtakes stuck ones, such as those on a locked key, raises the limit.
     this.#estimate = Math.max(this.#estimate, (position * TARGET_MS) / Math.max(1, latencyMs));
     if (latencyMs <= TARGET_MS) this.#limit = Math.max(this.#limit, this.#estimate);
     if (latencyMs + waitedMs <= TARGET_MS) this.#slowIntervals = 0;
     if (now < this.#intervalEnd) return;
     if (this.#slowIntervals++ > 0) this.#limit = Math.max(this.#minLimit, this.#estimate);
-    if (now >= this.#gaveUpAt + CALM_MS) this.#gaveUp.clear();
     this.#estimate = 0;
     this.#intervalEnd = now + INTERVAL_MS;
   }
 
   /** @param source - A client that has left, or a request that has timed out. Each counts once. */
   #onGiveUp(source: Requester | Routed, now: number): void {
-    if (this.#slowIntervals <= MIN_SLOW_INTERVALS) return;
+    if (now >= this.#gaveUpAt + CALM_MS) this.#gaveUp.clear();
     this.#gaveUpAt = now;
     if (this.#gaveUp.add(source).size < MIN_GIVE_UPS) return;
     this.#gaveUp.clear();
@@ -245,14 +250,15 @@ class Limiter {
     this.#atLimitAt = now;
     let newest: Arrival | null = null;
     for (const arrival of this.#waiting) {
-      const { routed, requester, wasConnected } = arrival;
-      if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
+      const { routed, requester, arrivedAt } = arrival;
+      if (!requester.hasLeft) arrival.hasSeenProgress ||= this.#respondedAt > arrivedAt + TARGET_MS;
+      else if (arrival.hasSeenProgress) this.#onGiveUp(requester, now);
       if (now < routed.deadline) newest = arrival;
       else this.#endWait(arrival, now);
     }
     // Without any response, the requests in flight may be waiting for a lock or another shard. The newest
     // is the least likely to share their cause, and if it overtakes them, it raises the limit.
-    if (newest !== null && now >= this.#intervalEnd && this.#waiting.delete(newest))
+    if (newest !== null && now >= this.#respondedAt + INTERVAL_MS && this.#waiting.delete(newest))
       this.#route(newest, now);
     this.#dequeue(now);
   }
@@ -262,7 +268,8 @@ class Limiter {
     this.#waiting.delete(arrival);
     if (isPatient(arrival.requester)) this.#route(arrival, now);
     else {
-      if (!arrival.requester.hasLeft) this.#onGiveUp(arrival.routed, now);
+      if (arrival.hasSeenProgress && !arrival.requester.hasLeft)
+        this.#onGiveUp(arrival.routed, now);
       arrival.done(TIMED_OUT);
     }
   }
@@ -359,7 +366,14 @@ export class AdmissionControl implements Router {
       router.execute(routed, done);
       return;
     }
-    const arrival = { routed, requester, done, arrivedAt, wasConnected: !requester.hasLeft };
+    const arrival = {
+      routed,
+      requester,
+      done,
+      arrivedAt,
+      wasConnected: !requester.hasLeft,
+      hasSeenProgress: false,
+    };
     const shard = workClass === 'crossShard' ? ALL_SHARDS : route.group;
     this.#limiter(shard, workClass).submit(arrival, now);
   }

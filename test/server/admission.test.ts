@@ -244,6 +244,12 @@ describe('AdmissionControl', () => {
     expect(model.run(3, 0).refused).toBe(0);
   });
 
+  it('starts shedding early if the shard answers only now and then', () => {
+    const model = new Model();
+    model.roundTripMs = 700;
+    expect(model.run(1.5, 2000).refused).toBeGreaterThan(0);
+  });
+
   it('counts timeouts like clients that leave', () => {
     const model = new Model();
     model.response = new RkvError('TIMEOUT', 'late');
