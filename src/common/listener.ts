@@ -20,6 +20,11 @@ export interface Listener {
   close(): void;
 }
 
+export interface ListenOptions extends ServerOpts {
+  /** Only for a server that can refuse a connection's request for little more than the accept costs. */
+  readonly acceptsInBatches?: boolean;
+}
+
 type SocketHandler = (socket: Socket) => void;
 
 /** Wraps a connection handler, so that it receives sockets only after a verified TLS handshake. */
@@ -49,7 +54,7 @@ const ECHO_HANDLE = `process.on('message', (count, handle) => {
  * @param options - The socket options of `server`.
  * @see https://github.com/libuv/libuv/pull/3696
  */
-export function acceptInBatches(server: Server, options: ServerOpts): void {
+function acceptInBatches(server: Server, options: ServerOpts): void {
   const duplicates: Server[] = [];
   let child: ChildProcess | null = null;
   let connections = 0;
@@ -63,11 +68,9 @@ export function acceptInBatches(server: Server, options: ServerOpts): void {
   });
   const close = server.close.bind(server);
   server.close = (callback) => {
-    // Each server waits for the connections that it has accepted, and the child holds the port too.
-    const closed = duplicates.splice(0).map((each) => new Promise((done) => each.close(done)));
-    if (child?.pid !== undefined && child.kill('SIGKILL'))
-      closed.push(new Promise((done) => child?.once('exit', done)));
-    return close((error) => void Promise.all(closed).then(() => callback?.(error)));
+    child?.kill('SIGKILL');
+    for (const duplicate of duplicates.splice(0)) duplicate.close();
+    return close(callback);
   };
 }
 
@@ -95,13 +98,13 @@ function listenAt(
   host: string,
   port: number,
   onSocket: (socket: Socket) => void,
-  options: ServerOpts,
+  options: ListenOptions,
 ): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer(options, onSocket);
     // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
-    acceptInBatches(server, options);
+    if (options.acceptsInBatches) acceptInBatches(server, options);
     server.listen({ host, port }, () => resolve(server));
   });
 }
@@ -113,7 +116,7 @@ function listenAt(
 export async function listen(
   address: string,
   onSocket: (socket: Socket) => void,
-  options: ServerOpts = {},
+  options: ListenOptions = {},
 ): Promise<Listener> {
   const requested = splitAddress(address);
   const records = await lookup(requested.host, { all: true });
@@ -153,7 +156,7 @@ export async function listenOnIpv6Loopback(
   address: string,
   port: number,
   onSocket: (socket: Socket) => void,
-  options: ServerOpts,
+  options: ListenOptions,
 ): Promise<Server | null> {
   const requested = splitAddress(address);
   if (!IPV4_LOOPBACK_HOSTS.includes(requested.host)) return null;
@@ -169,7 +172,7 @@ export async function listenOnIpv6Loopback(
 export async function listenForClients(
   address: string,
   onSocket: (socket: Socket) => void,
-  options: ServerOpts = {},
+  options: ListenOptions = {},
 ): Promise<Listener> {
   const primary = await listen(address.replace(/^localhost:/, '127.0.0.1:'), onSocket, options);
   try {

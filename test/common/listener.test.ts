@@ -27,17 +27,23 @@ it('listens on every resolved address and rejects if the port is in use', async 
   again.close();
 });
 
+const BATCHED = { acceptsInBatches: true };
+
 it('accepts many connections per event-loop iteration, and frees the port when closed', async () => {
   let batch = 0;
   let largestBatch = 0;
-  const listener = await listen('127.0.0.1:0', (socket) => {
-    if (batch++ === 0)
-      setImmediate(() => {
-        largestBatch = Math.max(largestBatch, batch);
-        batch = 0;
-      });
-    socket.end('hello');
-  });
+  const listener = await listen(
+    '127.0.0.1:0',
+    (socket) => {
+      if (batch++ === 0)
+        setImmediate(() => {
+          largestBatch = Math.max(largestBatch, batch);
+          batch = 0;
+        });
+      socket.end('hello');
+    },
+    BATCHED,
+  );
   const burst = async () => {
     const sockets = Array.from({ length: 64 }, () => connect(listener.port, '127.0.0.1'));
     const replies = await Promise.all(sockets.map((socket) => text(socket)));
@@ -57,7 +63,7 @@ it('keeps accepting connections if it cannot start a child process', async () =>
   onTestFinished(() => {
     process.execPath = execPath;
   });
-  const listener = await listen('127.0.0.1:0', (socket) => socket.end('hello'));
+  const listener = await listen('127.0.0.1:0', (socket) => socket.end('hello'), BATCHED);
   for (let i = 0; i < 40; i++)
     expect(await text(connect(listener.port, '127.0.0.1'))).toBe('hello');
   listener.close();

@@ -1,16 +1,13 @@
 /** The HTTP server. It is imported lazily, so that only running nodes load Fastify. */
 
+import { once } from 'node:events';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import swagger from '@fastify/swagger';
 import Fastify, { type FastifyError } from 'fastify';
 import { splitAddress, withPort } from '../../common/address.js';
 import { listenError, RkvError } from '../../common/errors.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
-import {
-  acceptInBatches,
-  listenOnIpv6Loopback,
-  type TlsTerminator,
-} from '../../common/listener.js';
+import { listenOnIpv6Loopback, type TlsTerminator } from '../../common/listener.js';
 import { recordRequest } from '../api.js';
 import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
 import { authorizeRequests, checkSameOrigin } from './authorize.js';
@@ -80,7 +77,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     async close() {
       stopping = true;
       const timer = setTimeout(() => app.server.closeAllConnections(), CLOSE_GRACE_MS);
-      const ipv6Closed = ipv6 && new Promise((done) => ipv6.close(done));
+      const ipv6Closed = ipv6 && once(ipv6.close(), 'close');
       await Promise.all([app.close(), ipv6Closed]).finally(() => clearTimeout(timer));
     },
   };
@@ -104,7 +101,6 @@ async function listen(app: App, address: string): Promise<{ port: number; ipv6: 
     const { port } = app.server.address() as AddressInfo;
     const accept = (socket: Socket) => app.server.emit('connection', socket);
     const socketOptions = { noDelay: true, allowHalfOpen: true };
-    acceptInBatches(app.server, socketOptions);
     return { port, ipv6: await listenOnIpv6Loopback(address, port, accept, socketOptions) };
   } catch (error) {
     await app.close();

@@ -195,10 +195,10 @@ function logWarnings(logger: Logger, options: Options, bootstrapIgnored: boolean
 }
 
 /**
- * For the WAL, store, peers, pending handshakes, Node.js and the five ports. LevelDB also uses up to a
+ * For the WAL, store, peers, pending handshakes, Node.js and the Redis ports on IPv4 and IPv6. LevelDB also uses up to a
  * fifth of the limit for table files.
  */
-const RESERVED_FILES = 100 + 5 * DESCRIPTORS_PER_PORT;
+const RESERVED_FILES = 100 + 4 * DESCRIPTORS_PER_PORT;
 /** The gRPC, RESP and HTTP servers each have their own connection limit. */
 const CLIENT_SERVERS = 3;
 

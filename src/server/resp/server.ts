@@ -113,6 +113,7 @@ class Listener {
         keepAlive: true,
         keepAliveInitialDelay: KEEPALIVE_MS,
         allowHalfOpen: true,
+        acceptsInBatches: terminateTls === plaintext,
       });
       return withPort(address, this.#server.port);
     } catch (error) {

@@ -152,7 +152,7 @@ describe('the open file limit', () => {
   it.each([
     [null, 10_000],
     [1_048_576, 10_000],
-    [1024, 196],
+    [1024, 201],
     [100, 1],
   ])('a file limit of %s allows %s connections per server', async (limit, connections) => {
     const lines: string[] = [];
