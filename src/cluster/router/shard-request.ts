@@ -113,6 +113,8 @@ export class ShardRequest {
   #mayBeApplied = false;
   /** A follower found a lock. The leader is the first to learn of its release. */
   #readsAtLeader = false;
+  /** Another node had no room to send the reply, so the read waits for the local replica after all. */
+  #readsLocally = false;
   #attempts = 0;
   /** The time that it has waited for long commands. */
   #busyMs = 0;
@@ -376,7 +378,7 @@ export class ShardRequest {
       const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
       return others[(this.#attempts >> 1) % Math.max(1, others.length)] ?? localNode;
     }
-    if (localNode !== null && this.#attempts === 1) return localNode;
+    if (localNode !== null && (this.#attempts === 1 || this.#readsLocally)) return localNode;
     return leader ?? localNode;
   }
 
@@ -465,7 +467,17 @@ export class ShardRequest {
       this.#retry();
     } else if (code === 'QUARANTINED' || (code === 'TIMEOUT' && this.#access === 'read')) {
       this.#retry();
+    } else if (code === 'OVERLOADED' && this.#mayReturnToLocalReplica) {
+      this.#readsLocally = true;
+      this.#retry();
     } else this.#finish(code === 'FULL' ? this.#diskFullError() : new RkvError(code, message));
+  }
+
+  get #mayReturnToLocalReplica(): boolean {
+    const { routing } = this.#context;
+    const route = routing.route(this.#bucket);
+    const hasLeftIt = this.#access === 'read' && this.#attempts > 1 && !this.#readsLocally;
+    return hasLeftIt && route !== null && routing.local(route.group)?.readable === true;
   }
 
   /** Names the node whose disk is full, since the others may have plenty of space. */

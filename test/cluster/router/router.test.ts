@@ -288,6 +288,20 @@ describe('reads', () => {
     state.forwarded[0]?.done(ok);
     expect(responses).toHaveLength(1);
   });
+
+  it('a read returns to a lagging local replica once, if the leader cannot send its reply', () => {
+    const { clock, state, run, responses } = setup();
+    state.localLeads = false;
+    state.leaders.set(groupId(1), nodeId(3));
+    run('get', [FIRST]);
+    state.local[0]?.done({ kind: 'refused', code: 'TIMEOUT' });
+    clock.advance(30);
+    state.forwarded[0]?.done({ kind: 'refused', code: 'OVERLOADED' });
+    clock.advance(30);
+    expect(responses).toEqual([]);
+    state.local[1]?.done({ kind: 'refused', code: 'OVERLOADED' });
+    expect(responses.map(errorCode)).toEqual(['OVERLOADED']);
+  });
 });
 
 describe('several shards', () => {
