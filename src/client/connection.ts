@@ -67,6 +67,13 @@ const KEEPALIVE_MS = 1500;
 const KEEPALIVE_TIMEOUT_MS = 2000;
 /** The server's deadline is this much earlier than ours, so that it can report a specific error. */
 const MARGIN_MS = 50;
+/**
+ * Half of what a node reads from one stream. Further requests would wait in the stream's buffers, where
+ * neither side sees their deadlines pass.
+ */
+const MAX_IN_FLIGHT = 4096;
+/** Behind a backlog, a request with less time left is not sent. It would only delay those that can succeed. */
+const MIN_BACKLOG_WINDOW_MS = 500;
 
 /**
  * Very short timeouts skip the margin, except after a rejection: a second rejection would then
@@ -125,6 +132,7 @@ export class Connection implements ServerFrameHandler {
   #nextId = 1;
   #flushScheduled = false;
   #blocked = false;
+  #hasBacklog = false;
   readonly #flush = (): void => this.#flushQueue();
 
   constructor(address: string, owner: ConnectionOwner, connectMs: number) {
@@ -165,6 +173,7 @@ export class Connection implements ServerFrameHandler {
   forget(pending: PendingRequest): void {
     if (pending.sent) this.#inFlight.delete(pending.id);
     pending.connection = null;
+    if (this.#hasBacklog) this.#schedule();
   }
 
   #schedule(): void {
@@ -181,9 +190,14 @@ export class Connection implements ServerFrameHandler {
     let frame: PendingRequest[] = [];
     let bytes = 0;
     let index = 0;
-    for (; index < queue.length && !this.#blocked; index++) {
+    const minDeadline = this.#hasBacklog
+      ? this.#owner.clock.monotonic() + MIN_BACKLOG_WINDOW_MS
+      : 0;
+    const hasRoom = (): boolean => this.#inFlight.size + frame.length < MAX_IN_FLIGHT;
+    for (; index < queue.length && !this.#blocked && hasRoom(); index++) {
       const pending = queue[index] as PendingRequest;
       if (pending.completed || pending.connection !== this) continue;
+      if (pending.deadline < minDeadline && !pending.ignoresDeadline) continue;
       if (frame.length > 0 && bytes + pending.bytes > FRAME_BYTES) {
         this.#write(frame);
         frame = [];
@@ -194,6 +208,7 @@ export class Connection implements ServerFrameHandler {
     }
     if (frame.length > 0) this.#write(frame);
     this.#queue = index < queue.length ? queue.slice(index) : [];
+    this.#hasBacklog = this.#queue.length > 0 && !this.#blocked;
   }
 
   #write(frame: readonly PendingRequest[]): void {

@@ -109,6 +109,24 @@ describe('limits', () => {
     expect(second).toMatchObject({ reason: { code: 'TIMEOUT' } });
   });
 
+  it('keeps a backlog to itself, and does not send what is about to time out', async () => {
+    const node = await fakeNode();
+    const unanswered: (() => void)[] = [];
+    node.setHandler((request, respond, store) =>
+      unanswered.push(() => respond(store.run(request))),
+    );
+    const client = await connectTo([node], { timeoutMs: 60_000 });
+    const first = Array.from({ length: 4096 }, () => client.incr('first'));
+    const late = client.incr('late', 1, { timeoutMs: 400 }).catch((error) => error);
+    const patient = client.incr('patient');
+    await until(() => unanswered.length === 4096);
+    node.setHandler((request, respond, store) => respond(store.run(request)));
+    for (const answer of unanswered) answer();
+    await Promise.all([...first, patient]);
+    expect(await late).toMatchObject({ code: 'OVERLOADED' });
+    expect(await client.get('late')).toBeNull();
+  });
+
   it('splits large batches into several frames', async () => {
     const node = await fakeNode();
     const client = await connectTo([node], { timeoutMs: 20_000 });

@@ -31,7 +31,7 @@ it.each(['incr', 'multi', 'watch', 'script', 'http'] as const)(
 
 it('applies no refused request in a storm of gRPC calls, and recovers', async () => {
   const endpoints = cluster.nodes.map(({ addresses }) => addresses.grpc!);
-  const storm = await connect({ endpoints, timeoutMs: 1000, maxPending: 100_000 });
+  const storm = await connect({ endpoints, timeoutMs: 1000 });
   const answered = Array<number>(12).fill(0);
   const calls: Promise<unknown>[] = [];
   let unknown = 0;
