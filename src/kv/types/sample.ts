@@ -8,8 +8,28 @@ const SAMPLE_STEPS = 120;
 const SAMPLE_BYTES = 128;
 /** To draw more than this share of the members, reading all of them is cheaper. */
 const READ_ALL_SHARE = 1 / 16;
+/** Once this share of the members has been drawn in vain, so few are live that a scan is cheaper. */
+const MAX_EXPIRED_SHARE = 1 / 64;
 
 type Filter = (element: Element) => boolean;
+
+/** Keeps the first `size` places of an inside-out Fisher-Yates shuffle of the live members. */
+function drawFromLive(
+  txn: Txn,
+  members: Iterable<Element>,
+  size: number,
+  isLive: Filter,
+): Element[] {
+  const drawn: Element[] = [];
+  let count = 0;
+  for (const member of members) {
+    if (!isLive(member)) continue;
+    const place = txn.random.below(++count);
+    if (count <= size) drawn.push(drawn[place] ?? member);
+    if (place < size) drawn[place] = member;
+  }
+  return drawn;
+}
 
 /** Draws up to `size` distinct members in random order: a partial Fisher-Yates shuffle of the ranks. */
 function drawDistinct(
@@ -26,6 +46,8 @@ function drawDistinct(
   // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
   // and drawing again for it would make the coordinator fetch the whole collection.
   for (let i = 0, draws = size; i < Math.min(draws, memberCount); i++) {
+    if (all === null && draws - size > MAX_EXPIRED_SHARE * memberCount)
+      return drawFromLive(txn, key.select(0, memberCount), size, isLive as Filter);
     const other = i + txn.random.below(memberCount - i);
     const rank = moved.get(other) ?? other;
     moved.set(other, moved.get(i) ?? i);

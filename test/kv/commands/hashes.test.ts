@@ -300,6 +300,18 @@ describe('field expiries', () => {
     expect(keyspace.run('exists', 'h')).toBe(0);
   });
 
+  it('leave HRANDFIELD uniform when nearly all have expired', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.run('hsetex', 'h', 'PX', 10, 'FIELDS', 300, ...Array(600).keys());
+    keyspace.run('hset', 'h', 'a', 1, 'b', 1, 'c', 1);
+    keyspace.advance(10);
+    const pairs = Array.from({ length: 600 }, () => String(keyspace.run('hrandfield', 'h', 2)));
+    const expected = ['a,b', 'a,c', 'b,a', 'b,c', 'c,a', 'c,b'];
+    expect([...new Set(pairs)].sort()).toEqual(expected);
+    for (const pair of expected)
+      expect(pairs.filter((each) => each === pair).length).toBeGreaterThan(60);
+  });
+
   it('are set by HSETEX and HGETEX, cleared by HSET, and kept by HINCRBY', async () => {
     const driver = await Driver.open();
     const now = driver.time;
