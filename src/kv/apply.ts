@@ -34,6 +34,20 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
   return requests;
 }
 
+/** Estimates how many keys and elements clients have given an expiry time. */
+export function countExpiringWrites(batches: readonly WriteBatch[]): number {
+  let count = 0;
+  for (const { requestId, extra, writes } of batches) {
+    const isPurge = requestId === null && extra === undefined;
+    if (isPurge) continue;
+    for (const { expiresAt, tree } of writes) {
+      if (expiresAt !== null) count++;
+      if (tree !== null && tree.nextElementExpiry !== null) count += tree.edits.length;
+    }
+  }
+  return count;
+}
+
 /** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
   state: ShardState,

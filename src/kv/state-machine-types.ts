@@ -54,6 +54,8 @@ export interface StateMachine {
   /** Replaced by a split or merge. */
   readonly watches: WatchHistory;
   readonly clusterTime: EpochMs;
+  /** The running total of `countExpiringWrites`, by which expiry paces itself. Not replicated. */
+  readonly expiringWrites: number;
   /** Loads the records that the entry needs. Returns undefined if it can be applied immediately. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined;
   apply(entry: CommittedEntry): AppliedEntry;

@@ -16,7 +16,7 @@ import {
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
 import { defaultOptions } from '../config/options.js';
 import type { ShardState } from '../storage/store/types.js';
-import { applyBatches, keysToPrefetch } from './apply.js';
+import { applyBatches, countExpiringWrites, keysToPrefetch } from './apply.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload } from './entry/types.js';
 import { LockTable } from './locks/lock-table.js';
@@ -64,6 +64,7 @@ export class ShardStateMachine implements StateMachine {
   readonly sessions: Sessions;
   locks: LockTable;
   watches: WatchHistory;
+  expiringWrites = 0;
   readonly #options: StateMachineOptions;
   readonly #meta: MetadataApplier | null;
   readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
@@ -154,6 +155,7 @@ export class ShardStateMachine implements StateMachine {
           payload.batches,
         );
         if (this.#options.expiry !== undefined) this.#options.expiry.keys += expiredKeys;
+        this.expiringWrites += countExpiringWrites(batches);
         return { payload: { ...payload, batches } };
       }
       case 'split':

@@ -1,13 +1,17 @@
 /**
- * Active expiry: on each tick, every leader scans for expired keys and queues a purge for each.
- * The purge is evaluated like any write, so it spares a key that was rewritten in the meantime.
+ * Active expiry: on each tick, every leader scans for expired keys and queues purges for them.
+ * A purge is evaluated like any write, so it spares a key that was rewritten in the meantime.
+ *
+ * A backlog is worked off in rounds. Each may remove twice as much as clients have written since the
+ * start of the last one. Their writes share a queue with the purges, so they cannot outrun expiry.
  */
 
 import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
-import { type ChannelMessage, isGroupResult, OK, type Reply } from '../common/reply.js';
-import { MORE_TO_PURGE, PURGE_COMMAND } from '../kv/commands/purge.js';
+import { type ChannelMessage, isGroupResult } from '../common/reply.js';
+import type { Command } from '../common/request.js';
+import { PURGE_COMMAND, PURGE_SIZE } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
 import { weightOf } from '../storage/store/expiry-index.js';
 import type { KeyRef } from '../storage/store/types.js';
@@ -16,21 +20,37 @@ import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 import type { ShardResult } from './replica/types.js';
 
-/** The keys of one round. Shards share the maximum. V8 shifts a much longer write queue by copying it. */
-const MIN_ROUND_KEYS = 256;
-const MAX_ROUND_KEYS = 12_288;
-/** Client writes queue behind a round's purges, so it is sized to take about this long. */
-const ROUND_MS = 100;
-/** Purges of large hashes that the node repeats at once. Together they take about as long as a round. */
-const MAX_REPEATING_PURGES = 32;
+/** The keys or fields of the node's rounds if clients are idle. A write may have to wait for these. */
+const MIN_ROUND_SIZE = 4096;
+/** Bounds the memory of the keys that the node's scans have found. */
+const MAX_ROUND_KEYS = 65_536;
 
 type Publish = (message: ChannelMessage) => Promise<unknown>;
+type Purge = Pick<Command, 'database' | 'args'>;
+
+/** Divides keys into full purges of one database each. */
+function toPurges(refs: readonly KeyRef[]): Purge[] {
+  const purges: Purge[] = [];
+  let args: Uint8Array[] = [];
+  let weight = Infinity;
+  for (const ref of refs.toSorted((a, b) => a.database - b.database)) {
+    if (weight >= PURGE_SIZE || ref.database !== purges.at(-1)?.database) {
+      args = [];
+      weight = 0;
+      purges.push({ database: ref.database, args });
+    }
+    args.push(fromByteKey(ref.key));
+    weight += weightOf(ref.key);
+  }
+  return purges;
+}
 
 export class ExpiryScheduler {
   readonly #context: RaftStoreContext;
   /** Groups with a scan or purges in progress. Another scan would find the same keys. */
   readonly #busy = new Set<GroupId>();
-  #repeatingPurges = 0;
+  /** Groups with a purge that waits for locks. */
+  readonly #blocked = new Set<GroupId>();
   #publish: Publish = async () => undefined;
 
   constructor(context: RaftStoreContext) {
@@ -55,33 +75,21 @@ export class ExpiryScheduler {
     return !locks.isRestoringAny(state.descriptor.range);
   }
 
-  /** Runs rounds for as long as there is a backlog, and most of its purges succeed. */
+  /** Runs rounds for as long as there is a backlog, and purges succeed. */
   async #expire(replica: Replica): Promise<void> {
-    const { clock, clusterClock } = this.#context;
     this.#busy.add(replica.group);
     try {
-      for (let limit = MIN_ROUND_KEYS; this.#isDue(replica); ) {
-        const { state } = replica.stateMachine!;
-        const keysBefore = state.counts().keys;
-        const expired = await state.findExpired(clusterClock.now(), limit);
-        const startedAt = clock.monotonic();
-        const replies = await Promise.all(expired.map(({ ref }) => this.#purge(replica, ref)));
-        const removed = expired.filter((_, i) => replies[i] === OK);
-        const purged = removed.reduce((sum, { ref }) => sum + weightOf(ref), 0);
-        for (const [i, { ref }] of expired.entries())
-          if (replies[i] === MORE_TO_PURGE) void this.#repeat(replica, ref);
-        if (purged <= MIN_ROUND_KEYS / 2) return;
-        const affordable = Math.min(
-          4 * purged,
-          (purged * ROUND_MS) / (clock.monotonic() - startedAt),
-        );
-        // Taking a larger part of the write queue slows down clients that would outrun expiry.
-        const created = ((state.counts().keys - keysBefore) * purged) / removed.length + purged;
-        const wanted = Math.min(
-          Math.max(affordable, 2 * created),
-          MAX_ROUND_KEYS / this.#busy.size,
-        );
-        limit = Math.ceil(Math.max(MIN_ROUND_KEYS, wanted));
+      let lastWrites = Infinity;
+      for (let hasBacklog = true; hasBacklog && this.#isDue(replica); ) {
+        const { state, expiringWrites } = replica.stateMachine!;
+        const shards = this.#busy.size;
+        const share = Math.max(MIN_ROUND_SIZE / shards, 2 * PURGE_SIZE);
+        const size = Math.max(share, 2 * (expiringWrites - lastWrites));
+        lastWrites = expiringWrites;
+        const count = Math.ceil(Math.min(size, MAX_ROUND_KEYS / shards));
+        const expired = await state.findExpired(this.#context.clusterClock.now(), count);
+        const refs = expired.map(({ ref }) => ref);
+        hasBacklog = await this.#runRound(replica, refs, size);
       }
     } catch (error) {
       // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
@@ -91,24 +99,41 @@ export class ExpiryScheduler {
     }
   }
 
-  /** Resolves with the reply, or with null if the purge did not run. */
-  async #purge(replica: Replica, ref: KeyRef): Promise<Reply> {
-    const { database, key } = ref;
-    const work = commandRequest({ name: PURGE_COMMAND.name, database, args: [fromByteKey(key)] });
+  /** Purges the keys, and about `size` fields of the hashes among them. Returns whether to go on. */
+  async #runRound(replica: Replica, refs: readonly KeyRef[], size: number): Promise<boolean> {
+    const locked: KeyRef[] = [];
+    const free: KeyRef[] = [];
+    for (const ref of refs) (replica.isLocked(ref) ? locked : free).push(ref);
+    if (locked.length > 0) void this.#purgeLocked(replica, locked);
+    const results = await Promise.all(toPurges(free).map((purge) => this.#purge(replica, purge)));
+    const unfinished = results.filter((rest): rest is Purge => Boolean(rest?.args.length));
+    const repeats: Promise<unknown>[] = [];
+    for (let i = 0; unfinished.length > 0 && i < size / PURGE_SIZE; i++)
+      repeats.push(this.#purge(replica, unfinished[i % unfinished.length] as Purge));
+    await Promise.all(repeats);
+    return !results.includes(null) && (results.length > 1 || unfinished.length > 0);
+  }
+
+  /**
+   * Waits for locks outside the round, which would otherwise stall. Overlapping readers could keep
+   * the keys locked forever unless a write is waiting.
+   */
+  async #purgeLocked(replica: Replica, refs: readonly KeyRef[]): Promise<void> {
+    if (this.#blocked.has(replica.group)) return;
+    this.#blocked.add(replica.group);
+    await this.#purge(replica, toPurges(refs)[0] as Purge);
+    this.#blocked.delete(replica.group);
+  }
+
+  /** Resolves with the keys that still have expired elements, or with null if the purge failed. */
+  async #purge(replica: Replica, { database, args }: Purge): Promise<Purge | null> {
+    const work = commandRequest({ name: PURGE_COMMAND.name, database, args });
     const result = await new Promise<ShardResult>((done) =>
       replica.write({ work, requestId: null, deadline: Infinity as MonoMs, done }),
     );
     if (result.kind !== 'reply' || isGroupResult(result)) return null;
     // Waiting for delivery bounds the number of queued messages.
     if (result.messages !== undefined) await Promise.all(result.messages.map(this.#publish));
-    return result.reply;
-  }
-
-  /** Continues outside the round. Each round that finds the hash again adds to the pace. */
-  async #repeat(replica: Replica, ref: KeyRef): Promise<void> {
-    if (this.#repeatingPurges >= MAX_REPEATING_PURGES) return;
-    this.#repeatingPurges++;
-    while ((await this.#purge(replica, ref)) === MORE_TO_PURGE);
-    this.#repeatingPurges--;
+    return Array.isArray(result.reply) ? { database, args: result.reply } : null;
   }
 }

@@ -57,6 +57,32 @@ describe('expiry', () => {
   });
 });
 
+describe('a purge of many keys', () => {
+  it('shares its elements among the hashes, and returns the unfinished ones', async () => {
+    const driver = await Driver.open();
+    const pairs = Array.from({ length: 600 }, (_, i) => i);
+    for (const key of ['large', 'next']) {
+      await driver.write('hset', key, 'kept', 1);
+      await driver.write('hsetex', key, 'PX', 10, 'FIELDS', 300, ...pairs);
+    }
+    await driver.write('psetex', 'string', 10, 'v');
+    await driver.write('psetex', 'live', 11, 'v');
+    driver.time += 10;
+    const keys = ['large', 'next', 'string', 'live', 'missing'];
+    expect(await driver.write('rkv.purge', ...keys)).toBe('[large, next]');
+    expect([await driver.read('hlen', 'large'), await driver.read('hlen', 'next')]).toEqual([
+      '45',
+      '293',
+    ]);
+    expect(driver.state.counts().keys).toBe(3);
+    expect(await driver.write('rkv.purge', ...keys)).toBe('[next]');
+    expect(await driver.write('rkv.purge', ...keys)).toBe('[]');
+    expect(await driver.read('hgetall', 'next')).toBe(await driver.read('hgetall', 'large'));
+    expect(await driver.read('hlen', 'next')).toBe('1');
+    expect(await driver.write('rkv.purge', ...Array(257).fill('k'))).toBe('LIMIT');
+  });
+});
+
 describe('log time', () => {
   it('is monotonic even if entry timestamps are not', async () => {
     const driver = await Driver.open();

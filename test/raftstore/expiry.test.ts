@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { type EpochMs, groupId } from '../../src/common/ids.js';
+import type { CommandRequest } from '../../src/kv/request.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
 import { ExpiryScheduler } from '../../src/raftstore/expiry.js';
 import type { PendingWrite } from '../../src/raftstore/replica/types.js';
-import type { ExpiredKey } from '../../src/storage/store/types.js';
+import type { ExpiredKey, KeyRef } from '../../src/storage/store/types.js';
 import { descriptorWith } from '../support/descriptor.js';
 
 const GROUP = groupId(1);
@@ -13,7 +14,6 @@ const GROUP = groupId(1);
 function leaderWith(findExpired: (now: number, limit: number) => Promise<ExpiredKey[]>) {
   const fatal: unknown[] = [];
   const queued: PendingWrite[] = [];
-  const world = { keys: 1e6, nowMs: 0 };
   const replica = {
     isLeader: true,
     group: GROUP,
@@ -22,20 +22,20 @@ function leaderWith(findExpired: (now: number, limit: number) => Promise<Expired
       state: {
         nextExpiry: () => 1,
         findExpired,
-        counts: () => world,
         descriptor: descriptorWith({ range: { first: 0, last: 255 } }),
       },
+      expiringWrites: 0,
       locks: { isRestoringAny: () => false },
     },
+    isLocked: ({ key }: KeyRef) => key === 'locked',
     fail: (error: unknown) => fatal.push(error),
     write: (pending: PendingWrite) => queued.push(pending),
   };
   const deps = {
     replicas: new Map([[GROUP, replica]]),
-    clock: { monotonic: () => world.nowMs },
     clusterClock: { now: () => 2 },
   } as unknown as RaftStoreContext;
-  return { expiry: new ExpiryScheduler(deps), fatal, queued, world };
+  return { expiry: new ExpiryScheduler(deps), fatal, queued, stateMachine: replica.stateMachine };
 }
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
@@ -58,22 +58,31 @@ describe('expiry', () => {
     expect(fatal).toEqual([errors[2]]);
   });
 
-  const KEY = { ref: { bucket: 0, database: 0, key: 'k' }, expiresAt: 1 as EpochMs };
-  const endless = () => leaderWith(async (_now, limit) => Array(limit).fill(KEY));
+  const expired = (key: string, database = 0) => ({
+    ref: { bucket: 0, database, key },
+    expiresAt: 1 as EpochMs,
+  });
+  const endless = () => leaderWith(async (_now, limit) => Array(limit).fill(expired('k')));
+  const keysOf = ({ work }: PendingWrite) => (work as CommandRequest).args.map(String);
+  const answer = (writes: PendingWrite[], ...unfinished: string[]): Promise<unknown> => {
+    const reply = unfinished.map((key) => Buffer.from(key));
+    for (const { done } of writes.splice(0)) done({ kind: 'reply', reply });
+    return nextIteration();
+  };
 
   it.each([
-    ['fast purges', 1 / 32, 0, [256, 1024, 3200, 3200]],
-    ['slow purges', 2, 0, [256, 256, 256, 256]],
-    ['clients that create keys faster', 2, 5000, [256, 10_000, 10_000, 10_000]],
-  ])('works off a backlog without waiting for ticks: %s', async (_, keyMs, created, expected) => {
-    const { expiry, queued, world } = endless();
+    ['idle clients', 0, [4096, 4096, 4096]],
+    ['busy clients', 5000, [4096, 10_000, 10_000]],
+    ['more writes than fit in memory', 1e6, [4096, 65_536, 65_536]],
+  ])('works off a backlog without waiting for ticks: %s', async (_, written, expected) => {
+    const { expiry, queued, stateMachine } = endless();
     expiry.onTick();
+    await nextIteration();
     for (const count of expected) {
-      await nextIteration();
-      expect(queued.length).toBe(count);
-      world.nowMs += keyMs * count;
-      world.keys += created - count;
-      for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
+      expect(queued.flatMap(keysOf).length).toBe(count);
+      expect(queued.length).toBe(Math.ceil(count / 256));
+      stateMachine.expiringWrites += written;
+      await answer(queued);
     }
   });
 
@@ -83,31 +92,50 @@ describe('expiry', () => {
       expiry.onTick();
       expiry.onTick();
       await nextIteration();
-      expect(queued.length).toBe(256);
-      for (const { done } of queued.splice(0)) done({ kind: 'busy' });
+      expect(queued.length).toBe(16);
+      for (const { done } of queued.splice(0)) done({ kind: 'moved' });
       await nextIteration();
       expect(queued).toEqual([]);
     }
   });
 
-  it('also speeds up for long names, of which a round has fewer', async () => {
-    const long = { ...KEY, ref: { ...KEY.ref, key: 'k'.repeat(1000) } };
-    const { expiry, queued } = leaderWith(async (_now, limit) => Array(limit / 4).fill(long));
+  it('puts fewer long names into a purge, and only one database', async () => {
+    const long = Array(3).fill(expired('k'.repeat(32 * 1024)));
+    const { expiry, queued } = leaderWith(async () => [expired('a', 1), ...long, expired('b', 1)]);
     expiry.onTick();
     await nextIteration();
-    for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
-    await nextIteration();
-    expect(queued.length).toBe(256);
+    const purges = queued.map(({ work }) => work as CommandRequest);
+    expect(purges.map(({ database, args }) => `${database}:${args.length}`)).toEqual([
+      '0:2',
+      '0:1',
+      '1:2',
+    ]);
   });
 
-  it('repeats the purge of a large hash until it is done', async () => {
-    const { expiry, queued } = leaderWith(async () => [KEY]);
+  it('repeats the purge of a large hash, the more often the more clients write', async () => {
+    const { expiry, queued, stateMachine } = leaderWith(async () => [
+      expired('k'),
+      expired('hash'),
+    ]);
     expiry.onTick();
-    for (const reply of [...Array(100).fill('MORE'), 'OK']) {
-      await nextIteration();
-      queued.pop()!.done({ kind: 'reply', reply });
-    }
     await nextIteration();
+    for (const repeats of [16, 200]) {
+      await answer(queued, 'hash');
+      expect(queued.map(keysOf)).toEqual(Array(repeats).fill(['hash']));
+      stateMachine.expiringWrites += 100 * 256;
+      await answer(queued, 'hash');
+    }
+    await answer(queued);
     expect(queued).toEqual([]);
+  });
+
+  it('lets one purge wait for locked keys, and goes on without it', async () => {
+    const { expiry, queued } = leaderWith(async () => [expired('locked'), expired('k')]);
+    for (let tick = 0; tick < 2; tick++) {
+      expiry.onTick();
+      await nextIteration();
+      expect(queued.map(keysOf)).toEqual([['locked'], ['k']]);
+      await answer(queued.splice(1));
+    }
   });
 });

@@ -216,6 +216,11 @@ export class Evaluator {
     return this.#lockTables?.proposed.grants.has(id) ?? false;
   }
 
+  /** Whether a write to the key would have to wait. False before the first evaluation. */
+  isLocked(ref: KeyRef): boolean {
+    return this.#lockTables?.proposed.findBlocker(ref, 'write') !== undefined;
+  }
+
   /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */
   findPage(tree: TreeRef, { id, version }: PageVersion, token: string): Page | null {
     const page = this.#proposed.pages(tree)?.get(id);

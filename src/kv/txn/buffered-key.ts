@@ -420,7 +420,8 @@ export class BufferedKey implements Key {
     // A run of adjacent elements takes one edit.
     let [start, end] = [0, 0];
     for (const { name } of inNameOrder(this.#txn, elements)) {
-      if (this.element(name) === null) continue;
+      this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(name));
+      if (!tree.has(name)) continue;
       if (tree.rank(name) > end) {
         this.deleteRange(start, end);
         start = tree.rank(name);

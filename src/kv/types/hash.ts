@@ -7,11 +7,12 @@
  * An expired field is invisible, but counts toward the length until it is purged or overwritten.
  */
 import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
-import { EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { MAX_ELEMENT_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
+import { weightOf } from '../../storage/store/expiry-index.js';
 import { toClusterTime, toUnixTime } from '../commands/expiry.js';
 import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../txn/errors.js';
@@ -274,18 +275,28 @@ export const HASH_TYPE: ValueType<'hash'> = {
   },
 
   expireElements(txn, key, limit) {
-    const hash = new Hash(txn, key);
-    const [last] = key.slice(key.elementCount - 1, key.elementCount);
-    if (last && expiringCount(key) === hash.length && txn.isExpired(expiryIndexTime(last.name)))
-      return void key.delete();
-    const earliest = key.slice(hash.length, hash.length + limit + 1);
-    for (const [i, { name }] of earliest.entries()) {
-      const expiresAt = expiryIndexTime(name);
-      if (i === limit || !txn.isExpired(expiresAt)) {
-        key.setNextElementExpiry(expiresAt);
-        return;
-      }
-      hash.delete(fromByteKey(expiryIndexMember(name)));
+    const { elementCount } = key;
+    const length = fieldCount(key);
+    const [last] = key.slice(elementCount - 1, elementCount);
+    if (last && expiringCount(key) === length && txn.isExpired(expiryIndexTime(last.name))) {
+      key.delete();
+      return 1;
     }
+    const members: { name: ByteKey }[] = [];
+    let weight = 0;
+    let nextExpiry: EpochMs | null = null;
+    for (const { name } of key.select(length, elementCount)) {
+      if (weight >= limit || !txn.isExpired(expiryIndexTime(name))) {
+        nextExpiry = expiryIndexTime(name);
+        break;
+      }
+      members.push({ name: memberName(fromByteKey(expiryIndexMember(name))) });
+      weight += weightOf(name);
+    }
+    setHeaderField(key, EXPIRING_COUNT_AT, expiringCount(key) - members.length);
+    key.setNextElementExpiry(nextExpiry);
+    key.deleteRange(length, length + members.length);
+    key.deleteElements(members);
+    return weight;
   },
 };

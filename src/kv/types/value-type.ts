@@ -23,8 +23,10 @@ export interface ValueType<Name extends keyof RdbItems = keyof RdbItems> {
   /**
    * Deletes up to `limit` expired elements, then updates the key's next element expiry or deletes
    * the key. The leader calls this once `key.nextElementExpiry` has passed.
+   *
+   * @returns How much of `limit` was used. An element with a long name counts as several.
    */
-  expireElements?(txn: Txn, key: Key, limit: number): void;
+  expireElements?(txn: Txn, key: Key, limit: number): number;
   /** Converts the cluster times stored in an element, for a restore into another cluster. */
   readonly mapElementTimes?: (element: Element, convert: (time: number) => EpochMs) => Element;
 }

@@ -13,7 +13,7 @@ import {
 } from '../../kv/operation.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
-import type { TreeRef } from '../../storage/store/types.js';
+import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import { InternalProposals } from './internal-proposals.js';
 import { LoadSampler } from './load-sampler.js';
@@ -120,6 +120,10 @@ export class PendingRequests {
 
   holdsGrant(id: string): boolean {
     return this.#writes?.holdsGrant(id) ?? false;
+  }
+
+  isLocked(ref: KeyRef): boolean {
+    return this.#writes?.isLocked(ref) ?? false;
   }
 
   /** See `WriteQueue.findPage`. */

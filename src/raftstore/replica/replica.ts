@@ -32,7 +32,7 @@ import type {
   Ready,
   SoftState,
 } from '../../raft/types.js';
-import type { TreeRef } from '../../storage/store/types.js';
+import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import { Applier } from './applier.js';
@@ -241,6 +241,11 @@ export class Replica implements ReplicaHandle {
   /** Whether this replica is the leader, and an attempt with this ID holds locks in its memory. */
   holdsGrant(id: string): boolean {
     return this.#requests.holdsGrant(id);
+  }
+
+  /** See `Evaluator.isLocked`. */
+  isLocked(ref: KeyRef): boolean {
+    return this.#requests.isLocked(ref);
   }
 
   /** See `WriteQueue.returnRequests`. */

@@ -42,7 +42,7 @@ import {
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
-import type { TreeRef } from '../../storage/store/types.js';
+import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import { type Page, type PageVersion, pageMemory } from '../../storage/tree/page.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
 
@@ -243,6 +243,10 @@ export class WriteQueue {
 
   holdsGrant(id: string): boolean {
     return this.#evaluator.holdsGrant(id);
+  }
+
+  isLocked(ref: KeyRef): boolean {
+    return this.#evaluator.isLocked(ref);
   }
 
   /** See `Evaluator.findPage`. */

@@ -101,7 +101,10 @@ export function wrapLevelDatabase(
       return page;
     };
     return {
-      next: (count) => slots.run(() => wrapErrors('iterate', () => read(count))),
+      next(count) {
+        const run = () => wrapErrors('iterate', () => read(count));
+        return range.skipsQueue ? run() : slots.run(run);
+      },
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)

@@ -4,11 +4,13 @@
  * nothing can have expired.
  */
 
-import { asBuffer } from '../../common/bytes.js';
+import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { mapKey } from '../../common/map-key.js';
+import { limitShare } from '../../common/shard/descriptor.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { reportCorruption, type ShardAccess } from './context.js';
+import { bucketOfCount } from './counters.js';
 import { decodeExpiryKey, expiryKey, TABLE_CODES, tableStart } from './encoding/keys.js';
 import { decodeRecord, earliestExpiry } from './encoding/records.js';
 import type { CachedKey } from './overlay/cached-records.js';
@@ -20,13 +22,34 @@ import type { ExpiredKey, KeyRef } from './types.js';
 const MAX_PAGE_RECORDS = 2048;
 const MAX_PAGE_BYTES = 128 * 1024;
 const MIN_PAGE_RECORDS = 4;
-/** A long name counts as several keys, which bounds the memory of a search. */
-export const weightOf = ({ key }: KeyRef): number => 1 + Math.floor(key.length / 256);
+/** Buckets that the node's searches read at once, for the same reason. */
+const CONCURRENT_READS = 16;
+/** How often a backlog is interrupted for the keys that have expired since. It takes a read per bucket. */
+const OVERTAKE_INTERVAL_MS = 500;
+
+/** A long name counts as several keys or fields, which bounds the memory of searches and purges. */
+export const weightOf = (name: ByteKey): number => 1 + Math.floor(name.length / 256);
+
+/** A read of one bucket's index. */
+interface BucketRead {
+  readonly bucket: number;
+  /** The first record to read. By default, the read starts at the bucket's lower bound, and updates it. */
+  readonly from?: ExpiredKey;
+  /** Such a read is expected to find little. */
+  readonly isOvertaking?: true;
+}
 
 /** The state of one search. */
 interface Search {
   readonly until: EpochMs;
-  readonly found: ExpiredKey[];
+  /** By database and name. A key flushed during the search may be in both the overlay and the store. */
+  readonly found: Map<string, ExpiredKey>;
+  /** The reads that have not started. */
+  readonly reads: BucketRead[];
+  /** Buckets to read from the start if nothing else is left. Their other read skips some keys. */
+  readonly rereads: BucketRead[];
+  readonly count: number;
+  activeReads: number;
   /** How many more keys are wanted. */
   remaining: number;
   /** By bucket, the earliest expiry of a dirty key, of a key put since, or of the first stored key. */
@@ -43,7 +66,11 @@ export class ExpiryIndex {
   #recent: Float64Array | null = null;
   readonly #dirty = new Set<CachedKey>();
   /** Where the last search stopped. Starting over would read the records of its keys again. */
-  #resumeAfter: ExpiredKey | null = null;
+  #interrupted: BucketRead[] = [];
+  #nextBucket = 0;
+  /** Keys that expire after this time may overtake the backlog. Null if there is no backlog. */
+  #backlogUntil: number | null = null;
+  #overtakenAt = 0;
   /** Follows the number of records that the last bucket needed. */
   #pageRecords = MIN_PAGE_RECORDS;
   #searching: Promise<unknown> = Promise.resolve();
@@ -115,98 +142,133 @@ export class ExpiryIndex {
   }
 
   async #search(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
-    const buckets = ownedBuckets(this.#shard.descriptor).filter(
-      (bucket) => (this.#bounds[bucket] as number) <= until,
-    );
+    const buckets = this.#dueBuckets(until);
     if (buckets.length === 0) return [];
     const earliest = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-    const search: Search = { until, found: [], remaining: count, earliest };
+    const rereads = this.#interrupted.map(({ bucket }) => ({ bucket }));
+    const reads = this.#planReads(buckets, until);
+    const maxReads = limitShare(CONCURRENT_READS, this.#shard.descriptor.range, 0);
+    const search: Search = {
+      until,
+      found: new Map(),
+      reads,
+      rereads,
+      count,
+      activeReads: Math.min(reads.length, maxReads),
+      remaining: count,
+      earliest,
+    };
     this.#recent = earliest;
     // Keys that expire before they are flushed must not starve the stored ones.
     this.#findInOverlay(search, Math.floor(count / 4));
-    try {
-      await withShardIterator(this.#shard, { readAheadBytes: MAX_PAGE_BYTES }, (iterator) =>
-        this.#findInStore(iterator, buckets, search),
-      );
-    } finally {
-      this.#recent = null;
-    }
-    return deduplicate(search.found.sort((a, b) => a.expiresAt - b.expiresAt));
+    const outcomes = await Promise.allSettled(
+      Array.from({ length: search.activeReads }, () =>
+        withShardIterator(
+          this.#shard,
+          { readAheadBytes: MAX_PAGE_BYTES, skipsQueue: true },
+          (iterator) => this.#findInStore(iterator, search),
+        ),
+      ),
+    );
+    this.#recent = null;
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+    const found = [...search.found.values()].sort((a, b) => a.expiresAt - b.expiresAt);
+    const median = found[found.length >> 1]?.expiresAt ?? 0;
+    this.#backlogUntil = search.remaining > 0 ? null : Math.max(this.#backlogUntil ?? 0, median);
+    return found;
+  }
+
+  /** Omits empty buckets. A seek into one would step over the tombstones of all that follow it. */
+  #dueBuckets(until: EpochMs): number[] {
+    const hasKeys = new Uint8Array(this.#bounds.length);
+    for (const [index, { keys }] of this.#shard.counters.entries)
+      if (keys > 0) hasKeys[bucketOfCount(index)] = 1;
+    return ownedBuckets(this.#shard.descriptor).filter((bucket) => {
+      if (!hasKeys[bucket]) this.#bounds[bucket] = Number.POSITIVE_INFINITY;
+      return (this.#bounds[bucket] as number) <= until;
+    });
+  }
+
+  /** Goes around the buckets once, from where the last search stopped. */
+  #planReads(buckets: readonly number[], until: EpochMs): BucketRead[] {
+    const reads = this.#interrupted.splice(0);
+    const resumed = new Set(reads.map(({ bucket }) => bucket));
+    const next = Math.max(
+      0,
+      buckets.findIndex((bucket) => bucket >= this.#nextBucket),
+    );
+    const ordered = [...buckets.slice(next), ...buckets.slice(0, next)];
+    for (const bucket of ordered) if (!resumed.has(bucket)) reads.push({ bucket });
+    if (this.#backlogUntil === null || until < this.#overtakenAt + OVERTAKE_INTERVAL_MS)
+      return reads;
+    const expiresAt = (this.#backlogUntil + 1) as EpochMs;
+    this.#backlogUntil = this.#overtakenAt = until;
+    const overtaking = buckets.map(
+      (bucket): BucketRead => ({
+        bucket,
+        isOvertaking: true,
+        from: { ref: { bucket, database: 0, key: '' }, expiresAt },
+      }),
+    );
+    return [...overtaking, ...reads];
   }
 
   #findInOverlay(search: Search, minRemaining: number): void {
-    const { until, found, earliest } = search;
+    const { until, earliest } = search;
     for (const cachedKey of this.#dirty) {
       const expiresAt = earliestExpiry(cachedKey.meta);
       if (expiresAt === null) continue;
       earliest[cachedKey.bucket] = Math.min(earliest[cachedKey.bucket] as number, expiresAt);
       if (expiresAt > until || search.remaining <= minRemaining) continue;
-      found.push({ ref: toKeyRef(cachedKey), expiresAt });
-      search.remaining -= weightOf(cachedKey);
+      addFound(search, { ref: toKeyRef(cachedKey), expiresAt });
     }
   }
 
-  /** Goes around the buckets once, from where the last search stopped. */
-  async #findInStore(
-    iterator: StoreIterator,
-    buckets: readonly number[],
-    search: Search,
-  ): Promise<void> {
-    if (search.remaining <= 0) return;
-    const after = this.#resumeAfter;
-    this.#resumeAfter = null;
-    if (after !== null) await this.#findInBucket(iterator, after.ref.bucket, after, search);
-    const next = Math.max(
-      0,
-      buckets.findIndex((bucket) => bucket > (after?.ref.bucket ?? -1)),
-    );
-    for (const bucket of [...buckets.slice(next), ...buckets.slice(0, next)]) {
-      if (search.remaining <= 0) return;
-      await this.#findInBucket(iterator, bucket, null, search);
+  async #findInStore(iterator: StoreIterator, search: Search): Promise<void> {
+    const { reads, rereads, earliest } = search;
+    while (search.remaining > 0) {
+      const read = reads.shift() ?? (search.activeReads === 1 ? rereads.shift() : undefined);
+      if (read === undefined) break;
+      const { bucket } = read;
+      if (read.from === undefined) this.#nextBucket = bucket + 1;
+      const from = await this.#findInBucket(iterator, read, search);
       // The bucket may have left the shard during the search.
-      if (this.#shard.prefixForBucket(bucket) !== 0)
-        this.#bounds[bucket] = search.earliest[bucket] as number;
+      if (this.#shard.prefixForBucket(bucket) === 0) continue;
+      if (from !== null) this.#interrupted.push({ bucket, from });
+      if (read.from === undefined) this.#bounds[bucket] = earliest[bucket] as number;
     }
+    search.activeReads--;
   }
 
+  /** Returns the first expired key that the search had no room for, if any. */
   async #findInBucket(
     iterator: StoreIterator,
-    bucket: number,
-    after: ExpiredKey | null,
+    { bucket, from, isOvertaking }: BucketRead,
     search: Search,
-  ): Promise<void> {
+  ): Promise<ExpiredKey | null> {
     const storagePrefix = this.#shard.prefixForBucket(bucket);
-    if (storagePrefix === 0) return;
+    if (storagePrefix === 0) return null;
     const table = tableStart(storagePrefix, bucket, TABLE_CODES.expiryIndex);
     // The bound skips the tombstones of keys that expired earlier.
-    const from = after?.expiresAt ?? Math.min(this.#bounds[bucket] as number, search.until);
+    const time = from?.expiresAt ?? Math.min(this.#bounds[bucket] as number, search.until);
     iterator.seek(
-      expiryKey(
-        storagePrefix,
-        bucket,
-        from,
-        after?.ref.database ?? 0,
-        after ? `${after.ref.key}\0` : '',
-      ),
+      expiryKey(storagePrefix, bucket, time, from?.ref.database ?? 0, from?.ref.key ?? ''),
     );
-    let visited = 0;
-    for (
-      let pairs = await iterator.next(this.#pageRecords);
-      pairs.length > 0;
-      pairs = await iterator.next(this.#pageRecords)
-    ) {
+    let pageRecords = isOvertaking ? MIN_PAGE_RECORDS : this.#pageRecords;
+    for (let visited = 0; ; ) {
+      const share = Math.ceil(search.count / search.activeReads);
+      const pairs = await iterator.next(Math.min(pageRecords, share));
+      if (pairs.length === 0) return null;
       for (const [key, stored] of pairs) {
-        this.#pageRecords = Math.min(MIN_PAGE_RECORDS + 2 * visited++, MAX_PAGE_RECORDS);
-        if (!table.equals(key.subarray(0, table.length))) return;
+        pageRecords = Math.min(MIN_PAGE_RECORDS + 2 * visited++, MAX_PAGE_RECORDS);
+        if (!isOvertaking) this.#pageRecords = pageRecords;
+        if (!table.equals(key.subarray(0, table.length))) return null;
         const record = decodeExpiryRecord(this.#shard, bucket, asBuffer(key), stored);
         if (!this.#isLive(record)) continue;
         search.earliest[bucket] = Math.min(search.earliest[bucket] as number, record.expiresAt);
-        if (record.expiresAt > search.until) return;
-        search.found.push(record);
-        search.remaining -= weightOf(record.ref);
-        if (search.remaining > 0) continue;
-        this.#resumeAfter = record;
-        return;
+        if (record.expiresAt > search.until) return null;
+        if (search.remaining <= 0) return record;
+        addFound(search, record);
       }
     }
   }
@@ -221,13 +283,11 @@ export class ExpiryIndex {
   }
 }
 
-/** A key flushed during the search may be found in both the overlay and the store. */
-function deduplicate(found: readonly ExpiredKey[]): ExpiredKey[] {
-  const seen = new Set<string>();
-  return found.filter(({ ref }) => {
-    const name = `${ref.database}:${ref.key}`;
-    return seen.has(mapKey(name)) ? false : seen.add(mapKey(name));
-  });
+function addFound(search: Search, expired: ExpiredKey): void {
+  const { database, key } = expired.ref;
+  const id = mapKey(`${database}:${key}`);
+  if (!search.found.has(id)) search.remaining -= weightOf(key);
+  search.found.set(id, expired);
 }
 
 const toKeyRef = (cachedKey: CachedKey): KeyRef => ({

@@ -215,6 +215,11 @@ export class Tree {
     return cell === null ? null : this.#value(cell);
   }
 
+  /** Unlike `get`, reads no out-of-line value. */
+  has(name: ByteKey): boolean {
+    return this.#locate(name).cell !== null;
+  }
+
   /** Counts the elements whose names are below `name`. */
   rank(name: ByteKey): number {
     return this.#locate(name).index;

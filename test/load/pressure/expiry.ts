@@ -1,8 +1,9 @@
-/** Many keys or fields with one deadline, and keys that are written as fast as they can be. */
+/** Many keys or fields with one deadline, and keys or fields that are written as fast as they can be. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { timeMs } from '../../../scripts/lib/process.js';
 import { waitFor } from '../../integration/support.js';
+import type { Argument } from '../../server/resp/support/encode-command.js';
 import { RespClient } from '../../server/resp/support/resp-client.js';
 
 const KEYS = 150_000;
@@ -33,11 +34,38 @@ export async function massExpiry({ redisPorts }: { readonly redisPorts: readonly
       }),
     );
 
-  await measure('writeShortLivedMs', () => setAll(KEYS, 'PX', 500));
-  figures.backlogKeys = Number(await client.call('DBSIZE'));
-  await measure('drainMs', until(0, 'DBSIZE'));
+  /** Samples how many keys or fields are stored while all other clients write flat out. */
+  const sustain = async (count: string[], toCommands: (batch: string[]) => Argument[][]) => {
+    const samples: number[] = [];
+    let written = 0;
+    const write = async (writer: RespClient) => {
+      while (written < KEYS) {
+        written += BATCH;
+        await writer.pipeline(toCommands(names(written)));
+        if (writer === others[0]) samples.push(Number(await client.call(...count)));
+      }
+    };
+    await Promise.all(others.map(write));
+    return samples;
+  };
 
-  let deadline = Date.now() + Math.min(10_000, figures.writeShortLivedMs!);
+  const startedAt = Date.now();
+  const storedKeys = await sustain(['DBSIZE'], (batch) =>
+    batch.map((name) => ['SET', name, 'v', 'PX', 1]),
+  );
+  const writeMs = Date.now() - startedAt;
+  await measure('drainMs', until(0, 'DBSIZE'));
+  await client.call('HSET', 'hash', 'survivor', 'v');
+  const storedFields = await sustain(['HLEN', 'hash'], (batch) => [
+    ['HSET', 'hash', ...batch.flatMap((name) => [name, 'v'])],
+    ['HPEXPIRE', 'hash', 1, 'FIELDS', BATCH, ...batch],
+  ]);
+  await until(1, 'HLEN', 'hash')();
+  await client.call('DEL', 'hash');
+  // The backlog depends on the writes in flight, not on the machine's speed or the length of the run.
+  expect(Math.max(...storedKeys, ...storedFields)).toBeLessThan(KEYS / 3);
+
+  let deadline = Date.now() + Math.min(20_000, writeMs);
   await measure('writeMs', () => setAll(KEYS, 'PXAT', deadline));
   await client.call('SET', 'survivor', 'v');
   await sleep(Math.max(0, deadline + 100 - Date.now()));
@@ -63,5 +91,5 @@ export async function massExpiry({ redisPorts }: { readonly redisPorts: readonly
   ]);
   await client.call('DEL', 'survivor', 'hash');
   for (const each of clients) each.close();
-  return figures;
+  return { ...figures, storedKeys, storedFields };
 }

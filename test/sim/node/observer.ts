@@ -183,6 +183,9 @@ export class Observer {
       get clusterTime() {
         return machine.clusterTime;
       },
+      get expiringWrites() {
+        return machine.expiringWrites;
+      },
       prefetch: (entry) => machine.prefetch(entry),
       apply: (entry) => {
         const result = machine.apply(entry);

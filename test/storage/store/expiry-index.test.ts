@@ -72,6 +72,22 @@ describe('expiry index', () => {
     await state.close();
   });
 
+  it('lets a key overtake a backlog of keys that expired before it', async () => {
+    const { state, shard } = await openShard();
+    for (let i = 0; i < 1000; i++) await put(shard, `{${i % 2}}${i}`, 'v', 1000);
+    await put(shard, '{0}later', 'v', 1010);
+    await put(shard, '{1}last', 'v', 1400);
+    await state.flush();
+    const purge = async (until: number) => {
+      const found = await shard.findExpired(at(until), 50);
+      for (const { ref } of found) await del(shard, ref.key);
+      return found.filter(({ expiresAt }) => expiresAt > 1000).map(({ ref }) => ref.key);
+    };
+    expect([...(await purge(1020)), ...(await purge(1040))]).toEqual(['{0}later']);
+    expect(await purge(1540)).toEqual(['{1}last']);
+    await state.close();
+  });
+
   it('bounds its reads regardless of how many keys have expired', async () => {
     const base = await openMemoryStore();
     let records = 0;
@@ -98,6 +114,10 @@ describe('expiry index', () => {
       expect(records).toBeLessThan(3 * 300);
       for (const { ref } of found) await del(shard, ref.key);
     }
+    // Only tombstones would be left to read.
+    records = 0;
+    expect(await shard.findExpired(at(9999), 300)).toEqual([]);
+    expect([records, shard.nextExpiry()]).toEqual([0, null]);
     await state.close();
   });
 
