@@ -120,7 +120,7 @@ export async function scanBuckets(
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.keyCount(bucket, request.database) > 0) {
+    if (state.mayHaveLiveKeys(bucket, request.database)) {
       const page = await readPage(state, request, cursor, remaining, time.deadline, prefix);
       const expired = page.items.filter(({ meta }) => hasExpired(state, meta)).length;
       remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
@@ -226,7 +226,7 @@ export async function randomKey(
   const request = { database, limits };
   const pickId = `${database}:${bucket}`;
   let cursor: ScanPosition = { bucket, after: lastPicks.get(pickId) ?? null };
-  let remaining = skip;
+  let remaining = state.mayHaveLiveKeys(bucket, database) ? skip : 0;
   while (remaining > 0) {
     const page = await readPage(
       state,
@@ -246,7 +246,7 @@ export async function randomKey(
   const count = last - first + 1;
   let pageKeys = FIRST_PAGE;
   for (let i = 0; i <= count; i++) {
-    while (state.keyCount(cursor.bucket, database) > 0) {
+    while (state.mayHaveLiveKeys(cursor.bucket, database)) {
       const page = await readPage(state, request, cursor, pageKeys, time.deadline);
       for (const { key, meta } of page.items) {
         const { expiresAt } = meta;

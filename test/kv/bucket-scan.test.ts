@@ -141,6 +141,25 @@ describe('a bucket scan', () => {
     expect(texts((outside as Page).items)).toEqual(['{a}5']);
   });
 
+  it('reads no bucket in which every key has expired', async () => {
+    const driver = await Driver.open();
+    for (let i = 0; i < 50; i++) await driver.write('psetex', `gone${i}`, 10, 1);
+    await driver.write('psetex', '{gone0}later', 11, 1);
+    await driver.write('psetex', '{gone0}gone', 10, 1);
+    await driver.write('set', '{gone1}kept', 1);
+    driver.time += 10;
+    await driver.advance();
+    const scan = vi.spyOn(driver.state, 'scan');
+    const live = ['{gone0}later', '{gone1}kept'];
+    expect(texts(((await page(driver.machine, position(0))) as Page).items).sort()).toEqual(live);
+    for (let i = 0; i < 10; i++) {
+      const result = await driver.readRaw(command('randomkey'), true);
+      expect(result).toMatchObject({ reply: [53, expect.any(Uint8Array), expect.any(Number)] });
+    }
+    const read = new Set(scan.mock.calls.map(([{ buckets }]) => buckets?.first));
+    expect(read).toEqual(new Set(live.map((key) => keyBucket(bytes(key)))));
+  });
+
   it('requests a time entry if a key expired ahead of log time', async () => {
     const driver = await Driver.open();
     await driver.write('set', 'k', 1, 'PXAT', driver.time + 5);

@@ -19,6 +19,8 @@ export interface BucketCounter {
   keys: number;
   /** Number of keys that have an expiry. */
   expires: number;
+  /** Upper bound on those keys' expiry times. Not stored, so Infinity if any of them was loaded. */
+  latestExpiry: number;
   /** Total size of keys, values and elements. */
   bytes: number;
   /** Sum of the records' CRCs modulo 2^52. */
@@ -50,7 +52,7 @@ export class BucketCounters {
     const index = countIndex(bucket, database);
     let count = this.entries.get(index);
     if (!count) {
-      count = { keys: 0, expires: 0, bytes: 0, digest: 0 };
+      count = { ...EMPTY_COUNTER };
       this.entries.set(index, count);
     }
     return count;
@@ -64,11 +66,25 @@ export class BucketCounters {
     return this.keyCount(bucket, database) > 0;
   }
 
-  /** Counts a key. `expires` is true if the key has an expiry. */
-  add(bucket: number, database: number, bytes: number, crc: number, expires = false): void {
+  /** False only if every key of the bucket and database has expired at `time`. */
+  mayHaveLiveKeys(bucket: number, database: number, time: number): boolean {
+    const count = this.entries.get(countIndex(bucket, database)) ?? EMPTY_COUNTER;
+    return count.keys > count.expires || (count.keys > 0 && count.latestExpiry > time);
+  }
+
+  add(
+    bucket: number,
+    database: number,
+    bytes: number,
+    crc: number,
+    expiresAt: number | null = null,
+  ): void {
     const count = this.#touch(bucket, database);
     count.keys++;
-    if (expires) count.expires++;
+    if (expiresAt !== null) {
+      count.latestExpiry = count.expires > 0 ? Math.max(count.latestExpiry, expiresAt) : expiresAt;
+      count.expires++;
+    }
     count.bytes += bytes;
     count.digest = digestPlus(count.digest, crc);
   }
@@ -227,7 +243,13 @@ export class BucketCounters {
   }
 }
 
-const EMPTY_COUNTER: BucketCounter = { keys: 0, expires: 0, bytes: 0, digest: 0 };
+const EMPTY_COUNTER: BucketCounter = {
+  keys: 0,
+  expires: 0,
+  latestExpiry: Infinity,
+  bytes: 0,
+  digest: 0,
+};
 
 const describe = (count: BucketCounter): string =>
   `${count.keys} keys (${count.expires} expiring) of ${count.bytes} bytes, digest ` +

@@ -336,6 +336,10 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.counters.keyCount(bucket, database);
   }
 
+  mayHaveLiveKeys(bucket: number, database: number): boolean {
+    return this.counters.mayHaveLiveKeys(bucket, database, this.descriptor.clusterTime);
+  }
+
   digest(): string {
     return formatDigest(this.#current, this.counters.digest());
   }

@@ -213,7 +213,10 @@ export interface ShardState {
    * may follow the last item.
    */
   scan(range: ScanRange): Promise<ScanPage>;
-  /** Returns up to `count` keys that expire at or before `until`. The next call continues after them. */
+  /**
+   * Returns up to `count` keys that expire at or before `until`. The next call continues after them.
+   * Keys that expire during a backlog get up to half of `count`.
+   */
   findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]>;
   /** A cheap lower bound on the next expiry time, or null if nothing expires. */
   nextExpiry(): EpochMs | null;
@@ -227,6 +230,8 @@ export interface ShardState {
   expiringKeyCount(database: number): number;
   /** Number of keys in a bucket and database, including expired keys that are not yet deleted. */
   keyCount(bucket: number, database: number): number;
+  /** False only if every key in a bucket and database has expired in log time. Reads nothing. */
+  mayHaveLiveKeys(bucket: number, database: number): boolean;
   digest(): string;
 }
 

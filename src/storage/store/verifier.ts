@@ -114,8 +114,7 @@ export class RecordVerifier {
     this.digest = digestPlus(this.digest, meta.crc);
     const keyBytes = key.length - DATA_KEY_HEADER_BYTES;
     const database = key[DATA_KEY_HEADER_BYTES - 1] as number;
-    const expires = meta.expiresAt !== null;
-    this.counts.add(bucket, database, keyBytes + totalBytes(meta), meta.crc, expires);
+    this.counts.add(bucket, database, keyBytes + totalBytes(meta), meta.crc, meta.expiresAt);
     const expiresAt = earliestExpiry(meta);
     if (expiresAt !== null) this.#addExpiry(1, expiresAt);
     if (meta.tree?.hasPages)

@@ -71,7 +71,7 @@ export class KeyOverlay implements CachedKeys {
     const before = this.#beginKeyChange(cachedKey);
     const { bucket, database, key } = cachedKey;
     const bytes = key.length + totalBytes(meta);
-    this.#shard.counters.add(bucket, database, bytes, meta.crc, meta.expiresAt !== null);
+    this.#shard.counters.add(bucket, database, bytes, meta.crc, meta.expiresAt);
     cachedKey.meta = meta;
     cachedKey.record = record;
     cachedKey.value = null;

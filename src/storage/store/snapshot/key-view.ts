@@ -48,7 +48,7 @@ export class StoreKeyView implements KeyView {
         if (counts.isCleared(bucket, database, meta.revision)) continue;
         const key = asBuffer(storeKey).toString('latin1', DATA_KEY_HEADER_BYTES);
         const bytes = key.length + totalBytes(meta);
-        found.add(bucket, database, bytes, meta.crc, meta.expiresAt !== null);
+        found.add(bucket, database, bytes, meta.crc, meta.expiresAt);
         const value = keyRecordValue(asBuffer(stored));
         const { root = null, header = value } = meta.tree === null ? {} : decodeTreeValue(value);
         page.push({ bucket, database, key, meta, value: header, root });

@@ -157,6 +157,15 @@ describe('digests and counts', () => {
     );
   });
 
+  it('counters do not take loaded keys for expired', () => {
+    const counts = new BucketCounters();
+    counts.add(0, 0, 5, 7, 100);
+    const loaded = decodeCounts(counts.encode()) as BucketCounters;
+    loaded.add(0, 0, 5, 7, 10);
+    expect([99, 100].map((time) => counts.mayHaveLiveKeys(0, 0, time))).toEqual([true, false]);
+    expect(loaded.mayHaveLiveKeys(0, 0, 99)).toBe(true);
+  });
+
   it('counters round-trip and reject malformed input', () => {
     const counts = new BucketCounters();
     counts.add(255, 255, 2 ** 40, 0xffff_ffff);
