@@ -101,10 +101,7 @@ export function wrapLevelDatabase(
       return page;
     };
     return {
-      next(count) {
-        const run = () => wrapErrors('iterate', () => read(count));
-        return range.skipsQueue ? run() : slots.run(run);
-      },
+      next: (count) => slots.run(() => wrapErrors('iterate', () => read(count))),
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)

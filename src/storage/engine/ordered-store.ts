@@ -14,8 +14,6 @@ export interface StoreRange {
    * reads.
    */
   readonly readAheadBytes?: number;
-  /** Reads do not wait for the engine's limit on concurrent reads. The caller must limit them. */
-  readonly skipsQueue?: boolean;
 }
 
 export type StorePage = readonly (readonly [key: Uint8Array, value: Uint8Array])[];

@@ -8,6 +8,7 @@ import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { mapKey } from '../../common/map-key.js';
 import { limitShare } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { reportCorruption, type ShardAccess } from './context.js';
 import { bucketOfCount } from './counters.js';
@@ -22,21 +23,45 @@ import type { ExpiredKey, KeyRef } from './types.js';
 const MAX_PAGE_RECORDS = 2048;
 const MAX_PAGE_BYTES = 128 * 1024;
 const MIN_PAGE_RECORDS = 4;
-/** Buckets that the node's searches read at once, for the same reason. */
-const CONCURRENT_READS = 16;
-/** How often a backlog is interrupted for the keys that have expired since. It takes a read per bucket. */
-const OVERTAKE_INTERVAL_MS = 500;
+/** Buckets that the node reads at once. One by one, a busy node takes seconds to visit them all. */
+const CONCURRENT_READS = 4;
+/** A shorter backlog is not worth overtaking, which starts with a read of every bucket. */
+const OVERTAKE_AFTER_MS = 500;
 
 /** A long name counts as several keys or fields, which bounds the memory of searches and purges. */
 export const weightOf = (name: ByteKey): number => 1 + Math.floor(name.length / 256);
 
-/** A read of one bucket's index. */
-interface BucketRead {
-  readonly bucket: number;
-  /** The first record to read. By default, the read starts at the bucket's lower bound, and updates it. */
-  readonly from?: ExpiredKey;
-  /** Such a read is expected to find little. */
-  readonly isOvertaking?: true;
+/** Visits the buckets in turn, over many searches, for the keys that expire at `from` or later. */
+class Sweep {
+  readonly from: number;
+  /** Lower bound on the expiry times in each bucket; Infinity if no key expires. */
+  readonly bounds: Float64Array;
+  /**
+   * By bucket, the earliest expiry that the running search has seen, or that has been put since it
+   * began. It becomes the bound of a bucket that is read from its start.
+   */
+  readonly earliest = new Float64Array(BUCKETS);
+  /** The buckets that wait to be read. */
+  readonly queue: number[] = [];
+  /** By bucket, the store key at which a read was interrupted. Starting over would repeat its records. */
+  readonly resumeAt = new Map<number, Buffer>();
+  /** Follows the number of records that the last bucket needed. */
+  pageRecords = MIN_PAGE_RECORDS;
+
+  constructor(from: number, bounds: Float64Array) {
+    this.from = from;
+    this.bounds = bounds.map((bound) => Math.max(bound, from));
+  }
+
+  lowerBound(bucket: number, expiresAt: number): void {
+    const bound = Math.max(expiresAt, this.from);
+    if (bound < (this.bounds[bucket] as number)) this.bounds[bucket] = bound;
+    this.see(bucket, bound);
+  }
+
+  see(bucket: number, expiresAt: number): void {
+    if (expiresAt < (this.earliest[bucket] as number)) this.earliest[bucket] = expiresAt;
+  }
 }
 
 /** The state of one search. */
@@ -44,35 +69,18 @@ interface Search {
   readonly until: EpochMs;
   /** By database and name. A key flushed during the search may be in both the overlay and the store. */
   readonly found: Map<string, ExpiredKey>;
-  /** The reads that have not started. */
-  readonly reads: BucketRead[];
-  /** Buckets to read from the start if nothing else is left. Their other read skips some keys. */
-  readonly rereads: BucketRead[];
-  readonly count: number;
-  activeReads: number;
-  /** How many more keys are wanted. */
+  /** How many more keys are wanted, not counting those that reads in progress may return. */
   remaining: number;
-  /** By bucket, the earliest expiry of a dirty key, of a key put since, or of the first stored key. */
-  readonly earliest: Float64Array;
 }
 
 export class ExpiryIndex {
   readonly #shard: ShardAccess;
-  /** Lower bound on the expiry times in each bucket; Infinity if no key expires. */
-  readonly #bounds = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-  /**
-   * Bounds set by puts and merges during a search. The search must not raise a bound above these.
-   */
-  #recent: Float64Array | null = null;
+  readonly #all = new Sweep(0, new Float64Array(BUCKETS).fill(Infinity));
+  /** Covers the keys that expire after a backlog began, so that they need not wait for its end. */
+  #overtaking: Sweep | null = null;
+  /** The `until` of the last search, up to which the backlog is known to have lasted. */
+  #lastUntil = 0;
   readonly #dirty = new Set<CachedKey>();
-  /** Where the last search stopped. Starting over would read the records of its keys again. */
-  #interrupted: BucketRead[] = [];
-  #nextBucket = 0;
-  /** Keys that expire after this time may overtake the backlog. Null if there is no backlog. */
-  #backlogUntil: number | null = null;
-  #overtakenAt = 0;
-  /** Follows the number of records that the last bucket needed. */
-  #pageRecords = MIN_PAGE_RECORDS;
   #searching: Promise<unknown> = Promise.resolve();
 
   constructor(shard: ShardAccess) {
@@ -89,9 +97,8 @@ export class ExpiryIndex {
   }
 
   #lowerBound(bucket: number, expiresAt: number): void {
-    if (expiresAt < (this.#bounds[bucket] as number)) this.#bounds[bucket] = expiresAt;
-    if (this.#recent && expiresAt < (this.#recent[bucket] as number))
-      this.#recent[bucket] = expiresAt;
+    this.#all.lowerBound(bucket, expiresAt);
+    this.#overtaking?.lowerBound(bucket, expiresAt);
   }
 
   onClean(cachedKey: CachedKey): void {
@@ -100,10 +107,12 @@ export class ExpiryIndex {
 
   /** Moves the state of `firstBucket` and above to `to`, or discards it if `to` is null. */
   transferTo(to: ExpiryIndex | null, firstBucket: number): void {
-    for (let bucket = firstBucket; to !== null && bucket < this.#bounds.length; bucket++) {
-      to.#lowerBound(bucket, this.#bounds[bucket] as number);
+    for (let bucket = firstBucket; to !== null && bucket < BUCKETS; bucket++) {
+      to.#lowerBound(bucket, this.#all.bounds[bucket] as number);
     }
-    this.#bounds.fill(Number.POSITIVE_INFINITY, firstBucket);
+    this.#all.bounds.fill(Number.POSITIVE_INFINITY, firstBucket);
+    this.#all.resumeAt.clear();
+    this.#overtaking = null;
     for (const cachedKey of this.#dirty) {
       if (cachedKey.bucket < firstBucket) continue;
       this.#dirty.delete(cachedKey);
@@ -113,14 +122,14 @@ export class ExpiryIndex {
 
   next(): EpochMs | null {
     let earliest = Number.POSITIVE_INFINITY;
-    for (const bound of this.#bounds) if (bound < earliest) earliest = bound;
+    for (const bound of this.#all.bounds) if (bound < earliest) earliest = bound;
     return earliest === Number.POSITIVE_INFINITY ? null : (earliest as EpochMs);
   }
 
   /** Initializes the bounds from the store when the replica is opened. */
   async open(): Promise<void> {
     const shard = this.#shard;
-    const bounds = this.#bounds;
+    const bounds = this.#all.bounds;
     await withShardIterator(this.#shard, {}, async (iterator) => {
       const reader = new PrefixReader(iterator, 1);
       for (const bucket of ownedBuckets(this.#shard.descriptor)) {
@@ -142,133 +151,119 @@ export class ExpiryIndex {
   }
 
   async #search(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
-    const buckets = this.#dueBuckets(until);
-    if (buckets.length === 0) return [];
-    const earliest = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-    const rereads = this.#interrupted.map(({ bucket }) => ({ bucket }));
-    const reads = this.#planReads(buckets, until);
-    const maxReads = limitShare(CONCURRENT_READS, this.#shard.descriptor.range, 0);
-    const search: Search = {
-      until,
-      found: new Map(),
-      reads,
-      rereads,
-      count,
-      activeReads: Math.min(reads.length, maxReads),
-      remaining: count,
-      earliest,
-    };
-    this.#recent = earliest;
+    const search: Search = { until, found: new Map(), remaining: count };
+    if (this.#overtaking !== null && this.#lastUntil >= this.#overtaking.from + OVERTAKE_AFTER_MS) {
+      const backlogShare = Math.floor(count / 2);
+      search.remaining -= backlogShare;
+      await this.#advance(this.#overtaking, search);
+      search.remaining += backlogShare;
+    }
+    await this.#advance(this.#all, search);
+    this.#lastUntil = until;
+    if (search.remaining > 0) this.#overtaking = null;
+    else this.#overtaking ??= new Sweep(Math.floor(until) + 1, this.#all.bounds);
+    return [...search.found.values()].sort((a, b) => a.expiresAt - b.expiresAt);
+  }
+
+  /** Continues a sweep until the search is full, or every due bucket has been read. */
+  async #advance(sweep: Sweep, search: Search): Promise<void> {
+    if (!this.#queueDueBuckets(sweep, search.until)) return;
+    sweep.earliest.fill(Infinity);
+    const dirty = this.#findInOverlay(sweep, search);
     // Keys that expire before they are flushed must not starve the stored ones.
-    this.#findInOverlay(search, Math.floor(count / 4));
+    const storedShare = Math.floor(search.remaining / 4);
+    for (const expired of dirty) if (search.remaining > storedShare) addFound(search, expired);
+    const readers = limitShare(CONCURRENT_READS, this.#shard.descriptor.range, 0);
     const outcomes = await Promise.allSettled(
-      Array.from({ length: search.activeReads }, () =>
-        withShardIterator(
-          this.#shard,
-          { readAheadBytes: MAX_PAGE_BYTES, skipsQueue: true },
-          (iterator) => this.#findInStore(iterator, search),
-        ),
-      ),
+      Array.from({ length: readers }, () => this.#readQueuedBuckets(sweep, search)),
     );
-    this.#recent = null;
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
-    const found = [...search.found.values()].sort((a, b) => a.expiresAt - b.expiresAt);
-    const median = found[found.length >> 1]?.expiresAt ?? 0;
-    this.#backlogUntil = search.remaining > 0 ? null : Math.max(this.#backlogUntil ?? 0, median);
+    for (const expired of dirty) if (search.remaining > 0) addFound(search, expired);
+  }
+
+  /** Returns whether any bucket is due. */
+  #queueDueBuckets({ bounds, queue }: Sweep, until: EpochMs): boolean {
+    const hasKeys = new Uint8Array(BUCKETS);
+    for (const [index, { keys }] of this.#shard.counters.entries)
+      if (keys > 0) hasKeys[bucketOfCount(index)] = 1;
+    const due = ownedBuckets(this.#shard.descriptor).filter((bucket) => {
+      // A seek into an empty bucket would step over the tombstones of all that follow it.
+      if (!hasKeys[bucket]) bounds[bucket] = Infinity;
+      return (bounds[bucket] as number) <= until;
+    });
+    const queued = new Set(queue);
+    queue.push(...due.filter((bucket) => !queued.has(bucket)));
+    return due.length > 0;
+  }
+
+  #findInOverlay(sweep: Sweep, { until, remaining }: Search): ExpiredKey[] {
+    const found: ExpiredKey[] = [];
+    for (const cachedKey of this.#dirty) {
+      const expiresAt = earliestExpiry(cachedKey.meta);
+      if (expiresAt === null || expiresAt < sweep.from) continue;
+      sweep.see(cachedKey.bucket, expiresAt);
+      if (expiresAt <= until && found.length < remaining)
+        found.push({ ref: toKeyRef(cachedKey), expiresAt });
+    }
     return found;
   }
 
-  /** Omits empty buckets. A seek into one would step over the tombstones of all that follow it. */
-  #dueBuckets(until: EpochMs): number[] {
-    const hasKeys = new Uint8Array(this.#bounds.length);
-    for (const [index, { keys }] of this.#shard.counters.entries)
-      if (keys > 0) hasKeys[bucketOfCount(index)] = 1;
-    return ownedBuckets(this.#shard.descriptor).filter((bucket) => {
-      if (!hasKeys[bucket]) this.#bounds[bucket] = Number.POSITIVE_INFINITY;
-      return (this.#bounds[bucket] as number) <= until;
-    });
-  }
-
-  /** Goes around the buckets once, from where the last search stopped. */
-  #planReads(buckets: readonly number[], until: EpochMs): BucketRead[] {
-    const reads = this.#interrupted.splice(0);
-    const resumed = new Set(reads.map(({ bucket }) => bucket));
-    const next = Math.max(
-      0,
-      buckets.findIndex((bucket) => bucket >= this.#nextBucket),
-    );
-    const ordered = [...buckets.slice(next), ...buckets.slice(0, next)];
-    for (const bucket of ordered) if (!resumed.has(bucket)) reads.push({ bucket });
-    if (this.#backlogUntil === null || until < this.#overtakenAt + OVERTAKE_INTERVAL_MS)
-      return reads;
-    const expiresAt = (this.#backlogUntil + 1) as EpochMs;
-    this.#backlogUntil = this.#overtakenAt = until;
-    const overtaking = buckets.map(
-      (bucket): BucketRead => ({
-        bucket,
-        isOvertaking: true,
-        from: { ref: { bucket, database: 0, key: '' }, expiresAt },
-      }),
-    );
-    return [...overtaking, ...reads];
-  }
-
-  #findInOverlay(search: Search, minRemaining: number): void {
-    const { until, earliest } = search;
-    for (const cachedKey of this.#dirty) {
-      const expiresAt = earliestExpiry(cachedKey.meta);
-      if (expiresAt === null) continue;
-      earliest[cachedKey.bucket] = Math.min(earliest[cachedKey.bucket] as number, expiresAt);
-      if (expiresAt > until || search.remaining <= minRemaining) continue;
-      addFound(search, { ref: toKeyRef(cachedKey), expiresAt });
+  async #readQueuedBuckets(sweep: Sweep, search: Search): Promise<void> {
+    const shard = this.#shard;
+    const { bounds, queue, resumeAt } = sweep;
+    while (search.remaining > 0 && queue.length > 0 && !shard.detached) {
+      const bucket = queue.shift() as number;
+      const resumeKey = resumeAt.get(bucket);
+      resumeAt.delete(bucket);
+      const prefix = shard.prefixForBucket(bucket);
+      const bound = bounds[bucket] as number;
+      if (prefix === 0 || bound > search.until) continue;
+      // The bound skips the tombstones of keys that expired earlier.
+      const gte = resumeKey ?? expiryKey(prefix, bucket, bound, 0, '');
+      const lt = tableStart(prefix, bucket, TABLE_CODES.expiryIndex + 1);
+      const iterator = shard.context.store.iterate({ gte, lt, readAheadBytes: MAX_PAGE_BYTES });
+      const next = await this.#readBucket(iterator, bucket, sweep, search).finally(() =>
+        iterator.close(),
+      );
+      // The bucket may have left the shard during the read.
+      if (shard.prefixForBucket(bucket) !== prefix) continue;
+      if (resumeKey === undefined) bounds[bucket] = sweep.earliest[bucket] as number;
+      if (next !== null) {
+        resumeAt.set(bucket, next);
+        queue.unshift(bucket);
+      } else if (resumeKey !== undefined) {
+        // The keys before the resumed read may not have been purged.
+        queue.push(bucket);
+      }
     }
   }
 
-  async #findInStore(iterator: StoreIterator, search: Search): Promise<void> {
-    const { reads, rereads, earliest } = search;
-    while (search.remaining > 0) {
-      const read = reads.shift() ?? (search.activeReads === 1 ? rereads.shift() : undefined);
-      if (read === undefined) break;
-      const { bucket } = read;
-      if (read.from === undefined) this.#nextBucket = bucket + 1;
-      const from = await this.#findInBucket(iterator, read, search);
-      // The bucket may have left the shard during the search.
-      if (this.#shard.prefixForBucket(bucket) === 0) continue;
-      if (from !== null) this.#interrupted.push({ bucket, from });
-      if (read.from === undefined) this.#bounds[bucket] = earliest[bucket] as number;
-    }
-    search.activeReads--;
-  }
-
-  /** Returns the first expired key that the search had no room for, if any. */
-  async #findInBucket(
+  /** Returns the store key to resume at if the search is full, or null if the bucket is done. */
+  async #readBucket(
     iterator: StoreIterator,
-    { bucket, from, isOvertaking }: BucketRead,
+    bucket: number,
+    sweep: Sweep,
     search: Search,
-  ): Promise<ExpiredKey | null> {
-    const storagePrefix = this.#shard.prefixForBucket(bucket);
-    if (storagePrefix === 0) return null;
-    const table = tableStart(storagePrefix, bucket, TABLE_CODES.expiryIndex);
-    // The bound skips the tombstones of keys that expired earlier.
-    const time = from?.expiresAt ?? Math.min(this.#bounds[bucket] as number, search.until);
-    iterator.seek(
-      expiryKey(storagePrefix, bucket, time, from?.ref.database ?? 0, from?.ref.key ?? ''),
-    );
-    let pageRecords = isOvertaking ? MIN_PAGE_RECORDS : this.#pageRecords;
-    for (let visited = 0; ; ) {
-      const share = Math.ceil(search.count / search.activeReads);
-      const pairs = await iterator.next(Math.min(pageRecords, share));
+  ): Promise<Buffer | null> {
+    let [visited, stale] = [0, 0];
+    for (;;) {
+      // Records are costly to read, so concurrent reads do not ask for more than is wanted in total.
+      const reserved = Math.min(sweep.pageRecords, search.remaining);
+      search.remaining -= reserved;
+      const pairs = await iterator.next(reserved + Math.min(stale, MAX_PAGE_RECORDS));
+      search.remaining += reserved;
       if (pairs.length === 0) return null;
       for (const [key, stored] of pairs) {
-        pageRecords = Math.min(MIN_PAGE_RECORDS + 2 * visited++, MAX_PAGE_RECORDS);
-        if (!isOvertaking) this.#pageRecords = pageRecords;
-        if (!table.equals(key.subarray(0, table.length))) return null;
+        sweep.pageRecords = Math.min(MIN_PAGE_RECORDS + 2 * visited++, MAX_PAGE_RECORDS);
         const record = decodeExpiryRecord(this.#shard, bucket, asBuffer(key), stored);
-        if (!this.#isLive(record)) continue;
-        search.earliest[bucket] = Math.min(search.earliest[bucket] as number, record.expiresAt);
-        if (record.expiresAt > search.until) return null;
-        if (search.remaining <= 0) return record;
-        addFound(search, record);
+        if (this.#isLive(record)) {
+          sweep.see(bucket, record.expiresAt);
+          if (record.expiresAt > search.until) return null;
+          addFound(search, record);
+        } else stale++;
+        if (search.remaining > 0) continue;
+        sweep.see(bucket, record.expiresAt);
+        return Buffer.concat([key, Buffer.of(0)]);
       }
     }
   }

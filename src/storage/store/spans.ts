@@ -35,7 +35,6 @@ export function ownedBuckets(descriptor: Descriptor): number[] {
 export interface IterateOptions {
   readonly reverse?: boolean;
   readonly readAheadBytes?: number;
-  readonly skipsQueue?: boolean;
   /** An exclusive upper bound below the end of the replica's spans. */
   readonly lt?: Uint8Array;
 }

@@ -2,11 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type {
-  StoreIterator,
-  StoreRange,
-  StoreSnapshot,
-} from '../../../src/storage/engine/ordered-store.js';
+import type { StoreIterator, StoreRange } from '../../../src/storage/engine/ordered-store.js';
 import { del, GROUP, openShard, openState, put } from './helpers.js';
 
 const at = (ms: number): EpochMs => ms as EpochMs;
@@ -72,46 +68,55 @@ describe('expiry index', () => {
     await state.close();
   });
 
-  it('lets a key overtake a backlog of keys that expired before it', async () => {
+  it('lets every key overtake a backlog that began before it expired', async () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 1000; i++) await put(shard, `{${i % 2}}${i}`, 'v', 1000);
-    await put(shard, '{0}later', 'v', 1010);
-    await put(shard, '{1}last', 'v', 1400);
+    // There are more of these than fit in a search, in the store and in the overlay.
+    for (let i = 0; i < 60; i++) await put(shard, `{${i % 3}}stored${i}`, 'v', 1100 + i);
+    await put(shard, '{1}last', 'v', 1700);
     await state.flush();
     const purge = async (until: number) => {
       const found = await shard.findExpired(at(until), 50);
       for (const { ref } of found) await del(shard, ref.key);
+      expect(found).toHaveLength(50);
       return found.filter(({ expiresAt }) => expiresAt > 1000).map(({ ref }) => ref.key);
     };
-    expect([...(await purge(1020)), ...(await purge(1040))]).toEqual(['{0}later']);
-    expect(await purge(1540)).toEqual(['{1}last']);
+    expect(await purge(1020)).toEqual([]);
+    for (let i = 0; i < 60; i++) await put(shard, `{${i % 3}}dirty${i}`, 'v', 1200);
+    const overtakers: string[] = [];
+    for (let i = 0; i < 7; i++) overtakers.push(...(await purge(1600)));
+    expect(overtakers).toHaveLength(120);
+    expect(await purge(1700)).toEqual(['{1}last']);
+    await state.close();
+  });
+
+  it('fills a search from the overlay alone', async () => {
+    const { state, shard } = await openShard();
+    for (let i = 0; i < 100; i++) await put(shard, `${i}`, 'v', 1000);
+    expect(await shard.findExpired(at(1000), 80)).toHaveLength(80);
     await state.close();
   });
 
   it('bounds its reads regardless of how many keys have expired', async () => {
     const base = await openMemoryStore();
     let records = 0;
-    const snapshot = (): StoreSnapshot => {
-      const view = base.snapshot();
-      const iterate = (range: StoreRange): StoreIterator => {
-        const iterator = view.iterate(range);
-        const next = async (count: number) => {
-          const pairs = await iterator.next(count);
-          records += pairs.length;
-          return pairs;
-        };
-        return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
+    const iterate = (range: StoreRange): StoreIterator => {
+      const iterator = base.iterate(range);
+      const next = async (count: number) => {
+        const pairs = await iterator.next(count);
+        records += pairs.length;
+        return pairs;
       };
-      return { ...view, iterate };
+      return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
     };
-    const { state, shard } = await openShard({ store: { ...base, snapshot } });
+    const { state, shard } = await openShard({ store: { ...base, iterate } });
     for (let i = 0; i < 1200; i++) await put(shard, `{${i % 20}}${i}`, 'v', 1000);
     await state.flush();
     for (let from = 0; from < 1200; from += 300) {
       records = 0;
       const found = await shard.findExpired(at(9999), 300);
       expect(found).toHaveLength(300);
-      expect(records).toBeLessThan(3 * 300);
+      expect(records).toBe(300);
       for (const { ref } of found) await del(shard, ref.key);
     }
     // Only tombstones would be left to read.
