@@ -34,7 +34,10 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
   return requests;
 }
 
-/** Estimates how many keys and elements clients have given an expiry time. */
+/**
+ * Returns an upper estimate of the expiry work that clients have caused. It counts every write to a
+ * key that has a TTL, and every edit of a collection in which any element has one.
+ */
 export function countExpiringWrites(batches: readonly WriteBatch[]): number {
   let count = 0;
   for (const { requestId, extra, writes } of batches) {

@@ -2,8 +2,9 @@
  * Active expiry: on each tick, every leader scans for expired keys and queues purges for them.
  * A purge is evaluated like any write, so it spares a key that was rewritten in the meantime.
  *
- * A backlog is worked off in rounds. Each may remove twice as much as clients have written since the
- * start of the last one. Their writes share a queue with the purges, so they cannot outrun expiry.
+ * A backlog is worked off in rounds. Each may remove a base size that follows the speed of purges, or
+ * twice as much as clients have written since the start of the last round. Their writes share a queue
+ * with the purges, so they cannot outrun expiry.
  */
 
 import { fromByteKey } from '../common/bytes.js';
@@ -11,7 +12,7 @@ import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import { type ChannelMessage, isGroupResult } from '../common/reply.js';
 import type { Command } from '../common/request.js';
-import { PURGE_COMMAND, PURGE_SIZE } from '../kv/commands/purge.js';
+import { MAX_PURGE_KEYS, maxPurgedElements, PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
 import { weightOf } from '../storage/store/expiry-index.js';
 import type { KeyRef } from '../storage/store/types.js';
@@ -20,10 +21,13 @@ import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 import type { ShardResult } from './replica/types.js';
 
-/** The keys or fields of the node's rounds if clients are idle. A write may have to wait for these. */
-const MIN_ROUND_SIZE = 4096;
-/** Bounds the memory of the keys that the node's scans have found. */
-const MAX_ROUND_KEYS = 65_536;
+// Round sizes are in keys or fields. The node's shards share the maximums.
+const MIN_ROUND_SIZE = MAX_PURGE_KEYS;
+const MAX_BASE_SIZE = 8192;
+/** Bounds the memory of the keys found, and the time that a client's write waits. */
+const MAX_ROUND_SIZE = 65_536;
+/** Client writes queue behind a round's purges, so a round of the base size takes about this long. */
+const ROUND_MS = 100;
 
 type Publish = (message: ChannelMessage) => Promise<unknown>;
 type Purge = Pick<Command, 'database' | 'args'>;
@@ -34,7 +38,7 @@ function toPurges(refs: readonly KeyRef[]): Purge[] {
   let args: Uint8Array[] = [];
   let weight = Infinity;
   for (const ref of refs.toSorted((a, b) => a.database - b.database)) {
-    if (weight >= PURGE_SIZE || ref.database !== purges.at(-1)?.database) {
+    if (weight >= MAX_PURGE_KEYS || ref.database !== purges.at(-1)?.database) {
       args = [];
       weight = 0;
       purges.push({ database: ref.database, args });
@@ -77,19 +81,22 @@ export class ExpiryScheduler {
 
   /** Runs rounds for as long as there is a backlog, and purges succeed. */
   async #expire(replica: Replica): Promise<void> {
+    const { clock, clusterClock } = this.#context;
     this.#busy.add(replica.group);
     try {
-      let lastWrites = Infinity;
-      for (let hasBacklog = true; hasBacklog && this.#isDue(replica); ) {
+      let baseSize = MIN_ROUND_SIZE;
+      let writesBefore = replica.stateMachine!.expiringWrites;
+      while (this.#isDue(replica)) {
         const { state, expiringWrites } = replica.stateMachine!;
         const shards = this.#busy.size;
-        const share = Math.max(MIN_ROUND_SIZE / shards, 2 * PURGE_SIZE);
-        const size = Math.max(share, 2 * (expiringWrites - lastWrites));
-        lastWrites = expiringWrites;
-        const count = Math.ceil(Math.min(size, MAX_ROUND_KEYS / shards));
-        const expired = await state.findExpired(this.#context.clusterClock.now(), count);
-        const refs = expired.map(({ ref }) => ref);
-        hasBacklog = await this.#runRound(replica, refs, size);
+        const wanted = Math.max(baseSize, 2 * (expiringWrites - writesBefore));
+        const size = Math.ceil(Math.max(MIN_ROUND_SIZE, Math.min(wanted, MAX_ROUND_SIZE / shards)));
+        writesBefore = expiringWrites;
+        const refs = (await state.findExpired(clusterClock.now(), size)).map(({ ref }) => ref);
+        const startedAt = clock.monotonic();
+        if (!(await this.#runRound(replica, refs, size))) return;
+        const affordable = (size * ROUND_MS) / (clock.monotonic() - startedAt);
+        baseSize = Math.min(affordable, 2 * size, MAX_BASE_SIZE / shards);
       }
     } catch (error) {
       // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
@@ -99,7 +106,7 @@ export class ExpiryScheduler {
     }
   }
 
-  /** Purges the keys, and about `size` fields of the hashes among them. Returns whether to go on. */
+  /** Purges the keys, and about `size` fields of the hashes among them. Returns whether a backlog remains. */
   async #runRound(replica: Replica, refs: readonly KeyRef[], size: number): Promise<boolean> {
     const locked: KeyRef[] = [];
     const free: KeyRef[] = [];
@@ -108,10 +115,15 @@ export class ExpiryScheduler {
     const results = await Promise.all(toPurges(free).map((purge) => this.#purge(replica, purge)));
     const unfinished = results.filter((rest): rest is Purge => Boolean(rest?.args.length));
     const repeats: Promise<unknown>[] = [];
-    for (let i = 0; unfinished.length > 0 && i < size / PURGE_SIZE; i++)
-      repeats.push(this.#purge(replica, unfinished[i % unfinished.length] as Purge));
+    for (let fields = 0; unfinished.length > 0 && fields < size; ) {
+      const purge = unfinished[repeats.length % unfinished.length] as Purge;
+      fields += maxPurgedElements(purge.args.length);
+      repeats.push(this.#purge(replica, purge));
+    }
     await Promise.all(repeats);
-    return !results.includes(null) && (results.length > 1 || unfinished.length > 0);
+    if (results.length === 0 || results.includes(null)) return false;
+    const found = refs.reduce((sum, { key }) => sum + weightOf(key), 0);
+    return found >= MIN_ROUND_SIZE || unfinished.length > 0;
   }
 
   /**

@@ -31,11 +31,14 @@ function leaderWith(findExpired: (now: number, limit: number) => Promise<Expired
     fail: (error: unknown) => fatal.push(error),
     write: (pending: PendingWrite) => queued.push(pending),
   };
+  const clock = { now: 0, monotonic: () => clock.now };
   const deps = {
+    clock,
     replicas: new Map([[GROUP, replica]]),
     clusterClock: { now: () => 2 },
   } as unknown as RaftStoreContext;
-  return { expiry: new ExpiryScheduler(deps), fatal, queued, stateMachine: replica.stateMachine };
+  const { stateMachine } = replica;
+  return { expiry: new ExpiryScheduler(deps), fatal, queued, stateMachine, clock };
 }
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
@@ -71,17 +74,19 @@ describe('expiry', () => {
   };
 
   it.each([
-    ['idle clients', 0, [4096, 4096, 4096]],
-    ['busy clients', 5000, [4096, 10_000, 10_000]],
-    ['more writes than fit in memory', 1e6, [4096, 65_536, 65_536]],
-  ])('works off a backlog without waiting for ticks: %s', async (_, written, expected) => {
-    const { expiry, queued, stateMachine } = endless();
+    ['fast purges', 0, 1, [256, 512, 1024, 2048, 4096, 8192, 8192]],
+    ['slow purges', 0, 200, [256, 256, 256]],
+    ['busy clients', 5000, 200, [256, 10_000, 10_000]],
+    ['more writes than fit in memory', 1e6, 200, [256, 65_536, 65_536]],
+  ])('works off a backlog without waiting for ticks: %s', async (_, written, ms, expected) => {
+    const { expiry, queued, stateMachine, clock } = endless();
     expiry.onTick();
     await nextIteration();
     for (const count of expected) {
       expect(queued.flatMap(keysOf).length).toBe(count);
       expect(queued.length).toBe(Math.ceil(count / 256));
       stateMachine.expiringWrites += written;
+      clock.now += ms;
       await answer(queued);
     }
   });
@@ -92,7 +97,7 @@ describe('expiry', () => {
       expiry.onTick();
       expiry.onTick();
       await nextIteration();
-      expect(queued.length).toBe(16);
+      expect(queued.length).toBe(1);
       for (const { done } of queued.splice(0)) done({ kind: 'moved' });
       await nextIteration();
       expect(queued).toEqual([]);
@@ -112,6 +117,25 @@ describe('expiry', () => {
     ]);
   });
 
+  it('waits for a tick after a few keys, even if they are in several databases', async () => {
+    const { expiry, queued } = leaderWith(async () => [expired('a', 0), expired('b', 1)]);
+    expiry.onTick();
+    await nextIteration();
+    expect(queued.length).toBe(2);
+    await answer(queued);
+    expect(queued).toEqual([]);
+  });
+
+  it('repeats a purge of many hashes less often', async () => {
+    const { expiry, queued, stateMachine } = endless();
+    expiry.onTick();
+    await nextIteration();
+    stateMachine.expiringWrites += 2048;
+    await answer(queued);
+    await answer(queued, ...Array(256).fill('k'));
+    expect(queued.length).toBe(2);
+  });
+
   it('repeats the purge of a large hash, the more often the more clients write', async () => {
     const { expiry, queued, stateMachine } = leaderWith(async () => [
       expired('k'),
@@ -119,10 +143,10 @@ describe('expiry', () => {
     ]);
     expiry.onTick();
     await nextIteration();
-    for (const repeats of [16, 200]) {
+    for (const repeats of [1, 200, 256]) {
       await answer(queued, 'hash');
       expect(queued.map(keysOf)).toEqual(Array(repeats).fill(['hash']));
-      stateMachine.expiringWrites += 100 * 256;
+      stateMachine.expiringWrites += 25_600 * repeats;
       await answer(queued, 'hash');
     }
     await answer(queued);

@@ -3,10 +3,15 @@ import { CommandError } from '../txn/errors.js';
 import { valueType } from '../types/registry.js';
 import type { CommandSpec } from './spec.js';
 
-/** The keys of one purge, and the elements that they share. */
-export const PURGE_SIZE = 256;
+export const MAX_PURGE_KEYS = 256;
+/** The elements that the keys of one purge share. */
+const SHARED_ELEMENTS = 256;
 /** Every key may remove this many elements, so that a large hash does not starve the keys after it. */
 const MIN_ELEMENTS = 8;
+
+/** The most elements that a purge of this many keys removes one by one. */
+export const maxPurgedElements = (keyCount: number): number =>
+  SHARED_ELEMENTS + MIN_ELEMENTS * (keyCount - 1);
 
 export const PURGE_COMMAND: CommandSpec = {
   name: 'rkv.purge',
@@ -16,15 +21,15 @@ export const PURGE_COMMAND: CommandSpec = {
   keys: { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] },
   group: 'rkv',
   since: '1.0.0',
-  complexity: `O(N) with N keys, at most ${PURGE_SIZE}`,
+  complexity: `O(N) with N keys, at most ${MAX_PURGE_KEYS}`,
   summary:
     'Reclaims expired keys and elements, and returns the keys that have more. Leaders run this automatically.',
   usage: 'key [key ...]',
   isBounded: true,
   handler(txn, args) {
-    if (args.length > PURGE_SIZE)
-      throw new CommandError(`ERR a purge takes at most ${PURGE_SIZE} keys`, 'LIMIT');
-    let remaining = PURGE_SIZE;
+    if (args.length > MAX_PURGE_KEYS)
+      throw new CommandError(`ERR a purge takes at most ${MAX_PURGE_KEYS} keys`, 'LIMIT');
+    let remaining = SHARED_ELEMENTS;
     return args.filter((name) => {
       const key = txn.key(name);
       if (!key.exists) key.delete();

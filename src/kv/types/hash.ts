@@ -285,7 +285,7 @@ export const HASH_TYPE: ValueType<'hash'> = {
     const members: { name: ByteKey }[] = [];
     let weight = 0;
     let nextExpiry: EpochMs | null = null;
-    for (const { name } of key.select(length, elementCount)) {
+    for (const { name } of key.select(length, Math.min(elementCount, length + limit + 1))) {
       if (weight >= limit || !txn.isExpired(expiryIndexTime(name))) {
         nextExpiry = expiryIndexTime(name);
         break;

@@ -8,8 +8,9 @@ const SAMPLE_STEPS = 120;
 const SAMPLE_BYTES = 128;
 /** To draw more than this share of the members, reading all of them is cheaper. */
 const READ_ALL_SHARE = 1 / 16;
-/** Once this share of the members has been drawn in vain, so few are live that a scan is cheaper. */
+/** A scan is cheaper once this share of the members has been drawn in vain, and few draws succeed. */
 const MAX_EXPIRED_SHARE = 1 / 64;
+const MAX_EXPIRED_PER_LIVE = 16;
 
 type Filter = (element: Element) => boolean;
 
@@ -46,7 +47,12 @@ function drawDistinct(
   // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
   // and drawing again for it would make the coordinator fetch the whole collection.
   for (let i = 0, draws = size; i < Math.min(draws, memberCount); i++) {
-    if (all === null && draws - size > MAX_EXPIRED_SHARE * memberCount)
+    const expired = draws - size;
+    if (
+      all === null &&
+      expired > MAX_EXPIRED_SHARE * memberCount &&
+      expired > MAX_EXPIRED_PER_LIVE * (drawn.length + 1)
+    )
       return drawFromLive(txn, key.select(0, memberCount), size, isLive as Filter);
     const other = i + txn.random.below(memberCount - i);
     const rank = moved.get(other) ?? other;
