@@ -110,6 +110,11 @@ const isTimeout = (response: RoutedResponse): boolean =>
 const isPatient = (requester: Requester | undefined): boolean =>
   requester?.isPatient === true && !requester.hasLeft;
 
+/** Only for a patient client. The write of one that has left must not run after what it has sent since. */
+function extendDeadline(routed: Routed, waitedMs: number): void {
+  if (isPatient(routed.requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
+}
+
 /** Limits the requests that compete for the same queues: one class of work on one shard. */
 class Limiter {
   readonly #deps: AdmissionDeps;
@@ -179,8 +184,7 @@ class Limiter {
   #route({ routed, requester, done, arrivedAt, wasConnected }: Arrival, routedAt: MonoMs): void {
     const { router, routing, scheduler } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
-    // The write of a client that has left must not run much later, after what it has sent since.
-    if (isPatient(requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
+    extendDeadline(routed, waitedMs);
     const position = ++this.#inFlight;
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
@@ -363,6 +367,7 @@ export class AdmissionControl implements Router {
     const route = workClass && routing.route(work.primaryBucket);
     // Waiting for an election is not overload.
     if (!requester || !route || routing.leader(route.group) === null) {
+      extendDeadline(routed, now - arrivedAt);
       router.execute(routed, done);
       return;
     }
