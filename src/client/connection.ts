@@ -72,8 +72,12 @@ const MARGIN_MS = 50;
  * neither side sees their deadlines pass.
  */
 const MAX_IN_FLIGHT = 4096;
-/** Behind a backlog, a request with less time left is not sent. It would only delay those that can succeed. */
+/** About the latency of a node that sheds load, with a margin. */
 const MIN_BACKLOG_WINDOW_MS = 500;
+
+/** Behind a backlog, such a request is not sent. It would only delay those that can succeed. */
+const isAboutToTimeOut = ({ deadline, callTimeoutMs }: PendingRequest, now: number): boolean =>
+  deadline - now < Math.min(MIN_BACKLOG_WINDOW_MS, callTimeoutMs / 2);
 
 /**
  * Very short timeouts skip the margin, except after a rejection: a second rejection would then
@@ -190,14 +194,12 @@ export class Connection implements ServerFrameHandler {
     let frame: PendingRequest[] = [];
     let bytes = 0;
     let index = 0;
-    const minDeadline = this.#hasBacklog
-      ? this.#owner.clock.monotonic() + MIN_BACKLOG_WINDOW_MS
-      : 0;
+    const now = this.#owner.clock.monotonic();
     const hasRoom = (): boolean => this.#inFlight.size + frame.length < MAX_IN_FLIGHT;
     for (; index < queue.length && !this.#blocked && hasRoom(); index++) {
       const pending = queue[index] as PendingRequest;
       if (pending.completed || pending.connection !== this) continue;
-      if (pending.deadline < minDeadline && !pending.ignoresDeadline) continue;
+      if (this.#hasBacklog && isAboutToTimeOut(pending, now)) continue;
       if (frame.length > 0 && bytes + pending.bytes > FRAME_BYTES) {
         this.#write(frame);
         frame = [];
@@ -208,7 +210,7 @@ export class Connection implements ServerFrameHandler {
     }
     if (frame.length > 0) this.#write(frame);
     this.#queue = index < queue.length ? queue.slice(index) : [];
-    this.#hasBacklog = this.#queue.length > 0 && !this.#blocked;
+    this.#hasBacklog = this.#queue.length > 0;
   }
 
   #write(frame: readonly PendingRequest[]): void {

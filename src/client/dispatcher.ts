@@ -188,6 +188,7 @@ export class Dispatcher implements ConnectionOwner {
       bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
       sequence: KNOWN_READS.has(command.name) ? 0 : this.session.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
+      callTimeoutMs: timeoutMs,
       hasOwnTimeout: this.#hasOwnTimeout || options.timeoutMs !== undefined,
       done,
     });

@@ -18,6 +18,8 @@ export class PendingRequest implements WireRequest {
   readonly sequence: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
+  /** The whole timeout in milliseconds, of which each attempt sends the rest as `timeoutMs`. */
+  readonly callTimeoutMs: number;
   /** Whether the caller has set the timeout. The default one does not apply to a long command. */
   readonly hasOwnTimeout: boolean;
   readonly done: (response: ReplyOrError) => void;
@@ -49,6 +51,7 @@ export class PendingRequest implements WireRequest {
     bytes: number;
     sequence: number;
     deadline: number;
+    callTimeoutMs: number;
     hasOwnTimeout: boolean;
     done: (response: ReplyOrError) => void;
   }) {
@@ -58,6 +61,7 @@ export class PendingRequest implements WireRequest {
     this.bytes = fields.bytes;
     this.sequence = fields.sequence;
     this.deadline = fields.deadline;
+    this.callTimeoutMs = fields.callTimeoutMs;
     this.hasOwnTimeout = fields.hasOwnTimeout;
     this.done = fields.done;
   }

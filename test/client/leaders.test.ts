@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
+import type { MonoMs } from '../../src/common/ids.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
 import {
   cleanUpAfterEach,
@@ -115,11 +116,15 @@ describe('limits', () => {
     node.setHandler((request, respond, store) =>
       unanswered.push(() => respond(store.run(request))),
     );
-    const client = await connectTo([node], { timeoutMs: 60_000 });
+    let skippedMs = 0;
+    const monotonic = () => (systemClock.monotonic() + skippedMs) as MonoMs;
+    const clock = { ...systemClock, monotonic };
+    const client = await connectTo([node], { timeoutMs: 60_000, clock });
     const first = Array.from({ length: 4096 }, () => client.incr('first'));
-    const late = client.incr('late', 1, { timeoutMs: 400 }).catch((error) => error);
+    const late = client.incr('late', 1, { timeoutMs: 2000 }).catch((error) => error);
     const patient = client.incr('patient');
     await until(() => unanswered.length === 4096);
+    skippedMs = 1600;
     node.setHandler((request, respond, store) => respond(store.run(request)));
     for (const answer of unanswered) answer();
     await Promise.all([...first, patient]);
