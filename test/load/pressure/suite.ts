@@ -89,7 +89,9 @@ export function testUnderPressure(
     expect(Math.max(...peaksMib)).toBeLessThan(containerMib);
     const acknowledged = writers.acknowledged.size;
     await waitFor('the other client to write', () => writers.acknowledged.size > acknowledged + 2);
-    expect((await shard()).term).toBe(term);
+    // The logs tell an election from a leadership transfer.
+    const logs = await Promise.all(cluster.nodes.map(({ log }) => readFile(log, 'utf8')));
+    expect((await shard()).term, logs.map((log) => log.slice(-3000)).join('\n')).toBe(term);
   });
 
   it('have kept every acknowledged write, and have freed what the clients held', async () => {
