@@ -101,7 +101,10 @@ export interface Log {
    * frames that the WAL writes internally, so callers waiting on `busy` always resume.
    */
   setFrameListener(listener: () => void): void;
-  /** Age of the in-flight frame in milliseconds, or 0 if there is none. */
+  /**
+   * Age of the in-flight frame in milliseconds, or 0 if there is none. A segment rotation takes several
+   * syncs, and each restarts the count, so that a busy disk does not look stalled.
+   */
   frameAgeMs(): number;
   /** Reads entries `from` to `to` inclusive, up to `maxBytes` (at least one). Null if compacted. */
   entries(

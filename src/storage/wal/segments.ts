@@ -51,6 +51,8 @@ export class Segments {
   #bytes = 0;
   /** Syncs of headers and directories, for the statistics. */
   syncs = 0;
+  /** The monotonic time at which a step of a rotation last completed. */
+  progressAt = 0;
 
   constructor(options: SegmentsOptions, scanned: readonly ScannedSegment[]) {
     this.#options = options;
@@ -90,13 +92,18 @@ export class Segments {
   async rotate(firstSequence: number, frameBytes: number, repeatsLastFrame = false): Promise<void> {
     const { files, dir, identity, segmentBytes } = this.#options;
     const size = Math.max(segmentBytes, SEGMENT_HEADER_BYTES + frameBytes);
-    const spare = await this.#spare.take(size);
+    const onProgress = (): void => {
+      this.progressAt = this.#options.clock.monotonic();
+    };
+    const spare = await this.#spare.take(size, onProgress);
+    onProgress();
     if (spare === null) throw new LogFailure(dir, 'closed while creating a segment in', null);
     const number = (this.#all.at(-1)?.ref.number ?? 0) + 1;
     const header = newHeader(identity, { number, firstSequence, repeatsLastFrame });
     const file = path.join(dir, segmentName(number));
     try {
       await this.#writeSynced(spare.fd, encodeSegmentHeader(header), 0);
+      onProgress();
       await files.rename(spare.path, file);
       await this.#syncDirectory();
     } catch (thrown) {
@@ -221,7 +228,8 @@ export class Segments {
 }
 
 const CHUNK_BYTES = 1 << 20;
-const ZEROS = Buffer.alloc(CHUNK_BYTES);
+/** Never written to, so the kernel backs it with its shared zero page. */
+const ZEROS = Buffer.alloc(16 * CHUNK_BYTES);
 /** Pause between chunks to leave disk bandwidth for frames. Skipped once the segment is needed. */
 const PAUSE_MS = 2;
 const RETRY_MS = 200;
@@ -254,7 +262,12 @@ export class SegmentPreallocator {
   #size: number;
   /** True while blocked by a full disk. */
   diskFull = false;
-  #skipPauses = false;
+  /**
+   * Whether frames are waiting for this segment. Small chunks would then only delay them, since each
+   * takes a sync and two iterations of a busy event loop.
+   */
+  #isNeeded = false;
+  #onProgress: (() => void) | null = null;
   #canceled = false;
   #wake: (() => void) | null = null;
   #ready: Promise<SpareFile | null>;
@@ -268,9 +281,14 @@ export class SegmentPreallocator {
     this.#ready.catch(() => {}); // `take` rethrows the error.
   }
 
-  /** Returns a file of at least `size` bytes, or null if canceled. Rejects with `LogFailure`. */
-  async take(size: number): Promise<SpareFile | null> {
-    this.#skipPauses = true;
+  /**
+   * Returns a file of at least `size` bytes, or null if canceled. Rejects with `LogFailure`.
+   *
+   * @param onProgress - Called after each chunk that remained to be written.
+   */
+  async take(size: number, onProgress: () => void): Promise<SpareFile | null> {
+    this.#onProgress = onProgress;
+    this.#isNeeded = true;
     this.#wake?.();
     const file = await this.#ready;
     if (file === null || file.size >= size) return file;
@@ -308,10 +326,12 @@ export class SegmentPreallocator {
     const fd = await this.#retryWhileDiskFull(() => this.#open('fill'));
     if (fd === null) return false;
     try {
-      for (let offset = 0; offset < this.#size && !this.#canceled; offset += CHUNK_BYTES) {
-        const length = Math.min(CHUNK_BYTES, this.#size - offset);
+      for (let offset = 0; offset < this.#size && !this.#canceled; ) {
+        const length = Math.min(this.#isNeeded ? ZEROS.length : CHUNK_BYTES, this.#size - offset);
         await this.#retryWhileDiskFull(() => this.#writeChunk(fd, offset, length));
-        if (!this.#skipPauses) await this.#pause(PAUSE_MS);
+        offset += length;
+        this.#onProgress?.();
+        if (!this.#isNeeded) await this.#pause(PAUSE_MS);
       }
     } finally {
       await files.close(fd).catch((error) => logger(`cannot close ${this.#path}: ${error}`));

@@ -88,7 +88,9 @@ export class FrameWriter {
   }
 
   frameAgeMs(): number {
-    return this.#inFlight === null ? 0 : this.#options.clock.monotonic() - this.#inFlight.startedAt;
+    if (this.#inFlight === null) return 0;
+    const { clock, segments } = this.#options;
+    return clock.monotonic() - Math.max(this.#inFlight.startedAt, segments.progressAt);
   }
 
   push(batch: RecordBatch, sync: boolean): void {

@@ -165,6 +165,26 @@ test.each(['ENOSPC', 'EDQUOT'])(
   },
 );
 
+test('a rotation that outruns preallocation takes few syncs, and does not look like a stall', async () => {
+  const MIB = 1024 * 1024;
+  const SYNC_MS = 400;
+  const files = new CrashFs(false);
+  const { log, clock } = await openOn(files, { segmentBytes: 16 * MIB });
+  const ages: number[] = [];
+  files.faults = {
+    sync: () => {
+      clock.advance(SYNC_MS);
+      ages.push(log.frameAgeMs());
+      return null;
+    },
+  };
+  for (let i = 1; i <= 2; i++)
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'x'.repeat(9 * MIB))])]));
+  expect(files.names()).toContain(file(2));
+  expect(Math.max(...ages)).toBeLessThan(3 * SYNC_MS);
+  expect(ages.length).toBeLessThan(12);
+});
+
 test('retries every open that fails for lack of file descriptors', async () => {
   const files = new CrashFs();
   const first = await openOn(files, OPTIONS);
