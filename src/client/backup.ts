@@ -1,5 +1,10 @@
 /** The admin calls behind `rkv backup`. */
-import type { OpenedBackup, ReadBackupRequest, StartRestoreRequest } from '../common/backup.js';
+import type {
+  OpenedBackup,
+  ReadBackupRequest,
+  RestoreSummary,
+  StartRestoreRequest,
+} from '../common/backup.js';
 import type { UserRecord } from '../common/users.js';
 import { ADMIN_METHODS, type UnaryMethod } from '../rpc/codec/client/admin.js';
 
@@ -17,8 +22,14 @@ export interface BackupClient {
   restoreChunk(id: number, chunk: Uint8Array): Promise<void>;
   /** Adds the missing users and opens the cluster. Call only after loading every chunk. */
   finishRestore(id: number, users: readonly UserRecord[]): Promise<void>;
-  /** Deletes the keys of an unfinished restore, and opens the cluster to clients. */
-  abortRestore(): Promise<void>;
+  /**
+   * Deletes the keys of an unfinished restore, and opens the cluster to clients.
+   *
+   * @param id - If given, the call fails with `CONFLICT` unless this is the latest restore.
+   */
+  abortRestore(id?: number): Promise<void>;
+  /** Returns the latest restore or import, or null if there has been none. Linearizable. */
+  getRestore(): Promise<RestoreSummary | null>;
 }
 
 type Call = <Request, Response>(
@@ -36,5 +47,6 @@ export const createBackupClient = (call: Call): BackupClient => ({
   startRestore: (request) => call(ADMIN_METHODS.startRestore, request),
   restoreChunk: (id, chunk) => call(ADMIN_METHODS.restoreChunk, { id, chunk }),
   finishRestore: (id, users) => call(ADMIN_METHODS.finishRestore, { id, users }),
-  abortRestore: () => call(ADMIN_METHODS.abortRestore, {}),
+  abortRestore: (id) => call(ADMIN_METHODS.abortRestore, { id }),
+  getRestore: async () => (await call(ADMIN_METHODS.getRestore, {})).restore,
 });

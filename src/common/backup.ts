@@ -42,6 +42,9 @@ export interface StartRestoreRequest {
   readonly wallOffsetMs: number;
 }
 
+/** The backup ID of an import: a restore that allows reads, and is loaded by commands. See ADR 42. */
+export const IMPORT_BACKUP_ID = 'import';
+
 /** The cluster's latest restore. */
 export interface RestoreState {
   /** Counts the cluster's restores, so that shards can ignore delayed messages of earlier ones. */
@@ -53,7 +56,9 @@ export interface RestoreState {
   readonly timeShiftMs: number;
 }
 
-export const isUnfinished = ({ phase }: RestoreState): boolean =>
+export type RestoreSummary = Pick<RestoreState, 'id' | 'backupId' | 'phase'>;
+
+export const isUnfinished = ({ phase }: RestoreSummary): boolean =>
   phase !== 'finished' && phase !== 'aborted';
 
 /** Keeps a revision below 2^52, the limit of a restore, until the year 2112. */

@@ -105,6 +105,14 @@ export const ERRORS = {
     'the write timed out and may or may not have been applied',
   ),
   CONFLICT: spec('refused', false, 7, 'the operation conflicts with the current state'),
+  IMPORTING: spec(
+    'refused',
+    false,
+    7,
+    'the cluster is read-only while it follows a Redis server; run rkv import --cutover or --abort',
+  ),
+  IMPORT_CONFLICT: spec('refused', false, 7, 'another importer has changed the checkpoint'),
+  IMPORT_ENDED: spec('refused', false, 7, 'the import was finished, aborted or restarted'),
   WATCH_TOKEN_INVALID: spec(
     'usage',
     false,

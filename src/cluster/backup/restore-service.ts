@@ -151,11 +151,14 @@ export class RestoreService {
   /**
    * Deletes the keys of an unfinished restore, and opens the cluster to clients.
    *
+   * @param id - If given, it must be the latest restore.
    * @throws {RkvError} `NOT_FOUND` if there is none; `CONFLICT` if clients may have seen its keys.
    */
-  async abort(timeoutMs: number): Promise<void> {
+  async abort(timeoutMs: number, id?: number): Promise<void> {
     const deadline = this.#deadline(timeoutMs);
     const restore = await this.#latest(deadline);
+    if (id !== undefined && (restore?.id !== id || restore.phase === 'finished'))
+      throw notRunning();
     if (restore === null || restore.phase === 'finished')
       throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
     if (restore.phase === 'finishing') {
@@ -164,6 +167,11 @@ export class RestoreService {
       });
     }
     if (restore.phase !== 'aborted') await this.#rollBack(restore, deadline);
+  }
+
+  /** Returns the latest restore, or null if there has been none. Linearizable. */
+  get(timeoutMs: number): Promise<RestoreState | null> {
+    return this.#latest(this.#deadline(timeoutMs));
   }
 
   async #create(

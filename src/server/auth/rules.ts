@@ -63,6 +63,7 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'RestoreChunk',
     'FinishRestore',
     'AbortRestore',
+    'GetRestore',
   ]),
 ]);
 

@@ -113,7 +113,10 @@ function addBackupMethods(
   methods.unary(ADMIN_METHODS.finishRestore, ({ id, users }, timeout, caller) =>
     restore.finish(id, () => userService.import(caller, users), timeout()),
   );
-  methods.unary(ADMIN_METHODS.abortRestore, (_request, timeout) => restore.abort(timeout()));
+  methods.unary(ADMIN_METHODS.abortRestore, ({ id }, timeout) => restore.abort(timeout(), id));
+  methods.unary(ADMIN_METHODS.getRestore, async (_request, timeout) => ({
+    restore: await restore.get(timeout()),
+  }));
 }
 
 function addUserMethods(methods: MethodRegistry, users: UserService): void {

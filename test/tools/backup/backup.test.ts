@@ -36,6 +36,7 @@ const fakeCluster = (chunks = 2) => ({
   restoreChunk: vi.fn<BackupClient['restoreChunk']>(),
   finishRestore: vi.fn(),
   abortRestore: vi.fn(),
+  getRestore: vi.fn(),
 });
 
 it('detects every truncation, every changed byte and an appended one', async () => {

@@ -4,6 +4,7 @@ import { must } from '../../../common/assert.js';
 import type {
   OpenedBackup,
   ReadBackupRequest,
+  RestoreSummary,
   StartRestoreRequest,
 } from '../../../common/backup.js';
 import type { BalanceStatus } from '../../../common/balance.js';
@@ -92,7 +93,8 @@ export const ADMIN_METHODS = {
   startRestore: adminMethod<StartRestoreRequest, { id: number; isLoaded: boolean }>('StartRestore'),
   restoreChunk: adminMethod<{ id: number; chunk: Uint8Array }>('RestoreChunk'),
   finishRestore: adminMethod<{ id: number; users: readonly UserRecord[] }>('FinishRestore'),
-  abortRestore: adminMethod<object>('AbortRestore'),
+  abortRestore: adminMethod<{ id?: number | undefined }>('AbortRestore'),
+  getRestore: adminMethod<object, { restore: RestoreSummary | null }>('GetRestore'),
   balance: adminMethod<Timed & { verb: string }, BalanceStatus>('Balance'),
   undrainNode: adminMethod<Timed<'node'>>('UndrainNode'),
   removeNode: adminMethod<Timed<'node'>>('RemoveNode'),

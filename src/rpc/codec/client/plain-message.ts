@@ -13,6 +13,7 @@ type Fields = Record<string, unknown>;
 const NULLABLE: Readonly<Record<string, readonly string[]>> = {
   Addresses: ['grpc', 'redis', 'http', 'peer', 'redisCluster'],
   CreateJob: ['nodes'],
+  GetRestoreReply: ['restore'],
   Job: ['etaMs', 'maxBytesPerSecond', 'error'],
   LocalReadReply: ['value'],
   LongCommand: ['script'],

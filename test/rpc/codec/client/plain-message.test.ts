@@ -172,7 +172,8 @@ const SAMPLES: {
   ],
   restoreChunk: [{ id: 1, chunk: bytes }, undefined],
   finishRestore: [{ id: 1, users: [record] }, undefined],
-  abortRestore: [{}, undefined],
+  abortRestore: [{ id: 2 }, undefined],
+  getRestore: [{}, { restore: { id: 2, backupId: 'import', phase: 'loading' } }],
   balance: [
     { verb: 'plan', ...timed },
     {
