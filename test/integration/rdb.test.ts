@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { toPairs } from '../../src/common/reply.js';
 import { REDIS_SERVER, RedisServer } from '../server/resp/differential/server.js';
 import { canRun } from '../support/dependencies.js';
+import { OLD_VALUES, oldFile, oldPayload } from '../tools/migrate/old-rdb.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
 const MIB = 1024 * 1024;
@@ -212,6 +213,21 @@ for (const [program, target, hasFieldExpiry] of [
     },
   );
 }
+
+it.skipIf(!canRun('redis-server-8.8', ['--version'])).each([1, 4, 5])(
+  'reads old encodings in a file of version %i as Redis does',
+  async (version) => {
+    const features = { hasCounters: true, hasFieldExpiry: true };
+    await writeFile(sandbox.path('old.rdb'), oldFile(version));
+    const { redis, file } = await start('redis-server-8.8', 'old.rdb');
+    expect(await rkv(['import', file])).toMatchObject(OK);
+    for (const server of [redis, ours])
+      for (const value of OLD_VALUES)
+        await server.restore(`restored ${value.key}`, 0, oldPayload(value));
+    expect(await redis.dbsize()).toBe(2 * OLD_VALUES.length);
+    expect(await contents(ours, features)).toEqual(await contents(redis, features));
+  },
+);
 
 it.skipIf(!REDIS_SERVER)('copies strings that exceed the size of a value', async () => {
   const digests = (redis: Redis) =>

@@ -106,7 +106,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
     keys: OVERWRITE,
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
-    summary: 'Creates a key from a DUMP payload of rkv, Redis 6.2 to 8.8, or Valkey.',
+    summary: 'Creates a key from a DUMP payload of rkv, Redis up to 8.8, or Valkey.',
     differs: 'IDLETIME and FREQ are ignored, since rkv does not evict keys.',
     handler(txn, args) {
       const options = parseRestoreOptions(args);

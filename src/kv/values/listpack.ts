@@ -1,6 +1,7 @@
 /**
  * Redis's compact encodings: listpacks (listpack specification, S. Sanfilippo), the ziplists that they
- * replaced in Redis 7.0, and intsets. The decoders yield integers as decimal text, and throw `BAD_FORMAT`.
+ * replaced in Redis 7.0, the zipmaps of Redis 2.4, and intsets. The decoders yield integers as decimal
+ * text, and throw `BAD_FORMAT`.
  */
 import { formatInteger } from '../../common/decimal.js';
 import { BAD_FORMAT } from '../txn/errors.js';
@@ -26,6 +27,9 @@ const ZIPLIST_INTEGER_BYTES: Readonly<Record<number, number>> = {
   240: 3,
   254: 1,
 };
+
+/** As a length, announces four more bytes. As a count, means that it is unknown. */
+const ZIPMAP_LARGE = 0xfe;
 
 /** Two bytes can hold an element, which becomes a buffer. */
 const STEPS_PER_BYTE = 8;
@@ -95,6 +99,30 @@ export const readListpack = (reader: RdbReader): Generator<Buffer, undefined> =>
 /** The header also has the 4-byte offset of the last element. */
 export const readZiplist = (reader: RdbReader): Generator<Buffer, undefined> =>
   readPack(reader, HEADER_BYTES + 4, ziplistElement);
+
+function zipmapLength(map: RdbReader): number {
+  const first = map.byte();
+  if (first === END) throw BAD_FORMAT;
+  return first === ZIPMAP_LARGE ? map.take(4).readUInt32LE() : first;
+}
+
+/** Yields alternating fields and values. A value that has shrunk is followed by unused bytes. */
+export function* readZipmap(reader: RdbReader): Generator<Buffer, undefined> {
+  const bytes = reader.string();
+  reader.txn?.charge(bytes.length * STEPS_PER_BYTE);
+  const map = new RdbReader(bytes);
+  const declaredCount = map.byte();
+  let count = 0;
+  for (; map.peek() !== END; count++) {
+    yield map.take(zipmapLength(map));
+    const length = zipmapLength(map);
+    const unusedBytes = map.byte();
+    yield map.take(length);
+    map.take(unusedBytes);
+  }
+  map.byte();
+  if (!map.ended || ![count, ZIPMAP_LARGE].includes(declaredCount)) throw BAD_FORMAT;
+}
 
 /** An intset is a width, a count and the integers, all little-endian. */
 export function* readIntset(reader: RdbReader): Iterable<Buffer> {

@@ -4,7 +4,7 @@
  */
 import { parseInteger } from '../../common/decimal.js';
 import { BAD_FORMAT, CommandError } from '../txn/errors.js';
-import { readIntset, readListpack, readZiplist } from './listpack.js';
+import { readIntset, readListpack, readZiplist, readZipmap } from './listpack.js';
 import { decodeStream, encodeStream, type RdbStreamItem } from './rdb-stream.js';
 import {
   encodeLength,
@@ -30,8 +30,11 @@ export const isValkeyVersion = (version: number): boolean => version >= RDB_VERS
 const STRING = 0;
 const LIST = 1;
 const SET = 2;
+const ZSET = 3;
 const HASH = 4;
 const ZSET_2 = 5;
+const HASH_ZIPMAP = 9;
+const LIST_ZIPLIST = 10;
 const SET_INTSET = 11;
 const ZSET_ZIPLIST = 12;
 const HASH_ZIPLIST = 13;
@@ -42,6 +45,9 @@ const LIST_QUICKLIST_2 = 18;
 const SET_LISTPACK = 20;
 /** From here on, Redis and Valkey assign the numbers independently. */
 const VALKEY_HASH_2 = 22;
+/** The release candidates of Redis 7.4 did not store a hash's earliest expiry. */
+const HASH_METADATA_PRE_GA = 22;
+const HASH_LISTPACK_EX_PRE_GA = 23;
 const HASH_METADATA = 24;
 const HASH_LISTPACK_EX = 25;
 /** The five revisions of the stream format, from Redis 5, 7.0, 7.2, 8.6 and 8.8. */
@@ -49,6 +55,13 @@ const STREAM_TYPES = [15, 19, 21, 26, 27];
 
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
+
+/** Length bytes that stand for a whole score. */
+const SPECIAL_SCORES: Readonly<Record<number, number>> = {
+  253: NaN,
+  254: Infinity,
+  255: -Infinity,
+};
 
 export interface RdbField {
   readonly field: Uint8Array;
@@ -105,27 +118,37 @@ function scored(member: Buffer, score: number | null): RdbItems['zset'] {
   return { member, score };
 }
 
+/** Before Redis 4.0, scores were saved as text. */
+function readTextScore(reader: RdbReader): number | null {
+  const length = reader.byte();
+  return SPECIAL_SCORES[length] ?? parseDouble(reader.take(length));
+}
+
 function validExpiry(time: number): number {
   if (!Number.isSafeInteger(time) || time < 0) throw BAD_FORMAT;
   return time;
 }
 
-function readFields(rdbType: number, reader: RdbReader): Iterable<RdbField> {
-  const earliest = rdbType >= HASH_METADATA ? (reader.time() ?? 0) : 0;
-  if (rdbType === HASH || rdbType === HASH_METADATA || rdbType === VALKEY_HASH_2)
-    return sequence(reader, () => {
-      const delta = rdbType === HASH_METADATA ? reader.number() : 0;
-      const field = reader.string();
-      const value = reader.string();
-      if (rdbType === VALKEY_HASH_2) return { field, value, expiresAt: reader.time() };
-      return { field, value, expiresAt: delta === 0 ? null : validExpiry(earliest + (delta - 1)) };
-    });
-  return tuples((rdbType === HASH_ZIPLIST ? readZiplist : readListpack)(reader), (field, next) => {
+const readPair = (reader: RdbReader) => ({ field: reader.string(), value: reader.string() });
+
+/** @param baseTime - What the stored times are relative to. A stored zero means no expiry. */
+const expiringFields = (reader: RdbReader, baseTime: number): Iterable<RdbField> =>
+  sequence(reader, () => {
+    const time = reader.number();
+    return { ...readPair(reader), expiresAt: time === 0 ? null : validExpiry(baseTime + time) };
+  });
+
+const packedFields = (
+  elements: Generator<Buffer, undefined>,
+  hasExpiry = false,
+): Iterable<RdbField> =>
+  tuples(elements, (field, next) => {
     const value = next();
-    const time = rdbType === HASH_LISTPACK_EX ? Number(wellFormed(parseInteger(next()))) : 0;
+    const time = hasExpiry ? Number(wellFormed(parseInteger(next()))) : 0;
     return { field, value, expiresAt: time === 0 ? null : validExpiry(time) };
   });
-}
+
+const hash = (items: Iterable<RdbField>): RdbValue => ({ type: 'hash', items });
 
 /**
  * Starts to decode a value. The caller must consume its items, once, before using the reader again.
@@ -136,7 +159,10 @@ function readFields(rdbType: number, reader: RdbReader): Iterable<RdbField> {
  * @throws {CommandError} `BAD_FORMAT`, also while iterating.
  */
 export function decodeValue(rdbType: number, version: number, reader: RdbReader): RdbValue | null {
-  if (isValkeyVersion(version) ? rdbType > VALKEY_HASH_2 : rdbType === VALKEY_HASH_2) return null;
+  if (isValkeyVersion(version) && rdbType >= VALKEY_HASH_2)
+    return rdbType === VALKEY_HASH_2
+      ? hash(sequence(reader, () => ({ ...readPair(reader), expiresAt: reader.time() })))
+      : null;
   switch (rdbType) {
     case STRING: {
       const { length, pieces } = reader.longString();
@@ -148,6 +174,8 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
         type: rdbType === LIST ? 'list' : 'set',
         items: sequence(reader, () => reader.string()),
       };
+    case LIST_ZIPLIST:
+      return { type: 'list', items: readZiplist(reader) };
     case LIST_QUICKLIST:
     case LIST_QUICKLIST_2:
       return { type: 'list', items: readQuicklist(reader, rdbType === LIST_QUICKLIST) };
@@ -155,6 +183,11 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
       return { type: 'set', items: readIntset(reader) };
     case SET_LISTPACK:
       return { type: 'set', items: readListpack(reader) };
+    case ZSET:
+      return {
+        type: 'zset',
+        items: sequence(reader, () => scored(reader.string(), readTextScore(reader))),
+      };
     case ZSET_2:
       return {
         type: 'zset',
@@ -169,12 +202,27 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
       };
     }
     case HASH:
+      return hash(
+        sequence(reader, () => ({
+          field: reader.string(),
+          value: reader.string(),
+          expiresAt: null,
+        })),
+      );
+    case HASH_ZIPMAP:
+      return hash(packedFields(readZipmap(reader)));
     case HASH_ZIPLIST:
+      return hash(packedFields(readZiplist(reader)));
     case HASH_LISTPACK:
-    case VALKEY_HASH_2:
+      return hash(packedFields(readListpack(reader)));
+    case HASH_METADATA_PRE_GA:
+      return hash(expiringFields(reader, 0));
     case HASH_METADATA:
+      return hash(expiringFields(reader, (reader.time() ?? 0) - 1));
+    case HASH_LISTPACK_EX_PRE_GA:
     case HASH_LISTPACK_EX:
-      return { type: 'hash', items: readFields(rdbType, reader) };
+      if (rdbType === HASH_LISTPACK_EX) reader.time();
+      return hash(packedFields(readListpack(reader), true));
     default: {
       const revision = STREAM_TYPES.indexOf(rdbType) + 1;
       return revision === 0 ? null : { type: 'stream', items: decodeStream(reader, revision) };

@@ -48,8 +48,7 @@ import { SeekableFile } from './seekable-file.js';
 
 const HEADER_BYTES = 9;
 const CHECKSUM_BYTES = 8;
-/** Redis 2.6. Earlier files may lack the checksum. */
-const MIN_VERSION = 6;
+const FIRST_VERSION_WITH_CHECKSUM = 5;
 /** `redis-cli --rdb -` leaves the replication protocol's end marker in its output. */
 const END_MARKER_BYTES = 40;
 
@@ -80,6 +79,9 @@ export function rdbVersion(file: ByteSource): number | null {
 const damaged = (name: string, reason: string): RkvError =>
   new RkvError('USAGE', `${name} is damaged or truncated: ${reason}`);
 
+const hasChecksum = (file: ByteSource): boolean =>
+  (rdbVersion(file) ?? 0) >= FIRST_VERSION_WITH_CHECKSUM;
+
 /** The position after the end opcode, if the file is complete. */
 function checksumPosition(file: ByteSource): number {
   const tail = file.subarray(Math.max(0, file.length - END_MARKER_BYTES), file.length);
@@ -87,12 +89,17 @@ function checksumPosition(file: ByteSource): number {
   return file.length - CHECKSUM_BYTES - (hasMarker ? END_MARKER_BYTES : 0);
 }
 
-/** @throws {RkvError} `USAGE` unless the file has its end and the right checksum. */
+/**
+ * Accepts any file of a version without a checksum. Only reading it shows whether it is complete.
+ *
+ * @throws {RkvError} `USAGE` unless the file has its end and the right checksum.
+ */
 export async function verifyRdb(
   file: SeekableFile,
   name: string,
   report: (totals: Totals) => void,
 ): Promise<void> {
+  if (!hasChecksum(file)) return;
   const end = checksumPosition(file);
   const footer = file.subarray(end - 1, end + CHECKSUM_BYTES);
   if (end <= HEADER_BYTES || footer[0] !== END) throw damaged(name, 'its end is missing');
@@ -152,7 +159,11 @@ function skipMetadata(opcode: number, version: number, reader: RdbReader): boole
   else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
   else if (opcode === SLOT_INFO) skip([reader.number(), reader.number(), reader.number()]);
   else if (opcode === MODULE_AUX) skipValue(MODULE, reader);
-  else if (opcode === KEY_METADATA && !isValkeyVersion(version))
+  else if (opcode === KEY_METADATA && isValkeyVersion(version))
+    throw new RkvError('USAGE', 'the RDB file has partial data of an unfinished slot migration', {
+      hint: 'try again with a file that was saved after the migration',
+    });
+  else if (opcode === KEY_METADATA)
     for (let left = reader.number(); left > 0; left--) {
       reader.take(4);
       skipModuleData(reader);
@@ -261,9 +272,9 @@ export async function* readRdb(
   options: ReadOptions,
 ): AsyncGenerator<SourceRecord> {
   const version = rdbVersion(file) ?? 0;
-  if (version < MIN_VERSION) throw new RkvError('USAGE', `RDB version ${version} is not supported`);
+  if (version === 0) throw damaged(name, 'its header has no RDB version');
   const reader = new RdbReader({
-    length: checksumPosition(file),
+    length: hasChecksum(file) ? checksumPosition(file) : file.length,
     subarray: file.subarray.bind(file),
   });
   let database = 0;
@@ -288,7 +299,8 @@ export async function* readRdb(
         }
       }
     }
-    if (!reader.ended) throw BAD_FORMAT;
+    // Redis ignores a checksum that the version does not call for.
+    if (!reader.ended && file.length - reader.position > CHECKSUM_BYTES) throw BAD_FORMAT;
   } catch (error) {
     throw error === BAD_FORMAT ? damaged(name, `invalid data near byte ${reader.position}`) : error;
   }

@@ -8,6 +8,7 @@ import { readRdb, verifyRdb } from '../../../src/tools/migrate/rdb-file.js';
 import { SeekableFile } from '../../../src/tools/migrate/seekable-file.js';
 import { planWrite } from '../../../src/tools/migrate/write-plan.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
+import { OLD_VALUES, oldFile, oldPayload } from './old-rdb.js';
 
 const fixture = (name: string): Buffer =>
   readFileSync(new URL(`fixtures/${name}.rdb`, import.meta.url));
@@ -85,6 +86,44 @@ describe.each(['redis-6.2', 'redis-8.8', 'valkey-9'])('a file of %s', (name) => 
   });
 });
 
+describe('old encodings', () => {
+  it.each([1, 4, 5, 6, 8])('are imported from a file of version %i', async (version) => {
+    await verify(oldFile(version));
+    const { keyspace } = await load(oldFile(version));
+    for (const { key, read, expected } of OLD_VALUES) {
+      expect(keyspace.run(read[0], key, ...read.slice(1)), key).toEqual(expected);
+      expect(keyspace.run('expiretime', key)).toBe(2 ** 31 - 1);
+    }
+  });
+
+  it.each(OLD_VALUES)('are restored: $key', (value) => {
+    const { read, expected } = value;
+    const keyspace = new MemoryKeyspace();
+    expect(keyspace.run('restore', 'k', 0, oldPayload(value))).toBe('OK');
+    expect(keyspace.run(read[0], 'k', ...read.slice(1))).toEqual(expected);
+  });
+
+  it.each([
+    ['a score that is not a number', 3, '010161fd'],
+    ['a zipmap with a wrong count', 9, '07020161010062ff'],
+    ['a zipmap without a value', 9, '04010161ff'],
+    ['a zipmap whose unused bytes pass its end', 9, '07010161010962ff'],
+  ])('are checked for %s', (_, rdbType, hex) => {
+    const reply = new MemoryKeyspace().run('restore', 'k', 0, oldPayload({ rdbType, hex }));
+    expect(reply).toBe('-ERR Bad data format');
+  });
+
+  it('are rejected if a file without a checksum is truncated or continues', async () => {
+    const bytes = oldFile(4);
+    const read = async (file: Buffer) => {
+      for await (const _ of readRdb(file, 'file', OPTIONS));
+    };
+    for (let length = 9; length < bytes.length; length++)
+      await expect(read(bytes.subarray(0, length))).rejects.toThrow('damaged or truncated');
+    await expect(read(Buffer.concat([bytes, bytes]))).rejects.toThrow('damaged or truncated');
+  });
+});
+
 it('skips modules and arrays, and leaves released entries claimable', async () => {
   const { keyspace, skipped } = await load(fixture('redis-8.8'));
   expect(skipped.sort()).toEqual([
@@ -110,6 +149,6 @@ it('skips metadata, empty collections and extra databases', async () => {
 
 it.each([
   ['type or opcode 99 of RDB version 14 is not supported', fileOf('630161')],
-  ['type or opcode 243 of RDB version 80 is not supported', fileOf('f30161', 'VALKEY080')],
+  ['partial data of an unfinished slot migration', fileOf('f30161', 'VALKEY080')],
   ['file is damaged or truncated: invalid data near byte 10', fileOf('ff00')],
 ])('reports "%s"', (message, bytes) => expect(load(bytes)).rejects.toThrow(message));
