@@ -5,6 +5,7 @@ import { Redis, ReplyError } from 'ioredis';
 import { RkvError } from '../../common/errors.js';
 import { bytesField } from '../../common/kv-json.js';
 import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
+import { toPairs } from '../../common/reply.js';
 import { SLOTS } from '../../common/shard/slot.js';
 import { type Call, type KeyInfo, readKeys } from './key-reader.js';
 import {
@@ -33,6 +34,13 @@ export interface RedisOptions extends RedisUrl {
   readonly timeoutMs: number;
   /** PEM certificates to trust instead of the default ones. */
   readonly ca?: string | undefined;
+  /** Set if the address is a Sentinel's. The other credentials are then the master's. */
+  readonly sentinel?: { readonly masterName: string; readonly password: string } | undefined;
+}
+
+export interface RedisMaster extends RedisOptions {
+  /** Identifies the master across failovers: `0-99,200-299` in a Redis Cluster, otherwise empty. */
+  readonly slots: string;
 }
 
 /** @throws {RkvError} `USAGE`. */
@@ -59,7 +67,7 @@ export function parseRedisUrl(text: string): RedisUrl {
 }
 
 /** A connection to the Redis server that an import reads. Its errors never contain credentials. */
-class RedisConnection {
+export class RedisConnection {
   readonly #options: RedisOptions;
   readonly #redis: Redis;
   /** ioredis rejects commands with a generic error, and reports the cause as an event. */
@@ -115,24 +123,43 @@ class RedisConnection {
     this.#redis.disconnect();
   }
 
-  #toRkvError(thrown: unknown): RkvError {
-    const error = this.#failure ?? (thrown as Error);
-    const { message: reason } = error;
-    const { host, port } = this.#options;
-    const message = `Redis at ${host}:${port}: ${reason || (error as NodeJS.ErrnoException).code}`;
-    if (/^(NOAUTH|WRONGPASS|NOPERM|ERR invalid password)/.test(reason))
-      return new RkvError('NOT_ALLOWED', message, {
-        hint: 'check the user in the URL, and RKV_FROM_PASSWORD or --from-password-file',
-      });
-    if (error instanceof ReplyError)
-      return new RkvError(
-        /^ERR unknown command/i.test(reason) ? 'UNKNOWN_COMMAND' : 'CONFLICT',
-        message,
-      );
-    return new RkvError('UNREACHABLE', message, {
-      hint: 'check the address; TLS needs rediss://, and --from-cacert for a private CA',
-    });
+  /** Returns the fields of one section of INFO. */
+  async info(section: string): Promise<Record<string, string | undefined>> {
+    const lines = String(await this.call('INFO', section)).matchAll(/^([^:\r\n]+):(.*)/gm);
+    return Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value]));
   }
+
+  #toRkvError(thrown: unknown): RkvError {
+    return sourceError(this.#options, this.#failure ?? (thrown as Error));
+  }
+}
+
+/** Converts a network error or a `ReplyError`. */
+function sourceError({ host, port, sentinel }: RedisOptions, error: Error): RkvError {
+  const { message: reason } = error;
+  const message = `Redis at ${host}:${port}: ${reason || (error as NodeJS.ErrnoException).code}`;
+  if (/^(NOAUTH|WRONGPASS|NOPERM|ERR invalid password)/.test(reason))
+    return new RkvError('NOT_ALLOWED', message, {
+      hint: sentinel
+        ? 'check RKV_FROM_SENTINEL_PASSWORD'
+        : 'check the user in the URL, and RKV_FROM_PASSWORD or --from-password-file',
+    });
+  if (error instanceof ReplyError)
+    return new RkvError(
+      /^ERR unknown command/i.test(reason) ? 'UNKNOWN_COMMAND' : 'CONFLICT',
+      message,
+    );
+  return new RkvError('UNREACHABLE', message, {
+    hint: 'check the address; TLS needs rediss://, and --from-cacert for a private CA',
+  });
+}
+
+export async function withRedis<T>(
+  options: RedisOptions,
+  use: (connection: RedisConnection) => Promise<T>,
+): Promise<T> {
+  const connection = await RedisConnection.open(options);
+  return use(connection).finally(() => connection.close());
 }
 
 /** Used if MEMORY USAGE is disabled, as in some hosted services. */
@@ -146,21 +173,61 @@ interface Database {
   readonly keyCount: number;
 }
 
-type SlotRange = [first: number, last: number, master: [host: Buffer | null, port: number]];
+type ClusterNode = [host: Buffer | null, port: number];
+type SlotRange = [first: number, last: number, master: ClusterNode, ...replicas: ClusterNode[]];
+type OnPeer = (peer: RedisOptions) => void;
 
-async function findMasters({ call }: RedisConnection, seed: RedisOptions): Promise<RedisOptions[]> {
-  const mode = /^(?:redis|server)_mode:(\w+)/m.exec(String(await call('INFO', 'server')))?.[1];
-  if (mode === 'sentinel')
-    throw new RkvError('USAGE', "the source is a Sentinel; use the master's address");
-  if (mode !== 'cluster') return [seed];
-  const masters = new Map<string, RedisOptions>();
+async function askCluster(call: Call, seed: RedisOptions, onPeer?: OnPeer): Promise<RedisMaster[]> {
+  const toOptions = ([host, port]: ClusterNode) => ({
+    ...seed,
+    host: host?.toString() || seed.host,
+    port,
+  });
+  const masters = new Map<string, RedisMaster>();
+  const ranges = await call<SlotRange[]>('CLUSTER', 'SLOTS');
   let slotCount = 0;
-  for (const [first, last, [host, port]] of await call<SlotRange[]>('CLUSTER', 'SLOTS')) {
+  for (const [first, last, ...nodes] of ranges.sort(([a], [b]) => a - b)) {
     slotCount += last - first + 1;
-    masters.set(`${host}:${port}`, { ...seed, host: host?.toString() || seed.host, port });
+    const master = toOptions(nodes[0]);
+    const address = `${master.host}:${master.port}`;
+    const earlier = masters.get(address)?.slots.concat(',') ?? '';
+    masters.set(address, { ...master, slots: `${earlier}${first}-${last}` });
+    for (const node of nodes) onPeer?.(toOptions(node));
   }
   if (slotCount === SLOTS) return [...masters.values()];
   throw new RkvError('CONFLICT', `the Redis Cluster serves only ${slotCount} of ${SLOTS} slots`);
+}
+
+async function askSentinel(call: Call, seed: RedisOptions, onPeer?: OnPeer): Promise<RedisMaster> {
+  const name = seed.sentinel?.masterName;
+  if (name === undefined)
+    throw new RkvError('USAGE', 'the source is a Sentinel; name its master with --from-sentinel');
+  const address = await call<Buffer[] | null>('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', name);
+  if (address === null) throw new RkvError('USAGE', `the Sentinel has no master named '${name}'`);
+  for (const fields of await call<Buffer[][]>('SENTINEL', 'SENTINELS', name)) {
+    const { ip, port } = Object.fromEntries(toPairs(fields.map(String)));
+    onPeer?.({ ...seed, host: String(ip), port: Number(port) });
+  }
+  const [host, port] = address;
+  return { ...seed, sentinel: undefined, host: String(host), port: Number(port), slots: '' };
+}
+
+/**
+ * Returns the servers that hold the keys, in the order of their first slots.
+ *
+ * @param onPeer - Receives the Sentinels or cluster nodes that could replace `seed`.
+ */
+export function findMasters(seed: RedisOptions, onPeer?: OnPeer): Promise<RedisMaster[]> {
+  const login = seed.sentinel && { username: '', password: seed.sentinel.password };
+  return withRedis({ ...seed, ...login }, async (connection) => {
+    const server = await connection.info('server');
+    const mode = server.redis_mode ?? server.server_mode;
+    if (mode === 'sentinel') return [await askSentinel(connection.call, seed, onPeer)];
+    if (seed.sentinel) throw new RkvError('USAGE', '--from-sentinel needs the URL of a Sentinel');
+    return mode === 'cluster'
+      ? askCluster(connection.call, seed, onPeer)
+      : [{ ...seed, slots: '' }];
+  });
 }
 
 async function listDatabases(
@@ -269,22 +336,13 @@ async function* readDatabase(
  * @throws {RkvError} `UNREACHABLE`, `NOT_ALLOWED`, or `CONFLICT` for any other error from Redis.
  */
 export async function* readRedis(options: RedisSourceOptions): AsyncGenerator<SourceRecord> {
-  const seed = await RedisConnection.open(options);
-  let masters: RedisOptions[];
-  try {
-    masters = await findMasters(seed, options);
-    await readLibraries(seed, options);
-  } finally {
-    seed.close();
-  }
+  const masters = await findMasters(options);
+  await withRedis(masters[0] as RedisMaster, (connection) => readLibraries(connection, options));
   // Connecting twice validates all masters first, without leaving connections to time out as idle.
   let keyCount = 0;
   for (const master of masters) {
-    const connection = await RedisConnection.open(master);
-    for (const database of await listDatabases(connection, options).finally(() =>
-      connection.close(),
-    ))
-      keyCount += database.keyCount;
+    const databases = await withRedis(master, (connection) => listDatabases(connection, options));
+    for (const database of databases) keyCount += database.keyCount;
   }
   let keysRead = 0;
   for (const master of masters) {

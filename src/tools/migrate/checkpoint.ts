@@ -1,0 +1,133 @@
+/** The position of `rkv import --follow`, which the cluster stores atomically with the data. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../client/client.js';
+import { IMPORT_BACKUP_ID } from '../../common/backup.js';
+import { RkvError } from '../../common/errors.js';
+import { bulk, isArrayReply, type Reply, unwrapReply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { runToEnd } from '../../common/steps.js';
+import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
+import { findMasters, type RedisMaster, type RedisOptions, withRedis } from './redis-source.js';
+
+const POLL_MS = 20;
+const RESAMPLE_MS = 250;
+
+/** A position in the replication stream of one master. */
+export interface Position {
+  /** See `RedisMaster`. */
+  readonly slots: string;
+  readonly replicationId: string;
+  /** Bytes of the stream before this position, like `master_repl_offset`. */
+  readonly offset: number;
+}
+
+export interface MasterCheckpoint extends Position {
+  /** The database that the stream has selected. */
+  readonly database: number;
+}
+
+/** Stored as JSON, and opaque to the server. */
+export interface Checkpoint {
+  /** Random for each importer. With `sequence`, it makes every checkpoint unique. */
+  readonly owner: string;
+  readonly sequence: number;
+  readonly phase: 'copying' | 'following';
+  readonly sourceDatabase: number | null;
+  readonly targetDatabase: number | null;
+  /** The longest delay of a command with a relative TTL, which expires later by that much. */
+  readonly maxLagMs: number;
+  /** The Unix milliseconds until which the source's writes are applied. */
+  readonly appliedUntil: number;
+  readonly masters: readonly MasterCheckpoint[];
+}
+
+/** Also answers after the cutover. Returns null if import `id` has no checkpoint. */
+export async function checkpointOf(client: Client, id: number): Promise<Checkpoint | null> {
+  const json = unwrapReply<Uint8Array | null>(
+    await client.execute({ name: 'rkv.checkpoint', database: 0, args: [bulk(`${id}`)] }),
+  );
+  return json && JSON.parse(Buffer.from(json).toString());
+}
+
+/** Returns null unless an import is open. */
+export async function readCheckpoint(
+  client: Client,
+): Promise<{ id: number; checkpoint: Checkpoint | null } | null> {
+  const restore = await client.admin.backup.getRestore();
+  if (restore?.backupId !== IMPORT_BACKUP_ID || restore.phase !== 'loading') return null;
+  return { id: restore.id, checkpoint: await checkpointOf(client, restore.id) };
+}
+
+async function currentPosition(master: RedisMaster): Promise<Position> {
+  const info = await withRedis(master, (connection) => connection.info('replication'));
+  const { slots, host, port } = master;
+  if (info.role !== 'master')
+    throw new RkvError('CONFLICT', `Redis at ${host}:${port} is a replica; use its master`);
+  return { slots, replicationId: `${info.master_replid}`, offset: Number(info.master_repl_offset) };
+}
+
+/** Infinite if the checkpoint is in other streams. */
+function bytesBehind(checkpoint: Checkpoint | null, targets: readonly Position[]): number {
+  if (checkpoint?.phase !== 'following') return Infinity;
+  return targets.reduce((bytes, { slots, replicationId, offset }) => {
+    const applied = checkpoint.masters.find((master) => master.slots === slots);
+    if (applied?.replicationId !== replicationId) return Infinity;
+    return bytes + Math.max(0, offset - applied.offset);
+  }, 0);
+}
+
+/**
+ * Waits until rkv has every write that the source acknowledged before this call.
+ *
+ * @throws {RkvError} `TIMEOUT`, or `NOT_FOUND` if no import is open.
+ */
+export async function awaitCaughtUp(
+  client: Client,
+  source: RedisOptions,
+  timeoutMs: number,
+): Promise<void> {
+  const deadline = performance.now() + timeoutMs;
+  let targets: Position[] = [];
+  for (let bytes = Infinity; ; await sleep(bytes === Infinity ? RESAMPLE_MS : POLL_MS)) {
+    // A failover or a new copy changes the streams, and so makes the sample unreachable.
+    if (bytes === Infinity)
+      targets = await Promise.all((await findMasters(source)).map(currentPosition));
+    const open = await readCheckpoint(client);
+    if (open === null) throw new RkvError('NOT_FOUND', 'the cluster is not following Redis');
+    bytes = bytesBehind(open.checkpoint, targets);
+    if (bytes === 0) return;
+    if (performance.now() < deadline) continue;
+    const lag = bytes === Infinity ? 'not following this source' : `${bytes} bytes behind`;
+    const state = open.checkpoint?.phase === 'following' ? lag : 'still copying';
+    throw new RkvError('TIMEOUT', `the import did not catch up in time: it is ${state}`, {
+      hint: 'check that rkv import --follow is running',
+    });
+  }
+}
+
+/** The first command of an import batch. `swap` is the expected and the next checkpoint. */
+export const importHeader = (id: number, ...swap: (Checkpoint | null)[]): Command => ({
+  name: 'rkv.import',
+  database: 0,
+  args: [
+    bulk(`${id}`),
+    ...swap.map((checkpoint) => bulk(checkpoint ? JSON.stringify(checkpoint) : '')),
+  ],
+});
+
+/** Sends each command or RKV.EXEC as a batch of import `id`. If a command fails, the whole batch does. */
+export const importClient = (
+  client: Pick<Client, 'execute'>,
+  id: number,
+): Pick<Client, 'execute'> => ({
+  async execute(command, options) {
+    const isBatch = command.name === EXEC;
+    const { watched, commands } = isBatch
+      ? runToEnd(decodeExec(command.args))
+      : { watched: [], commands: [command] };
+    const batch = { watched, commands: [importHeader(id), ...commands] };
+    const reply = await client.execute(encodeExec(batch, command.database), options);
+    if (!isArrayReply(reply)) return reply;
+    return isBatch ? reply.slice(1) : (reply[1] as Reply);
+  },
+});
