@@ -41,7 +41,7 @@ export interface PendingQuery {
 }
 
 /** A group name and a consumer name must fit in one element name. */
-const MAX_NAME_BYTES = 16 * 1024;
+export const MAX_NAME_BYTES = 16 * 1024;
 const NAME_TOO_LONG = new CommandError(
   `ERR group or consumer name exceeds the limit of ${MAX_NAME_BYTES} bytes`,
   'LIMIT',

@@ -1,15 +1,23 @@
-/** Writes records to a cluster, many keys at a time. */
+/**
+ * Writes records to a cluster. Small keys of the same shard share a transaction, and with it the cost
+ * of a request. A large key is written part by part, while the reader continues with later keys.
+ */
 import type { Client } from '../../client/client.js';
 import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { KeyWriter } from './key-writer.js';
+import type { Command } from '../../common/request.js';
+import { executeAll, KeyWriter, replaceCommands } from './key-writer.js';
 import { describeKey, type SourceRecord, type Totals, withContext } from './records.js';
-import { planWrite, type WritePlan } from './write-plan.js';
+import { fitsOneTransaction, planWrite, type WritePlan } from './write-plan.js';
 
-const MAX_KEYS_IN_FLIGHT = 1024;
-const MAX_BYTES_IN_FLIGHT = 4 * 1024 * 1024;
-/** Makes many small elements count toward the limit, since each costs the server a write. */
-const ARGUMENT_OVERHEAD_BYTES = 256;
+/** Sizes are weighted: each argument adds this much, since it may cost the server a write. */
+const ARGUMENT_WEIGHT = 64;
+/** Keeps a transaction within `SHORT_STEPS`, beyond which it would run again as a long command. */
+const MAX_BATCH_WEIGHT = 192 * 1024;
+/** Of the requests in flight, and the parts that are queued behind them. */
+const MAX_SENT_WEIGHT = 2 * 1024 * 1024;
+
+export type ImportTarget = Pick<Client, 'execute' | 'shardOf'>;
 
 export interface ImportOptions {
   /** Overrides the database of every record. */
@@ -40,11 +48,19 @@ function planOrSkip(item: SourceRecord, options: ImportOptions): WritePlan | nul
   }
 }
 
-function planBytes({ key, batches }: WritePlan, overheadBytes = 0): number {
+function planBytes({ key, batches }: WritePlan): number {
   let bytes = key.length;
   for (const batch of batches)
-    for (const { args } of batch) for (const arg of args) bytes += arg.length + overheadBytes;
+    for (const { args } of batch) for (const arg of args) bytes += arg.length;
   return bytes;
+}
+
+/** Also counts the name of each operation, and the key that it repeats. */
+function planWeight(plan: WritePlan): number {
+  let weight = planBytes(plan) + ARGUMENT_WEIGHT;
+  for (const batch of plan.batches)
+    for (const { args } of batch) weight += plan.key.length + (args.length + 2) * ARGUMENT_WEIGHT;
+  return weight;
 }
 
 /** Finds the errors that need no server, without writing anything. */
@@ -63,42 +79,150 @@ export async function checkRecords(
 function addToTotals(totals: Totals, { record, fraction }: SourceRecord, plan: WritePlan): void {
   if (!record.more) totals.keys++;
   totals.bytes += planBytes(plan);
-  totals.fraction = fraction;
+  // Writes complete out of order.
+  totals.fraction = fraction && Math.max(fraction, totals.fraction ?? 0);
 }
 
-/** The writes in flight, by key. After a failure, no more are admitted. */
-class WriteWindow {
-  readonly #keys = new Set<string>();
-  #bytes = 0;
+interface SmallKey {
+  readonly id: string;
+  readonly item: SourceRecord;
+  readonly plan: WritePlan;
+  readonly commands: readonly Command[];
+}
+
+interface Batch {
+  readonly keys: SmallKey[];
+  weight: number;
+}
+
+interface LargeKey {
+  readonly id: string;
+  readonly writer: KeyWriter;
+  /** Resolves after the latest part, to false if the key has been skipped. */
+  written: Promise<boolean>;
+}
+
+/** Whether the failure of a batch may be due to one of its keys. */
+const mayConcernOneKey = (error: unknown): boolean =>
+  error instanceof RkvError && error.kind !== 'unknown' && !error.retryable;
+
+class Importer {
+  readonly totals: Totals = { keys: 0, bytes: 0 };
+  readonly #client: ImportTarget;
+  readonly #options: ImportOptions;
+  /** Not yet sent, by shard. After a split, a batch merely needs a cross-shard transaction. */
+  readonly #batches = new Map<number | null, Batch>();
+  /** The database and name of each key that has been read but not written. */
+  readonly #pendingKeys = new Set<string>();
+  #sentWeight = 0;
+  /** The key whose next part is expected, unless it is being skipped. */
+  #largeKey: LargeKey | null = null;
   #failure: unknown = null;
   #wake = (): void => undefined;
 
-  /** Waits for capacity, and for an earlier write of the same key, so that the last record wins. */
-  async admit(key: string): Promise<void> {
-    while (
-      this.#keys.has(key) ||
-      this.#keys.size >= MAX_KEYS_IN_FLIGHT ||
-      this.#bytes >= MAX_BYTES_IN_FLIGHT
-    )
-      await this.#nextCompletion();
+  constructor(client: ImportTarget, options: ImportOptions) {
+    this.#client = client;
+    this.#options = options;
+  }
+
+  /** Resolves when there is room for the next record. Rejects once any write has failed. */
+  async add(item: SourceRecord): Promise<void> {
+    const { record } = item;
+    if (record.part && this.#largeKey === null) return;
+    const plan = planOrSkip(item, this.#options);
+    if (plan === null) return this.#largeKey === null ? undefined : this.drain();
+    if (this.#largeKey !== null) this.#addPart(this.#largeKey, item, plan);
+    else {
+      const database = this.#options.database ?? record.database ?? 0;
+      const id = `${database}:${toByteKey(plan.key)}`;
+      // Concurrent requests can be reordered, but the last record of a key must win.
+      if (this.#pendingKeys.has(id)) await this.drain();
+      this.#pendingKeys.add(id);
+      if (fitsOneTransaction(record, plan))
+        this.#addSmallKey({ id, item, plan, commands: replaceCommands(database, record, plan) });
+      else {
+        const writer = new KeyWriter(this.#client, database);
+        this.#addPart({ id, writer, written: Promise.resolve(true) }, item, plan);
+      }
+    }
+    while (this.#sentWeight > MAX_SENT_WEIGHT) await this.#nextCompletion();
     if (this.#failure !== null) throw this.#failure;
   }
 
-  add(key: string, bytes: number, write: Promise<void>): void {
-    this.#keys.add(key);
-    this.#bytes += bytes;
-    const release = (failure: unknown = null): void => {
+  /** Writes all complete keys, and discards one that lacks parts. */
+  async drain(): Promise<void> {
+    if (this.#failure === null) for (const batch of this.#batches.values()) this.#send(batch);
+    this.#batches.clear();
+    while (this.#sentWeight > 0) await this.#nextCompletion();
+    await this.#largeKey?.writer.discard();
+    this.#largeKey = null;
+    this.#pendingKeys.clear();
+    if (this.#failure !== null) throw this.#failure;
+  }
+
+  #addSmallKey(key: SmallKey): void {
+    const shard = this.#client.shardOf(key.plan.key);
+    const weight = planWeight(key.plan);
+    const batch = this.#batches.get(shard);
+    if (weight > MAX_BATCH_WEIGHT) this.#send({ keys: [key], weight });
+    else if (batch !== undefined && batch.weight + weight <= MAX_BATCH_WEIGHT) {
+      batch.keys.push(key);
+      batch.weight += weight;
+    } else {
+      if (batch !== undefined) this.#send(batch);
+      this.#batches.set(shard, { keys: [key], weight });
+    }
+  }
+
+  #send({ keys, weight }: Batch): void {
+    this.#track(weight, this.#writeSmallKeys(keys));
+  }
+
+  async #writeSmallKeys(keys: readonly SmallKey[]): Promise<void> {
+    try {
+      await executeAll(
+        this.#client,
+        keys.flatMap(({ commands }) => commands),
+      );
+      for (const { item, plan } of keys) addToTotals(this.totals, item, plan);
+    } catch (error) {
+      if (keys.length === 1) handleError((keys[0] as SmallKey).item, error, this.#options);
+      // Finds the key to name or skip. Replacing the others again is harmless.
+      else if (mayConcernOneKey(error)) for (const key of keys) await this.#writeSmallKeys([key]);
+      else throw error;
+    }
+    for (const { id } of keys) this.#pendingKeys.delete(id);
+  }
+
+  #addPart(key: LargeKey, item: SourceRecord, plan: WritePlan): void {
+    const { more } = item.record;
+    key.written = key.written
+      .then((isIntact) => isIntact && this.#writePart(key.writer, item, plan))
+      .finally(() => more || this.#pendingKeys.delete(key.id));
+    this.#track(planWeight(plan), key.written);
+    this.#largeKey = more ? key : null;
+  }
+
+  async #writePart(writer: KeyWriter, item: SourceRecord, plan: WritePlan): Promise<boolean> {
+    try {
+      await writer.write(item.record, plan);
+      addToTotals(this.totals, item, plan);
+      return true;
+    } catch (error) {
+      await writer.discard();
+      handleError(item, error, this.#options);
+      return false;
+    }
+  }
+
+  #track(weight: number, write: Promise<unknown>): void {
+    this.#sentWeight += weight;
+    const release = (failure: unknown): void => {
       this.#failure ??= failure;
-      this.#keys.delete(key);
-      this.#bytes -= bytes;
+      this.#sentWeight -= weight;
       this.#wake();
     };
-    write.then(release, release);
-  }
-
-  async drain(): Promise<void> {
-    while (this.#keys.size > 0) await this.#nextCompletion();
-    if (this.#failure !== null) throw this.#failure;
+    write.then(() => this.#options.report(this.totals)).then(() => release(null), release);
   }
 
   #nextCompletion(): Promise<void> {
@@ -108,55 +232,21 @@ class WriteWindow {
   }
 }
 
-interface KeyImport {
-  readonly writer: KeyWriter;
-  isSkipped: boolean;
-}
-
 /**
  * Replaces each key atomically. After a failure, the keys written so far remain.
  *
  * @throws {RkvError} The first error, with its line or key.
  */
 export async function importRecords(
-  client: Pick<Client, 'execute'>,
+  client: ImportTarget,
   records: AsyncIterable<SourceRecord>,
   options: ImportOptions,
 ): Promise<Totals> {
-  const totals: Totals = { keys: 0, bytes: 0 };
-  const window = new WriteWindow();
-  const write = async (target: KeyImport, item: SourceRecord, plan: WritePlan): Promise<void> => {
-    try {
-      await target.writer.write(item.record, plan);
-      addToTotals(totals, item, plan);
-      options.report(totals);
-    } catch (error) {
-      target.isSkipped = true;
-      await target.writer.discard();
-      handleError(item, error, options);
-    }
-  };
-  let current: KeyImport | null = null;
+  const importer = new Importer(client, options);
   try {
-    for await (const item of records) {
-      const database = options.database ?? item.record.database ?? 0;
-      if (current === null || !item.record.part)
-        current = { writer: new KeyWriter(client, database), isSkipped: false };
-      if (current.isSkipped) continue;
-      const plan = planOrSkip(item, options);
-      if (plan === null) {
-        current.isSkipped = true;
-        await window.drain();
-        await current.writer.discard();
-        continue;
-      }
-      const id = `${database}:${toByteKey(plan.key)}`;
-      await window.admit(id);
-      if (!current.isSkipped)
-        window.add(id, planBytes(plan, ARGUMENT_OVERHEAD_BYTES), write(current, item, plan));
-    }
+    for await (const item of records) await importer.add(item);
   } finally {
-    await window.drain().finally(() => current?.writer.discard());
+    await importer.drain();
   }
-  return totals;
+  return importer.totals;
 }

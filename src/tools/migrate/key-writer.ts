@@ -1,5 +1,5 @@
 /**
- * Replaces one key atomically, which makes an import safe to repeat.
+ * Replaces keys atomically, which makes an import safe to repeat.
  *
  * A value that needs several transactions is built under a staging key and then renamed. The staging
  * name depends only on the key, so a rerun reclaims what an interrupted run left. Each transaction
@@ -24,8 +24,6 @@ import type { KeyRecord } from './records.js';
 import { type Operation, operation, type WritePlan } from './write-plan.js';
 
 const STAGING_TTL_MS = 60 * 60 * 1000;
-/** Each command of a batch repeats the key, so a batch under a longer key might not fit. */
-const MAX_DIRECT_KEY_BYTES = 1024;
 const DELETE = operation('del');
 
 interface Staging {
@@ -51,6 +49,28 @@ function throwFirstError(replies: readonly Reply[]): void {
   if (error !== undefined) throw replyError(error);
 }
 
+const toCommands = (database: number, key: Buffer, operations: readonly Operation[]): Command[] =>
+  operations.map(({ name, args }) => ({ name, database, args: [key, ...args] }));
+
+/** The commands that replace a key for which `fitsOneTransaction` holds. */
+export function replaceCommands(database: number, { type }: KeyRecord, plan: WritePlan): Command[] {
+  const [batch = []] = plan.batches;
+  if (type === 'string') return toCommands(database, plan.key, batch);
+  const expiry = plan.expiresAt === null ? [] : [expiryOperation(plan)];
+  return toCommands(database, plan.key, [DELETE, ...batch, ...expiry]);
+}
+
+/** Runs commands in one transaction, and throws the first error. */
+export async function executeAll(
+  client: Pick<Client, 'execute'>,
+  commands: readonly Command[],
+): Promise<void> {
+  throwFirstError(
+    unwrapReply<Reply[]>(await client.execute(encodeExec({ watched: [], commands }, 0))),
+  );
+}
+
+/** Builds one value under a staging key. */
 export class KeyWriter {
   readonly #client: Pick<Client, 'execute'>;
   readonly #database: number;
@@ -62,22 +82,9 @@ export class KeyWriter {
   }
 
   /** Writes the key's next part. The key changes with the last one. Call `discard` after a failure. */
-  async write({ type, part, more }: KeyRecord, plan: WritePlan): Promise<void> {
+  async write({ more }: KeyRecord, plan: WritePlan): Promise<void> {
     const { key, batches } = plan;
     const [batch = []] = batches;
-    if (type === 'string' && !part && !more) {
-      for (const command of this.#commands(key, batch))
-        unwrapReply(await this.#client.execute(command));
-      return;
-    }
-    const isSmall = !part && !more && batches.length <= 1 && key.length <= MAX_DIRECT_KEY_BYTES;
-    // Only the server can validate a stream, and a transaction does not roll back after an error.
-    if (isSmall && type !== 'stream') {
-      throwFirstError(
-        await this.#transact(this.#commands(key, [DELETE, ...batch, expiryOperation(plan)])),
-      );
-      return;
-    }
     this.#staging ??= stagingFor(key);
     for (const operations of [batch, ...batches.slice(1)])
       await this.#stage(this.#staging, operations);
@@ -119,11 +126,7 @@ export class KeyWriter {
   }
 
   #commands(key: Buffer, operations: readonly Operation[]): Command[] {
-    return operations.map(({ name, args }) => ({
-      name,
-      database: this.#database,
-      args: [key, ...args],
-    }));
+    return toCommands(this.#database, key, operations);
   }
 
   async #transact(commands: readonly Command[]): Promise<readonly Reply[]> {

@@ -1,4 +1,5 @@
 /** Translates a record into commands, checking everything that could make them fail halfway. */
+import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { decodeBytesField } from '../../common/kv-json.js';
 import {
@@ -7,17 +8,25 @@ import {
   MAX_KEY_BYTES,
   MAX_VALUE_BYTES,
 } from '../../common/limits.js';
+import { bulk } from '../../common/reply.js';
 import { checkLength } from '../../common/request.js';
+import { MAX_NAME_BYTES } from '../../kv/types/stream-group.js';
+import { tryParseId } from '../../kv/types/stream-id.js';
 import {
+  CHUNK_BYTES,
   type CollectionRecord,
   fromJsonBytes,
   type HashField,
   type JsonBytes,
   type KeyRecord,
   parseTime,
+  payloadBytes,
   type StreamItem,
   toChunks,
 } from './records.js';
+
+/** Each command of a batch repeats the key, so a batch under a longer key might not fit. */
+const MAX_DIRECT_KEY_BYTES = 1024;
 
 /** A command without its first argument, the key. */
 export interface Operation {
@@ -35,7 +44,7 @@ export interface WritePlan {
 
 export const operation = (name: string, ...args: (Buffer | string | number)[]): Operation => ({
   name,
-  args: args.map((arg) => (typeof arg === 'object' ? arg : Buffer.from(String(arg)))),
+  args: args.map((arg) => (typeof arg === 'object' ? arg : bulk(String(arg)))),
 });
 
 function requireMaxLength(subject: string, bytes: Buffer, maxBytes: number): Buffer {
@@ -107,6 +116,50 @@ const CREATE_STREAM = [
   operation('xgroup|destroy', ''),
 ];
 
+/** Whether the server is certain to accept every item. If not, only the server can name the error. */
+function isValidStream(items: readonly StreamItem[]): boolean {
+  const parse = (id: string): bigint => tryParseId(bulk(id)) ?? -1n;
+  const groups = new Set<string>();
+  let lastId = 0n;
+  let length = 0;
+  return items.every((item) => {
+    const previousId = lastId;
+    if (item.kind === 'entry') {
+      lastId = parse(item.id);
+      length++;
+      const bytes = item.fields.length + payloadBytes(item.fields);
+      return lastId > previousId && bytes <= CHUNK_BYTES;
+    }
+    if (item.kind === 'counters') {
+      lastId = parse(item.lastId);
+      const deletedId = parse(item.maxDeletedId);
+      return (
+        lastId >= previousId &&
+        lastId >= deletedId &&
+        deletedId >= 0n &&
+        item.entriesAdded >= length
+      );
+    }
+    const group = toByteKey(toName(item.group));
+    if (item.kind === 'group') {
+      if (groups.has(group)) return false;
+      groups.add(group);
+      return group.length <= MAX_NAME_BYTES && parse(item.lastDeliveredId) >= 0n;
+    }
+    if (item.kind === 'pending' && parse(item.id) < 0n) return false;
+    return groups.has(group) && toName(item.consumer).length <= MAX_NAME_BYTES;
+  });
+}
+
+/** Whether one transaction can write the whole key. It would not roll back after a command failed. */
+export function fitsOneTransaction(record: KeyRecord, { key, batches }: WritePlan): boolean {
+  if (record.part || record.more || batches.length > 1) return false;
+  if (record.type === 'string') return true;
+  return (
+    key.length <= MAX_DIRECT_KEY_BYTES && (record.type !== 'stream' || isValidStream(record.value))
+  );
+}
+
 function collectionBatches(record: CollectionRecord): Operation[][] {
   switch (record.type) {
     case 'list':
@@ -121,7 +174,7 @@ function collectionBatches(record: CollectionRecord): Operation[][] {
       ]);
     case 'stream':
       return toChunks([
-        ...(record.part ? [] : CREATE_STREAM),
+        ...(record.part || record.value[0]?.kind === 'entry' ? [] : CREATE_STREAM),
         ...record.value.map(streamOperation),
       ]);
   }

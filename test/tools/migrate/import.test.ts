@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { beforeEach, expect, it } from 'vitest';
-import type { RkvError } from '../../../src/common/errors.js';
+import { RkvError } from '../../../src/common/errors.js';
 import type { Command } from '../../../src/common/request.js';
 import { importRecords } from '../../../src/tools/migrate/import.js';
 import { readNdjson } from '../../../src/tools/migrate/ndjson.js';
@@ -14,7 +15,7 @@ beforeEach(() => {
 
 interface Hooks {
   /** Runs before each request, with the number of earlier ones. */
-  readonly before?: (index: number, command: Command) => void;
+  readonly before?: (index: number, command: Command) => unknown;
   readonly onUnsupported?: (error: RkvError) => void;
 }
 
@@ -22,17 +23,19 @@ const rethrow = (error: unknown): never => {
   throw error;
 };
 
+const shardOf = (key: string | Uint8Array): number => Buffer.from(key).at(-1)! % 2;
+
 function run(lines: readonly (object | string)[], { before, onUnsupported = rethrow }: Hooks = {}) {
   const bytes = Buffer.from(
     lines.map((line) => (typeof line === 'string' ? line : JSON.stringify(line))).join('\n'),
   );
   let index = 0;
   const execute = async (command: Command) => {
-    before?.(index++, command);
+    await before?.(index++, command);
     return keyspace.execute(command);
   };
   const input = Readable.from([bytes.subarray(0, 5), bytes.subarray(5)]);
-  return importRecords({ execute }, readNdjson(input, 'input'), {
+  return importRecords({ execute, shardOf }, readNdjson(input, 'input'), {
     onUnsupported,
     report: () => undefined,
   });
@@ -111,6 +114,81 @@ it('restores a pending entry whose stream entry is gone', async () => {
 });
 
 const ENTRY = { kind: 'entry', id: '1-0', fields: ['f', 'v'] };
+const COUNTERS = { kind: 'counters', lastId: '1-0', entriesAdded: 1, maxDeletedId: '0-0' };
+const GROUP = { kind: 'group', group: 'g', lastDeliveredId: '1-0', entriesRead: 1 };
+const CONSUMER = { kind: 'consumer', group: 'g', consumer: 'c' };
+const PENDING = {
+  ...CONSUMER,
+  kind: 'pending',
+  id: '1-0',
+  deliveredAt: '2001-01-01T00:00:00Z',
+  deliveryCount: 1,
+};
+const HUGE_ID = `${2n ** 64n}-0`;
+const stream = (...value: object[]) => [{ key: 'k', type: 'stream', value }];
+const strings = (length: number) =>
+  Array.from({ length }, (_, i) => ({ key: `key:${i}`, value: 'v' }));
+
+it('writes the small keys of each shard in one request', async () => {
+  const shards: number[][] = [];
+  await run([...strings(50), ...stream(ENTRY, COUNTERS, GROUP, CONSUMER, PENDING)], {
+    before: (_, { args }) =>
+      shards.push([...new Set(args.filter((arg) => `${arg}`.startsWith('k')).map(shardOf))]),
+  });
+  expect(shards).toEqual([[0], [1]]);
+  expect(keyspace.keys()).toHaveLength(51);
+});
+
+it('keeps batches within the budget of a short command', async () => {
+  const value = Array.from({ length: 100 }, (_, i) => ({ member: `${i}`, score: -i }));
+  const lines = strings(100).map(({ key }) => ({ key: `${key}0`, type: 'zset', value }));
+  expect(await run(lines)).toMatchObject({ keys: 100 });
+});
+
+it('lets the last record of a key win if an earlier batch is delayed', async () => {
+  const lines = [
+    { key: 'k', value: 'x'.repeat(300_000) },
+    { key: 'k', value: 'last' },
+  ];
+  await run(lines, { before: (index) => index === 0 && setImmediate() });
+  expect(keyspace.run('strlen', 'k')).toBe(4);
+});
+
+it('skips only the key for which the server refuses a batch', async () => {
+  const skipped: string[] = [];
+  const totals = await run(strings(10), {
+    before: (_, { args }) =>
+      args.map(String).includes('key:4') && rethrow(new RkvError('LIMIT', 'too large')),
+    onUnsupported: ({ message }) => skipped.push(message),
+  });
+  expect(skipped).toEqual(['input, line 5: too large']);
+  expect([totals.keys, keyspace.keys().length]).toEqual([9, 9]);
+});
+
+it.each([false, true])(
+  'stops reading and resends nothing after a stalled write (parts: %s)',
+  async (more) => {
+    let recordsRead = 0;
+    async function* records() {
+      for (; recordsRead < 1000; recordsRead++) {
+        const name = more ? { key: 'k', part: recordsRead, more } : { key: `${recordsRead}` };
+        yield { record: { ...name, type: 'string' as const, value: 'x'.repeat(50_000) } };
+      }
+    }
+    let hasFailed = false;
+    let lateRequests = 0;
+    const execute = async () => {
+      if (hasFailed) lateRequests++;
+      await setImmediate();
+      hasFailed = true;
+      throw new RkvError('OUTCOME_UNKNOWN', 'lost');
+    };
+    const options = { onUnsupported: rethrow, report: () => undefined };
+    await expect(importRecords({ execute, shardOf }, records(), options)).rejects.toThrow('lost');
+    expect(recordsRead).toBeLessThan(300);
+    expect(lateRequests).toBe(0);
+  },
+);
 
 it.each<[string, (object | string)[]]>([
   ['line 2: invalid JSON', ['', '{"key":']],
@@ -125,7 +203,15 @@ it.each<[string, (object | string)[]]>([
   ['line 1: part 0 of key "k"', LIST.slice(1)],
   ['line 2: part 1 of key "k"', [LIST[0]!, LIST[2]!]],
   ['line 3: part 2 of key "k"', LIST.slice(0, 2)],
-  ['line 1: The ID specified in XADD', [{ key: 'k', type: 'stream', value: [ENTRY, ENTRY] }]],
+  ['line 1: The ID specified in XADD', stream(ENTRY, ENTRY)],
+  ['line 1: The ID specified in XSETID', stream(ENTRY, { ...COUNTERS, lastId: '0-1' })],
+  ['line 1: The ID specified in XSETID', stream({ ...COUNTERS, maxDeletedId: '2-0' })],
+  ['line 1: The entries_added', stream(ENTRY, { ...COUNTERS, entriesAdded: 0 })],
+  ['line 1: Invalid stream ID', stream({ ...GROUP, lastDeliveredId: HUGE_ID })],
+  ['line 1: Invalid stream ID', stream(GROUP, { ...PENDING, id: HUGE_ID })],
+  ['line 1: group or consumer name', stream(GROUP, { ...CONSUMER, consumer: 'c'.repeat(20_000) })],
+  ['line 1: BUSYGROUP', stream(GROUP, GROUP)],
+  ['line 1: NOGROUP', stream(CONSUMER)],
 ])('reports "%s" and changes nothing', async (message, lines) => {
   keyspace.run('set', 'k', 'old');
   await expect(run(lines)).rejects.toThrow(`input, ${message}`);

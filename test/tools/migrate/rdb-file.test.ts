@@ -21,7 +21,10 @@ async function load(bytes: Buffer) {
   const onUnsupported = ({ message }: RkvError) => void skipped.push(message);
   const execute = async (command: Command) => keyspace.execute(command);
   const records = readRdb(bytes, 'file', { ...OPTIONS, onUnsupported });
-  const { keys } = await importRecords({ execute }, records, { onUnsupported, report: ignore });
+  const { keys } = await importRecords({ execute, shardOf: () => 1 }, records, {
+    onUnsupported,
+    report: ignore,
+  });
   return { keyspace, keys, skipped };
 }
 
