@@ -8,8 +8,9 @@
  * runs the reference systems, and draws the throughput of one scenario as SVG.
  */
 
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
+import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { APPLICATION_SCENARIO } from './bench/applications.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
@@ -19,6 +20,7 @@ import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
+import { IMPORT_SCENARIO } from './bench/import.js';
 import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
@@ -48,11 +50,12 @@ const SCENARIOS = [
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,
   BACKUP_SCENARIO,
+  IMPORT_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--keys N] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--keys N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
@@ -76,8 +79,9 @@ interface Baseline {
   readonly root: string;
 }
 
-/** Builds a commit, with its own dependencies, in a temporary directory. */
+/** Builds a commit, with its own dependencies, in a temporary directory. A built tree is used as is. */
 async function buildBaseline(scope: Scope, ref: string): Promise<Baseline> {
+  if (existsSync(join(ref, 'dist'))) return { commit: ref, root: resolve(ref) };
   const inRepo = execa({ cwd: ROOT });
   const { stdout: commit } = await inRepo`git rev-parse --short --verify ${ref}^{commit}`.catch(
     () => exitWithUsage(USAGE, `--against: '${ref}' is not a commit in this repository.`),

@@ -10,7 +10,7 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `ten-million` scenario. */
+  /** Overrides the number of keys in the `ten-million` and `import` scenarios. */
   readonly keys?: number | undefined;
 }
 

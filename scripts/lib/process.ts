@@ -83,14 +83,14 @@ export function residentMb(
   return (Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024) / 1e6;
 }
 
-/** Total user and system CPU time of the processes, in milliseconds. Linux only. */
-export function cpuTimeMs(pids: readonly number[]): number {
+/** Total user and system CPU time of the processes or of their exited children, in milliseconds. Linux only. */
+export function cpuTimeMs(pids: readonly number[], of: 'self' | 'children' = 'self'): number {
   return pids.reduce((total, pid) => {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const [userTicks, systemTicks] = stat
       .slice(stat.lastIndexOf(')') + 2)
       .split(' ')
-      .slice(11);
+      .slice(of === 'self' ? 11 : 13);
     return total + (Number(userTicks) + Number(systemTicks)) * CLOCK_TICK_MS;
   }, 0);
 }
