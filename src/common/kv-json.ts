@@ -97,7 +97,7 @@ export function decodeBytesField(name: string, text: string | undefined, base64?
   const encoding = text === undefined ? 'base64' : 'utf8';
   const bytes = Buffer.from(input, encoding);
   // Buffer.from skips invalid base64 and replaces lone surrogates, which would store other bytes.
-  const isExact = text !== undefined && !bytes.includes('\ufffd');
+  const isExact = text !== undefined && !/[\ud800-\udfff]/.test(text);
   if (isExact || bytes.toString(encoding) === input) return bytes;
   throw new RkvError('USAGE', `a ${name} is not valid ${encoding}`);
 }

@@ -231,8 +231,8 @@ function* decodeNode(reader: RdbReader): Iterable<StreamEntry> {
       BigInt.asUintN(64, idTime(masterId) + integer()),
       BigInt.asUintN(64, idSequence(masterId) + integer()),
     );
-    const fields =
-      flags & SAME_FIELDS_FLAG ? names.flatMap((name) => [name, next()]) : take(2n * integer());
+    const fields = flags & SAME_FIELDS_FLAG ? [] : take(2n * integer());
+    if (flags & SAME_FIELDS_FLAG) for (const name of names) fields.push(name, next());
     if (position - start !== Number(integer())) throw BAD_FORMAT;
     if (flags & DELETED_FLAG) reader.txn?.charge(RECORD_STEPS);
     else yield { id, fields };

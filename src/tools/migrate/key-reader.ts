@@ -111,7 +111,7 @@ class KeyReader {
       }
       if (type === 'string') {
         const value = this.#info.value ?? (await call<Buffer | null>('GET', key));
-        if (value !== null) yield { ...header, type, ...bytesField('value', value) };
+        if (value !== null) yield Object.assign(header, bytesField('value', value)) as KeyRecord;
         return;
       }
       let part = 0;
@@ -122,7 +122,8 @@ class KeyReader {
         for (const value of chunks)
           yield { ...header, part: part++, more: true, value } as KeyRecord;
       }
-      if (rest.length > 0) yield { ...header, ...(part > 0 && { part }), value: rest } as KeyRecord;
+      if (rest.length > 0)
+        yield Object.assign(header, part > 0 && { part }, { value: rest }) as KeyRecord;
     } catch (error) {
       throw withContext(describeKey(header), error);
     }

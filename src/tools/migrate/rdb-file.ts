@@ -209,7 +209,8 @@ function* toElements({ type, items }: RdbValue): Iterable<Element> {
   else if (type === 'zset')
     for (const { member, score } of items) yield { member, score: toScore(score) };
   else if (type === 'hash')
-    for (const item of items) yield { ...item, expiresAt: formatTimestamp(item.expiresAt) };
+    for (const { field, value, expiresAt } of items)
+      yield { field, value, expiresAt: formatTimestamp(expiresAt) };
   else yield* items;
 }
 
@@ -223,13 +224,15 @@ function* toParts(value: RdbValue): Iterable<object> {
 }
 
 function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
+  const { type } = value;
   let part = 0;
   let previous: object | null = null;
+  // In V8, a literal that starts with a spread and then adds properties is several times slower.
   for (const next of toParts(value)) {
-    if (previous) yield { ...header, ...previous, part: part++, more: true } as KeyRecord;
+    if (previous) yield { type, part: part++, more: true, ...header, ...previous } as KeyRecord;
     previous = next;
   }
-  if (previous) yield { ...header, ...previous, part } as KeyRecord;
+  if (previous) yield { type, part, more: false, ...header, ...previous } as KeyRecord;
 }
 
 function* readKey(
@@ -237,11 +240,12 @@ function* readKey(
   {
     rdbType,
     version,
-    ...state
+    database,
+    expiresAt,
   }: { rdbType: number; version: number; database: number; expiresAt: string | null },
   { hasTargetDatabase, onUnsupported }: ReadOptions,
 ): Iterable<KeyRecord> {
-  const header = { ...state, ...bytesField('key', reader.string()) };
+  const header = { database, expiresAt, ...bytesField('key', reader.string()) };
   const reject = (reason: string): void =>
     onUnsupported(new RkvError('LIMIT', `${describeKey(header)}: ${reason}`));
   if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
@@ -252,11 +256,11 @@ function* readKey(
       'USAGE',
       `type or opcode ${rdbType} of RDB version ${version} is not supported`,
     );
-  if (state.database > MAX_USER_DATABASE && !hasTargetDatabase)
+  if (database > MAX_USER_DATABASE && !hasTargetDatabase)
     reject(`rkv has only databases 0 to ${MAX_USER_DATABASE}`);
   else if ((value.length ?? 0) > MAX_PATCHED_STRING_BYTES)
     reject(`the value has ${value.length} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`);
-  else return yield* toRecords({ ...header, type: value.type }, value);
+  else return yield* toRecords(header, value);
   skip(value.items);
 }
 

@@ -179,9 +179,13 @@ export const CHUNK_BYTES = 1024 * 1024;
 
 /** The total length of the strings and byte arrays in a value. */
 export function payloadBytes(value: unknown): number {
-  if (typeof value === 'string' || value instanceof Uint8Array) return value.length;
+  if (typeof value === 'string') return value.length;
+  if (ArrayBuffer.isView(value)) return value.byteLength;
   if (typeof value !== 'object' || value === null) return 0;
-  return Object.values(value).reduce((sum: number, item) => sum + payloadBytes(item), 0);
+  let bytes = 0;
+  if (Array.isArray(value)) for (const item of value) bytes += payloadBytes(item);
+  else for (const name in value) bytes += payloadBytes(value[name as keyof object]);
+  return bytes;
 }
 
 /** Splits items into non-empty chunks. Only a chunk of one item can exceed `CHUNK_BYTES`. */

@@ -1,5 +1,6 @@
 /** Reads all keys of a Redis server, or of every master of a Redis Cluster. */
 
+import { isUtf8 } from 'node:buffer';
 import { isIP } from 'node:net';
 import { Redis, ReplyError } from 'ioredis';
 import { RkvError } from '../../common/errors.js';
@@ -87,7 +88,8 @@ export class RedisConnection {
       enableReadyCheck: false,
       disableClientInfo: true,
       connectTimeout: timeoutMs,
-      commandTimeout: timeoutMs,
+      // Unlike `commandTimeout`, this needs no timer for each command.
+      socketTimeout: timeoutMs,
       // A SCAN cursor would silently skip keys after a restart or failover of the source.
       retryStrategy: () => null,
     }).on('error', (error) => {
@@ -164,6 +166,9 @@ export async function withRedis<T>(
 
 /** Used if MEMORY USAGE is disabled, as in some hosted services. */
 const ASSUMED_COLLECTION_BYTES = CHUNK_BYTES / 32;
+
+/** A string up to this length is read without asking for its length first. */
+const SHORT_STRING_BYTES = 4096;
 
 type RedisSourceOptions = RedisOptions & ReadOptions;
 
@@ -277,17 +282,25 @@ async function inspectKey(
   key: Buffer,
   hasExpireTime: boolean,
 ): Promise<KeyInfo | null> {
+  // ioredis encodes a command much faster if it has no Buffers.
+  const name = isUtf8(key) ? key.toString() : key;
   const [type, time] = await Promise.all([
-    call('TYPE', key).then(String),
-    call<number>(hasExpireTime ? 'PEXPIRETIME' : 'PTTL', key),
+    call('TYPE', name).then(String),
+    call<number>(hasExpireTime ? 'PEXPIRETIME' : 'PTTL', name),
   ]);
   if (type === 'none' || time < -1) return null;
   const expiresAt =
     time === -1 ? null : Math.min(time + (hasExpireTime ? 0 : Date.now()), Number.MAX_SAFE_INTEGER);
+  if (type === 'string') {
+    const value = await call<Buffer>('GETRANGE', name, 0, SHORT_STRING_BYTES);
+    // The reply is also empty if the key has disappeared.
+    if (value.length > 0 && value.length <= SHORT_STRING_BYTES)
+      return { key, type, expiresAt, bytes: 0, value };
+  }
   const bytes =
     type === 'string'
-      ? call('STRLEN', key)
-      : call('MEMORY', 'USAGE', key).catch(() => ASSUMED_COLLECTION_BYTES);
+      ? call('STRLEN', name)
+      : call('MEMORY', 'USAGE', name).catch(() => ASSUMED_COLLECTION_BYTES);
   return { key, type, expiresAt, bytes: Number(await bytes) };
 }
 

@@ -59,15 +59,15 @@ const toName = (json: JsonBytes): Buffer =>
   requireMaxLength('a field or member', fromJsonBytes(json), MAX_ELEMENT_BYTES);
 
 function hashOperations(fields: readonly HashField[]): Operation[] {
-  const expiries = fields.flatMap(({ field, expiresAt = null }) => {
-    if (expiresAt === null) return [];
+  const args: Buffer[] = [];
+  const operations: Operation[] = [{ name: 'hset', args }];
+  for (const { field, value, expiresAt = null } of fields) {
+    args.push(toName(field), toValue(value));
+    if (expiresAt === null) continue;
     const time = Math.min(parseTime(expiresAt), MAX_FIELD_EXPIRY_MS);
-    return operation('hpexpireat', time, 'FIELDS', 1, toName(field));
-  });
-  return [
-    operation('hset', ...fields.flatMap(({ field, value }) => [toName(field), toValue(value)])),
-    ...expiries,
-  ];
+    operations.push(operation('hpexpireat', time, 'FIELDS', 1, toName(field)));
+  }
+  return operations;
 }
 
 function streamOperation(item: StreamItem): Operation {
@@ -77,7 +77,7 @@ function streamOperation(item: StreamItem): Operation {
         throw new RkvError('USAGE', `entry ${item.id} must have pairs of field names and values`);
       const fields = item.fields.map(toValue);
 
-      return { name: 'xadd', args: [Buffer.from(item.id), ...fields] };
+      return { name: 'xadd', args: [bulk(item.id), ...fields] };
     }
     case 'counters':
       return operation(
@@ -163,15 +163,17 @@ export function fitsOneTransaction(record: KeyRecord, { key, batches }: WritePla
 function collectionBatches(record: CollectionRecord): Operation[][] {
   switch (record.type) {
     case 'list':
-      return toChunks(record.value).map((chunk) => [operation('rpush', ...chunk.map(toValue))]);
+      return toChunks(record.value).map((chunk) => [{ name: 'rpush', args: chunk.map(toValue) }]);
     case 'set':
-      return toChunks(record.value).map((chunk) => [operation('sadd', ...chunk.map(toName))]);
+      return toChunks(record.value).map((chunk) => [{ name: 'sadd', args: chunk.map(toName) }]);
     case 'hash':
       return toChunks(record.value).map(hashOperations);
     case 'zset':
-      return toChunks(record.value).map((chunk) => [
-        operation('zadd', ...chunk.flatMap(({ member, score }) => [score, toName(member)])),
-      ]);
+      return toChunks(record.value).map((chunk) => {
+        const args: Buffer[] = [];
+        for (const { member, score } of chunk) args.push(bulk(`${score}`), toName(member));
+        return [{ name: 'zadd', args }];
+      });
     case 'stream':
       return toChunks([
         ...(record.part || record.value[0]?.kind === 'entry' ? [] : CREATE_STREAM),
