@@ -65,6 +65,8 @@ interface Queue {
   /** False only if the last check found nothing, and the key has not changed since. */
   mayBeReady: boolean;
   isServing: boolean;
+  /** Checks again when a pending stream entry has been idle long enough to be claimed. */
+  claimTimer: Timer | null;
 }
 
 /** The queues of one key, or those that one registration needs checked. */
@@ -145,6 +147,7 @@ export class WaitQueues {
       // The key may have changed since the waiter's own check.
       mayBeReady: true,
       isServing: false,
+      claimTimer: null,
     };
     this.#queues.set(keyId, queues.set(conditionId, queue));
     return queue;
@@ -170,6 +173,7 @@ export class WaitQueues {
     queue.waiters.delete(waiter);
     queue.demand -= waiter.demand;
     if (queue.waiters.size > 0) return;
+    queue.claimTimer?.cancel();
     const queues = this.#queues.get(queue.keyId);
     queues?.delete(queue.conditionId);
     if (queues?.size === 0) this.#queues.delete(queue.keyId);
@@ -204,7 +208,12 @@ export class WaitQueues {
     queue.isServing = true;
     while (queue.mayBeReady && hasSleepingWaiter(queue)) {
       queue.mayBeReady = false;
+      queue.claimTimer?.cancel();
       const available = await this.#check(queue);
+      if (typeof available === 'number' && available < 0 && queue.waiters.size > 0)
+        queue.claimTimer = this.#deps.clock.after(-available, () =>
+          this.#scheduleChecks([[queue]]),
+        );
       if (available instanceof RkvError) await sleep(this.#deps.clock, RETRY_MS);
       else if (typeof available === 'number' && available > 0) await this.#wake(queue, available);
       else continue;

@@ -2,16 +2,18 @@
  * Blocking commands. Handlers never wait: without data they return null, as Redis does inside MULTI.
  * `planWait` describes what a command waits for, and cluster/blocking does the waiting.
  */
-import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+
+import { asBuffer, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { parseSafeInteger } from '../../common/decimal.js';
 import { bulk, isArrayReply, isErrorReply, NULL_ARRAY, type Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
-import { CommandError } from '../txn/errors.js';
-import { STREAM, type Txn } from '../txn/txn.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, STREAM, type Txn } from '../txn/txn.js';
 import { List } from '../types/list.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { Stream } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
-import { parseId, type StreamId } from '../types/stream-id.js';
+import { parseId } from '../types/stream-id.js';
 import { parseDouble } from '../values/strtod.js';
 import {
   arg,
@@ -19,6 +21,7 @@ import {
   countedKeys,
   multiPopArgs,
   NUMKEYS_POP,
+  optionToken,
   POP,
   SOURCE_AND_DESTINATION,
 } from './args.js';
@@ -37,12 +40,14 @@ export const MAX_WAIT_KEYS = 4096;
 /** Stands for any number of elements. Small enough that sums of demands stay exact. */
 const UNLIMITED = 2 ** 31 - 1;
 const READY = 'rkv.ready';
-const CONDITION_KINDS = ['LIST', 'ZSET', 'STREAM', 'GROUP'] as const;
+const CONDITION_KINDS = ['LIST', 'ZSET', 'STREAM', 'GROUP', 'CLAIM'] as const;
+const BEFORE_ANY_ENTRY = bulk('0-0');
 const LIST_ENDS = ['LEFT', 'RIGHT'];
 
 /**
  * What a client waits for: an element of a list or sorted set, a stream entry after the ID in
- * `detail`, or an undelivered entry for the consumer group in `detail`.
+ * `detail`, or an undelivered entry for the consumer group in `detail`. `CLAIM` is like `GROUP`, but
+ * also accepts idle pending entries. Its `detail` is `min-idle-time:group`.
  */
 export type WaitCondition = readonly [
   database: number,
@@ -60,26 +65,40 @@ export interface WaitPlan {
   readonly conditions: readonly WaitCondition[];
 }
 
-/** A read that returns the number of elements that satisfy the condition. */
+/**
+ * A read that returns the number of elements that satisfy the condition. A result of `-n` means that
+ * there are none, but that there will be one in `n` ms without any write.
+ */
 export const readinessCheck = ([database, key, kind, detail]: WaitCondition): Command => ({
   name: READY,
   database,
   args: [key, bulk(kind), detail],
 });
 
-const countEntriesAfter = (stream: Stream | null, id: StreamId): number =>
-  stream === null || id >= stream.lastId ? 0 : stream.length - stream.countBelow(id + 1n);
+function countForGroup(txn: Txn, key: Key, name: Uint8Array, minIdleMs: number | null): number {
+  const stream = key.type === STREAM ? Stream.open(txn, key) : null;
+  const group = stream && ConsumerGroup.open(stream, toByteKey(name));
+  // The consumers of a deleted group are woken to receive an error.
+  if (group === null) return UNLIMITED;
+  const undelivered = group.stream.countAbove(group.lastDeliveredId);
+  if (minIdleMs === null) return undelivered;
+  const cutoff = txn.now - minIdleMs;
+  const count = undelivered + group.countClaimable(cutoff);
+  return count > 0 ? count : Math.max(cutoff - (group.oldestDeliveryAt ?? cutoff), -UNLIMITED);
+}
 
 function countAvailable(txn: Txn, args: Args): Reply {
   const key = txn.key(arg(args, 0));
   const kind = choiceArg(args, 1, CONDITION_KINDS);
   if (kind === 'LIST') return new List(key).length;
   if (kind === 'ZSET') return new SortedSet(key).size;
-  if (kind === 'STREAM') return countEntriesAfter(Stream.open(txn, key), parseId(arg(args, 2)));
-  const stream = key.type === STREAM ? Stream.open(txn, key) : null;
-  const group = stream && ConsumerGroup.open(stream, toByteKey(arg(args, 2)));
-  // The consumers of a deleted group are woken to receive an error.
-  return group === null ? UNLIMITED : countEntriesAfter(stream, group.lastDeliveredId);
+  const detail = arg(args, 2);
+  if (kind === 'STREAM') return Stream.open(txn, key)?.countAbove(parseId(detail)) ?? 0;
+  if (kind === 'GROUP') return countForGroup(txn, key, detail, null);
+  const colon = asBuffer(detail).indexOf(':');
+  const minIdleMs = parseSafeInteger(detail.subarray(0, colon), 0);
+  if (colon < 0 || minIdleMs === null) throw SYNTAX_ERROR;
+  return countForGroup(txn, key, detail.subarray(colon + 1), minIdleMs);
 }
 
 /** Parses a timeout in seconds and returns milliseconds. */
@@ -242,9 +261,10 @@ export function planWait({ name, database, args }: Command): WaitPlan | null {
           .map((key) => [database, key, kind, EMPTY_BYTES]),
       };
     }
-    const { blockMs, keys, ids, group, count } = parseStreamRead(name, args);
+    const { blockMs, keys, ids, group, count, minIdleMs } = parseStreamRead(name, args);
     if (blockMs === null) return null;
-    const groupName = bulk(group ?? '');
+    const groupKind = minIdleMs === null ? 'GROUP' : 'CLAIM';
+    const groupDetail = bulk(minIdleMs === null ? (group ?? '') : `${minIdleMs}:${group}`);
     return {
       timeoutMs: blockMs,
       demand: group === null ? 0 : Math.min(count, UNLIMITED),
@@ -252,8 +272,13 @@ export function planWait({ name, database, args }: Command): WaitPlan | null {
         .slice(0, MAX_WAIT_KEYS + 1)
         .map((key, i) =>
           group === null
-            ? [database, key, 'STREAM', arg(ids, i)]
-            : [database, key, 'GROUP', groupName],
+            ? [
+                database,
+                key,
+                'STREAM',
+                optionToken(ids[i]) === '+' ? BEFORE_ANY_ENTRY : arg(ids, i),
+              ]
+            : [database, key, groupKind, groupDetail],
         ),
     };
   } catch (error) {
@@ -273,7 +298,7 @@ export const BLOCKING_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(log N)',
     summary: 'Returns the number of elements that are available to a blocking command.',
-    usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group',
+    usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group|CLAIM min-idle-time:group',
     handler: countAvailable,
   },
 ];

@@ -29,6 +29,7 @@ import {
 import {
   entryReply,
   FAST_STREAM_WRITE,
+  openGroup,
   openStream,
   SLOW_STREAM_READ,
   SLOW_STREAM_WRITE,
@@ -73,11 +74,6 @@ function requireStream(txn: Txn, args: Args): Stream {
   const stream = openStream(txn, args);
   if (stream === null) throw KEY_REQUIRED;
   return stream;
-}
-
-function openGroup(txn: Txn, args: Args): ConsumerGroup | null {
-  const stream = openStream(txn, args);
-  return stream && ConsumerGroup.open(stream, textArg(args, 1));
 }
 
 function requireGroup(txn: Txn, args: Args): ConsumerGroup {

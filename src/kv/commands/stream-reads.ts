@@ -3,6 +3,7 @@
  * return a null array. To block, the caller applies `resolveLastIds` once and repeats the command
  * whenever one of its keys changes.
  */
+import { must } from '../../common/assert.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { NULL_ARRAY, type Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
@@ -24,11 +25,16 @@ export interface StreamRead {
   group: ByteKey | null;
   consumer: ByteKey;
   noAck: boolean;
+  /** With CLAIM, pending entries that have been idle this long come before new ones. */
+  minIdleMs: number | null;
   keys: Args;
   ids: Args;
 }
 
 const LAST_ID = 'rkv.xlastid';
+const BAD_IDLE_TIME = new CommandError('ERR min-idle-time is not an integer or out of range');
+/** The options that only XREADGROUP has, and their numbers of arguments. */
+const GROUP_OPTIONS = new Map(Object.entries({ GROUP: 2, CLAIM: 1, NOACK: 0 }));
 const BAD_TIMEOUT = new CommandError('ERR timeout is not an integer or out of range');
 /**
  * An empty read records the consumer's seen time at most this often. Otherwise each retry of a
@@ -49,16 +55,20 @@ function parseOption(name: string, args: Args, index: number, read: StreamRead):
     read.count = count > 0 ? count : Infinity;
     return 1;
   }
-  if (token === 'GROUP') {
-    read.group = toByteKey(arg(args, index + 1));
-    read.consumer = toByteKey(arg(args, index + 2));
-  } else if (token === 'NOACK') read.noAck = true;
-  else throw SYNTAX_ERROR;
+  const argumentCount = GROUP_OPTIONS.get(token);
+  if (argumentCount === undefined || index + argumentCount >= args.length) throw SYNTAX_ERROR;
   if (name === 'xread')
     throw new CommandError(
       `ERR The ${token} option is only supported by XREADGROUP. You called XREAD instead.`,
     );
-  return token === 'GROUP' ? 2 : 0;
+  if (token === 'GROUP') {
+    read.group = toByteKey(arg(args, index + 1));
+    read.consumer = toByteKey(arg(args, index + 2));
+  } else if (token === 'CLAIM') {
+    read.minIdleMs = integerArg(args, index + 1, BAD_IDLE_TIME);
+    if (read.minIdleMs < 0) throw new CommandError('ERR min-idle-time must be a positive integer');
+  } else read.noAck = true;
+  return argumentCount;
 }
 
 /**
@@ -72,6 +82,7 @@ export function parseStreamRead(name: string, args: Args): StreamRead {
     group: null,
     consumer: '',
     noAck: false,
+    minIdleMs: null,
     keys: [],
     ids: [],
   };
@@ -135,6 +146,10 @@ function xread(txn: Txn, args: Args): Reply {
     const stream = Stream.open(txn, txn.key(key));
     const token = optionToken(ids[i]);
     if (token === '$') return [];
+    if (token === '+') {
+      const last = stream?.lastEntry();
+      return last ? [key, [entryReply(last)]] : [];
+    }
     if (token === '>')
       throw new CommandError(
         'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
@@ -146,17 +161,33 @@ function xread(txn: Txn, args: Args): Reply {
   return streamsReply(items.flat());
 }
 
-function deliverNew(
+/** Each reply ends with the entry's idle time and its number of earlier deliveries. */
+function claimIdle(
   txn: Txn,
   group: ConsumerGroup,
-  { consumer, count, noAck }: StreamRead,
+  { consumer, count, minIdleMs }: StreamRead,
 ): Reply[] {
-  const entries = group.stream.entries(group.lastDeliveredId + 1n, MAX_ID, count);
-  for (const { id } of entries) {
+  if (minIdleMs === null) return [];
+  const claimable = group.claimable(txn.now - minIdleMs, count);
+  return mapToReplies(txn, claimable, ({ id, deliveredAt, deliveryCount }) => {
+    const { fields } = must(group.stream.entry(id), 'claimable entry');
+    group.putPending({ id, consumer, deliveredAt: txn.now, deliveryCount: deliveryCount + 1n });
+    return [formatId(id), fields, txn.now - deliveredAt, deliveryCount];
+  });
+}
+
+function deliverNew(txn: Txn, group: ConsumerGroup, read: StreamRead): Reply[] {
+  const { consumer, count, noAck, minIdleMs } = read;
+  const replies = claimIdle(txn, group, read);
+  const entries = group.stream.entries(group.lastDeliveredId + 1n, MAX_ID, count - replies.length);
+  if (replies.length > 0 || (entries.length > 0 && !noAck))
+    group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
+  for (const { id, fields } of entries) {
     group.advanceTo(id);
     if (!noAck) group.putPending({ id, consumer, deliveredAt: txn.now, deliveryCount: 1n });
+    replies.push(minIdleMs === null ? [formatId(id), fields] : [formatId(id), fields, 0, 0]);
   }
-  return entries.map(entryReply);
+  return replies;
 }
 
 function redeliver(
@@ -185,10 +216,10 @@ function readGroup(
   idText: Uint8Array,
 ): Reply[] | null {
   const token = optionToken(idText);
-  if (token === '$') {
+  if (token === '$' || token === '+') {
     throw new CommandError(
-      'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of ' +
-        'this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID ' +
+      `ERR The ${token} ID is meaningless in the context of XREADGROUP: you want to read the history of ` +
+        `this consumer by specifying a proper ID, or use the > ID to get new messages. The ${token} ID ` +
         'would just return an empty result set.',
     );
   }
@@ -199,7 +230,6 @@ function readGroup(
   const entries = wantsNew ? deliverNew(txn, group, read) : redeliver(txn, group, read, after);
   const hasEntries = entries.length > 0;
   if (hasEntries || txn.now - consumer.seenAt >= SEEN_TIME_RESOLUTION_MS) consumer.seenAt = txn.now;
-  if (hasEntries && wantsNew && !read.noAck) consumer.activeAt = txn.now;
   group.save();
   return wantsNew && !hasEntries ? null : entries;
 }
@@ -247,9 +277,9 @@ export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N + M) with M entries returned',
     summary: 'Delivers new or pending entries to a consumer of a group.',
     usage:
-      'GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]',
+      'GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]',
     differs:
-      'An empty read resets the idle time at most once per second. Changes to a group count as changes to the key for WATCH.',
+      'An empty read resets the idle time at most once per second. Changes to a group count as changes to the key for WATCH. CLAIM returns entries that were delivered in the same millisecond in ID order.',
     handler: xreadgroup,
   },
   {

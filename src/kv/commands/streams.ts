@@ -4,6 +4,7 @@ import { NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from '../types/stream.js';
+import { ConsumerGroup } from '../types/stream-group.js';
 import {
   formatId,
   idTime,
@@ -13,7 +14,13 @@ import {
   type StreamId,
   streamId,
 } from '../types/stream-id.js';
-import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import {
+  isReferencePolicy,
+  type ReferencePolicy,
+  releaseEntry,
+  trimEntries,
+} from '../types/stream-references.js';
+import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
 import {
   type Args,
   type CommandSpec,
@@ -32,8 +39,15 @@ export const FAST_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'fast'), si
 
 const DELETE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
-const TRIM_USAGE = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
-const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}.`;
+const POLICY_USAGE = '[KEEPREF | DELREF | ACKED]';
+const TRIM_USAGE = `MAXLEN | MINID [= | ~] threshold [LIMIT count] ${POLICY_USAGE}`;
+const TRIM_COMPLEXITY = 'O(log N), plus at most the pending entries for DELREF and ACKED';
+const TRIM_DIFFERENCE =
+  `With \`~\` and KEEPREF, entries are removed in multiples of ${NODE_ENTRIES}. ` +
+  'With ACKED, MAXLEN looks past any number of pending entries, where Redis can stop early.';
+/** What XDELEX and XACKDEL report for each ID. */
+const DELETION = { notFound: -1, deleted: 1, stillReferenced: 2 } as const;
+const BAD_ID_COUNT = new CommandError('ERR Number of IDs must be a positive integer');
 const ID_TOO_SMALL = new CommandError(
   'ERR The ID specified in XADD is equal or smaller than the target stream top item',
 );
@@ -43,11 +57,18 @@ export const openStream = (txn: Txn, args: Args): Stream | null =>
   Stream.open(txn, txn.key(arg(args, 0)));
 export const entryReply = ({ id, fields }: StreamEntry): Reply => [formatId(id), fields];
 
+/** Opens the group named by the arguments `key group`. Returns null if either does not exist. */
+export function openGroup(txn: Txn, args: Args): ConsumerGroup | null {
+  const stream = openStream(txn, args);
+  return stream && ConsumerGroup.open(stream, toByteKey(arg(args, 1)));
+}
+
 interface TrimOptions {
   threshold: { readonly maxLength: number } | { readonly minId: StreamId } | null;
   isApproximate: boolean;
   /** 0 for no limit. */
   limit: number | null;
+  policy: ReferencePolicy | undefined;
   createsStream: boolean;
   /** Index of the first argument that is not an option. */
   endIndex: number;
@@ -81,6 +102,7 @@ function parseTrimOptions(args: Args, command: 'xadd' | 'xtrim'): TrimOptions {
     threshold: null,
     isApproximate: false,
     limit: null,
+    policy: undefined,
     createsStream: true,
     endIndex: 0,
   };
@@ -88,6 +110,7 @@ function parseTrimOptions(args: Args, command: 'xadd' | 'xtrim'): TrimOptions {
   for (; i < args.length; i++) {
     const token = optionToken(args[i]);
     if (token === 'NOMKSTREAM' && command === 'xadd') options.createsStream = false;
+    else if (isReferencePolicy(token) && options.policy === undefined) options.policy = token;
     else if (i + 1 === args.length) break;
     else if (token === 'MAXLEN' || token === 'MINID') i += parseThreshold(args, i, options);
     else if (token === 'LIMIT') options.limit = nonNegativeArg(args, ++i, token);
@@ -105,18 +128,21 @@ function checkLimit({ limit, threshold, isApproximate }: TrimOptions): void {
 }
 
 /** Returns the number of entries removed. */
-function trim(stream: Stream, { threshold, isApproximate, limit }: TrimOptions): number {
+function trim(stream: Stream, options: TrimOptions): number {
+  const { threshold, isApproximate, limit, policy = 'KEEPREF' } = options;
   if (threshold === null) return 0;
-  const maxCount = isApproximate && limit !== 0 ? (limit ?? DEFAULT_TRIM_LIMIT) : Infinity;
-  const excess =
-    'minId' in threshold ? stream.countBelow(threshold.minId) : stream.length - threshold.maxLength;
-  let count = Math.max(0, Math.min(excess, maxCount));
-  // Like Redis, which removes only whole nodes.
-  if (isApproximate && count < stream.length) count -= count % NODE_ENTRIES;
-  if (count > 0) {
-    stream.deleteOldest(count);
-    stream.key.notify('xtrim');
+  const { length } = stream;
+  const candidateCount = 'minId' in threshold ? stream.countBelow(threshold.minId) : length;
+  let maxCount = 'minId' in threshold ? candidateCount : length - threshold.maxLength;
+  if (isApproximate) {
+    // Redis applies the limit to whole nodes, and with KEEPREF removes only whole nodes.
+    const inWholeNodes = (count: number): number =>
+      count < length ? count - (count % NODE_ENTRIES) : count;
+    if (policy === 'KEEPREF') maxCount = inWholeNodes(maxCount);
+    if (limit !== 0) maxCount = Math.min(maxCount, inWholeNodes(limit ?? DEFAULT_TRIM_LIMIT));
   }
+  const count = trimEntries(stream, policy, candidateCount, maxCount);
+  if (count > 0) stream.key.notify('xtrim');
   return count;
 }
 
@@ -168,12 +194,70 @@ function xtrim(txn: Txn, args: Args): Reply {
 function xdel(txn: Txn, args: Args): Reply {
   const stream = openStream(txn, args);
   if (stream === null) return 0;
-  const count = stream.delete(args.slice(1).map((text) => parseId(text)));
+  const count = args.slice(1).filter((text) => stream.delete(parseId(text))).length;
   if (count > 0) {
     stream.save();
     stream.key.notify('xdel');
   }
   return count;
+}
+
+/** Parses a policy and `IDS count id ...`, in either order. */
+function parseDeletion(args: Args): { policy: ReferencePolicy; ids: Args } {
+  let policy: ReferencePolicy | undefined;
+  let ids: Args | undefined;
+  for (let i = 0; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (isReferencePolicy(token) && policy === undefined) policy = token;
+    else if (token === 'IDS') {
+      const count = atLeastArg(args, ++i, 1, BAD_ID_COUNT);
+      ids = args.slice(i + 1, i + 1 + count);
+      if (ids.length < count)
+        throw new CommandError('ERR The `numids` parameter must match the number of arguments');
+      i += count;
+    } else throw SYNTAX_ERROR;
+  }
+  if (ids === undefined) throw SYNTAX_ERROR;
+  return { policy: policy ?? 'KEEPREF', ids };
+}
+
+/** @param acknowledging - For XACKDEL, the group in which the entries must be pending. */
+function deleteEntries(
+  stream: Stream,
+  ids: Args,
+  policy: ReferencePolicy,
+  acknowledging?: ConsumerGroup,
+): Reply {
+  const oldLength = stream.length;
+  const groups = (policy === 'KEEPREF' ? [] : ConsumerGroup.all(stream)).filter(
+    ({ name }) => name !== acknowledging?.name,
+  );
+  if (acknowledging !== undefined) groups.push(acknowledging);
+  const outcomes = ids.map((text) => {
+    const id = parseId(text);
+    if (acknowledging?.acknowledge(id) === false) return DELETION.notFound;
+    if (!releaseEntry(groups, id, policy)) return DELETION.stillReferenced;
+    return stream.delete(id) || acknowledging !== undefined ? DELETION.deleted : DELETION.notFound;
+  });
+  for (const group of groups) group.save();
+  if (stream.length < oldLength) {
+    stream.save();
+    stream.key.notify('xdel');
+  }
+  return outcomes;
+}
+
+function xdelex(txn: Txn, args: Args): Reply {
+  const stream = openStream(txn, args);
+  const { policy, ids } = parseDeletion(args.slice(1));
+  return stream === null ? ids.map(() => DELETION.notFound) : deleteEntries(stream, ids, policy);
+}
+
+function xackdel(txn: Txn, args: Args): Reply {
+  const group = openGroup(txn, args);
+  const { policy, ids } = parseDeletion(args.slice(2));
+  if (group === null) return ids.map(() => DELETION.notFound);
+  return deleteEntries(group.stream, ids, policy, group);
 }
 
 const rangeHandler =
@@ -244,7 +328,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'denyoom', 'fast'],
     keys: UPDATE,
-    complexity: 'O(log N), however many entries are trimmed',
+    complexity: TRIM_COMPLEXITY,
     summary: 'Appends an entry to a stream.',
     usage: `key [NOMKSTREAM] [${TRIM_USAGE}] * | id field value [field value ...]`,
     differs: TRIM_DIFFERENCE,
@@ -255,7 +339,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xtrim',
     arity: -4,
     keys: DELETE,
-    complexity: 'O(log N), however many entries are removed',
+    complexity: TRIM_COMPLEXITY,
     summary: 'Removes the oldest entries of a stream.',
     usage: `key ${TRIM_USAGE}`,
     differs: TRIM_DIFFERENCE,
@@ -270,6 +354,28 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     summary: 'Removes stream entries by ID.',
     usage: 'key id [id ...]',
     handler: xdel,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xdelex',
+    arity: -5,
+    keys: DELETE,
+    since: '8.2.0',
+    complexity: 'O(log N) for each ID and group',
+    summary: 'Removes stream entries by ID, with a policy for those that groups refer to.',
+    usage: `key ${POLICY_USAGE} IDS numids id [id ...]`,
+    handler: xdelex,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xackdel',
+    arity: -6,
+    keys: { ...ONE_KEY, flags: ['RW', 'UPDATE', 'DELETE'] },
+    since: '8.2.0',
+    complexity: 'O(log N) for each ID and group',
+    summary: 'Acknowledges pending entries and removes them from the stream.',
+    usage: `key group ${POLICY_USAGE} IDS numids id [id ...]`,
+    handler: xackdel,
   },
   {
     ...flagsAndAcl('stream', 'read', 'fast'),

@@ -5,15 +5,27 @@
  *     c [group] consumer         a consumer
  *     p [group] ID               a pending entry: delivered, but not acknowledged
  *     q [group] [consumer] ID    index of the pending entries by consumer
+ *     r [group] time ID          index of the pending entries by delivery time
+ *
+ * The index by time costs an edit for each delivery and acknowledgment, so a group has it only from its
+ * first XREADGROUP with CLAIM. It may omit pending entries whose stream entries are gone.
  */
 import { must } from '../../common/assert.js';
-import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
+import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { NameRange } from '../../common/key-range.js';
 import { NameMap } from '../../common/map-key.js';
 import { CommandError } from '../txn/errors.js';
 import type { Element, Key } from '../txn/txn.js';
 import { idRange, type Stream } from './stream.js';
-import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
+import {
+  ID_BYTES,
+  idInName,
+  MAX_ID,
+  nameWithId,
+  readId,
+  type StreamId,
+  writeId,
+} from './stream-id.js';
 
 /** Times are in cluster time. */
 export interface Consumer {
@@ -40,6 +52,8 @@ export interface PendingQuery {
   readonly consumer?: ByteKey | undefined;
 }
 
+type BoundedRange = NameRange & { readonly to: ByteKey };
+
 /** A group name and a consumer name must fit in one element name. */
 export const MAX_NAME_BYTES = 16 * 1024;
 const NAME_TOO_LONG = new CommandError(
@@ -48,13 +62,17 @@ const NAME_TOO_LONG = new CommandError(
 );
 /** Execution budget for decoding a pending entry. */
 const PENDING_STEPS = 100;
+/** One more byte follows if the group has an index by time. */
 const GROUP_BYTES = 40;
 const CONSUMER_BYTES = 24;
 const PENDING_HEADER_BYTES = 16;
+const TIME_BYTES = 8;
+/** Makes negative times sort first. */
+const TIME_BIAS = 2n ** 63n;
 
 /** Ends with a colon, for `prefixRange`. */
 const scope = (name: ByteKey): ByteKey => `${name.length}:${name}:`;
-const prefixRange = (prefix: ByteKey): NameRange & { to: ByteKey } => ({
+const prefixRange = (prefix: ByteKey): BoundedRange => ({
   from: prefix,
   to: `${prefix.slice(0, -1)};`,
 });
@@ -96,11 +114,24 @@ function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
   };
 }
 
-/** Converts the times of a consumer or a pending entry. Other elements have none. */
+function nameWithTime(prefix: ByteKey, time: number, id: StreamId): ByteKey {
+  const bytes = Buffer.allocUnsafe(TIME_BYTES + ID_BYTES);
+  bytes.writeBigUInt64BE(BigInt.asUintN(64, BigInt(Math.floor(time)) + TIME_BIAS));
+  return prefix + toByteKey(writeId(bytes, id, TIME_BYTES));
+}
+
+const timeInName = (name: ByteKey): number =>
+  Number(fromByteKey(name.slice(-TIME_BYTES - ID_BYTES)).readBigUInt64BE() - TIME_BIAS);
+
+/** Converts the times of a consumer, a pending entry or the index by time. Other elements have none. */
 export function mapGroupTimes(
   { name, value }: Element,
   convert: (time: number) => number,
 ): Element {
+  if (name.startsWith('r')) {
+    const prefix = name.slice(0, -TIME_BYTES - ID_BYTES);
+    return { name: nameWithTime(prefix, convert(timeInName(name)), idInName(name)), value };
+  }
   if (name.startsWith('p') && value.length >= PENDING_HEADER_BYTES) {
     const entry = decodePending(0n, value);
     return { name, value: encodePending({ ...entry, deliveredAt: convert(entry.deliveredAt) }) };
@@ -124,9 +155,11 @@ export class ConsumerGroup {
   readonly #key: Key;
   readonly #consumerPrefix: ByteKey;
   readonly #pendingPrefix: ByteKey;
+  readonly #timePrefix: ByteKey;
+  #hasTimeIndex: boolean;
   readonly #openConsumers = new NameMap<Consumer>();
   /**
-   * Whether each changed element of the index by consumer is to exist. `save` writes them together,
+   * Whether each changed element of the two indexes is to exist. `save` writes them together,
    * since alternating with the pending entries would descend the tree for every edit.
    */
   readonly #indexChanges = new NameMap<boolean>();
@@ -137,6 +170,8 @@ export class ConsumerGroup {
     this.#key = stream.key;
     this.#consumerPrefix = `c${scope(name)}`;
     this.#pendingPrefix = `p${scope(name)}`;
+    this.#timePrefix = `r${scope(name)}`;
+    this.#hasTimeIndex = value.length > GROUP_BYTES;
     const bytes = asBuffer(value);
     const entriesRead = bytes.readBigInt64BE(16);
     this.lastDeliveredId = readId(bytes);
@@ -194,7 +229,8 @@ export class ConsumerGroup {
     }
     this.#key.deleteElements(removed);
     this.#key.addElements(added);
-    const bytes = writeId(Buffer.allocUnsafe(GROUP_BYTES), this.lastDeliveredId);
+    const bytes = Buffer.allocUnsafe(GROUP_BYTES + Number(this.#hasTimeIndex)).fill(1, GROUP_BYTES);
+    writeId(bytes, this.lastDeliveredId);
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead ?? -1n), 16);
     bytes.writeDoubleBE(this.pendingCount, 24);
     bytes.writeDoubleBE(this.consumerCount, 32);
@@ -204,8 +240,8 @@ export class ConsumerGroup {
   }
 
   destroy(): void {
-    for (const prefix of [this.#consumerPrefix, this.#pendingPrefix, `q${scope(this.name)}`]) {
-      const { from, to } = prefixRange(prefix);
+    for (const kind of 'cpqr') {
+      const { from, to } = prefixRange(kind + scope(this.name));
       this.#key.deleteRange(this.#key.rank(from), this.#key.rank(to));
     }
     this.#key.deleteElement(`g${this.name}`);
@@ -270,11 +306,50 @@ export class ConsumerGroup {
     }
   }
 
+  /** Counts the pending entries from `start` to `end` inclusive. */
+  countPending(start: StreamId, end: StreamId): number {
+    return this.#count(idRange(this.#pendingPrefix, start, end, Infinity));
+  }
+
+  /** Returns the pending entries that were delivered by `time` and are still in the stream, longest idle first. */
+  claimable(time: number, limit: number): PendingEntry[] {
+    if (!this.#hasTimeIndex) {
+      this.#hasTimeIndex = true;
+      this.#key.addElements(
+        Array.from(this.pendingEntries({ start: this.stream.firstId }), ({ deliveredAt, id }) => ({
+          name: nameWithTime(this.#timePrefix, deliveredAt, id),
+          value: EMPTY_BYTES,
+        })),
+      );
+    }
+    const entries: PendingEntry[] = [];
+    for (const { name } of this.#key.range(this.#deliveredBy(time))) {
+      if (entries.length === limit) break;
+      const id = idInName(name);
+      if (this.stream.has(id)) entries.push(must(this.pendingEntry(id), 'indexed pending entry'));
+      else this.#indexChanges.set(name, false);
+    }
+    return entries;
+  }
+
+  /** An upper bound on the length of `claimable`. It is 0 once that has found nothing and the group is saved. */
+  countClaimable(time: number): number {
+    return this.#hasTimeIndex ? this.#count(this.#deliveredBy(time)) : this.pendingCount;
+  }
+
+  /** The first time in the index by time, or null. */
+  get oldestDeliveryAt(): number | null {
+    const [first] = this.#key.range({ ...prefixRange(this.#timePrefix), limit: 1 });
+    return first === undefined ? null : timeInName(first.name);
+  }
+
   /** Adds, updates or reassigns a pending entry. Its consumer must exist. */
   putPending(entry: PendingEntry): void {
     const { id, consumer } = entry;
     const old = this.#key.putElement(nameWithId(this.#pendingPrefix, id), encodePending(entry));
     const previous = old && decodePending(id, old);
+    if (previous !== null) this.#indexByTime(previous, false);
+    this.#indexByTime(entry, true);
     if (previous?.consumer === consumer) return;
     if (previous !== null) this.#unassign(previous);
     this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), true);
@@ -285,8 +360,24 @@ export class ConsumerGroup {
   /** Removes a pending entry. Returns whether it existed. */
   acknowledge(id: StreamId): boolean {
     const old = this.#key.deleteElement(nameWithId(this.#pendingPrefix, id));
-    if (old !== null) this.#unassign(decodePending(id, old));
-    return old !== null;
+    if (old === null) return false;
+    const entry = decodePending(id, old);
+    this.#unassign(entry);
+    this.#indexByTime(entry, false);
+    return true;
+  }
+
+  #indexByTime({ deliveredAt, id }: PendingEntry, exists: boolean): void {
+    if (this.#hasTimeIndex)
+      this.#indexChanges.set(nameWithTime(this.#timePrefix, deliveredAt, id), exists);
+  }
+
+  #deliveredBy(time: number): BoundedRange {
+    return { from: this.#timePrefix, to: nameWithTime(this.#timePrefix, time + 1, 0n) };
+  }
+
+  #count({ from, to }: BoundedRange): number {
+    return this.#key.rank(to) - this.#key.rank(from);
   }
 
   #unassign({ id, consumer }: PendingEntry): void {

@@ -29,7 +29,7 @@ export function idRange(
   start: StreamId,
   end: StreamId,
   limit: number,
-): ElementRange {
+): ElementRange & { readonly to: ByteKey } {
   if (start > end) return { from: prefix, to: prefix };
   return { from: nameWithId(prefix, start), to: `${nameWithId(prefix, end)}\0`, limit };
 }
@@ -104,6 +104,16 @@ export class Stream {
     return value && this.#decode(id, value);
   }
 
+  has(id: StreamId): boolean {
+    return this.key.element(nameWithId(ENTRY_PREFIX, id)) !== null;
+  }
+
+  /** The ID of the entry with `index` older ones, or 0 if there is none. */
+  idAt(index: number): StreamId {
+    const [element] = this.key.select(this.#firstRank + index, this.#firstRank + index + 1);
+    return element === undefined ? 0n : idInName(element.name);
+  }
+
   /** Returns the entries from `start` to `end` inclusive. */
   entries(start = 0n, end = MAX_ID, limit = Infinity, reverse = false): StreamEntry[] {
     const elements = this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse });
@@ -135,22 +145,24 @@ export class Stream {
     return this.key.rank(nameWithId(ENTRY_PREFIX, id)) - this.#firstRank;
   }
 
-  /** Returns the number of entries that existed. */
-  delete(ids: readonly StreamId[]): number {
-    const deleted = ids.filter(
-      (id) => this.key.deleteElement(nameWithId(ENTRY_PREFIX, id)) !== null,
-    );
-    this.length -= deleted.length;
-    for (const id of deleted) if (id > this.maxDeletedId) this.maxDeletedId = id;
-    if (deleted.includes(this.firstId)) this.#updateFirstId();
-    return deleted.length;
+  countAbove(id: StreamId): number {
+    return id >= this.lastId ? 0 : this.length - this.countBelow(id + 1n);
   }
 
-  /** `count` must not exceed `length`. */
-  deleteOldest(count: number): void {
-    this.key.deleteRange(this.#firstRank, this.#firstRank + count);
-    this.length -= count;
-    this.#updateFirstId();
+  /** Returns whether the entry existed. */
+  delete(id: StreamId): boolean {
+    if (this.key.deleteElement(nameWithId(ENTRY_PREFIX, id)) === null) return false;
+    this.length--;
+    if (id > this.maxDeletedId) this.maxDeletedId = id;
+    if (id === this.firstId) this.firstId = this.idAt(0);
+    return true;
+  }
+
+  /** Trims the entries with `start <= index < end <= length`. */
+  deleteRange(start: number, end: number): void {
+    this.key.deleteRange(this.#firstRank + start, this.#firstRank + end);
+    this.length -= end - start;
+    if (start === 0) this.firstId = this.idAt(0);
   }
 
   /** Whether XDEL has left a gap at or after `id`. */
@@ -169,11 +181,6 @@ export class Stream {
 
   get #firstRank(): number {
     return this.key.elementCount - this.length;
-  }
-
-  #updateFirstId(): void {
-    const [first] = this.key.select(this.#firstRank, this.#firstRank + 1);
-    this.firstId = first === undefined ? 0n : idInName(first.name);
   }
 
   #decode(id: StreamId, value: Uint8Array): StreamEntry {

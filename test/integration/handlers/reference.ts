@@ -1,4 +1,4 @@
-/** Runs commands on the in-memory keyspace and on Redis 7.2, for comparison in RESP3. */
+/** Runs commands on the in-memory keyspace and on Redis, for comparison in RESP3. */
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { formatDouble } from '../../../src/common/double.js';
@@ -23,7 +23,7 @@ function toResp3(reply: Reply): string {
 }
 
 /** Both sides are empty at the start of each test, and return raw replies. */
-export function useReference(): {
+export function useReference(program?: string): {
   ours(tokens: Tokens): string;
   theirs(tokens: Tokens): Promise<string>;
   reset(): Promise<void>;
@@ -37,7 +37,7 @@ export function useReference(): {
     await client.call(['FLUSHALL']);
   };
   beforeAll(async () => {
-    server = await RedisServer.start(['--sanitize-dump-payload', 'yes']);
+    server = await RedisServer.start(['--sanitize-dump-payload', 'yes'], program);
     client = await RawClient.connect(server.port, 3);
   });
   beforeEach(reset);

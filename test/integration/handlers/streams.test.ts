@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
-import { REDIS_SERVER } from '../../server/resp/differential/server.js';
+import { hasServer, REDIS_8 } from '../../server/resp/differential/server.js';
 import { useReference } from './reference.js';
 
 const MAX = '18446744073709551615';
@@ -12,6 +12,8 @@ const CHOICES: Record<string, readonly string[]> = {
   start: ['-', '-', '0', '2', '(1', '(2-0', '3-1'],
   end: ['+', '+', '3', '(3', '(4-0', '2-0'],
   n: ['0', '1', '2', '3', '5', '20'],
+  policy: ['KEEPREF', 'DELREF', 'ACKED', 'ACKED'],
+  operator: ['=', '~'],
   idle: ['0', '0', '3600000'],
 };
 const JUNK = [
@@ -49,6 +51,7 @@ const TEMPLATES = [
   'XREVRANGE key end start [COUNT n]',
   'XSETID key id [ENTRIESADDED n] [MAXDELETEDID id]',
   'XREAD [COUNT n] STREAMS key key id id',
+  'XREAD [COUNT n] STREAMS key key + id',
   'XREADGROUP GROUP group consumer [COUNT n] [NOACK] STREAMS key >',
   'XREADGROUP GROUP group consumer COUNT 2 STREAMS key key > id',
   'XGROUP CREATE key group id [MKSTREAM] [ENTRIESREAD n]',
@@ -66,6 +69,22 @@ const TEMPLATES = [
   'XINFO GROUPS key',
   'XINFO CONSUMERS key group',
 ];
+const REDIS_8_TEMPLATES = [
+  ...TEMPLATES.filter((template) => /^X(ADD|DEL|ACK|READGROUP|GROUP|PENDING)/.test(template)).map(
+    (template) => template.replace(' [ENTRIESREAD n]', ''),
+  ),
+  'XADD key policy [MAXLEN operator n] next f v',
+  'XTRIM key MAXLEN [operator] n [LIMIT n] policy',
+  'XTRIM key policy MINID [operator] id',
+  'XDELEX key [policy] IDS 2 id id',
+  'XDELEX key IDS n id [policy]',
+  'XACKDEL key group [policy] IDS 3 id id id',
+  'XACKDEL key group [policy] IDS 1 id [policy]',
+  'XREADGROUP GROUP group consumer CLAIM 3600000 [COUNT n] [NOACK] STREAMS key >',
+  'XREADGROUP GROUP group consumer CLAIM idle STREAMS key id',
+  'XCLAIM key group consumer 0 id TIME past [FORCE]',
+  'XCLAIM a g consumer 0 id TIME past FORCE',
+];
 const SETUP = [
   'SET text v',
   'XGROUP CREATE a g 0 MKSTREAM',
@@ -76,12 +95,13 @@ const SETUP = [
 const DESCRIBE = ['XINFO', 'STREAM', 'a', 'FULL', 'COUNT', '0'];
 
 /** Fills in a template. One command in five is cut short or has a bad argument. */
-function randomCommand(random: Prng, step: number): string[] {
+function randomCommand(random: Prng, templates: readonly string[], step: number): string[] {
   const pick = (options: readonly string[]): string =>
     options[random.below(options.length)] as string;
-  const tokens = pick(TEMPLATES)
+  const tokens = pick(templates)
     .replace(/ \[(.*?)\]/g, (_, optional) => pick(['', ` ${optional}`]))
     .replace('next', `${2 + (step >> 3)}-*`)
+    .replace('past', `${10 ** 12 + 100 * random.below(100) + step}`)
     .split(' ')
     .map((token) => pick(CHOICES[token] ?? [token]));
   const first = tokens[0] === 'XGROUP' || tokens[0] === 'XINFO' ? 2 : 1;
@@ -92,17 +112,19 @@ function randomCommand(random: Prng, step: number): string[] {
   return tokens;
 }
 
-/** Masks times and the shape of Redis's radix tree. */
+/** Masks times, the shape of Redis's radix tree, and what Redis 8 has added to replies. */
 const normalize = (reply: string): string =>
   reply
     .replaceAll('\r\n', ' ')
     .replace(/(radix-tree-\w+|idle|inactive) :\d+/g, '$1')
-    .replace(/:\d{13}\b/g, 'time')
+    .replace(/\$\d+ (idmp-\w+|[pi]ids-\w+|nacked-count) :\d+ /g, '')
+    .replace(/%\d+ (?=\$6 length|\$4 name)/g, '% ')
+    .replace(/:\d{12,13}\b/g, 'time')
     .replace(/(\*4 \$\d+ \d+-\d+ \$\d+ \S*) :\d+/g, '$1 idle');
 const payload = (bulk: string): string => bulk.slice(bulk.indexOf('\n') + 1, -2);
 
-describe.skipIf(!REDIS_SERVER)('streams compared with Redis', () => {
-  const { ours, theirs, reset } = useReference();
+function compareWith(program: string, templates: readonly string[]): void {
+  const { ours, theirs, reset } = useReference(program);
 
   async function expectSame(commands: readonly string[][]): Promise<void> {
     const replies = await Promise.all(commands.map(theirs));
@@ -122,7 +144,7 @@ describe.skipIf(!REDIS_SERVER)('streams compared with Redis', () => {
     expect(normalize(await theirs(DESCRIBE))).toBe(before);
   }
 
-  it.each([1, 2, 3, 4, 5, 6])(
+  it.each([1, 2, 3, 4])(
     'matches on random commands and exchanges dumps (seed %i)',
     async (seed) => {
       const random = createPrng(seed);
@@ -130,7 +152,10 @@ describe.skipIf(!REDIS_SERVER)('streams compared with Redis', () => {
         await reset();
         await expectSame(SETUP.map((line) => line.split(' ')));
         await expectSame(
-          Array.from({ length: 40 }, (_, step) => [randomCommand(random, step), DESCRIBE]).flat(),
+          Array.from({ length: 40 }, (_, step) => [
+            randomCommand(random, templates, step),
+            DESCRIBE,
+          ]).flat(),
         );
         await swapDumps();
       }
@@ -150,4 +175,12 @@ describe.skipIf(!REDIS_SERVER)('streams compared with Redis', () => {
     await swapDumps();
     await expectSame([['XTRIM', 'a', 'MAXLEN', '~', '0'], DESCRIBE]);
   });
-});
+}
+
+for (const [program, templates] of [
+  ['redis-server-7.4', TEMPLATES],
+  [REDIS_8, REDIS_8_TEMPLATES],
+] as const)
+  describe.skipIf(!hasServer(program))(`streams compared with ${program}`, () =>
+    compareWith(program, templates),
+  );
