@@ -113,10 +113,10 @@ export function clampIndexes(
 }
 
 /** Returns the indexes of the keys after the `numkeys` at `index`, or null if it is invalid. */
-export function countedKeys(args: Args, index = 0): number[] | null {
+export function countedKeys(args: Args, index = 0, step = 1): number[] | null {
   const count = parseSafeInteger(arg(args, index), 1);
-  if (count === null || index + count >= args.length) return null;
-  return Array.from({ length: count }, (_, i) => index + 1 + i);
+  if (count === null || index + count * step >= args.length) return null;
+  return Array.from({ length: count }, (_, i) => index + 1 + i * step);
 }
 
 /** Parses `numkeys key [key ...] end [COUNT count]`. */

@@ -1,4 +1,4 @@
-/** The conditions and expiry options that SET, GETEX, DELEX and their RKV.* variants share. */
+/** The conditions and expiry options that SET, MSETEX, GETEX, DELEX and their RKV.* variants share. */
 
 import { xxh3 } from '@node-rs/xxhash';
 import { toByteKey } from '../../common/bytes.js';
@@ -63,7 +63,11 @@ interface SetOptions {
 }
 
 /** Checks only the syntax, since Redis reports that before any invalid option value. */
-export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): SetOptions {
+export function parseSetOptions(
+  args: Args,
+  name: 'set' | 'rkv.set' | 'msetex' | 'getex',
+  firstIndex: number,
+): SetOptions {
   const options: SetOptions = {
     condition: '',
     operandIndex: 0,
@@ -72,7 +76,7 @@ export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): 
     timeIndex: 0,
   };
   const isSet = name !== 'getex';
-  let i = isSet ? 2 : 1;
+  let i = firstIndex;
   for (; i < args.length; i++) {
     const token = optionToken(args[i]);
     if (isTimeUnit(token) || token === (isSet ? 'KEEPTTL' : 'PERSIST')) {
@@ -80,11 +84,12 @@ export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): 
       options.expiry = token;
       if (isTimeUnit(token)) options.timeIndex = ++i;
     } else if (!isSet) throw SYNTAX_ERROR;
-    else if (token === 'GET') options.returnsPrevious = true;
     else if (token === 'NX' || token === 'XX') {
       if (options.condition !== '' && options.condition !== token) throw SYNTAX_ERROR;
       options.condition = token;
-    } else if (COMPARISONS.includes(token) || (token === 'IFREV' && name === 'rkv.set')) {
+    } else if (name === 'msetex') throw SYNTAX_ERROR;
+    else if (token === 'GET') options.returnsPrevious = true;
+    else if (COMPARISONS.includes(token) || (token === 'IFREV' && name === 'rkv.set')) {
       if (options.condition !== '') throw SYNTAX_ERROR;
       options.condition = token;
       options.operandIndex = ++i;
@@ -100,6 +105,17 @@ export function positiveExpiry(txn: Txn, time: bigint, unit: TimeUnit, name: str
   return resolveExpiry(txn, time, unit, name);
 }
 
+/** The expiry that the options give to a new value. */
+export function newExpiry(
+  txn: Txn,
+  args: Args,
+  { expiry, timeIndex }: SetOptions,
+  name: string,
+): EpochMs | null | 'keep' {
+  if (isTimeUnit(expiry)) return positiveExpiry(txn, int64Arg(args, timeIndex), expiry, name);
+  return expiry === 'KEEPTTL' ? 'keep' : null;
+}
+
 /** Runs SET with options. `previous` is undefined without the GET option. */
 export function setWithOptions(
   txn: Txn,
@@ -107,12 +123,9 @@ export function setWithOptions(
   args: Args,
   name: 'set' | 'rkv.set',
 ): { applied: boolean; previous: Uint8Array | null | undefined } {
-  const { condition, operandIndex, returnsPrevious, expiry, timeIndex } = parseSetOptions(
-    args,
-    name,
-  );
-  let expiresAt: EpochMs | null | 'keep' = expiry === 'KEEPTTL' ? 'keep' : null;
-  if (isTimeUnit(expiry)) expiresAt = positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'set');
+  const options = parseSetOptions(args, name, 2);
+  const { condition, operandIndex, returnsPrevious } = options;
+  const expiresAt = newExpiry(txn, args, options, 'set');
   let previous: Uint8Array | null | undefined;
   if (returnsPrevious) previous = key.holds(STRING) ? key.value() : null;
   const applied = condition === '' || meetsCondition(txn, key, condition, arg(args, operandIndex));

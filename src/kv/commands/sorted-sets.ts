@@ -375,6 +375,7 @@ const zeroIfNaN = (score: number): number => (Number.isNaN(score) ? 0 : score);
 
 const AGGREGATES = {
   SUM: (total: number, score: number) => zeroIfNaN(total + score),
+  COUNT: (total: number, weight: number) => zeroIfNaN(total + weight),
   MIN: (total: number, score: number) => (score < total ? score : total),
   MAX: (total: number, score: number) => (score > total ? score : total),
 };
@@ -417,7 +418,8 @@ function combinationArgs(
     if (option === 'WITHSCORES') parsed.withScores = true;
     else if (option === 'LIMIT')
       parsed.limit = atLeastArg(args, ++i, 0, NEGATIVE_LIMIT) || Infinity;
-    else if (option === 'AGGREGATE') parsed.aggregate = choiceArg(args, ++i, ['SUM', 'MIN', 'MAX']);
+    else if (option === 'AGGREGATE')
+      parsed.aggregate = choiceArg(args, ++i, ['SUM', 'MIN', 'MAX', 'COUNT']);
     else if (i + keys.length < args.length)
       parsed.weights = keys.map(() => doubleArg(args, ++i, BAD_WEIGHT));
     else throw SYNTAX_ERROR;
@@ -431,12 +433,15 @@ const weightedSources = ({ keys, weights }: Combination): { key: Key; weight: nu
     .map((key, i) => ({ key, weight: weights[i] ?? 1 }))
     .sort((a, b) => memberCount(a.key) - memberCount(b.key));
 
+const inputScore = ({ aggregate }: Combination, record: Uint8Array): number =>
+  aggregate === 'COUNT' ? 1 : recordScore(record);
+
 function scoredUnion(combination: Combination, txn: Txn): ScoredName[] {
   const aggregate = AGGREGATES[combination.aggregate];
   const all = weightedSources(combination).flatMap(({ key, weight }) =>
     memberRecords(key).map(({ name, value }) => ({
       name,
-      score: zeroIfNaN(weight * recordScore(value)),
+      score: zeroIfNaN(weight * inputScore(combination, value)),
     })),
   );
   const totals: typeof all = [];
@@ -452,7 +457,7 @@ function scoredIntersection(combination: Combination): ScoredName[] {
   const sources = weightedSources(combination);
   return intersection(combination.keys).map(({ name }) => {
     const [first = 0, ...others] = sources.map(
-      ({ key, weight }) => weight * recordScore(key.element(name) as Uint8Array),
+      ({ key, weight }) => weight * inputScore(combination, key.element(name) as Uint8Array),
     );
     return {
       name,
@@ -785,7 +790,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(N) with N members in total, plus sorting',
     summary: 'Returns the members that are in any of the sorted sets.',
-    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]',
+    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX|COUNT] [WITHSCORES]',
     handler: combine('zunion'),
   },
   {
@@ -798,7 +803,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(N*K) with K sets, the smallest of size N, plus sorting',
     summary: 'Returns the members that are in all of the sorted sets.',
-    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]',
+    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX|COUNT] [WITHSCORES]',
     handler: combine('zinter'),
   },
   {
@@ -824,7 +829,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N log N) with N members in total',
     summary: 'Stores the result of ZUNION.',
-    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]',
+    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX|COUNT]',
     handler: combineAndStore('zunion'),
   },
   {
@@ -837,7 +842,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',
     summary: 'Stores the result of ZINTER.',
-    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]',
+    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX|COUNT]',
     handler: combineAndStore('zinter'),
   },
   {

@@ -1,7 +1,7 @@
 /** String commands. */
 
 import { EMPTY_BYTES } from '../../common/bytes.js';
-import { formatInteger, INT64_MIN, parseInteger } from '../../common/decimal.js';
+import { formatInteger, INT64_MIN, parseInteger, parseSafeInteger } from '../../common/decimal.js';
 import { MAX_PATCHED_STRING_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { bulk, OK } from '../../common/reply.js';
@@ -9,7 +9,7 @@ import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, NOT_AN_INTEGER, VALUE_TOO_LARGE, wrongArity } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
-import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, countedKeys, int64Arg, integerArg, NUMKEYS_READ, optionToken } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import { isTimeUnit, type TimeUnit, UNIT_DESCRIPTIONS } from './expiry.js';
 import { deleteAndNotify, expireAndNotify, setAndNotify } from './notify.js';
@@ -17,6 +17,7 @@ import {
   COMPARISONS,
   digest,
   meetsCondition,
+  newExpiry,
   parseSetOptions,
   positiveExpiry,
   setWithOptions,
@@ -50,6 +51,27 @@ function patchString(key: Key, offset: number, bytes: Uint8Array): void {
 function setPairs(txn: Txn, args: Args): void {
   for (let i = 0; i < args.length; i += 2)
     setAndNotify(txn.key(arg(args, i)), arg(args, i + 1), null);
+}
+
+function msetex(txn: Txn, args: Args): Reply {
+  const count = parseSafeInteger(arg(args, 0), 1);
+  if (count === null || count >= 2 ** 31) throw new CommandError('ERR invalid numkeys value');
+  const indexes = countedKeys(args, 0, 2);
+  if (indexes === null) throw new CommandError('ERR wrong number of key-value pairs');
+  const options = parseSetOptions(args, 'msetex', 1 + 2 * count);
+  const expiry = newExpiry(txn, args, options, 'msetex');
+  const mustExist = options.condition === 'XX';
+  if (options.condition !== '' && indexes.some((i) => txn.key(arg(args, i)).exists !== mustExist))
+    return 0;
+  for (const i of indexes) {
+    const key = txn.key(arg(args, i));
+    key.setString(arg(args, i + 1), expiry === 'keep' ? key.expiresAt : expiry);
+    // Redis reports these two events in the opposite order for SET.
+    if (typeof expiry === 'number') key.notify('expire');
+    key.notify('set');
+    if (!key.exists) key.notify('expired');
+  }
+  return 1;
 }
 
 const setexCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
@@ -207,7 +229,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Returns the value of a key and sets or removes its expiry.',
     handler(txn, args) {
-      const { expiry, timeIndex } = parseSetOptions(args, 'getex');
+      const { expiry, timeIndex } = parseSetOptions(args, 'getex', 1);
       const key = txn.key(arg(args, 0));
       const value = readString(key);
       if (value === null) return null;
@@ -263,6 +285,19 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
       setPairs(txn, args);
       return 1;
     },
+  },
+  {
+    name: 'msetex',
+    arity: -4,
+    ...flagsAndAcl('string', 'write-denyoom', 'slow'),
+    keys: { ...NUMKEYS_READ, flags: OVERWRITE.flags },
+    movableKeys: (args) => countedKeys(args, 0, 2),
+    since: '8.4.0',
+    complexity: 'O(N) with N keys',
+    summary: 'Sets the values of several keys, with one condition and one expiry for all.',
+    usage:
+      'numkeys key value [key value ...] [NX | XX] [EX seconds | PX ms | EXAT unix-seconds | PXAT unix-ms | KEEPTTL]',
+    handler: msetex,
   },
   counterCommand('incr', 2, 'Increments an integer by one.', () => 1n),
   counterCommand('decr', 2, 'Decrements an integer by one.', () => -1n),

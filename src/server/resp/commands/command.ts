@@ -41,7 +41,7 @@ const GROUPS: readonly (readonly [tips: readonly string[], names: string])[] = [
   [[ANY_OUTPUT, ALL_SHARDS, SPECIAL], 'info memory|doctor memory|stats randomkey'],
   [[ANY_OUTPUT, 'request_policy:special', SPECIAL], 'scan'],
   [[BY_SHARD], 'mget'],
-  [[BY_SHARD, ALL_SUCCEED], 'mset'],
+  [[BY_SHARD, ALL_SUCCEED], 'mset msetex'],
   [[BY_SHARD, SUM], 'del exists touch unlink'],
   [
     [ALL_NODES, ALL_SUCCEED],
