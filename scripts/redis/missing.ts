@@ -23,7 +23,7 @@ export const MISSING: readonly { commands: readonly string[]; reason: string }[]
     reason: "Specific to Redis's implementation.",
   },
   {
-    commands: ['failover', 'replconf', 'replicaof', 'slaveof'],
+    commands: ['failover', 'replconf'],
     reason: 'Raft handles replication and failover.',
   },
   {

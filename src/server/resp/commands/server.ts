@@ -1,4 +1,4 @@
-/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, MODULE, and the snapshot commands that rkv rejects. */
+/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, MODULE, and the snapshot and replication commands that rkv rejects. */
 import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { connectedReplicas } from '../topology.js';
@@ -98,7 +98,30 @@ const snapshotCommand = (
     ),
 });
 
+const FOLLOW_COMMAND = 'rkv import --from redis://HOST:PORT --follow';
+
+/** NO ONE fails too, since an OK would let a cutover script believe that it has ended an import. */
+const replicaOfCommand = (name: string, since: string): RespSpec => ({
+  kind: 'local',
+  name,
+  arity: 3,
+  flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
+  group: 'server',
+  since,
+  complexity: 'O(1)',
+  summary: 'Not supported; use rkv import.',
+  differs: `To copy a running Redis, use \`${FOLLOW_COMMAND}\`.`,
+  alwaysFails: true,
+  handle: ({ out }) =>
+    out.error(
+      `ERR ${name.toUpperCase()} is not supported: rkv nodes replicate only from each other; ` +
+        `to copy a running Redis, use ${FOLLOW_COMMAND}`,
+    ),
+});
+
 export const SERVER_SPECS: readonly RespSpec[] = [
+  replicaOfCommand('replicaof', '5.0.0'),
+  replicaOfCommand('slaveof', '1.0.0'),
   snapshotCommand('save', 1, '1.0.0', 'no_multi'),
   snapshotCommand('bgsave', -1, '1.0.0'),
   snapshotCommand('bgrewriteaof', 1, '1.0.0'),

@@ -37,8 +37,8 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
 
 /** Rules written for Redis often name commands that rkv lacks, such as `-shutdown`. */
 const REDIS_ONLY = `acl|load failover latency|graph lolwut memory|malloc-stats memory|purge migrate
-  module|load module|loadex module|unload pfdebug pfselftest replconf replicaof restore-asking
-  shutdown slaveof swapdb`.split(/\s+/);
+  module|load module|loadex module|unload pfdebug pfselftest replconf restore-asking
+  shutdown swapdb`.split(/\s+/);
 
 const SUBCOMMANDS = RESP_SPECS.flatMap((spec) =>
   spec.kind === 'container' ? spec.subcommands.map(({ name }) => `${spec.name}|${name}`) : [],

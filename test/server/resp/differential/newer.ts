@@ -45,6 +45,13 @@ export const NEWER: readonly Expected[] = [
   step('DELIFEQ {n}k v2', ':0\r\n'),
   step('DELIFEQ {n}k v1', ':1\r\n'),
   step('DELIFEQ {n}k v1', ':0\r\n'),
+  // MSETEX (Redis 8.4)
+  step('MSETEX 2 m:a 1 m:b 2 NX EXAT 4102444800', ':1\r\n'),
+  step('MSETEX 2 m:a 3 m:c 4 XX', ':0\r\n'),
+  step('EXPIRETIME m:a', ':4102444800\r\n'),
+  // Replaced by the import
+  step('REPLICAOF localhost 6379', /^-ERR .* rkv import --from redis:\S+ --follow\r\n$/),
+  step('SLAVEOF NO ONE', /^-ERR SLAVEOF is not supported/),
   // digests (Redis 8.4)
   step('SET {n}k hello', '+OK\r\n'),
   step('DIGEST {n}k', '$16\r\n9555e8555c62dcfd\r\n'),
