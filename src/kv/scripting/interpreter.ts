@@ -100,6 +100,7 @@ export class Interpreter {
     this.#install('_G', baseOverrides);
     this.#install('string', stringOverrides);
     this.#install('math', () => mathOverrides(running));
+    this.#install('os', () => ({ clock: (lua) => lua.push(running().cpuSeconds) }));
     this.#install('redis', () => redisLibrary(running));
     this.#install('cjson', () =>
       cjsonLibrary(() => this.invocation?.jsonSettings ?? defaultJsonSettings()),

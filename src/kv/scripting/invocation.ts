@@ -30,6 +30,7 @@ const SERVER_COMMANDS =
 
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;
+const STEPS_PER_SECOND = 1e8;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
 
@@ -55,6 +56,7 @@ export class Invocation {
   readonly #permissions: Permissions | null;
   #database: number;
   #seeded: Prng | null = null;
+  #steps = 0;
   #unwindSteps = 0;
   readonly #audited: string[] = [];
 
@@ -74,7 +76,13 @@ export class Invocation {
     this.#seeded = seeded;
   }
 
+  /** Estimated from the metered work, because a handler must not read a real clock. */
+  get cpuSeconds(): number {
+    return this.#steps / STEPS_PER_SECOND;
+  }
+
   charge(steps: number): void {
+    this.#steps += steps;
     if (this.abandonedBy === null) this.#txn.charge(steps);
     else this.#unwindSteps += steps;
     if (this.#unwindSteps > UNWIND_STEPS) throw this.abandonedBy;

@@ -31,11 +31,11 @@ end
 
 redis.LOG_DEBUG, redis.LOG_VERBOSE, redis.LOG_NOTICE, redis.LOG_WARNING = 0, 1, 2, 3
 redis.REPL_NONE, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_ALL = 0, 1, 2, 2, 3
-redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = '7.2.0', 0x070200
+redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = '7.4.0', 0x070400
 cjson.null = cjson.decode('null')
 table.insert = guard(table.insert)
 
-local globals = { rawset = guard(rawset) }
+local globals = { rawset = guard(rawset), os = protect({ clock = os.clock }) }
 for name in ([[
   _VERSION assert error gcinfo getmetatable ipairs loadstring next pairs pcall rawequal select
   setmetatable tonumber tostring type unpack xpcall

@@ -81,7 +81,7 @@ const OUT_OF_MEMORY = new TxnAbortedError(
   'TOO_LARGE',
 );
 
-/** Reusing an import of the right type avoids renumbering the functions. Only `os.clock` needs it. */
+/** Reusing an import of the right type avoids renumbering the functions. Only Lua's own `os.clock` needs it. */
 const REFUEL_IMPORT = '_emscripten_get_now_is_monotonic';
 /** One unit of fuel, roughly one Lua instruction, costs one step of the execution budget. */
 const FUEL_PER_REFILL = 4096;

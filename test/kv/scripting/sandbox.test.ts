@@ -34,7 +34,6 @@ function expectAbort(script: string, reason: RegExp): void {
 describe('isolation', () => {
   it.each([
     'io',
-    'os',
     'debug',
     'package',
     'require',
@@ -51,6 +50,13 @@ describe('isolation', () => {
     expect(
       run(`return coroutine.wrap(function() return loadstring('return ${name}')() end)()`),
     ).toContain(hidden);
+  });
+
+  it('has only a metered clock in the os library', () => {
+    for (const name of 'date execute exit getenv remove rename setlocale time tmpname'.split(' '))
+      expect(run(`return type(os.${name})`)).toBe('nil');
+    expect(run('os.clock = nil')).toContain('readonly table');
+    expect(run('local t = os.clock() while os.clock() - t < 0.001 do end return 1')).toBe(1);
   });
 
   it('rejects bytecode', () => {
