@@ -38,6 +38,12 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'A STOREDIST score can differ in its last digit, as it does between C libraries.',
   },
   {
+    commands: ['bitcount', 'bitpos'],
+    description: 'Arguments are checked before the key, as in Redis 7.4.',
+    covers: ({ ours, theirs }) =>
+      /^-ERR (syntax|value is not)/.test(ours) && /^(:0\r|:-1\r|-WRONGTYPE)/.test(theirs),
+  },
+  {
     commands: ['lset'],
     description: 'An index beyond 32 bits is out of range; Redis 7.2 can wrap it around.',
   },

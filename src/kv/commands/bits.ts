@@ -243,13 +243,13 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N bytes in the value',
     summary: 'Counts the set bits in a string or a range of it.',
     handler(txn, args) {
-      const key = openString(txn, arg(args, 0));
-      if (!key.exists) return 0;
       if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
       const start = args.length > 1 ? int64Arg(args, 1) : 0n;
       const end = args.length > 1 ? int64Arg(args, 2) : -1n;
+      const unitBits = parseUnitBits(args[3]);
+      const key = openString(txn, arg(args, 0));
       if (start < 0n && start > end) return 0;
-      const range = resolveRange(key, Number(start), Number(end), parseUnitBits(args[3]));
+      const range = resolveRange(key, Number(start), Number(end), unitBits);
       return range === null ? 0 : countBits(txn, key, range);
     },
   },
@@ -264,13 +264,13 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const bit = integerArg(args, 1);
       if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
-      const key = openString(txn, arg(args, 0));
-      if (!key.exists) return bit === 1 ? -1 : 0;
       if (args.length > 5) throw SYNTAX_ERROR;
       const start = args.length > 2 ? integerArg(args, 2) : 0;
       const unitBits = parseUnitBits(args[4]);
       const hasEnd = args.length > 3;
       const end = hasEnd ? integerArg(args, 3) : -1;
+      const key = openString(txn, arg(args, 0));
+      if (!key.exists) return bit === 1 ? -1 : 0;
       const range = resolveRange(key, start, end, unitBits);
       if (range === null) return -1;
       // Without an explicit end, the string counts as padded with zeros.
