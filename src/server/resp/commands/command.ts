@@ -89,42 +89,70 @@ function writeFlags(spec: RespSpec, out: ReplyOut): void {
 /** Redis prints RO, RW, OW and RM in uppercase and the other key flags in lowercase. */
 const flagText = (flag: KeyFlag): string => (flag.length === 2 ? flag : flag.toLowerCase());
 
-/** Writes a Redis 7 key specification of the index and range type. */
-function writeKeySpec({ first, last, step, flags }: KeyPositions, out: ReplyOut): void {
+/** One of the two steps of a key specification: where the keys begin, and which arguments they are. */
+type KeySearch = readonly [type: string, spec: Readonly<Record<string, string | number>>];
+type KeyLocation = readonly [begin: KeySearch, find: KeySearch];
+type KeySpec = readonly [flags: readonly KeyFlag[], ...KeyLocation];
+
+const inRange = (first: number, last: number, keystep: number): KeyLocation => [
+  ['index', { index: first }],
+  ['range', { lastkey: last < 0 ? last : last - first, keystep, limit: 0 }],
+];
+const afterCount = (index: number, keystep = 1): KeyLocation => [
+  ['index', { index }],
+  ['keynum', { keynumidx: 0, firstkey: 1, keystep }],
+];
+const afterStreams = (startfrom: number): KeyLocation => [
+  ['keyword', { keyword: 'STREAMS', startfrom }],
+  ['range', { lastkey: -1, keystep: 1, limit: 2 }],
+];
+
+/** Describes `movableKeys` to clients, so that they can route without calling COMMAND GETKEYS. */
+const MOVABLE_KEYS = new Map(
+  Object.entries({
+    'lmpop sintercard zdiff zinter zintercard zmpop zunion': afterCount(1),
+    'blmpop bzmpop zdiffstore zinterstore zunionstore': afterCount(2),
+    'eval eval_ro evalsha evalsha_ro fcall fcall_ro': afterCount(2),
+    msetex: afterCount(1, 2),
+    xread: afterStreams(1),
+    xreadgroup: afterStreams(4),
+  }).flatMap(([names, location]) => names.split(' ').map((name) => [name, location])),
+);
+
+function keySpecsOf(name: string, keys: KeyPositions): KeySpec[] {
+  const { first, last, step, flags, otherKeyFlags } = keys;
+  if (otherKeyFlags !== undefined && first !== last)
+    return [
+      [flags, ...inRange(first, first, step)],
+      [otherKeyFlags, ...inRange(first + step, last, step)],
+    ];
+  const specs: KeySpec[] = first === 0 ? [] : [[flags, ...inRange(first, last, step)]];
+  const movable = MOVABLE_KEYS.get(name);
+  return movable === undefined ? specs : [...specs, [otherKeyFlags ?? flags, ...movable]];
+}
+
+function writeKeySearch([type, spec]: KeySearch, out: ReplyOut): void {
+  out.map(2);
+  out.text('type');
+  out.text(type);
+  out.text('spec');
+  out.map(Object.keys(spec).length);
+  for (const [name, value] of Object.entries(spec)) {
+    out.text(name);
+    if (typeof value === 'string') out.text(value);
+    else out.integer(value);
+  }
+}
+
+function writeKeySpec([flags, begin, find]: KeySpec, out: ReplyOut): void {
   out.map(3);
   out.text('flags');
   out.set(flags.length);
   for (const flag of flags) out.simple(flagText(flag));
   out.text('begin_search');
-  out.map(2);
-  out.text('type');
-  out.text('index');
-  out.text('spec');
-  out.map(1);
-  out.text('index');
-  out.integer(first);
+  writeKeySearch(begin, out);
   out.text('find_keys');
-  out.map(2);
-  out.text('type');
-  out.text('range');
-  out.text('spec');
-  out.map(3);
-  out.text('lastkey');
-  out.integer(last < 0 ? last : last - first);
-  out.text('keystep');
-  out.integer(step);
-  out.text('limit');
-  out.integer(0);
-}
-
-/** Returns two key specs if the first key's flags differ from the others. */
-function splitKeySpecs({ otherKeyFlags, ...keys }: KeyPositions): readonly KeyPositions[] {
-  const { first, last, step } = keys;
-  if (otherKeyFlags === undefined || first === last) return [keys];
-  return [
-    { ...keys, last: first },
-    { ...keys, first: first + step, flags: otherKeyFlags },
-  ];
+  writeKeySearch(find, out);
 }
 
 /** name, arity, flags, keys, ACL categories, tips, key specifications, subcommands. */
@@ -144,7 +172,7 @@ function writeInfo(entry: RegisteredCommand, out: ReplyOut): void {
   const tips = commandTips(entry.fullName);
   out.set(tips.length);
   for (const tip of tips) out.text(tip);
-  const keySpecs = keys.first === 0 ? [] : splitKeySpecs(keys);
+  const keySpecs = keySpecsOf(fullName, keys);
   out.set(keySpecs.length);
   for (const keySpec of keySpecs) writeKeySpec(keySpec, out);
   // Redis encodes an empty subcommand list as a set and a non-empty one as an array.
