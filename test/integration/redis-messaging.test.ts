@@ -3,9 +3,20 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { CONVERSATIONS, countBlocked, play } from '../server/resp/differential/conversations.js';
+import {
+  CONVERSATIONS,
+  countBlocked,
+  NEWER_CONVERSATIONS,
+  play,
+  WAKE_UPS,
+} from '../server/resp/differential/conversations.js';
 import { CLOSED, encode, RawClient } from '../server/resp/differential/raw-client.js';
-import { REDIS_SERVER, RedisServer } from '../server/resp/differential/server.js';
+import {
+  hasServer,
+  REDIS_8,
+  REDIS_SERVER,
+  RedisServer,
+} from '../server/resp/differential/server.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
 import { spreadLeaders } from './writers.js';
 
@@ -50,6 +61,40 @@ describe.skipIf(!REDIS_SERVER)('compared with Redis', () => {
       const expected = await play(conversation, [redis.port], protocol);
       expect(await play(conversation, ports, protocol)).toEqual(expected);
     }
+  });
+});
+
+describe.skipIf(!hasServer(REDIS_8))('compared with Redis 8', () => {
+  let redis: RedisServer;
+  let oneShard: string;
+  let oneShardPort: number;
+  beforeAll(async () => {
+    // Redis checks timeouts once per tick.
+    redis = await RedisServer.start(['--hz', '100'], REDIS_8);
+    oneShard = sandbox.newName();
+    const { nodes } = await sandbox.up(['-n', '1', '--shards', '1'], oneShard);
+    oneShardPort = Number(nodes[0]!.addresses.redis?.split(':')[1]);
+  });
+  afterAll(async () => {
+    await redis?.stop();
+    await sandbox.rkv(['cluster', 'down', '--name', oneShard]);
+  });
+
+  const withoutIdleTimes = (transcripts: string[][]): string[] =>
+    transcripts.map((lines) => lines.join(' ').replace(/ v :\d{3,}/g, ' v idle'));
+
+  it.each(Object.entries(WAKE_UPS))('ends a wait after %s', async (_title, conversation) => {
+    for (const [ours, protocol] of [
+      [ports, 2],
+      [[oneShardPort], 3],
+    ] as const) {
+      const expected = withoutIdleTimes(await play(conversation, [redis.port], protocol));
+      expect(withoutIdleTimes(await play(conversation, ours, protocol))).toEqual(expected);
+    }
+  });
+
+  it.each(Object.entries(NEWER_CONVERSATIONS))('%s', async (_title, conversation) => {
+    expect(await play(conversation, ports, 3)).toEqual(await play(conversation, [redis.port], 3));
   });
 });
 
@@ -137,15 +182,22 @@ describe('blocking commands', () => {
     },
   );
 
-  it('supports CLIENT UNBLOCK', async () => {
+  it.each([
+    'blpop nothing 0',
+    'blmove nothing nowhere LEFT LEFT 0',
+    'xread BLOCK 0 STREAMS nothing +',
+    'xreadgroup GROUP g c BLOCK 0 CLAIM 0 STREAMS empty >',
+  ])('supports CLIENT UNBLOCK of %s', async (line) => {
+    const [name, ...args] = line.split(' ');
     const [blocked, admin] = [clientOf(1), clientOf(1)];
+    await admin.multi().del('empty').xgroup('CREATE', 'empty', 'g', '$', 'MKSTREAM').exec();
     const id = await blocked.client('ID');
     expect(await admin.call('client', 'unblock', id)).toBe(0);
     for (const [reason, expected] of [
       ['TIMEOUT', null],
       ['ERROR', 'UNBLOCKED client unblocked via CLIENT UNBLOCK'],
     ] as const) {
-      const result = blocked.blpop('nothing', 0).catch(({ message }) => message);
+      const result = blocked.call(name!, args).catch(({ message }) => message);
       await waitForBlocked(1);
       expect(await admin.call('client', 'unblock', id, reason)).toBe(1);
       expect(await result).toBe(expected);

@@ -164,6 +164,23 @@ beforeEach(() => {
 });
 afterEach(() => vi.useRealTimers());
 
+it('wakes one consumer when an entry becomes claimable, without polling, also after a failover', async () => {
+  await cluster.write('xgroup|create s g 0 MKSTREAM', 'xadd s 1 f v');
+  const clients = await cluster.blockMany(3, 'xreadgroup GROUP g c BLOCK 0 CLAIM 9000 STREAMS s >');
+  cluster.leader = 3;
+  for (const listener of cluster.routingListeners) listener();
+  await advance();
+  cluster.executed.length = 0;
+  await advance(8000);
+  expect([served(clients), cluster.executed]).toEqual([[0], []]);
+  cluster.keyspace.advance(9000);
+  await advance(1000);
+  expect([served(clients), cluster.pops]).toEqual([[0, 1], 1]);
+  clients[2]!.waiter.cancel('OK');
+  await advance();
+  expect(cluster.pendingTimers.size).toBe(0);
+});
+
 it('keeps its order through a long wait without polling, and leaves no timers', async () => {
   const clients = [await cluster.block(3), await cluster.block(1), await cluster.block(2)];
   cluster.executed.length = 0;

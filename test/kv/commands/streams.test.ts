@@ -5,6 +5,9 @@ import { must } from '../../../src/common/assert.js';
 import { crc64 } from '../../../src/common/checksum.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { parseStreamRead, resolveLastIds } from '../../../src/kv/commands/stream-reads.js';
+import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
+import type { Element } from '../../../src/kv/txn/txn.js';
+import { mapGroupTimes } from '../../../src/kv/types/stream-group.js';
 import { command, commandKeys, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;
@@ -53,6 +56,9 @@ describe('streams', () => {
     'xrevrange s + - COUNT 1',
     'xreadgroup GROUP g c COUNT 1 STREAMS s >',
     'xack s g 7',
+    'xackdel s g ACKED IDS 1 7',
+    'xdelex s DELREF IDS 1 7',
+    'xread STREAMS s +',
     'xpending s g',
     'xautoclaim s g d 0 250 COUNT 1',
     'xinfo|stream s',
@@ -76,6 +82,59 @@ describe('streams', () => {
       expect(run('xinfo|stream s FULL')).toContain('entries');
     }
   });
+});
+
+describe('a backlog of pending entries', () => {
+  const CLAIM = 'xreadgroup GROUP g d CLAIM 50 COUNT 1 STREAMS s >';
+  beforeEach(() => {
+    keyspace.run('eval', "for i = 1, 600 do redis.call('xadd', 's', i, 'f', 'v') end", 0);
+    run('xreadgroup GROUP g c STREAMS s >');
+  });
+
+  it('is skipped by ACKED without a scan', () => {
+    run('xack s g 300 301 599');
+    expect(run('xtrim s ACKED MAXLEN 0')).toBe(3);
+    expect(run('xdel s 300 301 599')).toBe(0);
+    expect(run('xtrim s ACKED MAXLEN 0')).toBe(0);
+    expect(keyspace.steps).toBeLessThan(20_000);
+  });
+
+  it('does not hide an acknowledged entry behind a deleted one', () => {
+    run('xdel s 5');
+    run('xack s g 6');
+    expect(run('xtrim s ACKED MAXLEN 0')).toBe(1);
+  });
+
+  it('is scanned only by the first CLAIM', () => {
+    expect(run(CLAIM)).toBeNull();
+    run('xclaim s g c 0 500 IDLE 50');
+    expect(run(CLAIM)).toEqual(['s', [['500-0', ['f', 'v'], 50, 2n]]]);
+    expect(keyspace.steps).toBeLessThan(20_000);
+  });
+
+  it('is scanned only once for entries that are gone', () => {
+    run(CLAIM);
+    run('xtrim s MAXLEN 0');
+    keyspace.advance(50);
+    expect(run(CLAIM)).toBeNull();
+    expect(run('rkv.ready s CLAIM 50:g')).toBe(0);
+    expect(run('xack s g 1')).toBe(1);
+  });
+});
+
+it('shifts the index by time along with the pending entries when a backup is restored', () => {
+  const elementsAt = (offsetMs: number) => {
+    keyspace = new MemoryKeyspace();
+    keyspace.advance(offsetMs);
+    run('xgroup|create s g 0 MKSTREAM');
+    run('xadd s 1 f v');
+    run('xreadgroup GROUP g c CLAIM 0 STREAMS s >');
+    const key = new BufferedTxn(keyspace, 0, keyspace.budget).key(Buffer.from('s'), 0);
+    return key.slice(0, key.elementCount);
+  };
+  const text = ({ name, value }: Element) => [name, plain(value)];
+  const shifted = elementsAt(0).map((element) => mapGroupTimes(element, (time) => time + 77));
+  expect(shifted.map(text)).toEqual(elementsAt(77).map(text));
 });
 
 describe('support for blocking reads', () => {

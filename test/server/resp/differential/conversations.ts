@@ -108,6 +108,111 @@ export const CONVERSATIONS: Readonly<Record<string, string>> = {
     B: eval redis.call('publish','news',5)return{err='FAILED'} 0`,
 };
 
+const READ_GROUP = 'xreadgroup GROUP g a BLOCK 0 STREAMS s >';
+const NEW_GROUP = 'del s t; xgroup create s g $ MKSTREAM';
+const filled = (key: string) => `xgroup create ${key} g $ MKSTREAM; xadd ${key} 5 f v`;
+const REPLACEMENTS = [
+  `${filled('t')}; rename t s`,
+  `del {s}t; ${filled('{s}t')}; rename {s}t s`,
+  `${filled('t')}; copy t s REPLACE`,
+  `multi; del s; select 1; ${filled('s')}; move s 0; select 0; exec`,
+  `${filled('t')}; eval redis.call('restore','s',0,redis.call('dump','t'),'replace') 0`,
+  'xadd t 5 without group; rename t s',
+];
+const REMOVALS = [
+  ...['xgroup destroy s g', 'del s', 'unlink s', 'rename s t', 'move s 1', 'pexpire s 1'],
+  ...['set s text', 'multi; del s; rpush s a; exec', 'flushdb', 'multi; flushall; exec'],
+];
+const each = (variants: readonly string[], lines: (variant: string) => string): string =>
+  variants.map(lines).join('');
+
+/** The ways in which a wait ends. They need Redis 8. */
+export const WAKE_UPS: Readonly<Record<string, string>> = {
+  'a chain of moves': `
+    A: blmove a b LEFT RIGHT 0 ...
+    B: blmove b c RIGHT LEFT 0 ...
+    C: rpush a job; blpop c 0; exists a b c`,
+  'a cycle of moves': `
+    A: brpoplpush a b 0 ...
+    B: brpoplpush b a 0 ...
+    C: rpush a job
+    B: lrange a 0 -1; exists b
+    A: blmove c c LEFT RIGHT 0 ...
+    B: blpop c 0 ...
+    C: rpush c job`,
+  'a failed move, which leaves its element to the next client': `
+    A: set text v; blmove a text LEFT LEFT 0 ...
+    B: blmove a b LEFT LEFT 0 ...
+    C: rpush a job
+    B: lrange b 0 -1`,
+  'a stored result': `
+    A: blpop a 0 ...
+    B: bzpopmin b 0 ...
+    C: zadd z 1 7; sort z STORE a; zunionstore b 1 z`,
+  'a replaced stream': each(
+    REPLACEMENTS,
+    (replace) => `
+    A: ${NEW_GROUP}; ${READ_GROUP} ...
+    B: xread BLOCK 0 STREAMS s $ ...
+    C: ${replace}
+    A:
+    B:`,
+  ),
+  'a removed group, which does not end XREAD': `
+    B: xread BLOCK 0 STREAMS s $ ...${each(
+      REMOVALS,
+      (remove) => `
+    A: ${NEW_GROUP}; ${READ_GROUP} ...
+    C: ${remove}
+    A:`,
+    )}
+    C: xadd s 1 f v`,
+  'a rewound group': `
+    A: ${filled('s')}; xgroup setid s g $; ${READ_GROUP} ...
+    C: multi; xgroup delconsumer s g a; xgroup setid s g 0; xadd s 6 f v; exec`,
+  'the last entry': `
+    A: xadd s 1 f v; xadd s 2 f v; xread BLOCK 0 COUNT 5 STREAMS t s + +; xtrim s MAXLEN 0
+    A: xread BLOCK 0 STREAMS s t + $ ...
+    B: xread BLOCK 0 STREAMS none t 0 + ...
+    C: multi; xadd s 3 f v; xadd s 4 f v; exec
+    A: multi; xadd t 3 f v; xadd t 4 f v; exec`,
+  'an entry that becomes claimable': `
+    A: ${NEW_GROUP}; xreadgroup GROUP g a BLOCK 0 CLAIM 60000 STREAMS s > ...
+    B: xadd s 1 f v
+    A:
+    B: xreadgroup GROUP g b BLOCK 0 CLAIM 150 STREAMS s >
+    C: xreadgroup GROUP g c BLOCK 0 CLAIM 60000 STREAMS s > ...
+    A: xpending s g; xgroup destroy s g`,
+  'a timeout of one millisecond': `
+    A: ${POPS.map((pop) => pop.replaceAll('KEY', 'k').replace('TIMEOUT', '0.001')).join('; ')}
+    A: blpop k 0.0001; rpush k a; blpop k 0.001; ${NEW_GROUP}; xread BLOCK 1 STREAMS s t $ +
+    A: xreadgroup GROUP g a BLOCK 1 CLAIM 0 STREAMS s >; xadd s 1 f v; xread BLOCK 1 STREAMS s 0`,
+};
+
+/** What Redis 7.2 lacks or does differently, apart from blocking. */
+export const NEWER_CONVERSATIONS: Readonly<Record<string, string>> = {
+  MSETEX: `
+    A: msetex 2 a 1 b 2 PXAT 4102444800000 NX; msetex 2 c 3 a 3 NX; msetex 2 a 3 c 3 XX; mget a b c
+    B: sadd c x; msetex 3 a 4 c 5 a 6 xx keepttl; msetex 1 b 7; mget a b c; pexpiretime a; ttl b; ttl c
+    C: msetex 2 a 1 d 1 EXAT 1; exists a d; msetex 0 a 1; msetex x a 1; msetex 2 a 1 b; msetex 2147483648 a 1
+    C: ${['EX 0', 'PX x', 'EX', 'EX 1 PX 1', 'EX 1 KEEPTTL', 'NX XX', 'GET', 'IFEQ 7', 'PERSIST'].map((options) => `msetex 1 b 8 ${options}`).join('; ')}; get b`,
+  'AGGREGATE COUNT': `
+    A: zadd y 5 a inf b; sadd z b c; zunion 2 y z AGGREGATE COUNT WITHSCORES
+    A: zinterstore x 2 y z WEIGHTS 2 0.5 AGGREGATE count; zrange x 0 -1 WITHSCORES`,
+  'bit ranges': `
+    A: sadd s a; bitcount k 1; bitcount k 0 1; bitcount k -1 -2 x; bitcount s x 1; bitcount s -1 -2
+    A: bitpos k 1 x; bitpos s 1 0 x y; bitpos k 0 0 1 BIT; bitpos k 1 0`,
+  'key specifications and ACL categories': `
+    A: command info msetex xackdel xdelex xread xreadgroup replicaof slaveof lmpop bzmpop zunionstore
+    A: command getkeysandflags msetex 2 a 1 b 2 EX 1; command getkeys xreadgroup GROUP g c CLAIM 1 STREAMS s >`,
+  'keyspace events': `
+    A: config set notify-keyspace-events KAn; psubscribe __keyspace*
+    B: msetex 2 a 1 b 2 EX 100; msetex 1 a 2 KEEPTTL; msetex 1 a 2 NX; ${filled('s')}; xadd s 6 f v; xadd s 7 f v
+    B: xreadgroup GROUP g a CLAIM 0 STREAMS s >; xdelex s ACKED IDS 1 5; xdelex s IDS 1 5; xackdel s g IDS 1 5
+    B: xackdel s g ACKED IDS 1 6; xtrim s ACKED MAXLEN 0; xadd s DELREF MAXLEN 1 8 f v
+    B: config set notify-keyspace-events `,
+};
+
 /** Adds up `blocked_clients` over servers. */
 export async function countBlocked(ports: readonly number[]): Promise<number> {
   let total = 0;
