@@ -1,5 +1,6 @@
 /** Formats cluster status: node and shard tables and a one-line health summary. */
 
+import { IMPORT_BACKUP_ID } from '../common/backup.js';
 import { ERRORS, toRkvError } from '../common/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
 import { describeApplyFailure } from '../common/status.js';
@@ -68,7 +69,7 @@ export function describeHalt({ meta, shards }: ClusterStatus): string | null {
 }
 
 const describeRestore = ({ cluster: { restoring } }: ClusterStatus): string | null =>
-  restoring === undefined
+  restoring === undefined || restoring === IMPORT_BACKUP_ID
     ? null
     : `the restore of backup ${restoring} is unfinished (if it has stopped, rerun 'rkv backup restore')`;
 
@@ -241,10 +242,15 @@ function memoryLines(table: TableRenderer, nodes: readonly NodeStatus[]): string
 }
 
 export function statusTable(table: TableRenderer, status: ClusterStatus): string {
-  const { name, id, version, health } = status.cluster;
+  const { name, id, version, health, restoring } = status.cluster;
   const problem = describeHealthProblem(status);
   return [
     `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}`,
+    ...(restoring === IMPORT_BACKUP_ID
+      ? [
+          "read-only while it follows a Redis server (end that with 'rkv import --cutover' or '--abort')",
+        ]
+      : []),
     '',
     nodesTable(table, status.nodes),
     ...status.nodes.flatMap(tornTailWarning),

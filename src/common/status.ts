@@ -157,7 +157,10 @@ export interface ClusterStatus {
     readonly health: 'ok' | 'degraded' | 'unavailable';
     /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;
-    /** The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. */
+    /**
+     * The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. It is
+     * `import` while the cluster follows a Redis server, and is read-only.
+     */
     readonly restoring?: string;
   };
   /** Status of the metadata group. */

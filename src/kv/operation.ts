@@ -79,6 +79,9 @@ export interface ReadItemResult {
 /** `busy`: writes are in progress, so it is not known yet whether the buckets are empty. */
 export type RestoreOutcome = 'ok' | 'ended' | 'not-empty' | 'busy' | 'out-of-order';
 
+/** What a request is to a bucket that is being restored or imported. A number is the ID of an import. */
+export type FenceRole = 'reader' | 'writer' | number;
+
 /** An operation has either `items` or `buckets`, by which the sender divides it among the shards. */
 export type Operation =
   /** Locks all items and reads their keys. On a conflict, waits or grants nothing. */
@@ -93,6 +96,8 @@ export type Operation =
       readonly ranges: readonly KeyIdRange[];
       /** Of the request that takes the locks. The later operations must succeed even on a full disk. */
       readonly growsData: boolean;
+      /** Default: `writer`. A reader may need exclusive locks too. */
+      readonly role?: FenceRole | undefined;
       readonly isLong?: true | undefined;
       /** When a long command started, or when a short transaction first had to wait for one. */
       readonly waitingSince?: EpochMs | undefined;
@@ -156,6 +161,7 @@ export type Operation =
       readonly restoreId: number;
       readonly revision: Revision;
       readonly timeShiftMs: number;
+      readonly isImport?: boolean;
       readonly items: readonly BucketItem[];
     }
   /** Has exactly one item. */

@@ -100,7 +100,7 @@ export class Reader {
     const isUnchanged = read.items.every(
       (item) => item.readAt === revision && contains(range, item.bucket),
     );
-    if (isUnchanged && this.#locks().isEmpty && !this.#locks().isRestoringAny(range))
+    if (isUnchanged && this.#locks().isEmpty && !this.#isClosed(range))
       return completed(read, { logTime, revision, results: [] });
     source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
@@ -108,6 +108,11 @@ export class Reader {
       completed(read, { logTime, revision, results: read.items.map((item) => reads.read(item)) }),
     );
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;
+  }
+
+  #isClosed(buckets: BucketRange): boolean {
+    const marker = this.#locks().findOpenRestore(buckets);
+    return marker !== undefined && !marker.isImport;
   }
 
   /** Each attempt starts over on the latest applied state, so the result is a consistent view. */
@@ -132,8 +137,7 @@ export class Reader {
     const buckets = coveredBuckets(bucketRange(read), state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
     const isCount = read.kind === 'command' && read.name === 'dbsize';
-    if (!isCount && this.#locks().isRestoringAny(buckets))
-      return Promise.reject(replyError(RESTORING.reply));
+    if (!isCount && this.#isClosed(buckets)) return Promise.reject(replyError(RESTORING.reply));
     if (waitsForLocks(read)) {
       const table = this.#locks();
       // Newer locks belong to transactions that had not committed when the read began.

@@ -13,6 +13,13 @@ import type { BucketRange } from '../common/shard/descriptor.js';
 import { keyBucket } from '../common/shard/slot.js';
 import { mapInSteps, runToEnd, type Steps } from '../common/steps.js';
 import type { KeyRef } from '../storage/store/types.js';
+import {
+  CHECKPOINT_KEY,
+  IMPORT,
+  type ImportHeader,
+  MISPLACED_IMPORT,
+  parseImportHeader,
+} from './commands/import.js';
 import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
 import { findSpec } from './commands/table.js';
 import { decodeExec, EXEC, type Watched } from './commands/transaction.js';
@@ -58,6 +65,8 @@ export interface BatchRequest extends Summary {
   readonly kind: 'batch';
   readonly watched: readonly Watched[];
   readonly members: readonly BatchMember[];
+  /** Set if the first member is RKV.IMPORT. Such a batch must not join a group. */
+  readonly importHeader: ImportHeader | null;
 }
 
 /**
@@ -144,7 +153,14 @@ export const onceRequest = (idempotencyKey: Uint8Array, command: CommandRequest)
   primaryBucket: keyBucket(idempotencyKey),
 });
 
-/** A batch counts as a write even if it only reads. */
+export const isImportBatch = (request: Request): boolean =>
+  request.kind === 'batch' && request.importHeader !== null;
+
+/**
+ * A batch counts as a write even if it only reads.
+ *
+ * @throws {CommandError} If RKV.IMPORT is malformed or not the first member.
+ */
 export function batchRequest(
   members: readonly BatchMember[],
   { watched = [] }: Partial<Pick<BatchRequest, 'watched'>> = {},
@@ -153,7 +169,12 @@ export function batchRequest(
   let bytes = count * MEMBER_OVERHEAD_BYTES;
   let argumentCount = count * MEMBER_ARGUMENTS;
   for (const { key } of watched) bytes += key.length;
+  let importHeader: ImportHeader | null = null;
   for (const member of members) {
+    if (member.kind === 'command' && member.name === IMPORT) {
+      if (member !== members[0]) throw MISPLACED_IMPORT;
+      importHeader = parseImportHeader(member.args);
+    }
     bytes += member.bytes;
     argumentCount += member.argumentCount;
   }
@@ -162,6 +183,7 @@ export function batchRequest(
     kind: 'batch',
     watched,
     members,
+    importHeader,
     isWrite: true,
     growsData: members.some(({ growsData }) => growsData),
     bytes,
@@ -271,7 +293,10 @@ export function* namedKeys(request: Request): Generator<NamedKey, void, undefine
     yield { database: IDEMPOTENCY_DATABASE, key: request.idempotencyKey };
     yield* namedKeys(request.command);
   } else {
-    if (request.kind === 'batch') yield* request.watched;
+    if (request.kind === 'batch') {
+      yield* request.watched;
+      if (request.importHeader?.checkpoint) yield CHECKPOINT_KEY;
+    }
     for (const member of request.members) yield* namedKeys(member);
   }
 }

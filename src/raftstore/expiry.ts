@@ -76,7 +76,7 @@ export class ExpiryScheduler {
     const { state, locks } = stateMachine;
     const next = state.nextExpiry();
     if (next === null || next > this.#context.clusterClock.now()) return false;
-    return !locks.isRestoringAny(state.descriptor.range);
+    return locks.findOpenRestore(state.descriptor.range) === undefined;
   }
 
   /** Runs rounds for as long as there is a backlog, and purges succeed. */

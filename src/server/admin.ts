@@ -25,7 +25,7 @@ export interface Admin {
   readonly jobs: JobsAdmin;
   readonly longCommands: Pick<LongCommandService, keyof LongCommandService>;
   readonly backup: Pick<BackupService, 'open' | 'read' | 'release'>;
-  readonly restore: Pick<RestoreService, 'start' | 'load' | 'finish' | 'abort'>;
+  readonly restore: Pick<RestoreService, 'get' | 'start' | 'load' | 'finish' | 'abort'>;
   balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */
   undrainNode(node: number, timeoutMs: number): Promise<void>;

@@ -25,7 +25,7 @@ function leaderWith(findExpired: (now: number, limit: number) => Promise<Expired
         descriptor: descriptorWith({ range: { first: 0, last: 255 } }),
       },
       expiringWrites: 0,
-      locks: { isRestoringAny: () => false },
+      locks: { findOpenRestore: () => undefined },
     },
     isLocked: ({ key }: KeyRef) => key === 'locked',
     fail: (error: unknown) => fatal.push(error),

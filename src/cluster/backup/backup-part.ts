@@ -141,8 +141,11 @@ export class BackupPart {
     // The target of the merge may already be writing to a frozen shard's buckets.
     if (mergeState.kind === 'frozen') throw notReady(`shard ${group} is being merged`);
     if (locks.hasImminentWrites) throw notReady(`shard ${group} has unfinished transactions`);
-    if (locks.isRestoringAny(range))
-      throw new RkvError('CONFLICT', 'cannot back up a cluster with an unfinished restore');
+    if (locks.findOpenRestore(range) !== undefined)
+      throw new RkvError(
+        'CONFLICT',
+        'cannot back up a cluster with an unfinished restore or import',
+      );
     return { group, range, rangeEpoch, revision, keys: state.counts().keys };
   }
 

@@ -1,10 +1,15 @@
 /**
- * Drives a restore. The metadata group holds its phase and the shards hold its progress, so every
+ * Drives a restore or import. The metadata group holds its phase and the shards hold its progress, so every
  * call is idempotent and may go to any node.
  *
  * @see docs/internals/backup.md
  */
-import { isUnfinished, type RestoreState, type StartRestoreRequest } from '../../common/backup.js';
+import {
+  IMPORT_BACKUP_ID,
+  isUnfinished,
+  type RestoreState,
+  type StartRestoreRequest,
+} from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs, Revision } from '../../common/ids.js';
 import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
@@ -32,13 +37,32 @@ const ALL_BUCKETS = Array.from({ length: BUCKETS }, (_, bucket) => ({ bucket }))
 /** Leaves half of the safe integers for future revisions. */
 const MAX_REVISION = 2 ** 52;
 
-const notEmpty = (reason: string): RkvError =>
-  new RkvError('CONFLICT', `cannot restore into a cluster that is not empty: ${reason}`, {
-    hint: 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL',
-  });
+type Named = Pick<RestoreState, 'backupId'>;
 
-const notRunning = (): RkvError =>
-  new RkvError('CONFLICT', 'another command has aborted or finished this restore');
+const isImport = ({ backupId }: Named): boolean => backupId === IMPORT_BACKUP_ID;
+const kindOf = (restore: Named | null): string =>
+  restore && isImport(restore) ? 'import' : 'restore';
+
+const notEmpty = (restore: Named, reason: string): RkvError =>
+  new RkvError(
+    'CONFLICT',
+    `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`,
+    {
+      hint: `${kindOf(restore)} into a new cluster, or stop its clients and delete all keys with FLUSHALL`,
+    },
+  );
+
+const notRunning = (restore: Named | null): RkvError =>
+  new RkvError('CONFLICT', `another command has aborted or finished this ${kindOf(restore)}`);
+
+const inProgress = (restore: Named): RkvError =>
+  isImport(restore)
+    ? new RkvError('CONFLICT', 'an import from a Redis server is unfinished', {
+        hint: 'end it with rkv import --cutover or --abort',
+      })
+    : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
+        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
+      });
 
 const isSupported = (key: BackupKey): boolean =>
   VALUE_TYPES.some(({ code }) => code === key.type) &&
@@ -59,7 +83,8 @@ function checkElements({ type, elements }: BackupKey): void {
 }
 
 function validate({ backupId, revision, wallOffsetMs }: StartRestoreRequest): void {
-  if (!/^[0-9a-f]{1,64}$/.test(backupId) || !Number.isSafeInteger(wallOffsetMs))
+  const isValidId = backupId === IMPORT_BACKUP_ID || /^[0-9a-f]{1,64}$/.test(backupId);
+  if (!isValidId || !Number.isSafeInteger(wallOffsetMs))
     throw new RkvError('USAGE', 'the backup ID or clock offset is invalid');
   if (!Number.isInteger(revision) || revision < 0 || revision > MAX_REVISION)
     throw new RkvError('USAGE', 'the revision after a restore must be at most 2^52');
@@ -85,11 +110,7 @@ export class RestoreService {
     if (restore?.phase === 'aborting') restore = await this.#rollBack(restore, deadline);
     if (restore === null || !isUnfinished(restore))
       restore = await this.#create(restore, request, deadline);
-    if (restore.backupId !== request.backupId) {
-      throw new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
-        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
-      });
-    }
+    if (restore.backupId !== request.backupId) throw inProgress(restore);
     if (restore.phase === 'loading') await this.#closeBuckets(restore, deadline);
     return restore;
   }
@@ -109,7 +130,7 @@ export class RestoreService {
       { kind: 'restore-load', restoreId: id, items: [{ bucket, chunk }] },
       deadline,
     );
-    if (outcomes.has('ended')) throw notRunning();
+    if (outcomes.has('ended')) throw notRunning(null);
     if (outcomes.has('out-of-order'))
       throw new RkvError('CONFLICT', `a chunk of bucket ${bucket} is out of order`);
     // SCRIPT LOAD keeps the scripts that clients have already loaded into this cluster.
@@ -137,9 +158,9 @@ export class RestoreService {
     const deadline = this.#deadline(timeoutMs);
     const latest = await this.#latest(deadline);
     if (latest?.id !== id || latest.phase === 'aborting' || latest.phase === 'aborted')
-      throw notRunning();
+      throw notRunning(latest);
     if (latest.phase === 'finished') return;
-    if (latest.phase === 'loading') await importUsers();
+    if (latest.phase === 'loading' && !isImport(latest)) await importUsers();
     const restore = await this.#update(latest, { ...latest, phase: 'finishing' }, deadline);
     await this.#send(
       { kind: 'restore-end', restoreId: id, isAbort: false, items: ALL_BUCKETS },
@@ -158,13 +179,17 @@ export class RestoreService {
     const deadline = this.#deadline(timeoutMs);
     const restore = await this.#latest(deadline);
     if (id !== undefined && (restore?.id !== id || restore.phase === 'finished'))
-      throw notRunning();
+      throw notRunning(restore);
     if (restore === null || restore.phase === 'finished')
       throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
     if (restore.phase === 'finishing') {
-      throw new RkvError('CONFLICT', 'all keys are restored, and clients may be using them', {
-        hint: 'rerun the restore to finish it',
-      });
+      throw new RkvError(
+        'CONFLICT',
+        `all keys are ${isImport(restore) ? 'imported' : 'restored'}, and clients may be using them`,
+        {
+          hint: `rerun the ${isImport(restore) ? 'cutover' : 'restore'} to finish it`,
+        },
+      );
     }
     if (restore.phase !== 'aborted') await this.#rollBack(restore, deadline);
   }
@@ -186,7 +211,7 @@ export class RestoreService {
       ),
     );
     const used = counts.findIndex((keys) => keys !== 0);
-    if (used !== -1) throw notEmpty(`database ${used} has keys`);
+    if (used !== -1) throw notEmpty({ backupId }, `database ${used} has keys`);
     const id = (previous?.id ?? 0) + 1;
     const timeShiftMs = wallOffsetMs - this.#deps.raftStore.clusterClock.wallOffsetMs;
     return this.#update(
@@ -200,13 +225,20 @@ export class RestoreService {
     const { id: restoreId, timeShiftMs } = restore;
     const revision = restore.revision as Revision;
     const outcomes = await this.#send(
-      { kind: 'restore-start', restoreId, revision, timeShiftMs, items: ALL_BUCKETS },
+      {
+        kind: 'restore-start',
+        restoreId,
+        revision,
+        timeShiftMs,
+        isImport: isImport(restore),
+        items: ALL_BUCKETS,
+      },
       deadline,
     );
-    if (outcomes.has('ended')) throw notRunning();
+    if (outcomes.has('ended')) throw notRunning(restore);
     if (outcomes.has('not-empty')) {
       await this.#rollBack(restore, deadline);
-      throw notEmpty('a client has just written to it');
+      throw notEmpty(restore, 'a client has just written to it');
     }
     if (outcomes.has('busy')) throw new RkvError('NOT_READY', 'clients are writing to the cluster');
   }

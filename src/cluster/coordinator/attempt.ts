@@ -18,6 +18,7 @@ import { errorReply, fromRecorded, isGroupResult, type Result } from '../../comm
 import { isSameRequest, type RequestId } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
+import { fenceRole } from '../../kv/evaluation/fence.js';
 import type { Refusal } from '../../kv/evaluation/participant.js';
 import {
   encodeWrites,
@@ -27,6 +28,7 @@ import {
   type KeyIdRange,
 } from '../../kv/locks/intent.js';
 import type {
+  FenceRole,
   LockItem,
   NewChunk,
   OperationOf,
@@ -113,6 +115,7 @@ export class Attempt {
   readonly #txn: Transaction;
   readonly #options: AttemptOptions;
   readonly #isLong: boolean;
+  readonly #role: FenceRole;
   readonly #stagesLocks: boolean = false;
   readonly #buckets = new Map<number, BucketState>();
   /** Includes the buckets whose lock request failed, since it may still have been granted. */
@@ -136,9 +139,11 @@ export class Attempt {
     this.failure = txn.revocation;
     const { kind } = txn.mode;
     this.#isLong = kind === 'worker';
+    this.#role = fenceRole(txn.request.work);
     if (kind === 'local-read' || kind === 'read') this.#now = deps.routing.clusterNow();
     else {
-      this.#stagesLocks = txn.stagesLocks || (this.#isLong && options.logsIntent);
+      this.#stagesLocks =
+        !this.#ignoresExpiry && (txn.stagesLocks || (this.#isLong && options.logsIntent));
       this.lockMode = options.logsIntent || this.#stagesLocks ? 'exclusive' : 'shared';
     }
   }
@@ -289,6 +294,11 @@ export class Attempt {
     return outcome;
   }
 
+  /** The handler of an import batch sees expired data as alive. */
+  get #ignoresExpiry(): boolean {
+    return typeof this.#role === 'number';
+  }
+
   async #fetch(fetch: Fetch): Promise<Partial<Fetched> | null> {
     switch (fetch.kind) {
       case 'start':
@@ -422,7 +432,8 @@ export class Attempt {
     const growsData = access === 'acquire' && request.work.growsData;
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     const waiting = { waits, waitingSince, maxWaitMs };
-    return { kind: 'lock', id, leaseMs, mode, isLong, growsData, ranges, items, ...waiting };
+    const role = this.#role === 'writer' ? undefined : this.#role;
+    return { kind: 'lock', id, leaseMs, mode, role, isLong, growsData, ranges, items, ...waiting };
   }
 
   #onLocked(answer: OperationResults['lock'], items: readonly LockItem[], access: Access) {
@@ -480,7 +491,7 @@ export class Attempt {
     const { snapshot } = result;
     const expiresAt = snapshot.expiresAt ?? Infinity;
     state.keyCount++;
-    if (expiresAt <= Math.min(now, state.logTime)) return result;
+    if (this.#ignoresExpiry || expiresAt <= Math.min(now, state.logTime)) return result;
     // Readers may have seen an expiry that is still ahead of the handler's time. The next attempt locks
     // the key before it fixes its time. A long command avoids starting over by treating the key as
     // already expired, which is not possible for a single element.

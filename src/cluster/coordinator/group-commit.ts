@@ -14,6 +14,7 @@ import type { KeyId } from '../../kv/locks/intent.js';
 import {
   type GroupMember,
   groupRequest,
+  isImportBatch,
   membersOf,
   namedKeys,
   type Request,
@@ -58,6 +59,7 @@ function isGroupable(txn: Transaction): txn is Groupable {
   const { identity } = txn;
   if (identity.kind === 'in-doubt') return false;
   const { work } = txn.request;
+  if (isImportBatch(work)) return false;
   if (2 * work.bytes > GROUP_LIMITS.bytes || 2 * itemCount(txn) > GROUP_LIMITS.items) return false;
   // A client's ID needs a single result to store, and a key that makes its bucket a participant.
   return !identity.clientId || (work.kind !== 'group' && !namedKeys(work).next().done);

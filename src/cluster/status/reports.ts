@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { isUnfinished } from '../../common/backup.js';
+import { IMPORT_BACKUP_ID, isUnfinished } from '../../common/backup.js';
 import { fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
@@ -294,12 +294,13 @@ export function clusterStatus(
   );
   const { restore } = metadata;
   const isRestoring = restore !== undefined && isUnfinished(restore);
+  const isClosed = isRestoring && restore.backupId !== IMPORT_BACKUP_ID;
   return {
     cluster: {
       name: metadata.clusterName,
       id: clusterId,
       version: metadata.clusterVersion,
-      health: isRestoring ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
+      health: isClosed ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
       ...(isRestoring ? { restoring: restore.backupId } : {}),
       nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
     },

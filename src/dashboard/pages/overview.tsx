@@ -1,3 +1,4 @@
+import { IMPORT_BACKUP_ID } from '../../common/backup.js';
 import type { ClusterStatus, NodeStatus } from '../../common/status.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
 import { Icon } from '../components/icon.js';
@@ -41,11 +42,21 @@ const Stat = ({ label, value, detail }: Record<'label' | 'value' | 'detail', str
   </section>
 );
 
+const ImportBanner = () => (
+  <div class="banner warn">
+    <Icon name="alert" />
+    <p>
+      <strong>The cluster is read-only while it follows a Redis server.</strong> End the import with{' '}
+      <code>rkv import --cutover</code> or <code>--abort</code>.
+    </p>
+  </div>
+);
+
 function HealthBanner({ cluster, meta, nodes, shards }: ClusterStatus) {
   if (cluster.health === 'ok') return null;
   const leaderless = shards.filter(({ leader }) => leader === null).length;
   const causes = [
-    ...(cluster.restoring
+    ...(cluster.restoring && cluster.restoring !== IMPORT_BACKUP_ID
       ? [`Keys are unavailable until backup ${cluster.restoring} is fully restored.`]
       : []),
     ...nodes.filter(({ state }) => state === 'down').map(({ id }) => `Node ${id} is down.`),
@@ -102,6 +113,7 @@ export function OverviewPage({ status, history }: Cluster) {
   return (
     <>
       <HealthBanner {...status} />
+      {status.cluster.restoring === IMPORT_BACKUP_ID && <ImportBanner />}
       <div class="stats">
         <Stat
           label="Nodes up"

@@ -14,6 +14,7 @@ import { GEO_COMMANDS } from './geo.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
+import { IMPORT_COMMANDS } from './import.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
@@ -62,6 +63,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...scriptingCommands((name) => findSpec(name)),
   ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
+  ...IMPORT_COMMANDS,
 ];
 
 const byName = new Map(COMMAND_TABLE.map((spec) => [spec.name, spec]));

@@ -73,6 +73,8 @@ export interface DatabaseClear extends BucketRange {
 export interface RestoreMarker {
   readonly id: number;
   readonly hasEnded: boolean;
+  /** An import allows reads, and the writes that carry its ID. */
+  readonly isImport?: true;
   readonly loadedChunks: number;
   /** Converts the backup's cluster time to this cluster's. */
   readonly timeShiftMs: number;

@@ -23,6 +23,7 @@ import type {
   ExtraEffects,
   KeyWrite,
   LockChange,
+  RestoreMarker,
   TreeWrite,
   WatchRegistration,
   WriteBatch,
@@ -129,6 +130,8 @@ const CHANGE_KINDS = [
   'end-chunk',
 ] as const;
 
+const MARKER_STATES = ['restoring', 'ended', 'importing'] as const;
+
 function changeBytes(change: LockChange): number {
   if (change.kind === 'intent') return intentBytes(change.intent);
   if (change.kind === 'restore') return 32;
@@ -144,10 +147,10 @@ function writeExtra(out: ByteWriter, { keyRevision, changes }: ExtraEffects): vo
     if (change.kind === 'intent') writeIntent(out, change.intent);
     else if (change.kind === 'chunk') writeChunk(out, change.chunk);
     else if (change.kind === 'restore') {
-      const { id, hasEnded, loadedChunks, timeShiftMs } = change.marker;
+      const { id, hasEnded, isImport, loadedChunks, timeShiftMs } = change.marker;
       out.byte(change.bucket);
       out.varint(id);
-      out.flag(hasEnded);
+      out.byte(MARKER_STATES.indexOf(hasEnded ? 'ended' : isImport ? 'importing' : 'restoring'));
       out.varint(loadedChunks);
       out.double(timeShiftMs);
     } else {
@@ -180,19 +183,23 @@ function readChange(reader: ByteReader): LockChange {
     case 'forget':
       return { kind, id: reader.text() };
     case 'restore':
-      return {
-        kind,
-        bucket: reader.byte(),
-        marker: {
-          id: reader.varint(),
-          hasEnded: reader.flag(),
-          loadedChunks: reader.varint(),
-          timeShiftMs: reader.double(),
-        },
-      };
+      return { kind, bucket: reader.byte(), marker: readMarker(reader) };
     default:
       throw new MalformedRecord('lock change kind');
   }
+}
+
+function readMarker(reader: ByteReader): RestoreMarker {
+  const id = reader.varint();
+  const state = MARKER_STATES[reader.byte()];
+  if (state === undefined) throw new MalformedRecord('restore marker state');
+  return {
+    id,
+    hasEnded: state === 'ended',
+    loadedChunks: reader.varint(),
+    timeShiftMs: reader.double(),
+    ...(state === 'importing' && { isImport: true }),
+  };
 }
 
 function writeWatch(out: ByteWriter, { expiresAt, selectors, user }: WatchRegistration): void {

@@ -10,7 +10,7 @@
 import { unreachable } from '../../common/assert.js';
 import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { MAX_BATCH_BYTES, PROBE_DATABASE } from '../../common/limits.js';
+import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import {
   fromRecorded,
   OK,
@@ -32,7 +32,6 @@ import {
   completed,
   isRequest,
   isTxnOperation,
-  type LockItem,
   type Operation,
   type OperationOf,
   type ShardWork,
@@ -52,6 +51,7 @@ import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
 import type { StateMachine } from '../state-machine-types.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
+import { checkFence, fenceRole } from './fence.js';
 import { toKeyWrites } from './key-writes.js';
 import {
   type Blocked,
@@ -335,6 +335,17 @@ export class Evaluator {
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
     const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
     if (pending !== undefined) return blockedOnKeys(pending, NOTHING);
+    // The source checks each key, but only in a shard that has markers, and a batch may have no keys.
+    const header = request.kind === 'batch' ? request.importHeader : null;
+    if (header !== null && checkFence(this.#locks.restores.get(bucket), header.id, 'no-key'))
+      return refused('IMPORT_ENDED');
+    // The members of a refused group are sent again one by one, so that its reads succeed.
+    if (
+      request.kind === 'group' &&
+      this.#locks.isImporting(bucket) &&
+      fenceRole(request) === 'writer'
+    )
+      return refused('IMPORTING');
     const attempt = this.#attempt(source, request);
     if (attempt.kind === 'locked')
       return blockedOnKeys(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
@@ -399,13 +410,9 @@ export class Evaluator {
     const restore = new RestoreOperations(source, this.#locks, this.#state);
     switch (operation.kind) {
       case 'lock': {
-        const { items, mode, ranges } = operation;
-        // A restore loads a large script or library into the hidden database with a long command.
-        const locksUserData = (item: LockItem): boolean =>
-          ranges.length > 0 ||
-          (hasKey(item) && fromKeyId(item.bucket, item.key).database !== PROBE_DATABASE);
-        if (items.some((item) => this.#locks.isRestoring(item.bucket) && locksUserData(item)))
-          return refused('RESTORING');
+        const { mode, ranges } = operation;
+        const fenced = this.#checkLockFence(operation);
+        if (fenced !== null) return fenced;
         // Waiting would keep the transaction's other shards from draining, so report a conflict.
         if (this.isPaused && mode !== 'shared' && !operation.isLong)
           return completed(operation, { logTime: source.now, grant: null });
@@ -437,8 +444,10 @@ export class Evaluator {
         return this.#acceptEffects(source, restore.start(operation));
       case 'restore-load':
         return this.#acceptEffects(source, restore.load(operation));
-      case 'restore-end':
-        return this.#acceptEffects(source, restore.end(operation));
+      case 'restore-end': {
+        const planned = restore.end(operation);
+        return planned.kind === 'effects' ? this.#acceptEffects(source, planned) : planned;
+      }
       case 'watch-register':
         return this.#registerWatch(operation, source.now);
       case 'read-keys':
@@ -450,6 +459,19 @@ export class Evaluator {
       default:
         return unreachable(operation);
     }
+  }
+
+  /** The later operations of a transaction are not fenced. Instead, an import ends only once it has no locks. */
+  #checkLockFence({ items, ranges, role = 'writer' }: OperationOf<'lock'>): Evaluated | null {
+    const { restores } = this.#locks;
+    for (const item of items) {
+      const marker = restores.get(item.bucket);
+      if (marker?.hasEnded !== false && typeof role !== 'number') continue;
+      const key = hasKey(item) ? fromKeyId(item.bucket, item.key) : 'no-key';
+      const error = checkFence(marker, role, ranges.length > 0 ? 'all-keys' : key);
+      if (error !== null) return refused(error.reply.code);
+    }
+    return null;
   }
 
   /** Deduplicates in the same bucket as a single-shard try of the request would. */
@@ -546,7 +568,8 @@ export class Evaluator {
     if (buckets === null) return MOVED;
     const rejection = this.#checkSession(requestId, now);
     if (rejection !== null) return rejection;
-    if (this.#locks.isRestoringAny(buckets)) return refused('RESTORING');
+    const fenced = checkFence(this.#locks.findOpenRestore(buckets), 'writer', 'all-keys');
+    if (fenced !== null) return refused(fenced.reply.code);
     const [lock] = this.#locks.all();
     if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
     const database = command.name === 'flushall' ? null : command.database;

@@ -1,6 +1,6 @@
 /**
- * A shard's side of a restore. From `restore-start` until the end, a bucket rejects clients, so all
- * of its keys are the restore's own. Operations may arrive late or twice.
+ * A shard's side of a restore or import. From `restore-start` until the end, a bucket rejects clients'
+ * writes, so all of its keys are the restore's own. Operations may arrive late or twice.
  *
  * @see docs/internals/backup.md
  */
@@ -17,7 +17,7 @@ import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import type { Mutation } from '../txn/source.js';
 import { LIST, STRING } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
-import { type Effects, effects } from './participant.js';
+import { type Blocked, type Effects, effects } from './participant.js';
 import type { ShardSource } from './shard-source.js';
 
 type RestoreEffects = Effects<'restore-start'>;
@@ -45,6 +45,7 @@ export class RestoreOperations {
     restoreId: id,
     revision,
     timeShiftMs,
+    isImport,
     items,
   }: OperationOf<'restore-start'>): RestoreEffects {
     const all = items.map(({ bucket }) => bucket);
@@ -56,7 +57,13 @@ export class RestoreOperations {
     // The counters include neither proposed writes nor those that a transaction has yet to send.
     const hasProposedWrites = this.#source.revision > this.#state.descriptor.revision + 1;
     if (hasProposedWrites || this.#locks.hasExclusiveLock) return effects('busy');
-    const marker = { id, hasEnded: false, loadedChunks: 0, timeShiftMs };
+    const marker = {
+      id,
+      hasEnded: false,
+      loadedChunks: 0,
+      timeShiftMs,
+      ...(isImport && { isImport }),
+    };
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
     const minRevision = Math.max(this.#source.revision, revision) as Revision;
     return { ...effects('ok', markers), minRevision };
@@ -65,7 +72,8 @@ export class RestoreOperations {
   load({ restoreId: id, items: [item] }: OperationOf<'restore-load'>): RestoreEffects {
     const source = this.#source;
     const marker = item && this.#locks.restores.get(item.bucket);
-    if (item === undefined || marker?.id !== id || marker.hasEnded) return effects('ended');
+    if (item === undefined || marker?.id !== id || marker.hasEnded || marker.isImport)
+      return effects('ended');
     const { bucket, sequence, keys } = decodeChunk(item.chunk);
     if (sequence !== marker.loadedChunks)
       return effects(sequence < marker.loadedChunks ? 'ok' : 'out-of-order');
@@ -81,19 +89,27 @@ export class RestoreOperations {
   }
 
   /** The marker stays, so that a delayed `restore-start` cannot close the bucket again. */
-  end({ restoreId: id, isAbort, items }: OperationOf<'restore-end'>): RestoreEffects {
+  end({ restoreId: id, isAbort, items }: OperationOf<'restore-end'>): RestoreEffects | Blocked {
     const buckets = items
       .map(({ bucket }) => bucket)
       .filter((bucket) => !this.#hasEnded(bucket, id));
+    if (buckets.some((bucket) => this.#locks.isImporting(bucket))) {
+      // An import batch that holds locks could otherwise commit into a cleared or opened bucket.
+      const lock = this.#locks.all().find(({ isShared }) => isAbort || !isShared);
+      if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
+    }
     const marker = { id, hasEnded: true, loadedChunks: 0, timeShiftMs: 0 };
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
-    // A bucket that the restore never closed may hold clients' keys.
-    const clears = buckets
-      .filter((bucket) => isAbort && this.#locks.restores.get(bucket)?.loadedChunks)
-      .flatMap((first) =>
-        [null, IDEMPOTENCY_DATABASE].map((database) => ({ first, last: first, database })),
-      );
+    const clears = (isAbort ? buckets : []).flatMap((first) =>
+      this.#loadedDatabases(first).map((database) => ({ first, last: first, database })),
+    );
     return { ...effects('ok', markers), clears };
+  }
+
+  /** Null stands for all user databases. A bucket that the restore never closed may hold clients' keys. */
+  #loadedDatabases(bucket: number): (number | null)[] {
+    if (this.#locks.isImporting(bucket)) return [null];
+    return this.#locks.restores.get(bucket)?.loadedChunks ? [null, IDEMPOTENCY_DATABASE] : [];
   }
 
   #hasEnded(bucket: number, id: number): boolean {

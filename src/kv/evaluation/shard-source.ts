@@ -8,7 +8,7 @@ import { assert, must } from '../../common/assert.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../../common/limits.js';
+import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import { replyError } from '../../common/reply.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLICE_MS } from '../../common/steps.js';
@@ -17,13 +17,14 @@ import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { KeyWrite } from '../entry/types.js';
 import type { ChunkLock, IntentWrite } from '../locks/intent.js';
 import { type Lock, type LockTable, onlyReads, readStagedWrites } from '../locks/lock-table.js';
-import { isRequest, type ShardWork } from '../operation.js';
+import { type FenceRole, isRequest, type ShardWork } from '../operation.js';
 import { commandsOf, declaredKeys, type Request } from '../request.js';
 import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../txn/budget.js';
 import { RESTORING } from '../txn/errors.js';
 import { type Execution, execute, failedExecution } from '../txn/execute.js';
 import { type Absence, firstExpiry, type TxnSource } from '../txn/source.js';
 import { NONE } from '../txn/txn.js';
+import { checkFence, fenceRole } from './fence.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
 /** Why an attempt ended without a reply. */
@@ -82,6 +83,7 @@ export class ShardSource implements TxnSource {
   #logTimeSynced = false;
   #budget = SHORT_BUDGET;
   #locks: LockTable | null = null;
+  #role: FenceRole | null = null;
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
   readonly #seed: number;
@@ -242,8 +244,7 @@ export class ShardSource implements TxnSource {
   #lookup(ref: KeyRef): KeyVersion | null {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
-    // Probes still pass, so that a cluster can restart during a restore.
-    if (this.#locks?.isRestoring(ref.bucket) && ref.database !== PROBE_DATABASE) throw RESTORING;
+    if (this.#locks?.restores.size) this.#checkFence(this.#locks, ref);
     const lock = this.#locks?.findBlocker(ref, this.#proposed === null ? 'read' : 'write');
     if (lock === undefined) return this.#read(ref);
     if (this.#proposed === null && onlyReads(lock, ref)) {
@@ -252,6 +253,12 @@ export class ShardSource implements TxnSource {
       if (version === null || firstExpiry(version) > this.now) return version;
     }
     return this.#interrupt({ kind: 'locked', locks: [lock], ref });
+  }
+
+  #checkFence({ restores }: LockTable, ref: KeyRef): void {
+    this.#role ??= isRequest(this.work) ? fenceRole(this.work) : 'reader';
+    const error = checkFence(restores.get(ref.bucket), this.#role, ref);
+    if (error !== null) throw error;
   }
 
   #read(ref: KeyRef): KeyVersion | null {

@@ -242,14 +242,16 @@ export class LockTable {
     return this.chunks.get(id)?.find((chunk) => chunk.sequence === sequence);
   }
 
-  isRestoring(bucket: number): boolean {
-    return this.restores.size > 0 && this.restores.get(bucket)?.hasEnded === false;
+  isImporting(bucket: number): boolean {
+    const marker = this.restores.get(bucket);
+    return marker?.isImport === true && !marker.hasEnded;
   }
 
-  isRestoringAny(buckets: BucketRange): boolean {
-    for (const [bucket, { hasEnded }] of this.restores)
-      if (!hasEnded && contains(buckets, bucket)) return true;
-    return false;
+  /** Returns the marker of a restore or import that has not ended in one of the buckets. */
+  findOpenRestore(buckets: BucketRange): RestoreMarker | undefined {
+    for (const [bucket, marker] of this.restores)
+      if (!marker.hasEnded && contains(buckets, bucket)) return marker;
+    return undefined;
   }
 
   /** Returns a lock that a single-shard command must wait for before it opens the key. */

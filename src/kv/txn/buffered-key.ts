@@ -40,6 +40,7 @@ export interface KeyOwner {
   readonly notifier: Notifier | null;
   /** Null outside of a nested command. */
   readonly undoLog: UndoLog | null;
+  isExpired(expiresAt: EpochMs | null): boolean;
   charge(steps: number): void;
   checkSize(bytes: number, newBytes?: number): void;
   /** Accounts for a change in the size of the buffered values. */
@@ -150,7 +151,7 @@ export class BufferedKey implements Key {
     // A script can name a key of any length. One that cannot exist needs no lock, which would be logged.
     const stored = ref.key.length > MAX_KEY_BYTES ? null : txn.source.meta(ref);
     this.#stored = stored;
-    this.#hasExpired = stored !== null && this.#isPast(stored.expiresAt);
+    this.#hasExpired = stored !== null && txn.isExpired(stored.expiresAt);
     this.#state = stored === null || this.#hasExpired ? MISSING : storedState(ref, stored);
   }
 
@@ -254,7 +255,7 @@ export class BufferedKey implements Key {
 
   setString(value: Uint8Array, expiresAt: EpochMs | null): void {
     if (value.length > MAX_PATCHED_STRING_BYTES) throw VALUE_TOO_LARGE;
-    if (this.#isPast(expiresAt)) this.#replace(MISSING);
+    if (this.#txn.isExpired(expiresAt)) this.#replace(MISSING);
     else if (value.length > MAX_VALUE_BYTES) this.#replaceWithChunks(value, expiresAt);
     else this.#replace(newState(STRING, value, expiresAt));
   }
@@ -278,7 +279,7 @@ export class BufferedKey implements Key {
   setExpiry(expiresAt: EpochMs | null): void {
     assert(this.exists, 'only an existing key can expire');
     this.#load();
-    this.#replace(this.#isPast(expiresAt) ? MISSING : { ...this.#state, expiresAt });
+    this.#replace(this.#txn.isExpired(expiresAt) ? MISSING : { ...this.#state, expiresAt });
   }
 
   delete(): boolean {
@@ -470,10 +471,6 @@ export class BufferedKey implements Key {
       edits: tree.edits,
       change: tree.finish(),
     };
-  }
-
-  #isPast(time: EpochMs | null): boolean {
-    return time !== null && this.#txn.source.isExpired(time);
   }
 
   #otherKey(key: Key): BufferedKey {

@@ -15,6 +15,7 @@ import {
 } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
+import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { runOnce } from '../commands/transaction.js';
@@ -72,6 +73,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #keysByName: (NameMap<BufferedKey> | undefined)[] = [];
   #listing: KeyListing | null = null;
   #reporter: KeyReporter | null = null;
+  /** In an import batch, only the Redis server that is being followed decides what has expired. */
+  #ignoresExpiry = false;
 
   /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
   constructor(source: TxnSource, seed: number, budget = SHORT_BUDGET) {
@@ -124,10 +127,13 @@ export class BufferedTxn implements Txn, KeyOwner {
     }
   }
 
-  #runBatch({ watched, members }: BatchRequest): Reply {
+  #runBatch({ watched, members, importHeader }: BatchRequest): Reply {
+    this.#ignoresExpiry = importHeader !== null;
     for (const { key, database, revision } of watched) {
       if (this.key(key, database).hasChangedSince(revision)) return NULL_ARRAY;
     }
+    if (importHeader !== null)
+      return runImport(this, importHeader, members, (member) => this.#runMember(member));
     return mapToReplies(this, members, (member) =>
       this.#withSavepoint(() => this.#runMember(member)),
     );
@@ -223,7 +229,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   isExpired(expiresAt: EpochMs | null): boolean {
-    return expiresAt !== null && this.source.isExpired(expiresAt);
+    return expiresAt !== null && !this.#ignoresExpiry && this.source.isExpired(expiresAt);
   }
 
   charge(steps: number): void {

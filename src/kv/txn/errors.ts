@@ -59,3 +59,5 @@ export const wrongArityText = (name: string): string =>
   `ERR wrong number of arguments for '${name}' command`;
 export const wrongArity = (name: string): CommandError => new CommandError(wrongArityText(name));
 export const RESTORING = new TxnAbortedError(`ERR ${ERRORS.RESTORING.help}`, 'RESTORING');
+export const IMPORTING = new TxnAbortedError(`ERR ${ERRORS.IMPORTING.help}`, 'IMPORTING');
+export const IMPORT_ENDED = new TxnAbortedError(`ERR ${ERRORS.IMPORT_ENDED.help}`, 'IMPORT_ENDED');

@@ -11,6 +11,7 @@ import { keyBucket } from '../../common/shard/slot.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import { planWait } from '../../kv/commands/blocking.js';
 import {
+  isImportBatch,
   isPublishRequest,
   MAX_GROUP_BYTES,
   MAX_GROUP_MEMBERS,
@@ -26,7 +27,7 @@ export function orderingOf(
   { ordering }: RegisteredCommand,
   request: Request,
 ): Ordering {
-  if (request.kind !== 'command') return 'sequential';
+  if (request.kind !== 'command') return isImportBatch(request) ? 'barrier' : 'sequential';
   if (request.spec.flags.includes('blocking') && planWait(request) !== null) return 'barrier';
   if (ordering !== 'by-bucket') return ordering;
   if (mode === 'standalone') return 'sequential';

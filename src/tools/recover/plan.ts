@@ -10,7 +10,7 @@ import {
 } from '../../cluster/metadata/cluster-metadata.js';
 import { must } from '../../common/assert.js';
 import { replaceFile } from '../../common/atomic-file.js';
-import { isUnfinished, revisionAfterRollback } from '../../common/backup.js';
+import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
@@ -228,6 +228,9 @@ const findOpenRestore = (locks: readonly LockTable[]): number =>
 function repairRestore(metadata: ClusterMetadata, locks: readonly LockTable[]): ClusterMetadata {
   const { restore } = metadata;
   const open = findOpenRestore(locks);
+  // Shards may have lost batches that the checkpoint covers, so the import must not resume or cut over.
+  if (restore?.backupId === IMPORT_BACKUP_ID && restore.phase === 'loading' && open <= restore.id)
+    return { ...metadata, restore: { ...restore, phase: 'aborting' } };
   if (open === 0 || (restore && restore.id >= open && restore.phase !== 'aborted')) return metadata;
   const id = Math.max(open, restore?.id ?? 0);
   return {
@@ -247,7 +250,11 @@ function* findWarnings(
     yield users === undefined
       ? 'No survivor knows of any user, so access control is off. If it was on, start every node with --admin-password-file.'
       : 'Recent changes to users and passwords may be undone. Check them with `rkv user list`.';
-  if (restore !== undefined && isUnfinished(restore))
+  if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
+    yield restore.phase === 'finishing'
+      ? 'A cutover is unfinished. Run `rkv import --cutover` again, then --verify.'
+      : 'An import was unfinished, and may have lost writes. Run `rkv import --follow` to copy again, or --abort.';
+  else if (restore !== undefined && isUnfinished(restore))
     yield 'A restore is unfinished. Run `rkv backup restore` again, or with --abort.';
   else if (findOpenRestore(locks) > 0)
     yield 'Some slots go back to the middle of a restore, so keys may be missing or incomplete. Consider restoring that backup instead.';

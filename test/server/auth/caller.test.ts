@@ -233,6 +233,8 @@ describe('command rules', () => {
     ['-multi', 'rkv.exec 0'],
     ['-watch', 'rkv.exec 1 0 k 1'],
     ['-@dangerous', 'rkv.purge k'],
+    ['-@admin', 'rkv.exec 0 0 rkv.import 1 1'],
+    ['-@admin', 'rkv.checkpoint 1'],
   ])('%s denies %s', (rule, line) => {
     expect(withRules('+@all -@geo').checkRequest(parse(line))).toBeNull();
     expect(withRules(`+@all ${rule}`).checkRequest(parse(line))?.code).toBe('NOT_ALLOWED');

@@ -75,6 +75,8 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.scan': ['test/kv/commands/rkv.test.ts', 'rkv.scan'],
   'rkv.walk': ['test/kv/bucket-scan.test.ts', 'rkv.walk'],
   'rkv.purge': ['test/kv/expiry.test.ts', 'rkv.purge'],
+  'rkv.import': ['test/kv/commands/import.test.ts', 'rkv.import'],
+  'rkv.checkpoint': ['test/kv/commands/import.test.ts', 'rkv.checkpoint'],
   'rkv.exec': ['test/kv/commands/transaction.test.ts', 'rkv.exec'],
   'rkv.revision': ['test/kv/commands/transaction.test.ts', 'rkv.revision'],
   'rkv.once': ['test/kv/commands/once.test.ts', 'repeats the first reply'],

@@ -1,0 +1,38 @@
+/**
+ * Decides which requests may open the keys of a bucket during a restore or an import.
+ *
+ * @see docs/adr/0042-following-redis.md
+ */
+import { PROBE_DATABASE } from '../../common/limits.js';
+import type { KeyRef } from '../../storage/store/types.js';
+import type { RestoreMarker } from '../entry/types.js';
+import type { FenceRole } from '../operation.js';
+import type { Request } from '../request.js';
+import { isFunctionStore } from '../scripting/function-store.js';
+import { mayWrite } from '../sessions/stored-result.js';
+import { IMPORT_ENDED, IMPORTING, RESTORING, type TxnAbortedError } from '../txn/errors.js';
+
+export function fenceRole(request: Request): FenceRole {
+  if (request.kind === 'batch' && request.importHeader !== null) return request.importHeader.id;
+  return request.isWrite && mayWrite(request) ? 'writer' : 'reader';
+}
+
+/**
+ * Returns the error for a request that may not access `target`, or null.
+ *
+ * @param marker - The bucket's.
+ */
+export function checkFence(
+  marker: RestoreMarker | undefined,
+  role: FenceRole,
+  target: KeyRef | 'all-keys' | 'no-key',
+): TxnAbortedError | null {
+  const isOpen = marker?.hasEnded === false;
+  if (typeof role === 'number')
+    return isOpen && marker.isImport && marker.id === role ? null : IMPORT_ENDED;
+  if (!isOpen || target === 'no-key') return null;
+  // Probes must pass so that the cluster can restart. A restore loads scripts and functions as a client.
+  const isUserData = target === 'all-keys' || target.database !== PROBE_DATABASE;
+  if (!marker.isImport) return isUserData ? RESTORING : null;
+  return role === 'writer' && (isUserData || isFunctionStore(target)) ? IMPORTING : null;
+}
