@@ -1,13 +1,14 @@
 /** The position of `rkv import --follow`, which the cluster stores atomically with the data. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
+import type { CallOptions } from '../../client/types.js';
 import { IMPORT_BACKUP_ID } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { bulk, isArrayReply, type Reply, unwrapReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { runToEnd } from '../../common/steps.js';
 import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
-import { findMasters, type RedisMaster, type RedisOptions, withRedis } from './redis-source.js';
+import { findMasters, inspectMaster, type RedisOptions } from './redis-source.js';
 
 const POLL_MS = 20;
 const RESAMPLE_MS = 250;
@@ -58,14 +59,6 @@ export async function readCheckpoint(
   return { id: restore.id, checkpoint: await checkpointOf(client, restore.id) };
 }
 
-async function currentPosition(master: RedisMaster): Promise<Position> {
-  const info = await withRedis(master, (connection) => connection.info('replication'));
-  const { slots, host, port } = master;
-  if (info.role !== 'master')
-    throw new RkvError('CONFLICT', `Redis at ${host}:${port} is a replica; use its master`);
-  return { slots, replicationId: `${info.master_replid}`, offset: Number(info.master_repl_offset) };
-}
-
 /** Infinite if the checkpoint is in other streams. */
 function bytesBehind(checkpoint: Checkpoint | null, targets: readonly Position[]): number {
   if (checkpoint?.phase !== 'following') return Infinity;
@@ -91,7 +84,7 @@ export async function awaitCaughtUp(
   for (let bytes = Infinity; ; await sleep(bytes === Infinity ? RESAMPLE_MS : POLL_MS)) {
     // A failover or a new copy changes the streams, and so makes the sample unreachable.
     if (bytes === Infinity)
-      targets = await Promise.all((await findMasters(source)).map(currentPosition));
+      targets = await Promise.all((await findMasters(source)).map(inspectMaster));
     const open = await readCheckpoint(client);
     if (open === null) throw new RkvError('NOT_FOUND', 'the cluster is not following Redis');
     bytes = bytesBehind(open.checkpoint, targets);
@@ -117,10 +110,12 @@ export const importHeader = (id: number, ...swap: (Checkpoint | null)[]): Comman
 
 /** Sends each command or RKV.EXEC as a batch of import `id`. If a command fails, the whole batch does. */
 export const importClient = (
-  client: Pick<Client, 'execute'>,
+  client: Client,
   id: number,
-): Pick<Client, 'execute'> => ({
-  async execute(command, options) {
+  options: Pick<CallOptions, 'timeoutMs' | 'signal'>,
+): Pick<Client, 'execute' | 'shardOf'> => ({
+  shardOf: (key) => client.shardOf(key),
+  async execute(command) {
     const isBatch = command.name === EXEC;
     const { watched, commands } = isBatch
       ? runToEnd(decodeExec(command.args))

@@ -243,11 +243,13 @@ function* readKey(
     database,
     expiresAt,
   }: { rdbType: number; version: number; database: number; expiresAt: string | null },
-  { hasTargetDatabase, onUnsupported }: ReadOptions,
+  { database: onlyDatabase, hasTargetDatabase, onUnsupported }: ReadOptions,
 ): Iterable<KeyRecord> {
   const header = { database, expiresAt, ...bytesField('key', reader.string()) };
-  const reject = (reason: string): void =>
-    onUnsupported(new RkvError('LIMIT', `${describeKey(header)}: ${reason}`));
+  const isWanted = database === (onlyDatabase ?? database);
+  const reject = (reason: string): void => {
+    if (isWanted) onUnsupported(new RkvError('LIMIT', `${describeKey(header)}: ${reason}`));
+  };
   if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
     return reject(`the ${skipValue(rdbType, reader)} is not supported`);
   const value = decodeValue(rdbType, version, reader);
@@ -260,7 +262,7 @@ function* readKey(
     reject(`rkv has only databases 0 to ${MAX_USER_DATABASE}`);
   else if ((value.length ?? 0) > MAX_PATCHED_STRING_BYTES)
     reject(`the value has ${value.length} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`);
-  else return yield* toRecords(header, value);
+  else if (isWanted) return yield* toRecords(header, value);
   skip(value.items);
 }
 

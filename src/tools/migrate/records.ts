@@ -120,6 +120,8 @@ export interface SourceRecord {
 }
 
 export interface ReadOptions {
+  /** The only database to read from a server or an RDB file. */
+  readonly database?: number | null;
   /** Whether the keys go to another database, so that the source's number does not matter. */
   readonly hasTargetDatabase: boolean;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */

@@ -137,7 +137,7 @@ export class RedisConnection {
 }
 
 /** Converts a network error or a `ReplyError`. */
-function sourceError({ host, port, sentinel }: RedisOptions, error: Error): RkvError {
+export function sourceError({ host, port, sentinel }: RedisOptions, error: Error): RkvError {
   const { message: reason } = error;
   const message = `Redis at ${host}:${port}: ${reason || (error as NodeJS.ErrnoException).code}`;
   if (/^(NOAUTH|WRONGPASS|NOPERM|ERR invalid password)/.test(reason))
@@ -234,6 +234,26 @@ export function findMasters(seed: RedisOptions, onPeer?: OnPeer): Promise<RedisM
       : [{ ...seed, slots: '' }];
   });
 }
+
+/** @throws {RkvError} `CONFLICT` if the server is not a master, or is still loading its data. */
+export const inspectMaster = (master: RedisMaster) =>
+  withRedis(master, async (connection) => {
+    const { slots, host, port } = master;
+    const info = await connection.info('default');
+    if (info.role !== 'master')
+      throw new RkvError('CONFLICT', `Redis at ${host}:${port} is a replica; use its master`);
+    if (info.loading === '1') throw new RkvError('CONFLICT', `Redis at ${host}:${port} is loading`);
+    return {
+      slots,
+      replicationId: `${info.master_replid}`,
+      offset: Number(info.master_repl_offset),
+      majorVersion: Number.parseInt(`${info.redis_version}`, 10),
+      /** Changes by clients since `lastSave`. Expiry and commands without effect do not count. */
+      changes: Number(info.rdb_changes_since_last_save),
+      lastSave: `${info.rdb_saves} ${info.rdb_last_save_time}`,
+      isMigrating: slots !== '' && /-[<>]-/.test(String(await connection.call('CLUSTER', 'NODES'))),
+    };
+  });
 
 async function listDatabases(
   { call }: RedisConnection,

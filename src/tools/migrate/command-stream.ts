@@ -1,0 +1,274 @@
+/**
+ * Turns a master's replication stream into rkv commands. Redis has already replaced scripts, blocking
+ * commands and random choices by their effects, so most commands pass unchanged.
+ */
+import { RkvError } from '../../common/errors.js';
+import { bytesField } from '../../common/kv-json.js';
+import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { bulk } from '../../common/reply.js';
+import { type Command, requestBytes } from '../../common/request.js';
+import { keySlot } from '../../common/shard/slot.js';
+import { arg, optionToken } from '../../kv/commands/args.js';
+import { keyIndexes } from '../../kv/commands/spec.js';
+import { findSpec, normalizeCommand } from '../../kv/commands/table.js';
+import { RequestParser } from '../../server/resp/codec/request-parser.js';
+import type { Checkpoint, MasterCheckpoint } from './checkpoint.js';
+import { describeKey } from './records.js';
+import { RecopyNeeded } from './replication.js';
+
+/** A change ends with the command that exceeds this, and must still fit in a request. */
+const MAX_CHANGE_BYTES = MAX_VALUE_BYTES / 2;
+const PART_BYTES = 1024 * 1024;
+/** What RKV.EXEC adds to the arguments of a command. */
+const COMMAND_OVERHEAD_BYTES = 64;
+const MAX_PARSED_BYTES = 2 ** 30 - 1;
+
+const WITHOUT_EFFECT = /^(ping|replconf|s?publish|script|select|multi|exec|pfdebug)$/;
+const SLOT_MIGRATION = /^(cluster|trimslots|sflush)$/;
+
+/** For commands that can be split: the arguments before the items, and per item. */
+const VARIADIC: Readonly<Record<string, readonly [prefix: number, width: number]>> = {
+  del: [0, 1],
+  unlink: [0, 1],
+  mset: [0, 2],
+  msetnx: [0, 2],
+  lpush: [1, 1],
+  lpushx: [1, 1],
+  rpush: [1, 1],
+  rpushx: [1, 1],
+  sadd: [1, 1],
+  srem: [1, 1],
+  pfadd: [1, 1],
+  hset: [1, 2],
+  hmset: [1, 2],
+  hdel: [1, 1],
+  zadd: [1, 2],
+  zrem: [1, 1],
+  xdel: [1, 1],
+  xack: [2, 1],
+};
+
+/** What to apply atomically: one command or MULTI block of the source, or a piece of a huge one. */
+export interface Change {
+  readonly commands: readonly Command[];
+  /** The size in a request. */
+  readonly bytes: number;
+  /** The state of the stream after the change. */
+  readonly offset: number;
+  readonly database: number;
+  /** Whether the change ends within a command, where the stream cannot be resumed. */
+  readonly isPartial: boolean;
+}
+
+interface StreamInput {
+  readonly commands: { read(): Buffer | null };
+  readonly isRedis6: boolean;
+}
+
+type DatabaseFilter = Pick<Checkpoint, 'sourceDatabase' | 'targetDatabase'>;
+
+function firstKey({ name, args }: Command): Uint8Array | undefined {
+  const spec = findSpec(name);
+  return spec && args[keyIndexes(spec, args)[0] ?? -1];
+}
+
+export function cannotApply(command: Command, offset: number, reason: string): RkvError {
+  const { name, database, args } = command;
+  const key = findSpec(name) || name === 'swapdb' ? firstKey(command) : args[0];
+  const target = key ? ` to ${describeKey({ database, ...bytesField('key', key) })}` : '';
+  return new RkvError(
+    'USAGE',
+    `cannot apply ${name.toUpperCase().replace('|', ' ')}${target}, at replication offset ${offset}: ${reason}`,
+    { hint: 'stop the application from sending it, run rkv import --abort, and follow again' },
+  );
+}
+
+/** Redis makes an approximate trim exact, but keeps the LIMIT that is then a syntax error. */
+function withoutTrimLimit(command: Command): Command {
+  const { args } = command;
+  for (let i = 1; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'LIMIT') return { ...command, args: [...args.slice(0, i), ...args.slice(i + 2)] };
+    if (token === 'MAXLEN' || token === 'MINID') i += /^[=~]$/.test(`${args[i + 1]}`) ? 2 : 1;
+    else if (!/^(NOMKSTREAM|KEEPREF|DELREF|ACKED)$/.test(token)) break;
+  }
+  return command;
+}
+
+/** Redis replicates every delivery and claim as an XCLAIM of one entry, with all options. */
+function translateClaim(command: Command, isRedis6: boolean): Command[] {
+  const [key, group, consumer, , id, , time, , deliveries] = command.args;
+  const commands = [command];
+  const add = (name: string, ...args: (Uint8Array | undefined)[]) =>
+    commands.push({ ...command, name, args: [key, group, ...args] as Uint8Array[] });
+  // Redis 6.2 keeps a claimed entry pending even if it has been deleted.
+  if (isRedis6) add('rkv.xsetpending', consumer, id, time, deliveries);
+  // Before Redis 7.4, a first delivery does not replicate `entries-read`, so the group's lag would be
+  // too high forever. SETID makes rkv derive the counter again.
+  if (`${deliveries}` === '1' && `${id}` === `${command.args.at(-1)}`) add('xgroup|setid', id);
+  return commands;
+}
+
+function splitString(command: Command): Command[] {
+  const [key, value, ...options] = command.args as [Uint8Array, Uint8Array, ...Uint8Array[]];
+  const parts = [{ ...command, args: [key, value.subarray(0, PART_BYTES), ...options] }];
+  for (let at = PART_BYTES; at < value.length; at += PART_BYTES)
+    parts.push({ ...command, name: 'append', args: [key, value.subarray(at, at + PART_BYTES)] });
+  return parts;
+}
+
+/** Splits a command that might not fit in a request into several with the same effect. */
+function split(command: Command): Command[] {
+  const { name, args } = command;
+  if (requestBytes(command) <= MAX_VALUE_BYTES) return [command];
+  if (name === 'set' || name === 'setnx' || name === 'append') return splitString(command);
+  const shape = VARIADIC[name];
+  if (shape === undefined) return [command];
+  let [prefix, width] = shape;
+  while (name === 'zadd' && /^(NX|XX|GT|LT|CH)$/.test(optionToken(args[prefix]))) prefix++;
+  const parts: Command[] = [];
+  for (let start = prefix, end = prefix; start < args.length; start = end) {
+    for (let bytes = 0; end < args.length && bytes < PART_BYTES; end += width)
+      bytes += requestBytes({ args: args.slice(end, end + width) });
+    const partArgs = args.slice(0, prefix).concat(args.slice(start, end));
+    parts.push({ ...command, name: name === 'msetnx' ? 'mset' : name, args: partArgs });
+  }
+  return parts;
+}
+
+export class CommandStream {
+  readonly #input: StreamInput;
+  readonly #filter: DatabaseFilter;
+  /** Inclusive ranges. Null outside a Redis Cluster. */
+  readonly #slots: readonly number[][] | null;
+  readonly #changes = this.#readChanges();
+  readonly #parser = new RequestParser({
+    maxInlineBytes: MAX_PARSED_BYTES,
+    maxArguments: MAX_PARSED_BYTES,
+    maxBulkBytes: MAX_PARSED_BYTES,
+    maxRequestBytes: MAX_PARSED_BYTES,
+  });
+  #readOffset: number;
+  #database: number;
+  #isInMulti = false;
+
+  constructor(input: StreamInput, start: MasterCheckpoint, filter: DatabaseFilter) {
+    const { slots, offset, database } = start;
+    this.#input = input;
+    this.#filter = filter;
+    this.#slots = slots ? slots.split(',').map((range) => range.split('-').map(Number)) : null;
+    this.#readOffset = offset;
+    this.#database = database;
+  }
+
+  /**
+   * Returns null if the next change has not arrived in full.
+   *
+   * @throws {RecopyNeeded} If the change involves other masters.
+   * @throws {RkvError} `USAGE` if rkv cannot apply it.
+   */
+  next(): Change | null {
+    return this.#changes.next().value;
+  }
+
+  get #offset(): number {
+    return this.#readOffset - this.#parser.unreadBytes;
+  }
+
+  *#readChanges(): Generator<Change | null, never> {
+    const commands: Command[] = [];
+    let bytes = 0;
+    const take = (isPartial: boolean): Change => {
+      const change = { bytes, offset: this.#offset, database: this.#database, isPartial };
+      bytes = 0;
+      return { ...change, commands: commands.splice(0) };
+    };
+    for (;;) {
+      while (!this.#parse()) yield null;
+      for (const part of this.#translate(this.#parsedCommand()).flatMap(split)) {
+        if (bytes > MAX_CHANGE_BYTES) yield take(true);
+        commands.push(part);
+        bytes += requestBytes(part) + COMMAND_OVERHEAD_BYTES;
+      }
+      if (!this.#isInMulti || bytes > MAX_CHANGE_BYTES) yield take(false);
+    }
+  }
+
+  #parse(): boolean {
+    while (!this.#parser.next()) {
+      const { error } = this.#parser;
+      if (error !== null) throw new RkvError('USAGE', `invalid replication stream: ${error}`);
+      const bytes = this.#input.commands.read();
+      if (bytes === null) return false;
+      this.#parser.push(bytes);
+      this.#readOffset += bytes.length;
+    }
+    return true;
+  }
+
+  #parsedCommand(): Command {
+    const { command } = this.#parser;
+    const name = command.latin1(0).toLowerCase().replace('restore-asking', 'restore');
+    if (name === 'select') this.#database = Number(command.latin1(1));
+    if (name === 'multi' || name === 'exec') this.#isInMulti = name === 'multi';
+    return { name, database: this.#database, args: command.args(1) };
+  }
+
+  #translate(original: Command): Command[] {
+    if (WITHOUT_EFFECT.test(original.name)) return [];
+    const normalized = normalizeCommand(original);
+    // Libraries belong to no database, and every master of a Redis Cluster has the same ones.
+    if (original.name === 'function')
+      return (this.#slots?.[0]?.[0] ?? 0) === 0 ? [{ ...normalized, database: 0 }] : [];
+    this.#checkSlots(normalized);
+    const command = this.#mapDatabase(normalized);
+    if (command === null) return [];
+    const { name, database } = command;
+    if (findSpec(name) === undefined) this.#reject(normalized, 'rkv does not support this command');
+    if (name.startsWith('eval')) this.#reject(normalized, 'scripts must replicate their effects');
+    if (database > MAX_USER_DATABASE)
+      this.#reject(normalized, `rkv has only databases 0 to ${MAX_USER_DATABASE}`);
+    if (name === 'xadd' || name === 'xtrim') return [withoutTrimLimit(command)];
+    return name === 'xclaim' ? translateClaim(command, this.#input.isRedis6) : [command];
+  }
+
+  /** The streams of different masters have no common order, so each must keep to its own keys. */
+  #checkSlots(command: Command): void {
+    if (this.#slots === null) return;
+    if (command.name.startsWith('flush')) throw new RecopyNeeded('a master was flushed');
+    const key = firstKey(command);
+    const slot = key && keySlot(key);
+    const isForeign =
+      slot !== undefined &&
+      !this.#slots.some(([first = 0, last = 0]) => first <= slot && slot <= last);
+    if (isForeign || SLOT_MIGRATION.test(command.name))
+      throw new RecopyNeeded('slots are migrating');
+  }
+
+  /** If only one database is imported, returns the command's effect on it. */
+  #mapDatabase(command: Command): Command | null {
+    const { sourceDatabase, targetDatabase } = this.#filter;
+    const { name, args } = command;
+    if (sourceDatabase === null) return command;
+    const database = targetDatabase ?? sourceDatabase;
+    const isImported = (index: unknown): boolean => Number(`${index}`) === sourceDatabase;
+    if (name === 'flushall') return { name: 'flushdb', database, args };
+    if (name === 'swapdb') return args.some(isImported) ? command : null;
+    if (name !== 'move' && name !== 'copy')
+      return isImported(command.database) ? { ...command, database } : null;
+    const destination =
+      name === 'move'
+        ? args[1]
+        : args.findLast((_, i) => i > 2 && optionToken(args[i - 1]) === 'DB');
+    if (!isImported(destination ?? command.database)) {
+      const isRemoved = name === 'move' && isImported(command.database);
+      return isRemoved ? { name: 'del', database, args: [arg(args, 0)] } : null;
+    }
+    if (!isImported(command.database)) this.#reject(command, 'that database is not being imported');
+    return { name, database, args: [...args.slice(0, 2), bulk('REPLACE')] };
+  }
+
+  #reject(command: Command, reason: string): never {
+    throw cannotApply(command, this.#offset, reason);
+  }
+}
