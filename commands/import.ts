@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
-import { ClientCommand } from '../src/cli/client-command.js';
+import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { exitOnSignal } from '../src/cli/exit.js';
+import { FollowProgress } from '../src/cli/follow-progress.js';
 import {
   count,
   printAboveProgress,
@@ -13,6 +14,9 @@ import { MAX_USER_DATABASE } from '../src/common/limits.js';
 import { bulk, unwrapReply } from '../src/common/reply.js';
 import { readPem } from '../src/common/tls.js';
 import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
+import type { RedisOptions } from '../src/tools/migrate/redis-source.js';
+
+const DEFAULT_WAIT_MS = 30_000;
 
 type Input = (options: ReadOptions) => AsyncIterable<SourceRecord>;
 
@@ -20,9 +24,12 @@ export default class Import extends ClientCommand<typeof Import> {
   static override summary = 'Import keys from Redis, an RDB file or an export';
   static override description =
     'Copies keys of all types with their expiry times. Each key atomically replaces any key of the ' +
-    'same name, so an interrupted import can be run again. A file is checked before anything is written.';
+    'same name, so an interrupted import can be run again. A file is checked before anything is written.\n\n' +
+    'With --follow, an empty cluster becomes a read-only replica of a running Redis until --cutover or --abort.';
   static override examples = [
     '<%= config.bin %> import --from redis://localhost:6379',
+    '<%= config.bin %> import --from redis://localhost:6379 --follow',
+    '<%= config.bin %> import --from redis://localhost:6379 --cutover --pause 10m',
     '<%= config.bin %> import dump.rdb',
     '<%= config.bin %> import data.ndjson',
   ];
@@ -47,6 +54,40 @@ export default class Import extends ClientCommand<typeof Import> {
       helpValue: 'FILE',
       dependsOn: ['from'],
     }),
+    'from-sentinel': Flags.string({
+      description:
+        'Ask the Sentinel at --from for this master. Its own password is RKV_FROM_SENTINEL_PASSWORD.',
+      helpValue: 'NAME',
+      dependsOn: ['from'],
+    }),
+    follow: Flags.boolean({
+      description: 'Copy, then apply every write until the cutover. Resumes if run again.',
+      dependsOn: ['from'],
+    }),
+    'spool-dir': Flags.string({
+      description:
+        'Directory for the snapshot and unapplied writes. Defaults to the temporary one.',
+      helpValue: 'DIR',
+      dependsOn: ['follow'],
+    }),
+    cutover: Flags.boolean({
+      description:
+        'Wait until the writes have stopped and rkv has them all, then make rkv writable',
+      dependsOn: ['from'],
+      exclusive: ['follow'],
+    }),
+    pause: durationFlag({
+      description: "Block the source's writes for this long. Move its clients before that ends.",
+      dependsOn: ['cutover'],
+    }),
+    'wait-timeout': durationFlag({
+      description: `How long the cutover waits (default: ${DEFAULT_WAIT_MS / 1000}s)`,
+      dependsOn: ['cutover'],
+    }),
+    abort: Flags.boolean({
+      description: 'Stop following, delete the imported keys and make rkv writable',
+      exclusive: ['follow', 'cutover', 'database'],
+    }),
     database: Flags.integer({
       description: 'Write all keys to this database instead of their original one',
       min: 0,
@@ -60,6 +101,60 @@ export default class Import extends ClientCommand<typeof Import> {
   #skipped = 0;
 
   async run(): Promise<void> {
+    const { from, follow, cutover, abort } = this.flags;
+    if (!follow && !cutover && !abort) return this.#copy();
+    if (this.args.file !== undefined) this.usageError('only a plain import takes a file');
+    if (abort) return this.#abort();
+    const source = await this.#redisOptions(from as string);
+    return follow ? this.#follow(source) : this.#cutOver(source);
+  }
+
+  async #follow(source: RedisOptions): Promise<void> {
+    exitOnSignal('rkv stays read-only; run this command again to resume, or rkv import --abort');
+    const { Follower } = await import('../src/tools/migrate/follow.js');
+    const progress = new FollowProgress(this.structured);
+    const { keys, commands } = await this.withClient(async (client) => {
+      const follower = new Follower(client, {
+        source,
+        targetDatabase: this.flags.database ?? null,
+        spoolDirectory: this.flags['spool-dir'],
+        onUnsupported: this.#skip,
+        warn: progress.warn,
+      });
+      await progress.showDuring(follower.run(), () => follower.status);
+      return follower.status;
+    });
+    await this.print(
+      { cutover: true, keys, commands, skipped: this.#skipped },
+      { text: () => `cut over after ${count(keys, 'key')} and ${count(commands, 'command')}` },
+    );
+  }
+
+  async #cutOver(source: RedisOptions): Promise<void> {
+    const { pause: pauseMs, 'wait-timeout': timeoutMs = DEFAULT_WAIT_MS } = this.flags;
+    exitOnSignal(
+      `the cutover was interrupted${pauseMs ? ', and Redis may be paused' : ''}; run it again`,
+    );
+    const { cutOver } = await import('../src/tools/migrate/cutover.js');
+    const result = await this.withClient((client) =>
+      cutOver(client, { source, pauseMs, timeoutMs }),
+    );
+    const pausedUntil = result.pausedUntil && new Date(result.pausedUntil).toISOString();
+    await this.print(
+      { cutover: true, waitedMs: result.waitedMs, pausedUntil },
+      { text: () => 'cut over: rkv accepts writes' },
+    );
+    if (pausedUntil)
+      this.note(`move all clients before ${pausedUntil}, when Redis resumes writing`);
+  }
+
+  async #abort(): Promise<void> {
+    const { abortImport } = await import('../src/tools/migrate/cutover.js');
+    await this.withClient(abortImport);
+    await this.print({ aborted: true }, { text: () => 'aborted the import and deleted its keys' });
+  }
+
+  async #copy(): Promise<void> {
     exitOnSignal('the import was interrupted; run it again to complete it');
     const input = await this.#openInput();
     const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
@@ -120,8 +215,14 @@ export default class Import extends ClientCommand<typeof Import> {
   }
 
   async #openRedis(from: string): Promise<Input> {
-    const { parseRedisUrl, readRedis } = await import('../src/tools/migrate/redis-source.js');
-    const { 'from-cacert': caFile, database } = this.flags;
+    const { readRedis } = await import('../src/tools/migrate/redis-source.js');
+    const options = await this.#redisOptions(from);
+    return (readOptions) => readRedis({ ...readOptions, ...options });
+  }
+
+  async #redisOptions(from: string): Promise<RedisOptions> {
+    const { parseRedisUrl } = await import('../src/tools/migrate/redis-source.js');
+    const { 'from-cacert': caFile, 'from-sentinel': masterName, database } = this.flags;
     const url = parseRedisUrl(from);
     if (caFile !== undefined && !url.usesTls)
       this.usageError('--from-cacert requires a rediss:// URL');
@@ -129,13 +230,14 @@ export default class Import extends ClientCommand<typeof Import> {
       this.usageError('--database requires a source database in the URL, as in redis://host/0');
     if (url.password !== '')
       this.note('warning: other users of this machine can see the URL; prefer RKV_FROM_PASSWORD');
-    const options = {
+    const password = process.env.RKV_FROM_SENTINEL_PASSWORD ?? '';
+    return {
       ...url,
       password: url.password || (await this.#sourcePassword()),
       ca: caFile && (await readPem(caFile, '--from-cacert')),
       timeoutMs: this.timeoutMs,
+      sentinel: masterName === undefined ? undefined : { masterName, password },
     };
-    return (readOptions) => readRedis({ ...options, ...readOptions });
   }
 
   async #sourcePassword(): Promise<string> {

@@ -1,0 +1,91 @@
+/** Shows the progress of `rkv import --follow` on stderr. */
+import type { FollowStatus } from '../tools/migrate/follow.js';
+import { CLEAR_LINE } from './output.js';
+import { formatDuration, formatSize } from './status-view.js';
+import { count, printAboveProgress } from './transfer.js';
+
+const INTERVAL_MS = 1000;
+/** Rates are averaged over this many intervals. */
+const WINDOW_SAMPLES = 10;
+/** How often a log repeats the same phase or warning. */
+const REPEAT_MS = 30_000;
+
+type Sample = FollowStatus & { readonly at: number };
+
+function measure(first: Sample, last: Sample) {
+  const { phase, keys, commands, lagBytes, lagMs, remainingBytes } = last;
+  const elapsedMs = last.at - first.at || Infinity;
+  const bytesPerSecond = Math.round((1000 * (last.doneBytes - first.doneBytes)) / elapsedMs);
+  const gainPerMs = (first.remainingBytes - remainingBytes) / elapsedMs;
+  const estimate =
+    gainPerMs > 0 && gainPerMs < Infinity ? Math.round(remainingBytes / gainPerMs) : null;
+  const isCaughtUp = phase === 'following' && lagMs < INTERVAL_MS;
+  return {
+    phase,
+    keys,
+    commands,
+    bytesPerSecond,
+    lagBytes,
+    lagMs,
+    etaMs: isCaughtUp ? 0 : estimate,
+  };
+}
+
+function describe(progress: ReturnType<typeof measure>): string {
+  const { phase, keys, commands, bytesPerSecond, lagBytes, lagMs, etaMs } = progress;
+  if (phase === 'connecting') return 'connecting: waiting for the source';
+  const lag = lagMs < 1000 ? `${lagMs}ms` : formatDuration(lagMs);
+  const parts = [
+    phase === 'copying' && count(keys, 'key'),
+    phase === 'following' && count(commands, 'command'),
+    `${formatSize(bytesPerSecond)}/s`,
+    phase !== 'receiving' && `lag ${formatSize(lagBytes)} (${lag})`,
+    etaMs ? `${formatDuration(etaMs)} left` : phase === 'following' && etaMs === 0 && 'caught up',
+  ];
+  return `${phase}: ${parts.filter(Boolean).join(', ')}`;
+}
+
+/** Writes JSON lines, a status line on a terminal, or otherwise occasional log lines. */
+export class FollowProgress {
+  readonly #isJson: boolean;
+  readonly #printedAt = new Map<string, number>();
+  #samples: Sample[] = [];
+
+  constructor(isJson: boolean) {
+    this.#isJson = isJson;
+  }
+
+  readonly warn = (warning: string): void => {
+    this.#log(warning, this.#isJson ? JSON.stringify({ warning }) : `warning: ${warning}`);
+  };
+
+  async showDuring(work: Promise<void>, status: () => FollowStatus): Promise<void> {
+    const timer = setInterval(
+      () => this.#show({ ...status(), at: performance.now() }),
+      INTERVAL_MS,
+    );
+    await work.finally(() => {
+      clearInterval(timer);
+      if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
+    });
+  }
+
+  #show(sample: Sample): void {
+    const earlier = this.#samples.filter(({ phase }) => phase === sample.phase);
+    this.#samples = [...earlier, sample].slice(-WINDOW_SAMPLES);
+    const progress = measure(earlier[0] ?? sample, sample);
+    const { isTTY, columns } = process.stderr;
+    if (this.#isJson) printAboveProgress(JSON.stringify(progress));
+    else if (isTTY)
+      process.stderr.write(CLEAR_LINE + describe(progress).slice(0, (columns || 80) - 1));
+    else this.#log(`${sample.phase} ${progress.etaMs === 0}`, describe(progress));
+  }
+
+  #log(topic: string, line: string): void {
+    const now = performance.now();
+    for (const [key, at] of this.#printedAt) if (now - at >= REPEAT_MS) this.#printedAt.delete(key);
+    if (this.#printedAt.has(topic)) return;
+    this.#printedAt.set(topic, now);
+    printAboveProgress(line);
+  }
+}
