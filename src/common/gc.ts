@@ -52,6 +52,7 @@ export function createCollectionPolicy(): (leftBytes: number, oldBytes: number) 
  *
  * V8's heap limit is about half of a container, so the process can reach it while memory is left. While
  * the live objects exceed `MAX_HEAP_BYTES`, `other` therefore overdraws the budget by the difference.
+ * That charge is fixed until the next full collection, so that evictions pay it off.
  *
  * @param cacheBytes - Returns the memory that caches may currently borrow from the budget.
  * @returns A function that reads the resident bytes without mapped files, or 0 if they are unknown.
@@ -68,16 +69,16 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
   // The lowest samples since the last blocking collection, which frees buffers in the background.
   const lowest = { residentBytes: 0, excessBytes: 0 };
   let collectedAt = 0;
-  const heap = { excessBytes: 0, measuredAt: 0 };
+  const heap = { chargeBytes: 0, measuredAt: 0 };
+  let chargedBytes = 0;
   onFullCollection(() => {
-    heap.excessBytes = oldGenerationBytes() - MAX_HEAP_BYTES;
+    const overBytes = oldGenerationBytes() - MAX_HEAP_BYTES;
+    heap.chargeBytes = overBytes > 0 ? budget.freeBytes + chargedBytes + overBytes : 0;
     heap.measuredAt = performance.now();
     budget.refresh();
   });
-  let chargedBytes = 0;
   budget.meter('other', () => {
-    const overdraftBytes = budget.freeBytes + chargedBytes + heap.excessBytes;
-    chargedBytes = Math.max(otherBytes, heap.excessBytes > 0 ? overdraftBytes : 0);
+    chargedBytes = Math.max(otherBytes, heap.chargeBytes);
     return chargedBytes;
   });
   budget.onRefresh(() => {
@@ -101,7 +102,7 @@ export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): (
     const oldBytes = oldGenerationBytes();
     if (
       shouldCollect(Math.min(-excessBytes, MAX_HEAP_BYTES - oldBytes), oldBytes) ||
-      (heap.excessBytes > 0 && performance.now() - heap.measuredAt > FULL_HEAP_RECHECK_MS)
+      (heap.chargeBytes > 0 && performance.now() - heap.measuredAt > FULL_HEAP_RECHECK_MS)
     )
       requestCollection();
     const leftBytes = Math.max(MIN_GROWTH_BYTES, budget.limitBytes - HEADROOM_BYTES - resident);
