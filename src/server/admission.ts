@@ -20,6 +20,7 @@ import type {
   Router,
   Routing,
 } from '../cluster/router/types.js';
+import type { Timer } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Logger } from '../common/logging/logger.js';
@@ -313,6 +314,9 @@ export class AdmissionControl implements Router {
   #pendingRefusals = 0;
   #nextLogAt = 0;
   #argumentBytes = 0;
+  /** When a request that counted toward `#argumentBytes` last succeeded. */
+  #progressAt = 0;
+  #memoryCheck: Timer | null = null;
   /** Requests whose arguments do not fit yet, in arrival order. */
   readonly #awaitingMemory = new Set<Pick<Arrival, 'routed' | 'done' | 'arrivedAt'>>();
 
@@ -337,13 +341,15 @@ export class AdmissionControl implements Router {
     }
   }
 
-  /** A request may wait only while it is charged to a connection, and if it has no deadline to miss. */
+  /** A patient request waits while it is charged to a connection, until none has succeeded for its timeout. */
   #admitThoseThatFit(): void {
     const { memory, routing } = this.#deps;
+    const now = routing.clock.monotonic();
     for (const waiting of this.#awaitingMemory) {
       const { routed, done, arrivedAt } = waiting;
       const fits = this.#argumentBytes < memory.heapBytes;
-      if (!fits && isPatient(routed.requester)) continue;
+      const waitUntil = routed.deadline + Math.max(0, this.#progressAt - arrivedAt);
+      if (!fits && isPatient(routed.requester) && now < waitUntil) continue;
       this.#awaitingMemory.delete(waiting);
       if (!fits) {
         this.#deps.metrics.shedRequests++;
@@ -354,10 +360,16 @@ export class AdmissionControl implements Router {
       this.#argumentBytes += bytes;
       this.#admit(routed, arrivedAt, routing.clock.monotonic(), (response) => {
         this.#argumentBytes -= bytes;
+        if (!(response instanceof RkvError)) this.#progressAt = routing.clock.monotonic();
         done(response);
         if (this.#awaitingMemory.size > 0) routing.clock.defer(() => this.#admitThoseThatFit());
       });
     }
+    if (this.#awaitingMemory.size === 0) return;
+    this.#memoryCheck ??= routing.clock.after(INTERVAL_MS, () => {
+      this.#memoryCheck = null;
+      this.#admitThoseThatFit();
+    });
   }
 
   #admit(routed: Routed, arrivedAt: MonoMs, now: MonoMs, done: Done): void {

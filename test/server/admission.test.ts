@@ -36,7 +36,7 @@ class Model {
         this.routed.push(routed);
         if (routed.work === LOCKED) return;
         if (this.roundTripMs === 0) this.queue.push(done);
-        else this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(1) });
+        else this.#timers.push({ at: this.now + this.roundTripMs, run: () => done(this.response) });
       },
     },
     routing: {
@@ -129,6 +129,23 @@ describe('the limit on arguments in flight', () => {
     expect(model.routed.map(({ requester }) => clients.indexOf(requester as never))).toEqual([
       0, 1, 2, 3, 4, 5, 6, 7, 8,
     ]);
+  });
+
+  it.each([
+    { ahead: 'succeed slowly', roundTripMs: 800, response: 1, refused: 0 },
+    { ahead: 'fail', roundTripMs: 800, response: new RkvError('NO_LEADER', ''), refused: 6 },
+    { ahead: 'are stuck', roundTripMs: Infinity, response: 1, refused: 9 },
+  ])('refuses $refused at their timeout if the requests ahead $ahead', (example) => {
+    const model = new Model();
+    model.roundTripMs = example.roundTripMs;
+    model.response = example.response;
+    const requester = { hasLeft: false, isPatient: true };
+    const routed = { work: exists(16_000), requestId: null, requester, deadline: 1000 };
+    for (let i = 0; i < 12; i++) model.admission.execute({ ...routed } as Routed, () => undefined);
+    expect(model.run(0.9, 0).refused).toBe(0);
+    expect(model.run(1, 0).refused).toBe(example.refused);
+    model.run(2, 0);
+    expect(model.routed).toHaveLength(12 - example.refused);
   });
 });
 
