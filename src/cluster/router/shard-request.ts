@@ -113,8 +113,8 @@ export class ShardRequest {
   #mayBeApplied = false;
   /** A follower found a lock. The leader is the first to learn of its release. */
   #readsAtLeader = false;
-  /** Another node had no room to send the reply, so the read waits for the local replica after all. */
-  #readsLocally = false;
+  /** The try of a read that prefers the local replica: the first, or the next after another node was overloaded. */
+  #localAttempt = 1;
   #attempts = 0;
   /** The time that it has waited for long commands. */
   #busyMs = 0;
@@ -344,8 +344,8 @@ export class ShardRequest {
     if (node === null || (node === routing.node && this.#knowsNoLeader(route))) {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
-      // A follower may lag for a long time, so limit the first wait and then try the leader.
-      const waitsUntilDeadline = local.isLeader || this.#attempts > 1;
+      // A follower may lag for a long time, so limit the wait and then try the leader.
+      const waitsUntilDeadline = local.isLeader || this.#attempts > this.#localAttempt;
       if (!waitsUntilDeadline)
         this.#waitUntil = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
@@ -378,7 +378,7 @@ export class ShardRequest {
       const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
       return others[(this.#attempts >> 1) % Math.max(1, others.length)] ?? localNode;
     }
-    if (localNode !== null && (this.#attempts === 1 || this.#readsLocally)) return localNode;
+    if (localNode !== null && this.#attempts === this.#localAttempt) return localNode;
     return leader ?? localNode;
   }
 
@@ -468,7 +468,7 @@ export class ShardRequest {
     } else if (code === 'QUARANTINED' || (code === 'TIMEOUT' && this.#access === 'read')) {
       this.#retry();
     } else if (code === 'OVERLOADED' && this.#mayReturnToLocalReplica) {
-      this.#readsLocally = true;
+      this.#localAttempt = this.#attempts + 1;
       this.#retry();
     } else this.#finish(code === 'FULL' ? this.#diskFullError() : new RkvError(code, message));
   }
@@ -476,7 +476,7 @@ export class ShardRequest {
   get #mayReturnToLocalReplica(): boolean {
     const { routing } = this.#context;
     const route = routing.route(this.#bucket);
-    const hasLeftIt = this.#access === 'read' && this.#attempts > 1 && !this.#readsLocally;
+    const hasLeftIt = this.#access === 'read' && this.#attempts > this.#localAttempt;
     return hasLeftIt && route !== null && routing.local(route.group)?.readable === true;
   }
 

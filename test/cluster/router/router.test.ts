@@ -289,7 +289,25 @@ describe('reads', () => {
     expect(responses).toHaveLength(1);
   });
 
-  it('a read returns to a lagging local replica once, if the leader cannot send its reply', () => {
+  it('a read alternates between a lagging local replica and an overloaded leader', () => {
+    const { clock, state, run, responses } = setup();
+    state.localLeads = false;
+    state.leaders.set(groupId(1), nodeId(3));
+    run('get', [FIRST], LINEARIZABLE, 5000);
+    const overloaded = { kind: 'refused', code: 'OVERLOADED' } as const;
+    for (const [i, response] of [overloaded, overloaded, ok].entries()) {
+      const read = state.local[i]!;
+      expect(read.waitUntil).toBeLessThanOrEqual(clock.monotonic() + 1000);
+      read.done({ kind: 'refused', code: 'TIMEOUT' });
+      clock.advance(30);
+      expect(responses).toEqual([]);
+      state.forwarded[i]!.done(response);
+      clock.advance(30);
+    }
+    expect(responses).toEqual([ok.reply]);
+  });
+
+  it('a read fails if the leader and the local replica are both overloaded', () => {
     const { clock, state, run, responses } = setup();
     state.localLeads = false;
     state.leaders.set(groupId(1), nodeId(3));

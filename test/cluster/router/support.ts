@@ -50,6 +50,7 @@ export function setup() {
       requestId: RequestId | null;
       work: ShardWork;
       argText: string;
+      waitUntil?: MonoMs | undefined;
       done: (response: ShardResult) => void;
     }[],
     forwarded: [] as {
@@ -103,8 +104,14 @@ export function setup() {
             readNow: () => null,
             write: ({ work, requestId, done }) =>
               void state.local.push({ requestId, work, argText: formatArgs(work), done }),
-            read: ({ work, done }) =>
-              void state.local.push({ requestId: null, work, argText: formatArgs(work), done }),
+            read: ({ work, waitUntil, done }) =>
+              void state.local.push({
+                requestId: null,
+                work,
+                argText: formatArgs(work),
+                waitUntil,
+                done,
+              }),
           },
     forward: (node, forward, _timeout, done) => void state.forwarded.push({ node, forward, done }),
     onChange: (listener) => {
