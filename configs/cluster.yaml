@@ -15,8 +15,8 @@ replicas: 3
 engine: level
 
 # Node N uses the ports from basePort + 10*N: +0 gRPC, +1 Redis, +2 HTTP, +3 peers,
-# +4 Redis Cluster. The cluster named 'default' uses 7400; others use the first free base of
-# 7500, 7600 … 9400.
+# +4 Redis Cluster, +5 Sentinel. The cluster named 'default' uses 7400; others use the first free
+# base of 7500, 7600 … 9400.
 # basePort: 7400
 
 # Options from configs/reference.yaml, applied to all nodes.

@@ -48,6 +48,10 @@ listenPeer: '127.0.0.1:7413'
 # host:port or off · --listen-redis-cluster · RKV_LISTEN_REDIS_CLUSTER
 listenRedisCluster: '127.0.0.1:7414'
 
+# Listen address for Redis Sentinel discovery, or `off`.
+# host:port or off · --listen-sentinel · RKV_LISTEN_SENTINEL
+listenSentinel: '127.0.0.1:7415'
+
 # Host name or IP address to advertise for every listener, each with its own port.
 # text or null · --advertise-host · RKV_ADVERTISE_HOST
 advertiseHost: null
@@ -71,6 +75,10 @@ advertisePeer: null
 # Advertised Redis Cluster address. Defaults to the listen address.
 # host:port or null · --advertise-redis-cluster · RKV_ADVERTISE_REDIS_CLUSTER
 advertiseRedisCluster: null
+
+# Advertised Sentinel address. Defaults to the listen address.
+# host:port or null · --advertise-sentinel · RKV_ADVERTISE_SENTINEL
+advertiseSentinel: null
 
 # Allow non-loopback listen addresses without TLS or without authentication.
 # true or false · --insecure-listen · RKV_INSECURE_LISTEN

@@ -24,6 +24,7 @@ before(async () => {
     listenRedis: any,
     listenHttp: any,
     listenRedisCluster: 'off',
+    listenSentinel: 'off',
   };
   node = await startNode({ options: { dataDir, engine: 'memory', ...listen } });
   client = await connect({ endpoints: [node.addresses.grpc ?? ''] });

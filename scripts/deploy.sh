@@ -185,6 +185,7 @@ listenRedis: '0.0.0.0:7411'
 listenHttp: '0.0.0.0:7412'
 listenPeer: '0.0.0.0:7413'
 listenRedisCluster: '0.0.0.0:7414'
+listenSentinel: '0.0.0.0:7415'
 tlsCaFile: /etc/rkv/ca.crt
 tlsCertFile: /etc/rkv/node.crt
 tlsKeyFile: /etc/rkv/node.key

@@ -156,8 +156,10 @@ async function writeAll({ redis, client }: Session, p: string): Promise<void> {
 }
 
 /** Leaves a tracking client and a Sentinel client in the cluster's state. */
-async function useDiscovery({ redis }: Session): Promise<void> {
-  await query(redis, 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster');
+async function useDiscovery({ node, redis }: Session): Promise<void> {
+  const sentinel = openRedis(node.sentinel);
+  await query(sentinel, 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster');
+  sentinel.disconnect();
   await query(redis, 'CLIENT TRACKING ON');
   await query(redis, 'GET stored:string');
 }

@@ -36,7 +36,7 @@ export interface TestCluster {
   readonly httpUrl: string;
   /** `redis://host:port` of the first node, or `rediss://` with credentials if secure. */
   readonly redisUrl: string;
-  /** The master name and every node's Redis address, for a Sentinel client such as `new Redis(sentinel)`. */
+  /** The master name and every node's Sentinel address, for a Sentinel client such as `new Redis(sentinel)`. */
   readonly sentinel: { name: string; sentinels: { host: string; port: number }[] };
   /** The variables that `rkv cluster run` sets, to pass to child processes. */
   readonly env: Readonly<Record<string, string>>;

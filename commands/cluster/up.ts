@@ -30,7 +30,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
       helpValue: 'auto',
     }),
     'base-port': Flags.integer({
-      description: 'Node N uses five ports starting at this port + 10*N [default: 7400]',
+      description: 'Node N uses six ports starting at this port + 10*N [default: 7400]',
     }),
     'data-dir': Flags.string({ description: "Parent directory for the nodes' data directories" }),
     'ready-file': Flags.string({

@@ -40,6 +40,7 @@ spec:
     - { name: redis, port: 7411 }
     - { name: https, port: 7412 }
     - { name: redis-cluster, port: 7414 }
+    - { name: sentinel, port: 7415 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -128,6 +129,7 @@ spec:
             - { name: https, containerPort: 7412 }
             - { name: peer, containerPort: 7413 }
             - { name: redis-cluster, containerPort: 7414 }
+            - { name: sentinel, containerPort: 7415 }
           # The HTTP port opens after the WAL is replayed and, in a new cluster, all pods have met.
           startupProbe:
             httpGet: { scheme: HTTPS, port: https, path: /livez }

@@ -118,7 +118,7 @@ export async function* soak(
   periodMs: number,
 ): AsyncGenerator<Sample> {
   const nodes = await cluster.runningNodes();
-  const ports = nodes.map(({ addresses }) => Number(addresses.redis!.split(':')[1]));
+  const ports = nodes.map(({ addresses }) => Number(addresses.sentinel!.split(':')[1]));
   const sentinels = ports.map((port) => ({ host: '127.0.0.1', port }));
   const redis = new Redis({ name: 'mymaster', sentinels, socketTimeout: 15_000 });
   scope.defer(() => redis.disconnect());

@@ -1,5 +1,5 @@
 import type { CommandGroup } from '../../src/kv/commands/spec.js';
-import { RESP_SPECS } from '../../src/server/resp/commands/table.js';
+import { RESP_SPECS, SENTINEL_PORT_SPECS } from '../../src/server/resp/commands/table.js';
 import type { RespSpec } from '../../src/server/resp/registry.js';
 import { markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
@@ -21,7 +21,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   transactions: 'Transactions',
   pubsub: 'Pub/sub',
   cluster: 'Cluster',
-  sentinel: 'Sentinel',
+  sentinel: 'Sentinel port',
   server: 'Server',
 };
 
@@ -54,7 +54,8 @@ function commandRow(spec: RespSpec): string[] {
 
 /** Returns the Markdown blocks of docs/reference/redis-commands.md. */
 export function redisCommandReference(): string[] {
-  const specs = RESP_SPECS.flatMap(expandSubcommands);
+  const sentinel = SENTINEL_PORT_SPECS.filter(({ group }) => group === 'sentinel');
+  const specs = [...RESP_SPECS, ...sentinel].flatMap(expandSubcommands);
   const supported = new Set([...RESP_SPECS, ...specs].map(({ name }) => name));
   const sections = Object.entries(GROUP_TITLES).flatMap(([group, title]) => {
     const rows = specs.filter((spec) => spec.group === group).map(commandRow);

@@ -95,6 +95,7 @@ export class NodeProcess {
       '--listen-http=off',
       '--listen-redis=off',
       '--listen-redis-cluster=off',
+      '--listen-sentinel=off',
       ...(spec.namespace === undefined ? [] : ['--insecure-listen']),
       // Small files keep disk images quick to copy.
       '--segment-bytes=2MiB',

@@ -95,16 +95,15 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
           node.state,
           node.pid,
           ...addressCells(node.addresses),
+          node.addresses.sentinel?.split(':').at(-1),
           node.restarts,
         ]);
         return [
           `${view.name}  ${view.state}${supervisor}`,
-          table(['NODE', 'STATE', 'PID', ...ADDRESS_COLUMNS, 'RESTARTS'], rows),
+          table(['NODE', 'STATE', 'PID', ...ADDRESS_COLUMNS, 'SENTINEL', 'RESTARTS'], rows),
           ...view.nodes.flatMap(describeLastExit),
-          ...(view.sentinelMasterName && view.nodes.some(({ addresses }) => addresses.redis)
-            ? [
-                `redis   Sentinel master '${view.sentinelMasterName}'; each REDIS port is a sentinel`,
-              ]
+          ...(view.sentinelMasterName && view.nodes.some(({ addresses }) => addresses.sentinel)
+            ? [`redis   Sentinel master '${view.sentinelMasterName}'`]
             : []),
           `folder  ${view.dir}`,
           // A glob, usable in a shell or a logrotate configuration.

@@ -7,6 +7,7 @@ export interface Addresses {
   readonly http: string | null;
   readonly peer: string | null;
   readonly redisCluster: string | null;
+  readonly sentinel: string | null;
 }
 
 export const NO_ADDRESSES: Addresses = {
@@ -15,6 +16,7 @@ export const NO_ADDRESSES: Addresses = {
   http: null,
   peer: null,
   redisCluster: null,
+  sentinel: null,
 };
 
 /** A shard's current state. `frozen` is a merge source that has stopped serving requests. */

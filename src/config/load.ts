@@ -149,7 +149,7 @@ export function toFlags(options: Options): string[] {
   return flags;
 }
 
-const LISTENERS = ['Grpc', 'Redis', 'Http', 'Peer', 'RedisCluster'] as const;
+const LISTENERS = ['Grpc', 'Redis', 'Http', 'Peer', 'RedisCluster', 'Sentinel'] as const;
 
 /**
  * Fills in the advertised addresses that are not set, from `advertiseHost` and the listen ports.

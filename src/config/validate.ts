@@ -183,7 +183,14 @@ export function requireLoopback(options: Options, flag: string): void {
 
 /** Returns the option name and address of the first non-loopback listener, or null. */
 function findExposedListener(options: Options): string | null {
-  const listeners = ['listenGrpc', 'listenRedis', 'listenHttp', 'listenPeer', 'listenRedisCluster'];
+  const listeners = [
+    'listenGrpc',
+    'listenRedis',
+    'listenHttp',
+    'listenPeer',
+    'listenRedisCluster',
+    'listenSentinel',
+  ];
   for (const listener of listeners as (keyof Options)[]) {
     const address = String(options[listener]);
     if (address !== OFF && !isLoopback(address)) return `${listener} ${address}`;

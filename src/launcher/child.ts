@@ -90,6 +90,8 @@ function serveArgs(spec: ChildSpec): string[] {
     `--listen-grpc=127.0.0.1:${ports.grpc}`,
     `--listen-redis=127.0.0.1:${ports.redis}`,
     `--listen-redis-cluster=127.0.0.1:${ports.redisCluster}`,
+    // A cluster of 1.0.0-rc.1 has no such port, and its nodes must get as far as the version check.
+    `--listen-sentinel=127.0.0.1:${ports.sentinel ?? 0}`,
     `--listen-http=127.0.0.1:${ports.http}`,
     `--listen-peer=127.0.0.1:${ports.peer}`,
     ...(spec.membershipFlag === null ? [] : [spec.membershipFlag]),

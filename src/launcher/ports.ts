@@ -4,7 +4,7 @@
  */
 import { createServer, type Server } from 'node:net';
 
-export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster'] as const;
+export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster', 'sentinel'] as const;
 
 type ByListener<T> = Readonly<Record<(typeof PORT_NAMES)[number], T>>;
 export type NodePorts = ByListener<number>;

@@ -133,12 +133,12 @@ function parseNodes(node: YamlNode | undefined, path: string): ClusterFile['node
   });
 }
 
-/** Accepts 'auto', the first of five consecutive ports, or a map from listener name to port. */
+/** Accepts 'auto', the first of six consecutive ports, or a map from listener name to port. */
 function parsePorts(node: YamlNode | undefined, path: string): PortsSpec {
   if (node === undefined || node.value === null) return null;
   const source = `${path}:${node.line}`;
   const isPort = (value: unknown): value is number =>
-    Number.isSafeInteger(value) && (value as number) >= 1 && (value as number) <= 65_531;
+    Number.isSafeInteger(value) && (value as number) >= 1 && (value as number) <= 65_530;
   if (node.value === 'auto') return 'auto';
   if (isPort(node.value)) return consecutivePorts(node.value);
   if (!isMap(node.value)) {

@@ -93,7 +93,7 @@ export async function startTemporaryCluster(
   const userInfo = password ? `admin:${encodeURIComponent(password)}@` : '';
   const httpUrl = `${tls ? 'https' : 'http'}://${http}`;
   const redisUrl = `${tls ? 'rediss' : 'redis'}://${userInfo}${redis}`;
-  const sentinels = view.nodes.flatMap(({ addresses }) => addresses.redis ?? []);
+  const sentinels = view.nodes.flatMap(({ addresses }) => addresses.sentinel ?? []);
   const masterName = must(view.sentinelMasterName, 'Sentinel master name');
   let stopped: Promise<void> | undefined;
   return {

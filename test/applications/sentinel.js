@@ -17,6 +17,16 @@ const writers = {
     const redis = new Redis(options).on('error', report);
     return (n) => redis.sadd(`written:${client}`, n);
   },
+  'ioredis-detector'() {
+    const redis = new Redis({
+      name,
+      sentinels,
+      sentinelCommandTimeout: 2000,
+      failoverDetector: true,
+    }).on('error', report);
+    redis.on('end', () => redis.connect().catch(report));
+    return (n) => redis.sadd(`written:${client}`, n);
+  },
   async 'node-redis'() {
     const { createSentinel } = await import('redis');
     const redis = await createSentinel({

@@ -95,7 +95,7 @@ describe('cluster commands', () => {
   it('status shows ports and log paths within 80 columns', async () => {
     const dir = join(home, 'clusters', 'default');
     await mkdir(dir, { recursive: true });
-    const ports = { grpc: 7410, redis: 7411, peer: 7413, redisCluster: 7414 };
+    const ports = { grpc: 7410, redis: 7411, peer: 7413, redisCluster: 7414, sentinel: 7415 };
     const node = { id: 1, dataDir: '1', log: join(dir, 'node-1.log'), ports };
     const nodes = [{ ...node, addresses: null, process: null }];
     const record = {
@@ -109,9 +109,9 @@ describe('cluster commands', () => {
     const { stdout } = await runCommand(ClusterStatus, ['-o', 'table']);
     expect(stdout.replaceAll(dir, 'FOLDER')).toMatchInlineSnapshot(`
       "default  stopped
-      NODE  STATE  PID  HOST       GRPC  REDIS  HTTP  PEER  RESTARTS
-      1     down   -    127.0.0.1  7410  7411   -     7413  0
-      redis   Sentinel master 'mymaster'; each REDIS port is a sentinel
+      NODE  STATE  PID  HOST       GRPC  REDIS  HTTP  PEER  SENTINEL  RESTARTS
+      1     down   -    127.0.0.1  7410  7411   -     7413  7415      0
+      redis   Sentinel master 'mymaster'
       folder  FOLDER
       logs    FOLDER/node-*.log
       "

@@ -53,6 +53,7 @@ const status = (overrides: Partial<ShardStatus> = {}): ClusterStatus => ({
         http: '127.0.0.1:7412',
         peer: '127.0.0.1:7413',
         redisCluster: null,
+        sentinel: null,
       },
       labels: {},
       leaders: 3,

@@ -225,6 +225,7 @@ it('advertises the host for enabled listeners that have no address of their own'
     advertiseHttp: null,
     advertisePeer: 'db1:7413',
     advertiseRedisCluster: 'db1:7414',
+    advertiseSentinel: 'db1:7415',
   });
   expect(resolveEmbeddedOptions({ advertiseHost: 'fd00::1' }).advertisePeer).toBe('[fd00::1]:7413');
 });

@@ -359,6 +359,7 @@ it('creates the first admin from a file, and resets a lost password on request',
     listenHttp: off,
     listenRedis: off,
     listenRedisCluster: off,
+    listenSentinel: off,
   };
   const options = {
     ...listeners,

@@ -26,7 +26,10 @@ export interface Expected {
  */
 export function serveAt(dataDir: string, now: number) {
   const shiftClock = `const { now } = Date; Date.now = () => now() + ${now - Date.now()};`;
-  const listen = ['grpc', 'peer', 'redis'].flatMap((api) => [`--listen-${api}`, '127.0.0.1:0']);
+  const listen = ['grpc', 'peer', 'redis', 'sentinel'].flatMap((api) => [
+    `--listen-${api}`,
+    '127.0.0.1:0',
+  ]);
   const off = ['--listen-http', 'off', '--listen-redis-cluster', 'off'];
   return {
     args: ['serve', '--data-dir', dataDir, ...listen, ...off],

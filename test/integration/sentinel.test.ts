@@ -20,6 +20,7 @@ const LONG_MS = 120_000;
 let cluster: LocalCluster;
 
 const addressOf = (id: number): string => cluster.nodes[id - 1]!.addresses.redis!;
+const sentinelOf = (id: number): string => cluster.nodes[id - 1]!.addresses.sentinel!;
 const portOf = (id: number): number => splitAddress(addressOf(id)).port;
 const without = (id: number): number[] => IDS.filter((other) => other !== id);
 
@@ -30,7 +31,8 @@ async function open(address: string): Promise<RespClient> {
 }
 
 async function call(id: number, line: string): Promise<Plain> {
-  const client = (await RespClient.connect(addressOf(id))).failAfter(10_000);
+  const address = line.startsWith('SENTINEL') ? sentinelOf(id) : addressOf(id);
+  const client = (await RespClient.connect(address)).failAfter(10_000);
   return client.call(...line.split(' ')).finally(() => client.close());
 }
 
@@ -81,7 +83,7 @@ describe('four nodes', () => {
     })`redis-server ${sandbox.path('sentinel.conf')} --sentinel`;
     onTestFinished(async () => void (sentinel.kill('SIGKILL') && (await sentinel)));
     const theirs = await waitFor('Redis Sentinel', () => open(`127.0.0.1:${port}`));
-    const ours = await open(addressOf(2));
+    const ours = await open(sentinelOf(2));
 
     /** Keeps errors, field names and types, and the first element of a list of instances. */
     const shape = (reply: Plain, isName = false): unknown => {
@@ -92,6 +94,21 @@ describe('four nodes', () => {
       const hasNames = reply.length > 2 || !/^\d/.test(String(first));
       return reply.map((item, i) => shape(item, hasNames && i % 2 === 0));
     };
+    const compare = async (line: string, view = (reply: Plain): unknown => reply) => {
+      const ask = async (client: RespClient) => view(await client.call(...line.split(' ')));
+      expect.soft(await ask(ours), line).toEqual(await ask(theirs));
+    };
+    for (const line of ['ROLE', 'PING', 'GET k', 'MULTI', 'PUBLISH c m', 'INFO keyspace'])
+      await compare(line);
+    await compare('HELLO', (reply) => String(reply).replace(/[\d.]+/g, 'N'));
+    await compare('INFO all', (reply) => String(reply).match(/^(#|redis_mode).*/gm));
+    await compare('INFO sentinel', (reply) => String(reply).replace(/\d+/g, 'N'));
+    await compare('COMMAND LIST', (reply) =>
+      (reply as string[]).filter((name) => !/\||shutdown/.test(name)).sort(),
+    );
+    const probe = async (address: string) => (await open(address)).call('SENTINEL', 'MASTERS');
+    expect(await probe(addressOf(2))).toBe(await probe(`127.0.0.1:${master.port}`));
+
     const byName = 'get-master-addr-by-name master replicas slaves sentinels ckquorum'.split(' ');
     const lines = [
       ...byName.flatMap((name) => [`${name} ${NAME}`, `${name} other`, name]),
@@ -99,11 +116,7 @@ describe('four nodes', () => {
     ];
     for (const protocol of ['2', '3']) {
       for (const client of [ours, theirs]) await client.call('HELLO', protocol);
-      for (const line of lines) {
-        const ask = async (client: RespClient) =>
-          shape(await client.call('SENTINEL', ...line.split(' ')));
-        expect.soft(await ask(ours), line).toEqual(await ask(theirs));
-      }
+      for (const line of lines) await compare(`SENTINEL ${line}`, shape);
     }
     expect(await ours.call('SENTINEL', 'HELP')).toContain('+CKQUORUM <master-name>');
     expect(await ours.call('SENTINEL', 'REMOVE', NAME)).toMatch(/^-ERR .* not supported/);
@@ -111,17 +124,18 @@ describe('four nodes', () => {
 
   it('announces a switch on every node, and disconnects the clients of the old master', async () => {
     const old = await agreedMaster();
-    const subscribers = await Promise.all(IDS.map((id) => open(addressOf(id))));
+    const subscribers = await Promise.all(IDS.map((id) => open(sentinelOf(id))));
     for (const subscriber of subscribers) await subscriber.call('SUBSCRIBE', '+switch-master');
     const bystander = await open(cluster.nodes[old - 1]!.addresses.redisCluster!);
-    expect(await call(old, 'PUBLISH +switch-master forged')).toMatch(/^-ERR .*reserved/);
+    const client = await open(addressOf(old));
+    expect(await client.call('PUBLISH', '+switch-master', 'forged')).toBe(0);
 
     expect(await call(without(old)[0]!, `SENTINEL FAILOVER ${NAME}`)).toBe('+OK');
     const master = await agreedMaster(without(old));
     const payload = Buffer.from(`${NAME} 127.0.0.1 ${portOf(old)} 127.0.0.1 ${portOf(master)}`);
     for (const subscriber of subscribers)
       expect(await subscriber.next()).toMatchObject({ items: [{}, {}, { bytes: payload }] });
-    await subscribers[old - 1]!.whenClosed();
+    await client.whenClosed();
     expect(await bystander.call('PING')).toBe('+PONG');
   });
 
@@ -139,7 +153,15 @@ describe('four nodes', () => {
   });
 
   describe('client libraries', { skip: !canRun(PYTHON, ['-c', 'import celery, redis']) }, () => {
-    const CLIENTS = ['ioredis', 'node-redis', 'bullmq', 'redis-py', 'celery', 'celery-results'];
+    const CLIENTS = [
+      'ioredis',
+      'ioredis-detector',
+      'node-redis',
+      'bullmq',
+      'redis-py',
+      'celery',
+      'celery-results',
+    ];
     const acknowledged = new Map(CLIENTS.map((client) => [client, [] as string[]]));
     const stop = new AbortController();
     const programs: Promise<unknown>[] = [];
@@ -190,7 +212,7 @@ describe('four nodes', () => {
       const cwd = await installSubproject('test/applications');
       // The worst case for the first fault: the clients also ask the master first.
       const master = await agreedMaster();
-      const ports = [master, ...without(master)].map(portOf);
+      const ports = [master, ...without(master)].map((id) => splitAddress(sentinelOf(id)).port);
       for (const client of [...CLIENTS, 'celery-worker']) {
         const command = /celery|py/.test(client)
           ? [PYTHON, 'sentinel.py']
@@ -240,12 +262,12 @@ describe('four nodes', () => {
     it('leave a node that is drained', () =>
       survive(async (id) => {
         await rkv('node', 'drain', id);
-        const isDiscovery = (line: string) => /cmd=(sentinel|p?subscribe|ping|client)/.test(line);
+        const isIdle = (line: string) => /cmd=(p?subscribe|ping|client)/.test(line);
         await waitFor('the clients to leave', async () =>
           String(await call(id, 'CLIENT LIST'))
             .trim()
             .split('\n')
-            .every(isDiscovery),
+            .every(isIdle),
         );
         return () => undefined;
       }));
@@ -262,7 +284,7 @@ it('works with TLS, a restricted user and another master name', async () => {
     ...'user add app --rights read,write --keys app:* --new-password-file password'.split(' '),
   );
   const tls = { ca: await readFile(`${cluster.dir}/certs/ca.crt`) };
-  const sentinels = [1, 2].map((id) => splitAddress(addressOf(id)));
+  const sentinels = [1, 2].map((id) => splitAddress(sentinelOf(id)));
   const ioredis = (options: { role?: 'slave'; enableReadyCheck?: false }) => {
     const redis = new Redis({
       ...{ name: 'shop', sentinels, username: 'app', password, tls, ...options },

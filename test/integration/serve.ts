@@ -5,6 +5,7 @@ import { once } from 'node:events';
 interface Addresses {
   readonly grpc: string;
   readonly redis: string | null;
+  readonly sentinel: string | null;
 }
 
 export interface Running extends Addresses {
@@ -22,11 +23,11 @@ export async function waitUntilReady(child: ChildProcess): Promise<Running> {
     code: code as number | null,
     stderr: Buffer.concat(output).toString(),
   }));
-  const { grpc, redis } = await new Promise<Addresses>((resolve, reject) => {
+  const { grpc, redis, sentinel } = await new Promise<Addresses>((resolve, reject) => {
     child.on('message', (message: { addresses?: Addresses }) => {
       if (message.addresses) resolve(message.addresses);
     });
     ended.then(({ code, stderr }) => reject(new Error(`serve ended with ${code}: ${stderr}`)));
   });
-  return { child, grpc, redis, ended };
+  return { child, grpc, redis, sentinel, ended };
 }

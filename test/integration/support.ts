@@ -26,6 +26,8 @@ export const GRPC_ONLY = [
   'off',
   '--listen-redis-cluster',
   'off',
+  '--listen-sentinel',
+  'off',
   '--listen-http',
   'off',
 ];

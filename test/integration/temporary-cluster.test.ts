@@ -60,10 +60,10 @@ describe('startCluster', () => {
   });
 
   it.runIf(hasIpv6)('serves every client port on ::1', async () => {
-    const { grpc, http, redis, redisCluster } = record().nodes[0]!.ports!;
+    const { grpc, http, redis, redisCluster, sentinel } = record().nodes[0]!.ports!;
     await (await connect({ endpoints: [`[::1]:${grpc}`] })).close();
     expect((await fetch(`http://[::1]:${http}/livez`)).status).toBe(200);
-    for (const port of [redis, redisCluster]) {
+    for (const port of [redis, redisCluster, sentinel]) {
       const socket = createConnection(port, '::1').end('PING\r\n');
       expect(`${await once(socket, 'data')}`).toBe('+PONG\r\n');
     }
@@ -112,7 +112,7 @@ describe('cluster run', () => {
     const result = await rkv([...RUN, 'sh', '-c', script, BIN, '--help', '--', '-n']);
     expect(result.exitCode, result.stderr).toBe(0);
     expect(result.stdout).toMatch(
-      /^OK\nhttp:\S+:\d+ redis:\/\/(\S+:\d+) mymaster@\1 --help -- -n$/,
+      /^OK\nhttp:\S+:\d+ redis:\/\/(\S+:\d+) mymaster@(?!\1 )\S+:\d+ --help -- -n$/,
     );
     expect(readdirSync(dir)).toEqual([]);
   });

@@ -28,7 +28,7 @@ import { canRun } from '../support/dependencies.js';
 import { manualClock } from '../support/manual-clock.js';
 import { soloNodeOptions } from '../support/node-options.js';
 
-const PORTS = ['grpc', 'redis', 'redisCluster', 'http', 'peer'] as const;
+const PORTS = ['grpc', 'redis', 'redisCluster', 'sentinel', 'http', 'peer'] as const;
 const WAIT = { timeout: 15_000 };
 const PING = 'PING\r\nQUIT\r\n';
 const httpGet = (path: string) => `GET ${path} HTTP/1.0\r\n\r\n`;
@@ -43,7 +43,13 @@ let mutual: Addresses;
 
 async function start(overrides: Partial<Options>): Promise<Addresses> {
   const solo = soloNodeOptions(await mkdtemp(path('data-')));
-  const options = { ...solo.options, shards: 1, listenRedisCluster: '127.0.0.1:0', ...overrides };
+  const options = {
+    ...solo.options,
+    shards: 1,
+    listenRedisCluster: '127.0.0.1:0',
+    listenSentinel: '127.0.0.1:0',
+    ...overrides,
+  };
   const node = await startNode({ ...solo, options }, { ...silentLogger, warn });
   nodes.push(node);
   return node.addresses as Addresses;

@@ -67,6 +67,6 @@ server.listen(port, '127.0.0.1', () => {
   if (behavior.hang) return;
   const grpc = `127.0.0.1:${port}`;
   const peer = flag('listen-peer');
-  const addresses = { grpc, redis: null, http: null, peer, redisCluster: null };
+  const addresses = { grpc, redis: null, http: null, peer, redisCluster: null, sentinel: null };
   void report({ kind: 'ready', nodeId: id, addresses });
 });

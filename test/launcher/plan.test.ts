@@ -130,7 +130,7 @@ describe('an existing cluster', () => {
     );
     await expect(plan(text.replace('9000', '9100'), {}, record)).rejects.toMatchObject({
       code: 'CONFLICT',
-      message: expect.stringContaining('9000 9001 9002 9003 9004 (you asked for 9100 9101'),
+      message: expect.stringContaining('9000 9001 9002 9003 9004 9005 (you asked for 9100 9101'),
     });
   });
 });

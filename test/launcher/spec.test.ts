@@ -67,13 +67,27 @@ describe('cluster spec', () => {
       {
         id: 5,
         labels: {},
-        ports: { grpc: 9000, redis: 9001, http: 9002, peer: 9003, redisCluster: 9004 },
+        ports: {
+          grpc: 9000,
+          redis: 9001,
+          http: 9002,
+          peer: 9003,
+          redisCluster: 9004,
+          sentinel: 9005,
+        },
         dataDir: null,
       },
       {
         id: 6,
         labels: {},
-        ports: { grpc: 9100, redis: 9101, http: 9102, peer: 9200, redisCluster: 9104 },
+        ports: {
+          grpc: 9100,
+          redis: 9101,
+          http: 9102,
+          peer: 9200,
+          redisCluster: 9104,
+          sentinel: 9105,
+        },
         dataDir: '/d',
       },
     ]);

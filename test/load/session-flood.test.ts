@@ -65,6 +65,7 @@ it("a flood of future-dated sessions affects neither other users' writes nor the
       listenHttp: off,
       listenRedis: off,
       listenRedisCluster: off,
+      listenSentinel: off,
       dataDir: sandbox.path('node'),
       replicas: 1,
       // Keyless requests and the key `b` go to the first shard, which has a quarter of the limits.

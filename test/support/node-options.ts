@@ -11,6 +11,7 @@ export const soloNodeOptions = (dataDir: string): NodeOptions => ({
     listenHttp: '127.0.0.1:0',
     listenRedis: '127.0.0.1:0',
     listenRedisCluster: 'off',
+    listenSentinel: 'off',
     diskReserveBytes: 4 * 1024 * 1024,
     ballastBytes: 1024 * 1024,
   }),

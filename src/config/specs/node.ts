@@ -64,6 +64,12 @@ export const NODE_OPTIONS = {
     mayBeOff: true,
     help: 'Listen address for Redis Cluster clients, or `off`. Redirects to the leader with MOVED.',
   },
+  listenSentinel: {
+    type: 'address',
+    default: '127.0.0.1:7415',
+    mayBeOff: true,
+    help: 'Listen address for Redis Sentinel discovery, or `off`.',
+  },
   advertiseHost: {
     type: 'text',
     default: null,
@@ -81,6 +87,11 @@ export const NODE_OPTIONS = {
     type: 'address',
     default: null,
     help: `Advertised Redis Cluster address. ${ADVERTISED}`,
+  },
+  advertiseSentinel: {
+    type: 'address',
+    default: null,
+    help: `Advertised Sentinel address. ${ADVERTISED}`,
   },
   insecureListen: {
     type: 'bool',

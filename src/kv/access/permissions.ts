@@ -20,13 +20,6 @@ const SHOWN_NAME_BYTES = 128;
 /** Literal or escaped characters, followed by one star. */
 const PREFIX_PATTERN = /^(?:[^*?[\\]|\\.)*\*$/s;
 
-/** The channels and patterns that Sentinel clients subscribe to. Any user may, in order to fail over. */
-const SENTINEL_EVENTS: ReadonlySet<string> = new Set([
-  ...['+switch-master', 'switch-master', '+slave', '+sentinel', '+reboot'],
-  ...['+sdown', '-sdown', '[-+]sdown', '[-+]odown', '+slave-reconf-done', '+replica-reconf-done'],
-]);
-const isSentinelEvent = (name: Uint8Array): boolean => SENTINEL_EVENTS.has(toByteKey(name));
-
 const printable = (name: Uint8Array): string =>
   asBuffer(name)
     .toString('latin1', 0, SHOWN_NAME_BYTES)
@@ -133,13 +126,12 @@ class Selector {
       case 'write':
         return this.#write.matches(access.name, budget);
       case 'publish':
-        return this.#channels.matches(access.name, budget);
       case 'subscribe':
-        return this.#channels.matches(access.name, budget) || isSentinelEvent(access.name);
+        return this.#channels.matches(access.name, budget);
       case 'scan':
         return this.read.coversRange(access.from, access.to);
       case 'subscribe-pattern':
-        return this.#channels.coversPattern(access.name) || isSentinelEvent(access.name);
+        return this.#channels.coversPattern(access.name);
       case 'write-all':
         return this.#write.matchesAll;
       case 'unknown':

@@ -19,19 +19,12 @@ const MESSAGE_TOO_LONG = new CommandError(
   'LIMIT',
 );
 
-/** Sentinel clients connect, and log in, to whichever address a message on this channel names. */
-const SWITCH_MASTER = Buffer.from('+switch-master');
-const RESERVED_CHANNEL = new CommandError(
-  'ERR the channel +switch-master is reserved for Sentinel events',
-);
-
 export const isPublish = (name: string): boolean => name === 'publish' || name === 'spublish';
 
-/** @throws {CommandError} If the channel name is too long or reserved, or the message too long. */
+/** @throws {CommandError} If the channel name or the message is too long. */
 export function parseMessage(name: string, args: Args): ChannelMessage {
   if (arg(args, 0).length > MAX_KEY_BYTES) throw CHANNEL_TOO_LONG;
   if (arg(args, 1).length > MAX_VALUE_BYTES) throw MESSAGE_TOO_LONG;
-  if (name === 'publish' && SWITCH_MASTER.equals(arg(args, 0))) throw RESERVED_CHANNEL;
   return [name === 'publish' ? 'channel' : 'shard', arg(args, 0), arg(args, 1)];
 }
 

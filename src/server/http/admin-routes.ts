@@ -37,7 +37,7 @@ const Node = Type.Object({
   state: Type.String(),
   version: nullable(Type.String()),
   addresses: Type.Object(
-    fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster'),
+    fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster', 'sentinel'),
   ),
   labels: Type.Object({}, { additionalProperties: Type.String() }),
   memory: Type.Optional(

@@ -67,7 +67,7 @@ export async function startApiServers(
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
 
-  const { listenGrpc, grpcReflection, listenRedis, listenRedisCluster } = options;
+  const { listenGrpc, grpcReflection, listenRedis, listenRedisCluster, listenSentinel } = options;
   const grpc = await environment.startGrpcServer({
     ...api,
     listen: listenGrpc,
@@ -80,18 +80,19 @@ export async function startApiServers(
   });
   closers.push(() => grpc.close());
 
-  // Also without a Redis port, since this node may become the metadata leader.
+  // Also without a Sentinel port, since this node may become the metadata leader.
   const sentinel = new Sentinel(cluster);
   closers.push(() => sentinel.close());
   const node = createNodeView(cluster, services, metrics.expiry, sentinel);
   const slotMaps = new SlotMaps(node, services.messenger, clock, !context.dataDir.fresh);
   services.routing.onChange(() => slotMaps.onTopologyChange());
   const { availableBytes } = local.diskSpace;
-  const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF;
+  const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF || listenSentinel !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
     listen: listenRedis === OFF ? null : listenRedis,
     listenCluster: listenRedisCluster === OFF ? null : listenRedisCluster,
+    listenSentinel: listenSentinel === OFF ? null : listenSentinel,
     router,
     blocking,
     pubsub,
@@ -131,6 +132,7 @@ export async function startApiServers(
     http: advertised(options.advertiseHttp, http?.address),
     peer: options.advertisePeer ?? services.link.transport.address,
     redisCluster: advertised(options.advertiseRedisCluster, redis?.clusterAddress),
+    sentinel: advertised(options.advertiseSentinel, redis?.sentinelAddress),
   };
   return [grpc, sentinel, redis, http].filter((server) => server !== undefined);
 }
@@ -192,6 +194,7 @@ function createNodeView(
         id,
         redis: addresses.redis,
         redisCluster: addresses.redisCluster,
+        sentinel: addresses.sentinel,
         host: addresses.peer === null ? null : splitAddress(addresses.peer).host,
         alive: id === node || raftStore.heartbeats.isAlive(nodeId(id)),
         connectedAt: link.connected.get(nodeId(id)) ?? null,

@@ -30,6 +30,7 @@ const enabledListeners = (options: Options) =>
     { name: 'Redis', address: options.listenRedis },
     { name: 'HTTP', address: options.listenHttp },
     { name: 'Redis cluster', address: options.listenRedisCluster },
+    { name: 'Sentinel', address: options.listenSentinel },
   ].filter(({ address }) => address !== OFF);
 
 /**

@@ -52,11 +52,12 @@ export function authorize(
   if (caller.isUnrestricted || spec.flags.includes('no_auth')) return null;
   if (!caller.isAuthenticated) return caller.check([]);
   if (request !== null) return request instanceof RkvError ? request : caller.checkRequest(request);
+  const isPublic = spec.kind === 'local' && spec.hasPublicChannels;
   const accesses =
     (spec.kind === 'local' && spec.dataSpec?.accesses) || LOCAL_ACCESSES.get(fullName);
   return caller.check([
     { kind: 'run', commands: [entry.acl], firstArg: args[0] },
-    ...(accesses?.(args) ?? []),
+    ...(accesses && !isPublic ? accesses(args) : []),
   ]);
 }
 
@@ -87,14 +88,20 @@ const listening = (
 ): Access[] => [...names].flatMap((name) => [run(command), { kind, name: bulk(name) }]);
 
 /** Whether the client may still receive what it has subscribed to or is monitoring. */
-export function mayKeepListening({ caller, isMonitor, subscriber, tracker }: Client): boolean {
+export function mayKeepListening({
+  caller,
+  mode,
+  isMonitor,
+  subscriber,
+  tracker,
+}: Client): boolean {
   const { channel = [], shard = [], pattern = [] } = subscriber?.names ?? {};
   const accesses = [
     ...Array.from(tracker?.prefixes ?? [], (prefix) => scanPrefix(bulk(prefix))),
     ...listening(REDIS.subscribe, 'subscribe', channel),
     ...listening(REDIS.ssubscribe, 'subscribe', shard),
     ...listening(REDIS.psubscribe, 'subscribe-pattern', pattern),
-  ];
+  ].filter(({ kind }) => mode !== 'sentinel' || kind === 'run');
   if (tracker !== null) accesses.push(run(REDIS.tracking));
   if (isMonitor) accesses.push(run(REDIS.monitor));
   return accesses.length === 0 || caller.check(accesses) === null;

@@ -17,7 +17,7 @@ import type { RespLimits } from './types.js';
 
 export const MAX_CLIENTS_ERROR = 'ERR max number of clients reached';
 
-export type Mode = 'standalone' | 'cluster';
+export type Mode = 'standalone' | 'cluster' | 'sentinel';
 
 /** Set by CLIENT REPLY; `skip` suppresses the next reply. */
 export type ReplyMode = 'on' | 'off' | 'skip';
@@ -154,7 +154,7 @@ export const selectReadMode = (
 /** Each node has its own range of IDs, so that an ID from one node matches no client of another. */
 export const IDS_PER_NODE = 1e11;
 
-/** The clients of both listeners, indexed by ID. */
+/** The clients of the data ports or of the Sentinel port, indexed by ID. */
 export class Clients {
   readonly #byId = new Map<number, Client>();
   #nextId: number;

@@ -156,9 +156,9 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['tracking_total_prefixes', context.tracking.byPrefix.size],
     ['total_error_replies', counters.errorReplies],
     ['unexpected_error_replies', counters.unexpectedErrorReplies],
-    ['pubsub_channels', context.pubsub.subscriptions.byName('channel').size],
-    ['pubsub_patterns', context.pubsub.subscriptions.byName('pattern').size],
-    ['pubsubshard_channels', context.pubsub.subscriptions.byName('shard').size],
+    ['pubsub_channels', context.subscriptions.byName('channel').size],
+    ['pubsub_patterns', context.subscriptions.byName('pattern').size],
+    ['pubsubshard_channels', context.subscriptions.byName('shard').size],
     ['latest_fork_usec', 0],
     ['total_forks', 0],
     ['acl_access_denied_auth', denials.get('auth') ?? 0],
@@ -285,12 +285,22 @@ const SECTIONS: readonly SectionSpec[] = [
   { title: 'Keyspace', fields: keyspace },
 ];
 
+/** The sections of the Sentinel port. */
+export const sentinelSections = (fields: Fields): SectionSpec[] => [
+  ...SECTIONS.filter(({ title }) => ['Server', 'Clients', 'Stats', 'CPU'].includes(title)),
+  { title: 'Sentinel', fields: () => fields },
+];
+
 /** @param names - Lowercase section names; empty for the default sections. */
-export function infoText(request: InfoRequest, names: ReadonlySet<string>): string {
+export function infoText(
+  request: InfoRequest,
+  names: ReadonlySet<string>,
+  specs = SECTIONS,
+): string {
   const includesAllSections = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');
   const sections: string[] = [];
-  for (const { title, fields, extra } of SECTIONS) {
+  for (const { title, fields, extra } of specs) {
     const requested = names.has(title.toLowerCase());
     if (!requested && !includesAllSections && !(defaults && extra !== true)) continue;
     const lines = fields(request).map(([name, value]) => `${name}:${value}\r\n`);

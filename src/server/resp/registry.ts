@@ -6,6 +6,7 @@
 
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
+import type { Subscriptions } from '../../cluster/pubsub/subscriptions.js';
 import type { RoutedResponse, Router } from '../../cluster/router/types.js';
 import type { AclCommand } from '../../common/acl-rules.js';
 import { assert, must } from '../../common/assert.js';
@@ -163,11 +164,12 @@ export const keyIndexes = (
 ): readonly number[] | null =>
   spec.movableKeys ? spec.movableKeys(args) : fixedKeyIndexes(spec, args, nameTokens);
 
-/** State shared by all connections of the RESP server. */
+/** State shared by the connections of the two data ports. The Sentinel port has its own. */
 export interface RespContext {
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;
+  readonly subscriptions: Subscriptions;
   readonly auth: AccessControl;
   readonly clock: Clock;
   readonly logger: RespLogger;
@@ -239,6 +241,8 @@ export interface LocalSpec extends BaseSpec {
   readonly isKeyspaceWide?: true;
   /** The data command of the same name. It determines the permissions, and runs instead inside MULTI. */
   readonly dataSpec?: CommandSpec;
+  /** Its channels carry only Sentinel's events, which every user needs in order to fail over. */
+  readonly hasPublicChannels?: true;
 }
 
 export interface ContainerSpec extends BaseSpec {

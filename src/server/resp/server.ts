@@ -1,9 +1,10 @@
 /**
- * The RESP server: one listener for standalone clients and one for cluster clients, both supporting
+ * The RESP server: listeners for standalone clients, cluster clients and Sentinel, all supporting
  * RESP2 and RESP3. Limits the number of connections and drains them on shutdown.
  */
 
 import type { Socket } from 'node:net';
+import { Subscriptions } from '../../cluster/pubsub/subscriptions.js';
 import { withPort } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
@@ -21,7 +22,7 @@ import { AclLog } from './acl-log.js';
 import { type Client, Clients, IdleSweeper, MAX_CLIENTS_ERROR, type Mode } from './client.js';
 import { formatClientLine } from './commands/client-list.js';
 import { notifySentinelClients } from './commands/sentinel.js';
-import { RESP_SPECS } from './commands/table.js';
+import { RESP_SPECS, SENTINEL_PORT_SPECS } from './commands/table.js';
 import { Connection } from './connection.js';
 import { InputQuota } from './input-quota.js';
 import { LARGE_REQUEST_LIMITS } from './large-request.js';
@@ -104,8 +105,13 @@ class Listener {
     });
   }
 
-  /** Resolves with the bound host:port. */
-  async listen(address: string, label: string, terminateTls = plaintext): Promise<string> {
+  /** Resolves with the bound host:port, or with null if the listener is disabled. */
+  async listen(
+    address: string | null,
+    label: string,
+    terminateTls = plaintext,
+  ): Promise<string | null> {
+    if (address === null) return null;
     const accept = terminateTls((socket) => this.#accept(socket));
     try {
       this.#server = await listenForClients(address, accept, {
@@ -127,18 +133,22 @@ class Listener {
 }
 
 export async function startRespServer(options: RespServerOptions): Promise<RespServer> {
-  const context = createContext(options);
-  const standalone = new Listener(context, 'standalone');
-  const cluster = new Listener(context, 'cluster');
-  const listeners = [standalone, cluster];
-  context.node.sentinel.onChange(
-    (before, after) => void notifySentinelClients(context, before, after),
-  );
+  const dataContext = createContext(options);
+  const sentinelContext = createSentinelContext(options, dataContext);
+  const contexts = [dataContext, sentinelContext];
+  const standalone = new Listener(dataContext, 'standalone');
+  const cluster = new Listener(dataContext, 'cluster');
+  const sentinel = new Listener(sentinelContext, 'sentinel');
+  const listeners = [standalone, cluster, sentinel];
+  const cancelAnnouncement = notifySentinelClients(sentinelContext, dataContext);
   const close = async (graceMs: number): Promise<void> => {
     const { clock } = options;
-    context.draining = true;
-    context.idle.stop();
-    context.pause.end();
+    cancelAnnouncement();
+    for (const context of contexts) {
+      context.draining = true;
+      context.idle.stop();
+      context.pause.end();
+    }
     for (const listener of listeners) listener.stopListening();
     const connections = listeners.flatMap((listener) => [...listener.connections]);
     for (const connection of connections) connection.endWhenSent();
@@ -151,25 +161,45 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
     for (const listener of listeners) {
       for (const connection of listener.connections) connection.destroy();
     }
-    context.tracking.stop();
-    context.clientLog.flush();
+    for (const context of contexts) {
+      context.tracking.stop();
+      context.clientLog.flush();
+    }
   };
-  const { listen, listenCluster, terminateTls } = options;
+  const { listen, listenCluster, listenSentinel, terminateTls } = options;
   try {
-    const address = listen === null ? null : await standalone.listen(listen, 'Redis', terminateTls);
-    const clusterAddress =
-      listenCluster === null
-        ? null
-        : await cluster.listen(listenCluster, 'Redis cluster', terminateTls);
-    return { address, clusterAddress, close: (graceMs = 2000) => close(graceMs) };
+    return {
+      address: await standalone.listen(listen, 'Redis', terminateTls),
+      clusterAddress: await cluster.listen(listenCluster, 'Redis cluster', terminateTls),
+      sentinelAddress: await sentinel.listen(listenSentinel, 'Sentinel', terminateTls),
+      close: (graceMs = 2000) => close(graceMs),
+    };
   } catch (error) {
     await close(0);
     throw error;
   }
 }
 
+/**
+ * The Sentinel port has its own clients, channels and statistics, as if it were another process.
+ * It shares the users and the resource limits with the data ports.
+ */
+function createSentinelContext(options: RespServerOptions, data: RespContext): RespContext {
+  const { pool, inputQuota, largeRequests, aclLog } = data;
+  // CLIENT TRACKING succeeds, as in Redis Sentinel, but there are no keys to report.
+  const keyChanges = { follow: async () => undefined, unfollow: () => undefined };
+  return {
+    ...createContext({ ...options, keyChanges, metrics: new ApiMetrics() }, SENTINEL_PORT_SPECS),
+    subscriptions: new Subscriptions(options.clientMemory.budget),
+    pool,
+    inputQuota,
+    largeRequests,
+    aclLog,
+  };
+}
+
 /** Creates the state that a node's connections share. */
-export function createContext(options: RespServerOptions): RespContext {
+export function createContext(options: RespServerOptions, specs = RESP_SPECS): RespContext {
   const { router, clock, logger, node, metrics = new ApiMetrics() } = options;
   let waiting: (() => void)[] = [];
   const flushAll = (): void => {
@@ -195,6 +225,7 @@ export function createContext(options: RespServerOptions): RespContext {
     router,
     blocking: options.blocking,
     pubsub: options.pubsub,
+    subscriptions: options.pubsub.subscriptions,
     auth: options.auth,
     clock,
     logger,
@@ -202,7 +233,7 @@ export function createContext(options: RespServerOptions): RespContext {
     node,
     slotMaps: options.slotMaps,
     limits,
-    registry: new CommandRegistry(RESP_SPECS),
+    registry: new CommandRegistry(specs),
     clients,
     stats: new RespStats(clock.monotonic(), metrics),
     monitors,

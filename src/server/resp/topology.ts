@@ -33,6 +33,7 @@ interface RespPeerInfo {
   /** host:port, or null if the listener is disabled or not yet known. */
   readonly redis: string | null;
   readonly redisCluster: string | null;
+  readonly sentinel: string | null;
   /** The host of the node's peer address, if known. */
   readonly host: string | null;
   readonly alive: boolean;
@@ -60,7 +61,7 @@ export interface SlotRange {
 /** An IPv6 listener reports IPv4 addresses in mapped form. */
 const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
 
-type Listener = 'redis' | 'redisCluster';
+type Listener = 'redis' | 'redisCluster' | 'sentinel';
 /** The address that the client connected to. */
 type Via = { readonly localAddress: string };
 
@@ -72,7 +73,7 @@ export function advertisedEndpoint(
   listener: Listener = 'redisCluster',
 ): Endpoint | null {
   const address = peer[listener];
-  if (address === null) return null;
+  if (!address) return null;
   const { host, port } = splitAddress(address);
   const peerHost = peer.host === null || isWildcard(peer.host) ? null : peer.host;
   const localHost = unmapIpv4(splitAddress(client.localAddress).host);

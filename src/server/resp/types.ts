@@ -21,7 +21,7 @@ import type { Topology } from './topology.js';
 
 export interface RespLimits extends RequestLimits {
   /**
-   * Maximum connections across both listeners. A further one replaces a connection that has not
+   * Maximum connections across all listeners. A further one replaces a connection that has not
    * logged in, or else gets an error and is closed.
    */
   readonly connections: number;
@@ -135,6 +135,8 @@ export interface RespServerOptions {
   readonly listen: string | null;
   /** Like `listen`, for cluster clients. */
   readonly listenCluster: string | null;
+  /** Like `listen`, for Sentinel discovery. */
+  readonly listenSentinel: string | null;
   /** Absent for a plaintext port. */
   readonly terminateTls?: TlsTerminator;
   readonly router: Router;
@@ -161,6 +163,7 @@ export interface RespServer {
   /** The bound host:port, or null if disabled. */
   readonly address: string | null;
   readonly clusterAddress: string | null;
+  readonly sentinelAddress: string | null;
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */
   close(graceMs?: number): Promise<void>;
 }

@@ -13,7 +13,14 @@ const node = (
 ): NodeRecord => ({
   id,
   diskId: `disk ${id}`,
-  addresses: { grpc: null, redis: null, http: null, peer: null, redisCluster: null },
+  addresses: {
+    grpc: null,
+    redis: null,
+    http: null,
+    peer: null,
+    redisCluster: null,
+    sentinel: null,
+  },
   labels: zone === undefined ? {} : { zone },
   release: null,
   versions: { min: 1, max: 1 },

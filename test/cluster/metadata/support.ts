@@ -30,7 +30,14 @@ export const nodeInfo = (
 ): NodeInfo & { diskId: string } => ({
   id,
   diskId: disk,
-  addresses: { grpc: 'a:1', redis: null, http: null, peer: 'a:3', redisCluster: null },
+  addresses: {
+    grpc: 'a:1',
+    redis: null,
+    http: null,
+    peer: 'a:3',
+    redisCluster: null,
+    sentinel: null,
+  },
   labels: { zone: 'z' },
   release: '1.0.0',
   versions: { min, max },

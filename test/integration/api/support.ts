@@ -63,6 +63,7 @@ export function useNode(options: Partial<Options> = {}, httpLimits: Partial<Http
       options: {
         ...listen,
         listenRedisCluster: 'off',
+        listenSentinel: 'off',
         dataDir,
         engine: 'memory',
         shards: 4,

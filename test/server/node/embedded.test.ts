@@ -16,6 +16,7 @@ const options = () => ({
   listenPeer: '127.0.0.1:0',
   listenRedis: '127.0.0.1:0',
   listenRedisCluster: 'off',
+  listenSentinel: 'off',
   listenHttp: 'off',
   diskReserveBytes: 4 * 1024 * 1024,
   ballastBytes: 1024 * 1024,

@@ -33,6 +33,7 @@ async function start(
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
+    listenSentinel: 'off',
     listenHttp: 'off',
     diskReserveBytes: 4 * MIB,
     ballastBytes: MIB,
@@ -122,6 +123,7 @@ describe('joining a running cluster', () => {
       'listenGrpc',
       'listenRedis',
       'listenRedisCluster',
+      'listenSentinel',
       'listenHttp',
     ] as const) {
       const taken = start('two', { addresses }, { [listener]: port });

@@ -20,6 +20,7 @@ const listeners = [
   'listenGrpc',
   'listenRedis',
   'listenRedisCluster',
+  'listenSentinel',
   'listenHttp',
 ] as const;
 

@@ -4,7 +4,7 @@ import { PeerAddresses } from '../../../src/server/node/metadata-watcher.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 const at = (peer: string | null) => ({
-  addresses: { grpc: null, redis: null, http: null, redisCluster: null, peer },
+  addresses: { grpc: null, redis: null, http: null, redisCluster: null, sentinel: null, peer },
 });
 const two = nodeId(2);
 

@@ -35,6 +35,7 @@ function start({ options = {}, faults, environment = {} }: StartOptions = {}) {
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
+    listenSentinel: 'off',
     listenHttp: 'off',
     diskReserveBytes: 4 * 1024 * 1024,
     ballastBytes: 1024 * 1024,
@@ -73,17 +74,21 @@ async function failToStart(startOptions: StartOptions): Promise<unknown> {
 }
 
 describe('a start that fails', () => {
-  it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster', 'listenHttp'] as const)(
-    'on a taken port (%s) can be retried in the same process',
-    async (listener) => {
-      const other = createServer();
-      await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
-      const options = { [listener]: `127.0.0.1:${(other.address() as { port: number }).port}` };
-      expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
-      await new Promise((resolve) => other.close(resolve));
-      await (await start({ options })).stop();
-    },
-  );
+  it.each([
+    'listenPeer',
+    'listenGrpc',
+    'listenRedis',
+    'listenRedisCluster',
+    'listenSentinel',
+    'listenHttp',
+  ] as const)('on a taken port (%s) can be retried in the same process', async (listener) => {
+    const other = createServer();
+    await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
+    const options = { [listener]: `127.0.0.1:${(other.address() as { port: number }).port}` };
+    expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
+    await new Promise((resolve) => other.close(resolve));
+    await (await start({ options })).stop();
+  });
 
   it.each([
     ['store', 'db', 'the store was lost'],

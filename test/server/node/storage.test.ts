@@ -22,6 +22,7 @@ const start = () =>
       listenPeer: '127.0.0.1:0',
       listenRedis: 'off',
       listenRedisCluster: 'off',
+      listenSentinel: 'off',
       listenHttp: 'off',
       diskReserveBytes: 4 * 1024 * 1024,
       ballastBytes: 1024 * 1024,

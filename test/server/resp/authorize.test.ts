@@ -26,8 +26,8 @@ let app: RespClient;
 
 const run = (client: RespClient, line: string) => client.call(...line.split(' '));
 
-async function open(user?: string): Promise<RespClient> {
-  const client = await RespClient.connect(server.address!);
+async function open(user?: string, address = server.address): Promise<RespClient> {
+  const client = await RespClient.connect(address!);
   if (user !== undefined) expect(await client.call('AUTH', user, 'any')).toBe('+OK');
   return client;
 }
@@ -38,6 +38,7 @@ beforeEach(async () => {
   await node.auth.users.import('test', [{ ...IMPLICIT_USER, name: 'admin' }]);
   server = await startRespServer({
     ...serverOptions(new FakeRouter(() => 0)),
+    listenSentinel: '127.0.0.1:0',
     auth: node.auth,
     clock,
   });
@@ -80,10 +81,28 @@ it('stops redirecting to a connection that logs in as another user', async () =>
   expect(await run(target, 'PING')).toBe('+PONG');
 });
 
-it('grants Sentinel discovery, but no failover, with @connection', async () => {
-  await run(admin, 'ACL SETUSER app -@all +@connection');
-  expect(await run(admin, 'ACL DRYRUN app SENTINEL MASTERS')).toBe('+OK');
-  expect(await run(admin, 'ACL DRYRUN app SENTINEL FAILOVER m')).toMatch(/no permissions/);
+describe('on the Sentinel port', () => {
+  it('needs a login, and grants discovery but no failover with @connection', async () => {
+    await run(admin, 'ACL SETUSER app -@all +@connection');
+    const client = await open(undefined, server.sentinelAddress);
+    for (const line of ['SENTINEL MASTERS', 'INFO', 'ROLE', 'SUBSCRIBE +sdown'])
+      expect(await run(client, line), line).toMatch(/^-NOAUTH/);
+    await run(client, 'AUTH app any');
+    expect(await run(client, 'SENTINEL MASTERS')).toEqual([]);
+    expect(await run(client, 'SENTINEL FAILOVER mymaster')).toEqual(NOPERM);
+    expect(await run(admin, 'ACL SETUSER app -sentinel|masters')).toBe('+OK');
+    expect(await run(client, 'SENTINEL MASTERS')).toEqual(NOPERM);
+  });
+
+  it('needs no channel permissions, unlike on a data port', async () => {
+    expect(await run(app, 'SUBSCRIBE +switch-master')).toEqual(NOPERM);
+    const client = await open('app', server.sentinelAddress);
+    expect(await run(client, 'PSUBSCRIBE *')).toEqual(['psubscribe', '*', 1]);
+    await run(admin, 'ACL SETUSER app resetchannels');
+    expect(await run(client, 'SUBSCRIBE +sdown')).toEqual(['subscribe', '+sdown', 2]);
+    await run(admin, 'ACL SETUSER app -psubscribe');
+    await client.whenClosed();
+  });
 });
 
 describe('before login', () => {
@@ -155,7 +174,6 @@ describe('permissions', () => {
     'DEBUG SLEEP 0',
     'CONFIG GET *',
     'MONITOR',
-    'SENTINEL FAILOVER mymaster',
     'SLOWLOG GET',
     'CLIENT UNBLOCK 1',
     'ACL LIST',

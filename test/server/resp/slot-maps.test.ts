@@ -16,6 +16,7 @@ function open(...initial: number[]) {
     alive: true,
     redis: null,
     redisCluster: `node${id}:1`,
+    sentinel: null,
     host: null,
     connectedAt: null,
   }));

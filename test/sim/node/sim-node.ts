@@ -336,7 +336,12 @@ export class SimNode {
         running.resp = options;
         const clusterAddress =
           options.listenCluster === SIMULATED_CLUSTER_PORT ? `sim-${this.id}:4` : null;
-        return { address: null, clusterAddress, close: async () => undefined };
+        return {
+          address: null,
+          clusterAddress,
+          sentinelAddress: null,
+          close: async () => undefined,
+        };
       },
       observer: this.deps.observer.instrument(this.id, running),
     };

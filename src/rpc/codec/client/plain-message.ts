@@ -11,7 +11,7 @@ type Fields = Record<string, unknown>;
 
 /** The optional fields that are null, rather than omitted, if they are not set. */
 const NULLABLE: Readonly<Record<string, readonly string[]>> = {
-  Addresses: ['grpc', 'redis', 'http', 'peer', 'redisCluster'],
+  Addresses: ['grpc', 'redis', 'http', 'peer', 'redisCluster', 'sentinel'],
   CreateJob: ['nodes'],
   GetRestoreReply: ['restore'],
   Job: ['etaMs', 'maxBytesPerSecond', 'error'],

@@ -125,7 +125,8 @@ async function hello(call: LocalCall): Promise<void> {
     // Inside EXEC or behind pending replies, `out` is not the connection's own writer.
     out.protocol = requested.protocol;
   }
-  out.map(7);
+  const hasRole = client.mode !== 'sentinel';
+  out.map(hasRole ? 7 : 6);
   out.text('server');
   out.text('redis');
   out.text('version');
@@ -136,8 +137,10 @@ async function hello(call: LocalCall): Promise<void> {
   out.integer(client.id);
   out.text('mode');
   out.text(client.mode);
-  out.text('role');
-  out.text('master');
+  if (hasRole) {
+    out.text('role');
+    out.text('master');
+  }
   out.text('modules');
   out.array(0);
 }

@@ -38,13 +38,14 @@ function* subscribe(call: LocalCall, kind: SubscriptionKind): Steps {
   if (context.clients.get(client.id) === undefined) return;
   checkNameLengths(args);
   client.subscriber ??= new ClientSubscriber(client.caller.user, {
-    subscriptions: context.pubsub.subscriptions,
+    subscriptions: context.subscriptions,
     scheduler: context.scheduler,
     target: client.control,
     warn: (message) => context.clientLog.warn(client.address, { client: client.address }, message),
   });
   // The user may lose a permission between two steps.
   const reauthorize = (names: Args): void => {
+    if (client.mode === 'sentinel') return;
     const access = kind === 'pattern' ? 'subscribe-pattern' : 'subscribe';
     const denial = client.caller.check(names.map((name) => ({ kind: access, name })));
     if (denial !== null) throw denial;

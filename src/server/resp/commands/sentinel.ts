@@ -1,13 +1,16 @@
 /**
- * The client side of the Redis Sentinel protocol. Every node acts as a sentinel on its Redis port,
+ * The commands and events of the Sentinel port. Every node acts as a sentinel for one master,
  * and presents the nodes other than the master as replicas.
  *
  * @see https://redis.io/docs/latest/develop/reference/sentinel-clients/
  */
 import type { SentinelView } from '../../../cluster/sentinel.js';
+import { toByteKey } from '../../../common/bytes.js';
+import type { Timer } from '../../../common/clock.js';
 import type { ChannelMessage } from '../../../common/reply.js';
 import { CommandError } from '../../../kv/txn/errors.js';
-import type { LocalCall, RespContext } from '../registry.js';
+import { infoText, sentinelSections } from '../info.js';
+import type { LocalCall, LocalSpec, RespContext, RespSpec } from '../registry.js';
 import { type Endpoint, endpoints, redisNodeId } from '../topology.js';
 import type { RespNodeView } from '../types.js';
 import type { ReplyOut } from './spec.js';
@@ -35,8 +38,8 @@ function writeList(list: readonly Fields[], out: ReplyOut): void {
 const hasMasterName = ({ args: [name], context }: LocalCall): boolean =>
   Buffer.from(context.node.options.sentinelMasterName).equals(name as Uint8Array);
 
-const instances = ({ context, client }: LocalCall): Endpoint[] => [
-  ...endpoints(context.node, client, 'redis').values(),
+const instances = ({ context, client }: LocalCall, port: 'redis' | 'sentinel'): Endpoint[] => [
+  ...endpoints(context.node, client, port).values(),
 ];
 
 interface Discovered {
@@ -47,7 +50,7 @@ interface Discovered {
 
 async function discover(call: LocalCall): Promise<Discovered | null> {
   const view = await call.context.node.sentinel.discover();
-  const all = instances(call);
+  const all = instances(call, 'redis');
   const master = all.find(({ node }) => node === view?.master.node);
   return view && master ? { view, master, replicas: all.filter((it) => it !== master) } : null;
 }
@@ -61,6 +64,9 @@ async function requireMaster(call: LocalCall): Promise<Discovered> {
 }
 
 const quorum = (node: RespNodeView): number => Math.floor(node.nodes().length / 2) + 1;
+
+const otherSentinelCount = (node: RespNodeView): number =>
+  node.nodes().filter(({ id, sentinel }) => sentinel && id !== node.nodeId).length;
 
 /** Typed clients require every field, including those about pings that rkv does not send. */
 const instanceFields = (node: RespNodeView, it: Endpoint, role: string, isUp: boolean): Fields => ({
@@ -85,7 +91,7 @@ const masterFields = (node: RespNodeView, { view, master, replicas }: Discovered
   name: node.options.sentinelMasterName,
   'config-epoch': view.master.epoch,
   'num-slaves': replicas.length,
-  'num-other-sentinels': replicas.length,
+  'num-other-sentinels': otherSentinelCount(node),
   quorum: quorum(node),
   'failover-timeout': node.options.electionMs,
   'parallel-syncs': 1,
@@ -124,7 +130,7 @@ async function listReplicas(call: LocalCall): Promise<void> {
 function sentinels(call: LocalCall): void {
   if (!hasMasterName(call)) throw NO_SUCH_MASTER;
   const { node } = call.context;
-  const others = instances(call).filter((it) => it.node !== node.nodeId);
+  const others = instances(call, 'sentinel').filter((it) => it.node !== node.nodeId);
   writeList(
     others.map((it) => instanceFields(node, it, 'sentinel', it.alive)),
     call.out,
@@ -134,7 +140,7 @@ function sentinels(call: LocalCall): void {
 async function checkQuorum(call: LocalCall): Promise<void> {
   if (!hasMasterName(call)) throw NO_SUCH_MASTER;
   const found = await discover(call);
-  const usable = `${instances(call).filter(({ alive }) => alive).length} usable Sentinels.`;
+  const usable = `${instances(call, 'sentinel').filter(({ alive }) => alive).length} usable Sentinels.`;
   if (found?.view.isAvailable)
     call.out.simple(`OK ${usable} Quorum and failover authorization can be reached`);
   else call.out.error(`NOQUORUM ${usable} This node cannot reach a majority and a master`);
@@ -146,25 +152,78 @@ async function failover(call: LocalCall): Promise<void> {
   else call.out.error('NOGOODSLAVE No suitable replica to promote');
 }
 
+async function info(call: LocalCall): Promise<void> {
+  const { args, context, client, out } = call;
+  const { node } = context;
+  const found = await discover(call);
+  const fields = Object.entries({
+    sentinel_masters: found ? 1 : 0,
+    sentinel_tilt: 0,
+    sentinel_tilt_since_seconds: -1,
+    sentinel_running_scripts: 0,
+    sentinel_scripts_queue_length: 0,
+    sentinel_simulate_failure_flags: 0,
+    ...(found && {
+      master0: [
+        `name=${node.options.sentinelMasterName}`,
+        `status=${found.view.isAvailable ? 'ok' : 'sdown'}`,
+        `address=${found.master.host}:${found.master.port}`,
+        `slaves=${found.replicas.length}`,
+        `sentinels=${otherSentinelCount(node) + 1}`,
+      ].join(),
+    }),
+  });
+  const names = new Set(args.map((arg) => toByteKey(arg).toLowerCase()));
+  const request = { context, client, localStats: node.localStats() };
+  out.verbatim('txt', Buffer.from(infoText(request, names, sentinelSections(fields))));
+}
+
+function role({ context, out }: LocalCall): void {
+  out.array(2);
+  out.text('sentinel');
+  out.array(1);
+  out.text(context.node.options.sentinelMasterName);
+}
+
 /**
- * Tells this node's clients about a change. Clients react to different signals: go-redis, Jedis and
+ * Tells this node's clients about changes. Clients react to different signals: go-redis, Jedis and
  * optionally ioredis to `+switch-master`, node-redis to `+slave` and `+sdown`, and redis-py only to
- * a closed connection. A Sentinel client's data connection looks like any other, so all are closed.
+ * a closed connection.
+ *
+ * @returns A function that cancels a delayed announcement.
  */
-export async function notifySentinelClients(
-  { node, clients, pubsub, scheduler, logger }: RespContext,
-  before: SentinelView,
-  after: SentinelView,
-): Promise<void> {
-  const hasSwitched = before.master.node !== after.master.node;
-  const isCutOff = after.isCutOff && !before.isCutOff;
-  if (!hasSwitched && !isCutOff && String(before.serving) === String(after.serving)) return;
-  const messages = eventMessages(node, before, after);
-  await scheduler.runSteps(pubsub.subscriptions.deliver(messages));
-  const self = node.nodeId;
+export function notifySentinelClients(sentinel: RespContext, data: RespContext): () => void {
+  const { node, clock, scheduler, subscriptions } = sentinel;
+  const publish = (messages: ChannelMessage[]) =>
+    scheduler.runSteps(subscriptions.deliver(messages));
+  let announcement: Timer | undefined;
+  node.sentinel.onChange(async (before, after) => {
+    const hasSwitched = before.master.node !== after.master.node;
+    const isCutOff = after.isCutOff && !before.isCutOff;
+    if (!hasSwitched && !isCutOff && String(before.serving) === String(after.serving)) return;
+    const messages = eventMessages(node, before, after);
+    if (hasSwitched) announcement?.cancel();
+    // ioredis closes for good if `+switch-master` arrives while it looks up the master, as the clients
+    // of a failed master are doing now. Only the old master knows that its clients are still connected.
+    if (hasSwitched && (before.master.node !== node.nodeId || before.isCutOff)) {
+      const switchMaster = messages.splice(0, 1);
+      announcement = clock.after(node.options.electionMs, () => void publish(switchMaster));
+    }
+    await publish(messages);
+    if (isCutOff || isRetired(node.nodeId, before, after)) closeDataConnections(data, isCutOff);
+  });
+  return () => announcement?.cancel();
+}
+
+function isRetired(self: number, before: SentinelView, after: SentinelView): boolean {
   const isDraining = before.serving.includes(self) && !after.serving.includes(self);
-  const isRetired = after.master.node !== self && (before.master.node === self || isDraining);
-  if (!isCutOff && !isRetired) return;
+  return after.master.node !== self && (before.master.node === self || isDraining);
+}
+
+/** A Sentinel client's connection to the standard port looks like any other, so all are closed. */
+function closeDataConnections({ node, clients, logger }: RespContext, isCutOff: boolean): void {
+  // The master stays in the metadata after the last Sentinel port is turned off.
+  if (!node.nodes().some(({ sentinel }) => sentinel)) return;
   logger.info({ isCutOff }, 'closing Redis connections so that clients find the Sentinel master');
   for (const { mode, control } of clients.all()) {
     if (mode === 'cluster') continue;
@@ -174,6 +233,7 @@ export async function notifySentinelClients(
   }
 }
 
+/** After a switch, the first message is `+switch-master`. */
 function eventMessages(
   node: RespNodeView,
   before: SentinelView,
@@ -222,7 +282,7 @@ const MANAGEMENT =
   'config debug flushconfig info-cache is-master-down-by-addr monitor pending-scripts remove reset set simulate-failure';
 const NOT_MANAGED = 'rkv monitors only its own nodes, and needs no Sentinel configuration';
 
-export const SENTINEL_SPEC = withHelp(
+const SENTINEL_SPEC = withHelp(
   {
     kind: 'container',
     name: 'sentinel',
@@ -260,7 +320,7 @@ export const SENTINEL_SPEC = withHelp(
       sub({
         ...BY_NAME,
         name: 'sentinels',
-        summary: 'Describes the other nodes.',
+        summary: 'Describes the other nodes that have a Sentinel port.',
         handle: sentinels,
       }),
       sub({
@@ -301,3 +361,24 @@ export const SENTINEL_SPEC = withHelp(
   },
   '6.2.0',
 );
+
+const SHARED_COMMANDS = 'acl auth client command hello ping punsubscribe unsubscribe'.split(' ');
+const OVERRIDES: Readonly<Record<string, Partial<LocalSpec>>> = {
+  info: { handle: info },
+  role: { handle: role, summary: 'Returns the role sentinel, and the name of the master.' },
+  subscribe: { hasPublicChannels: true },
+  psubscribe: { hasPublicChannels: true },
+  // Clients connect, and log in, to whichever address an event names, so none may forge one.
+  publish: {
+    kind: 'local',
+    handle: ({ out }) => out.error('ERR Only HELLO messages are accepted by Sentinel instances.'),
+  },
+};
+
+/** Derives the commands that Redis has in sentinel mode from those of the data ports. */
+export const sentinelPortSpecs = (dataSpecs: readonly RespSpec[]): readonly RespSpec[] => [
+  SENTINEL_SPEC,
+  ...dataSpecs
+    .filter(({ name }) => SHARED_COMMANDS.includes(name) || name in OVERRIDES)
+    .map((spec) => ({ ...spec, ...OVERRIDES[spec.name] }) as RespSpec),
+];

@@ -13,18 +13,18 @@ import { INFO_SPECS } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
 import { MEMORY_SPECS } from './memory.js';
 import { PUBSUB_SPECS } from './pubsub.js';
-import { SENTINEL_SPEC } from './sentinel.js';
+import { sentinelPortSpecs } from './sentinel.js';
 import { SERVER_SPECS } from './server.js';
 import { SLOW_SPECS } from './slowlog.js';
 import { TRANSACTION_SPECS } from './transactions.js';
 
+/** The commands of the data ports. */
 export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...CONNECTION_SPECS,
   ...ACL_SPECS,
   ...COMMAND_SPECS,
   ...CLIENT_SPECS,
   ...CLUSTER_SPECS,
-  SENTINEL_SPEC,
   ...INFO_SPECS,
   ...SERVER_SPECS,
   ...SLOW_SPECS,
@@ -35,18 +35,21 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...PUBSUB_SPECS,
 ]);
 
+export const SENTINEL_PORT_SPECS = sentinelPortSpecs(RESP_SPECS);
+const ALL_SPECS = [...RESP_SPECS, ...SENTINEL_PORT_SPECS];
+
 /** Rules written for Redis often name commands that rkv lacks, such as `-shutdown`. */
 const REDIS_ONLY = `acl|load failover latency|graph lolwut memory|malloc-stats memory|purge migrate
   module|load module|loadex module|unload pfdebug pfselftest replconf restore-asking
   shutdown swapdb`.split(/\s+/);
 
-const SUBCOMMANDS = RESP_SPECS.flatMap((spec) =>
+const SUBCOMMANDS = ALL_SPECS.flatMap((spec) =>
   spec.kind === 'container' ? spec.subcommands.map(({ name }) => `${spec.name}|${name}`) : [],
 );
 const CONTAINERS = new Set(SUBCOMMANDS.map((name) => name.split('|')[0]));
 const RULE_TARGETS = new Set([
   ...['all', ...CATEGORIES].map((category) => `@${category}`),
-  ...RESP_SPECS.filter(({ group }) => group !== 'rkv').map(({ name }) => name),
+  ...ALL_SPECS.filter(({ group }) => group !== 'rkv').map(({ name }) => name),
   ...SUBCOMMANDS,
   ...REDIS_ONLY,
   CLUSTER_ADMIN.name,

@@ -84,7 +84,14 @@ const status: Complete<ClusterStatus> = {
     {
       id: 1,
       state: 'up',
-      addresses: { grpc: 'h:1', redis: 'h:2', http: 'h:3', peer: 'h:4', redisCluster: 'h:5' },
+      addresses: {
+        grpc: 'h:1',
+        redis: 'h:2',
+        http: 'h:3',
+        peer: 'h:4',
+        redisCluster: 'h:5',
+        sentinel: 'h:6',
+      },
       labels: { zone: 'a' },
       leaders: 2,
       replicas: 3,

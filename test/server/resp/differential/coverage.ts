@@ -58,11 +58,6 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
       .map((name) => `acl|${name}`),
   ),
   ...testedIn('test/integration/rdb.test.ts', ['save', 'bgsave', 'bgrewriteaof', 'sync', 'psync']),
-  ...Object.fromEntries(
-    [...ALL_SPECS.keys()]
-      .filter((name) => name.startsWith('sentinel'))
-      .map((name) => [name, ['test/integration/sentinel.test.ts', 'like Redis Sentinel']]),
-  ),
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],

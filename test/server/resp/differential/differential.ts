@@ -71,7 +71,7 @@ export const TINY_PAGES = { RKV_PAGE_BYTES: '32' };
 
 /** Starts a single-node cluster with four shards. `env` holds node options. */
 export async function startSingleNode(sandbox: Sandbox, env = {}): Promise<Ports> {
-  const listeners = ['grpc', 'peer', 'redis', 'redis-cluster', 'http'];
+  const listeners = ['grpc', 'peer', 'redis', 'redis-cluster', 'sentinel', 'http'];
   const child = sandbox.start(
     [
       ...['serve', '--data-dir', sandbox.path(`alone-${randomUUID()}`), '--engine', 'memory'],
