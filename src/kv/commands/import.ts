@@ -8,6 +8,7 @@ import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { ERRORS } from '../../common/errors.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
 import { bulk, isErrorReply, OK, type Reply } from '../../common/reply.js';
+import { SCAN_ALL } from '../access/access.js';
 import { mapToReplies } from '../txn/bulk.js';
 import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
@@ -113,6 +114,7 @@ export const IMPORT_COMMANDS: readonly CommandSpec[] = [
     summary:
       'As the first command of RKV.EXEC, makes it a batch of an import and advances the checkpoint.',
     usage: 'id [expected next]',
+    accesses: () => [{ kind: 'write-all' }, SCAN_ALL],
     handler() {
       throw MISPLACED_IMPORT;
     },
@@ -127,6 +129,7 @@ export const IMPORT_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Returns the checkpoint of an import, or null if it has none.',
     usage: 'id',
+    accesses: () => [SCAN_ALL],
     handler: (txn, args) => readCheckpoint(txn, parseId(args)),
   },
 ];
