@@ -253,6 +253,16 @@ describe('after a loss of quorum', () => {
     },
   );
 
+  it('makes an unfinished import copy again, since its checkpoint may be ahead of its keys', async () => {
+    const s = await openCluster({ nodes: 3 });
+    const request = { backupId: 'import', revision: 0, wallOffsetMs: 0 };
+    const start = () => call(s, 1, ({ admin }) => admin.restore.start(request, 10_000));
+    await start();
+    await s.advance(500);
+    expect(warningsReport(await recover(s, [1]))).toContain('rkv import --follow');
+    expect(await start()).toMatchObject({ id: 2, phase: 'loading' });
+  });
+
   it('survives a power cut at every step, and keeps a half-recovered node from starting', async () => {
     let refusals = 0;
     for (let effects = 1, isDone = false; !isDone; effects++) {
