@@ -54,7 +54,9 @@ export function openPayload(txn: Txn, bytes: Uint8Array): { reader: RdbReader; v
   if (version > MAX_READ_VERSION && version !== RDB_VERSIONS['valkey-9']) throw BAD_PAYLOAD;
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
-  if (crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum) throw BAD_PAYLOAD;
+  // As in Redis 8.8, zero means that the writer computed no checksum.
+  if (checksum !== 0n && crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum)
+    throw BAD_PAYLOAD;
   return { reader: new RdbReader(payload.subarray(0, -FOOTER_BYTES), txn), version };
 }
 

@@ -206,6 +206,12 @@ describe('dumps', () => {
     }
   });
 
+  it('may omit the checksum', () => {
+    const payload = dumpString(bytes('abc'));
+    payload.fill(0, payload.length - 8);
+    expect(restoreValue(payload)).toEqual({ kind: 'string', value: Buffer.from('abc') });
+  });
+
   it('limit the memory allocated for compressed strings', () => {
     // An LZF string that expands to 267 bytes, then one with a false length, then too many of them.
     const packed = Buffer.of(2, 97, 98, 99, 0xe0, 255, 2);
