@@ -17,6 +17,8 @@ import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js'
 import type { RedisOptions } from '../src/tools/migrate/redis-source.js';
 
 const DEFAULT_WAIT_MS = 30_000;
+const DEFAULT_TTL_TOLERANCE_MS = 1000;
+const EXIT_DIFFERENCES = 8;
 
 type Input = (options: ReadOptions) => AsyncIterable<SourceRecord>;
 
@@ -29,6 +31,7 @@ export default class Import extends ClientCommand<typeof Import> {
   static override examples = [
     '<%= config.bin %> import --from redis://localhost:6379',
     '<%= config.bin %> import --from redis://localhost:6379 --follow',
+    '<%= config.bin %> import --from redis://localhost:6379 --verify',
     '<%= config.bin %> import --from redis://localhost:6379 --cutover --pause 10m',
     '<%= config.bin %> import dump.rdb',
     '<%= config.bin %> import data.ndjson',
@@ -70,6 +73,16 @@ export default class Import extends ClientCommand<typeof Import> {
       helpValue: 'DIR',
       dependsOn: ['follow'],
     }),
+    verify: Flags.boolean({
+      description:
+        'Compare all keys with the source, also while following. Exits with 8 if any differ.',
+      dependsOn: ['from'],
+      exclusive: ['follow', 'cutover', 'abort'],
+    }),
+    'ttl-tolerance': durationFlag({
+      description: `How much expiry times may differ (default: ${DEFAULT_TTL_TOLERANCE_MS / 1000}s)`,
+      dependsOn: ['verify'],
+    }),
     cutover: Flags.boolean({
       description:
         'Wait until the writes have stopped and rkv has them all, then make rkv writable',
@@ -81,8 +94,8 @@ export default class Import extends ClientCommand<typeof Import> {
       dependsOn: ['cutover'],
     }),
     'wait-timeout': durationFlag({
-      description: `How long the cutover waits (default: ${DEFAULT_WAIT_MS / 1000}s)`,
-      dependsOn: ['cutover'],
+      description: `How long --cutover or --verify waits for rkv to catch up (default: ${DEFAULT_WAIT_MS / 1000}s)`,
+      relationships: [{ type: 'some', flags: ['cutover', 'verify'] }],
     }),
     abort: Flags.boolean({
       description: 'Stop following, delete the imported keys and make rkv writable',
@@ -101,11 +114,12 @@ export default class Import extends ClientCommand<typeof Import> {
   #skipped = 0;
 
   async run(): Promise<void> {
-    const { from, follow, cutover, abort } = this.flags;
-    if (!follow && !cutover && !abort) return this.#copy();
+    const { from, follow, verify, cutover, abort } = this.flags;
+    if (!follow && !verify && !cutover && !abort) return this.#copy();
     if (this.args.file !== undefined) this.usageError('only a plain import takes a file');
     if (abort) return this.#abort();
     const source = await this.#redisOptions(from as string);
+    if (verify) return this.#verify(source);
     return follow ? this.#follow(source) : this.#cutOver(source);
   }
 
@@ -128,6 +142,24 @@ export default class Import extends ClientCommand<typeof Import> {
       { cutover: true, keys, commands, skipped: this.#skipped },
       { text: () => `cut over after ${count(keys, 'key')} and ${count(commands, 'command')}` },
     );
+  }
+
+  async #verify(source: RedisOptions): Promise<void> {
+    const { verifyImport } = await import('../src/tools/migrate/verify.js');
+    const { describeVerification } = await import('../src/cli/verification-view.js');
+    const options = {
+      database: this.flags.database,
+      ttlToleranceMs: this.flags['ttl-tolerance'] ?? DEFAULT_TTL_TOLERANCE_MS,
+      waitTimeoutMs: this.flags['wait-timeout'] ?? DEFAULT_WAIT_MS,
+      skipUnsupported: this.flags['skip-unsupported'],
+    };
+    const result = await this.withClient((client) =>
+      withTransferProgress('verifying', (report) =>
+        verifyImport(client, source, { ...options, report }),
+      ),
+    );
+    await this.print(result, { text: () => describeVerification(result) });
+    if (result.differences.length > 0) this.setExitCode(EXIT_DIFFERENCES);
   }
 
   async #cutOver(source: RedisOptions): Promise<void> {

@@ -3,7 +3,7 @@ import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
 import { RkvError } from '../../common/errors.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
-import { type Call, type KeyInfo, readKeys } from './key-reader.js';
+import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
 import { writeNdjson } from './ndjson.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
 import type { KeyRecord, Totals } from './records.js';
@@ -18,12 +18,19 @@ export interface ExportOptions {
   readonly report: (totals: Totals) => void;
 }
 
-async function* readDatabase(
+export const clusterDatabase = (client: Client, database: number): SourceDatabase => ({
+  database,
+  call: ((name, ...args) => client.call(name, args, { database })) as Call,
+  hasFieldExpiry: true,
+});
+
+/** Yields pages of keys, in no particular order. */
+export async function* scanCluster(
   client: Client,
   database: number,
-  prefix: string,
-): AsyncGenerator<KeyRecord> {
-  const call = ((name, ...args) => client.call(name, args, { database })) as Call;
+  prefix = '',
+): AsyncGenerator<KeyInfo[]> {
+  const { call } = clusterDatabase(client, database);
   let cursor: Buffer | null = null;
   do {
     const range: ScanOptions = { database, prefix, unordered: true, ...(cursor && { cursor }) };
@@ -40,9 +47,18 @@ async function* readDatabase(
       if (hasValues) return { ...item, value, bytes: 0 };
       return { ...item, bytes: Number(await call('STRLEN', item.key)) };
     });
-    yield* readKeys({ database, call, hasFieldExpiry: true }, await Promise.all(keys));
+    yield Promise.all(keys);
     cursor = page.cursor;
   } while (cursor !== null);
+}
+
+async function* readDatabase(
+  client: Client,
+  database: number,
+  prefix: string,
+): AsyncGenerator<KeyRecord> {
+  for await (const keys of scanCluster(client, database, prefix))
+    yield* readKeys(clusterDatabase(client, database), keys);
 }
 
 /** Returns the code of each function library. */

@@ -16,6 +16,7 @@ import {
   type StreamItem,
   toChunks,
   toJsonBytes,
+  toScore,
   withContext,
 } from './records.js';
 
@@ -64,8 +65,10 @@ export async function* readKeys(
 const toProperties = (reply: unknown[]): Record<string, unknown> =>
   Object.fromEntries(Array.isArray(reply[0]) ? (reply as [Buffer, unknown][]) : toPairs(reply));
 
-function parseScore(bytes: Buffer): number | 'inf' | '-inf' {
-  const text = bytes.toString();
+/** A score is text in RESP2, and may be a number in rkv's client. */
+export function parseScore(reply: Buffer | number): number | 'inf' | '-inf' {
+  if (typeof reply === 'number') return toScore(reply);
+  const text = reply.toString();
   return text === 'inf' || text === '-inf' ? text : Number(text);
 }
 

@@ -8,7 +8,7 @@ import { bytesField } from '../../common/kv-json.js';
 import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
 import { toPairs } from '../../common/reply.js';
 import { SLOTS } from '../../common/shard/slot.js';
-import { type Call, type KeyInfo, readKeys } from './key-reader.js';
+import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
@@ -297,7 +297,7 @@ async function readLibraries({ call }: RedisConnection, options: RedisSourceOpti
 }
 
 /** Returns null if the key has disappeared. */
-async function inspectKey(
+export async function inspectKey(
   call: Call,
   key: Buffer,
   hasExpireTime: boolean,
@@ -324,22 +324,41 @@ async function inspectKey(
   return { key, type, expiresAt, bytes: Number(await bytes) };
 }
 
-function unsupportedReason({ type, bytes }: KeyInfo): string | null {
+export function unsupportedReason({ type, bytes }: KeyInfo): string | null {
   if (!Object.hasOwn(RECORD_SCHEMAS, type)) return `the type ${type} is not supported`;
   return type === 'string' && bytes > MAX_PATCHED_STRING_BYTES
     ? `the value has ${bytes} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`
     : null;
 }
 
-async function* readDatabase(
-  { call, database }: Database,
-  { onUnsupported }: RedisSourceOptions,
-): AsyncGenerator<KeyRecord> {
+export interface RedisDatabase extends SourceDatabase {
+  readonly hasExpireTime: boolean;
+}
+
+export async function selectDatabase(call: Call, database: number): Promise<RedisDatabase> {
   // Databases are read in ascending order, and some services reject SELECT.
   if (database !== 0) await call('SELECT', database);
   // Without arguments, a known command fails with a different error.
   const hasExpireTime = await isSupported(call('PEXPIRETIME'));
   const hasFieldExpiry = await isSupported(call('HPEXPIRETIME'));
+  return { database, call, hasExpireTime, hasFieldExpiry };
+}
+
+/** Yields pages of the selected database's keys. */
+export async function* scanRedis(call: Call): AsyncGenerator<Buffer[]> {
+  let cursor = '0';
+  do {
+    const [next, names] = await call<[Buffer, Buffer[]]>('SCAN', cursor, 'COUNT', CHUNK_ITEMS);
+    yield names;
+    cursor = next.toString();
+  } while (cursor !== '0');
+}
+
+async function* readDatabase(
+  { call, database }: Database,
+  { onUnsupported }: RedisSourceOptions,
+): AsyncGenerator<KeyRecord> {
+  const source = await selectDatabase(call, database);
   const isStorable = (info: KeyInfo): boolean => {
     const reason = unsupportedReason(info);
     if (reason !== null)
@@ -351,16 +370,12 @@ async function* readDatabase(
       );
     return reason === null;
   };
-  let cursor = '0';
-  do {
-    const [next, names] = await call<[Buffer, Buffer[]]>('SCAN', cursor, 'COUNT', CHUNK_ITEMS);
-    const keys = await Promise.all(names.map((name) => inspectKey(call, name, hasExpireTime)));
-    yield* readKeys(
-      { database, call, hasFieldExpiry },
-      keys.filter((info) => info !== null).filter(isStorable),
+  for await (const names of scanRedis(call)) {
+    const keys = await Promise.all(
+      names.map((name) => inspectKey(call, name, source.hasExpireTime)),
     );
-    cursor = next.toString();
-  } while (cursor !== '0');
+    yield* readKeys(source, keys.filter((info) => info !== null).filter(isStorable));
+  }
 }
 
 /**
