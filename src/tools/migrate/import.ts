@@ -8,6 +8,7 @@ import { RkvError } from '../../common/errors.js';
 import type { Command } from '../../common/request.js';
 import { executeAll, KeyWriter, replaceCommands } from './key-writer.js';
 import { describeKey, type SourceRecord, type Totals, withContext } from './records.js';
+import { inTreeOrder } from './tree-order.js';
 import { fitsOneTransaction, planWrite, type WritePlan } from './write-plan.js';
 
 /** Sizes are weighted: each argument adds this much, since it may cost the server a write. */
@@ -244,7 +245,7 @@ export async function importRecords(
 ): Promise<Totals> {
   const importer = new Importer(client, options);
   try {
-    for await (const item of records) await importer.add(item);
+    for await (const item of inTreeOrder(records)) await importer.add(item);
   } finally {
     await importer.drain();
   }

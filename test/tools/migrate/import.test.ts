@@ -154,6 +154,29 @@ it('lets the last record of a key win if an earlier batch is delayed', async () 
   expect(keyspace.run('strlen', 'k')).toBe(4);
 });
 
+it('sorts a large set, so that its parts write few pages', async () => {
+  const lines = inParts('set', ...Array(8)).map((line) => ({
+    ...line,
+    value: Array.from({ length: 1000 }, (_, i) => `${line.part}:${i}:member`),
+  }));
+  const pages: number[] = [];
+  await run(lines, { before: () => pages.push(keyspace.pagesWritten) });
+  expect(keyspace.run('scard', 'k')).toBe(8000);
+  expect(pages.at(-1)).toBeLessThan(2 * pages[1]!);
+});
+
+it('keeps the last score of each member, and the expiry, when it sorts several runs', async () => {
+  const lines = inParts('zset', ...Array(256)).map((line) => ({
+    ...line,
+    expiresAt: line.more ? null : new Date(4e12).toISOString(),
+    value: Array.from({ length: 10 }, (_, i) => ({ member: i === 0 ? 'repeated' : `${line.part}:${i}`, score: -line.part })),
+  }));
+  expect(await run(lines)).toMatchObject({ keys: 1 });
+  expect(keyspace.run('zcard', 'k')).toBe(256 * 9 + 1);
+  expect(keyspace.run('zrangebyscore', 'k', -255, -255)).toContain('repeated');
+  expect(keyspace.run('pexpiretime', 'k')).toBe(4e12);
+});
+
 it('skips only the key for which the server refuses a batch', async () => {
   const skipped: string[] = [];
   const totals = await run(strings(10), {
