@@ -203,7 +203,11 @@ export default class Import extends ClientCommand<typeof Import> {
       const checking = pass(this.#failUnlessSkipping, () => undefined);
       if (from === undefined)
         await withTransferProgress('checking', (report) =>
-          checkRecords(input(checking), { ...checking, database, report }),
+          checkRecords(input({ ...checking, onChecked: report }), {
+            ...checking,
+            database,
+            report,
+          }),
         );
       const libraries: Buffer[] = [];
       const importing = pass(this.#skip, (code) => libraries.push(code));

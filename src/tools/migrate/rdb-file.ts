@@ -8,6 +8,8 @@ import { crc64 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../common/kv-json.js';
 import {
+  MAX_ELEMENT_BYTES,
+  MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
@@ -32,12 +34,14 @@ import {
 } from '../../kv/values/rdb-strings.js';
 import {
   CHUNK_BYTES,
+  CHUNK_ITEMS,
   describeKey,
   type Element,
   fromJsonBytes,
   type KeyRecord,
   lazyChunks,
   parseTime,
+  payloadBytes,
   type ReadOptions,
   type SourceRecord,
   type StreamItem,
@@ -235,20 +239,38 @@ function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
   if (previous) yield { type, part, more: false, ...header, ...previous } as KeyRecord;
 }
 
+/** Yields only the elements that might exceed a limit, and null now and then to allow a pause. */
+function* toSuspectRecords(
+  header: () => object,
+  { type, items }: RdbValue,
+): Iterable<KeyRecord | null> {
+  let count = 0;
+  for (const item of items) {
+    if (type !== 'string' && payloadBytes(item) > MAX_ELEMENT_BYTES)
+      yield* toRecords(header(), { type, items: [item] } as RdbValue);
+    if (count++ % CHUNK_ITEMS === 0) yield null;
+  }
+}
+
 function* readKey(
   reader: RdbReader,
   {
     rdbType,
     version,
     database,
-    expiresAt,
-  }: { rdbType: number; version: number; database: number; expiresAt: string | null },
-  { database: onlyDatabase, hasTargetDatabase, onUnsupported }: ReadOptions,
-): Iterable<KeyRecord> {
-  const header = { database, expiresAt, ...bytesField('key', reader.string()) };
+    expiry,
+  }: { rdbType: number; version: number; database: number; expiry: number | null },
+  { database: onlyDatabase, hasTargetDatabase, onUnsupported, onChecked }: ReadOptions,
+): Iterable<KeyRecord | null> {
+  const key = reader.string();
+  const header = () => ({
+    database,
+    expiresAt: formatTimestamp(expiry),
+    ...bytesField('key', key),
+  });
   const isWanted = database === (onlyDatabase ?? database);
   const reject = (reason: string): void => {
-    if (isWanted) onUnsupported(new RkvError('LIMIT', `${describeKey(header)}: ${reason}`));
+    if (isWanted) onUnsupported(new RkvError('LIMIT', `${describeKey(header())}: ${reason}`));
   };
   if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
     return reject(`the ${skipValue(rdbType, reader)} is not supported`);
@@ -262,7 +284,10 @@ function* readKey(
     reject(`rkv has only databases 0 to ${MAX_USER_DATABASE}`);
   else if ((value.length ?? 0) > MAX_PATCHED_STRING_BYTES)
     reject(`the value has ${value.length} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`);
-  else if (isWanted) return yield* toRecords(header, value);
+  else if (isWanted)
+    return yield* onChecked && key.length <= MAX_KEY_BYTES
+      ? toSuspectRecords(header, value)
+      : toRecords(header(), value);
   skip(value.items);
 }
 
@@ -285,6 +310,7 @@ export async function* readRdb(
   });
   let database = 0;
   let expiry: number | null = null;
+  let keys = 0;
   let nextPause = 0;
   try {
     reader.take(HEADER_BYTES);
@@ -294,11 +320,14 @@ export async function* readRdb(
       else if (opcode === EXPIRY_SECONDS) expiry = 1000 * reader.take(4).readUInt32LE();
       else if (opcode === FUNCTION) options.onLibrary(reader.string());
       else if (!skipMetadata(opcode, version, reader)) {
-        const state = { rdbType: opcode, version, database, expiresAt: formatTimestamp(expiry) };
+        const state = { rdbType: opcode, version, database, expiry };
         expiry = null;
+        keys++;
         for (const record of readKey(reader, state, options)) {
-          yield { record, fraction: reader.position / file.length };
+          const fraction = reader.position / file.length;
+          if (record !== null) yield { record, fraction };
           if (reader.position < nextPause) continue;
+          options.onChecked?.({ keys, bytes: reader.position, fraction });
           // Reading is synchronous, so signals and replies would otherwise wait.
           await setImmediate();
           nextPause = reader.position + CHUNK_BYTES / 16;

@@ -126,6 +126,8 @@ export interface ReadOptions {
   readonly hasTargetDatabase: boolean;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError) => void;
+  /** If set, a reader may omit data that is certainly valid, and then reports its own progress. */
+  readonly onChecked?: (totals: Totals) => void;
   /** Called with the code of each function library. */
   readonly onLibrary: (code: Buffer) => void;
 }

@@ -62,12 +62,17 @@ function sortRun(run: readonly SourceRecord[]): readonly SourceRecord[] {
   const { record: last, fraction } = run.at(-1) as SourceRecord;
   return toChunks(members).map((value, i, { length }) => {
     const part = (records[0]?.part ?? 0) + i;
-    return { record: { ...last, value, part, more: last.more || i < length - 1 } as KeyRecord, fraction };
+    return {
+      record: { ...last, value, part, more: last.more || i < length - 1 } as KeyRecord,
+      fraction,
+    };
   });
 }
 
 /** Yields the same data. Afterwards, a part's number tells only whether it is the first. */
-export async function* inTreeOrder(records: AsyncIterable<SourceRecord>): AsyncGenerator<SourceRecord> {
+export async function* inTreeOrder(
+  records: AsyncIterable<SourceRecord>,
+): AsyncGenerator<SourceRecord> {
   const run: SourceRecord[] = [];
   let bytes = 0;
   for await (const item of records) {

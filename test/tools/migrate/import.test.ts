@@ -169,7 +169,10 @@ it('keeps the last score of each member, and the expiry, when it sorts several r
   const lines = inParts('zset', ...Array(256)).map((line) => ({
     ...line,
     expiresAt: line.more ? null : new Date(4e12).toISOString(),
-    value: Array.from({ length: 10 }, (_, i) => ({ member: i === 0 ? 'repeated' : `${line.part}:${i}`, score: -line.part })),
+    value: Array.from({ length: 10 }, (_, i) => ({
+      member: i === 0 ? 'repeated' : `${line.part}:${i}`,
+      score: -line.part,
+    })),
   }));
   expect(await run(lines)).toMatchObject({ keys: 1 });
   expect(keyspace.run('zcard', 'k')).toBe(256 * 9 + 1);

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Command } from '../../../src/common/request.js';
-import { importRecords } from '../../../src/tools/migrate/import.js';
+import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';
 import { readRdb, verifyRdb } from '../../../src/tools/migrate/rdb-file.js';
 import { SeekableFile } from '../../../src/tools/migrate/seekable-file.js';
 import { planWrite } from '../../../src/tools/migrate/write-plan.js';
@@ -140,6 +140,21 @@ it('accepts the end marker that redis-cli leaves in a pipe', async () => {
   const bytes = Buffer.concat([fixture('valkey-9'), Buffer.from('0f'.repeat(20))]);
   await verify(bytes);
   expect((await load(bytes)).keys).toBe(8);
+});
+
+it('finds oversized keys and members, and invalid data, when it only checks', async () => {
+  const long = `8000008001${'61'.repeat(0x8001)}`;
+  const bytes = fileOf(`00${long}0176020173020161${long}01016c01${long}0b01690100`);
+  const found: string[] = [];
+  const onUnsupported = ({ message }: RkvError) => void found.push(message);
+  const records = readRdb(bytes, 'file', { ...OPTIONS, onChecked: ignore });
+  await expect(checkRecords(records, { onUnsupported, report: ignore })).rejects.toThrow(
+    'invalid data',
+  );
+  expect(found).toEqual([
+    expect.stringContaining('the key has 32769 bytes'),
+    expect.stringContaining('key "s" in database 0: a field or member has 32769 bytes'),
+  ]);
 });
 
 it('skips metadata, empty collections and extra databases', async () => {
