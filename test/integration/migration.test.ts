@@ -4,7 +4,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { toPairs } from '../../src/common/reply.js';
+import { connect } from '../../src/index.js';
 import { createCa, issueCertificate } from '../../src/launcher/certificates.js';
+import { importRecords } from '../../src/tools/migrate/import.js';
+import type { SourceRecord } from '../../src/tools/migrate/records.js';
 import { freePort, REDIS_SERVER, RedisServer } from '../server/resp/differential/server.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
@@ -273,4 +276,22 @@ it('imports nothing from a file with a bad line, and does not export over a file
   expect(await target.dbsize()).toBe(0);
   expect(await rkv(['export', file])).toMatchObject(failed(7, 'already exists'));
   expect(await readFile(file, 'utf8')).toBe(text);
+});
+
+it('completes the batches and the large key that a split interrupts', async () => {
+  const client = await connect({
+    endpoints: [cluster.nodes[0]!.addresses.grpc!],
+    timeoutMs: 30_000,
+  });
+  cleanups.push(() => client.close());
+  async function* records(): AsyncGenerator<SourceRecord> {
+    for (const i of numbers(500)) yield { record: { key: `${i}`, type: 'list', value: ['a'] } };
+    yield { record: { key: 'large', type: 'list', more: true, value: ['a'] } };
+    expect(await rkv(['shard', 'split', '8'])).toMatchObject({ code: 0 });
+    yield { record: { key: 'large', type: 'list', part: 1, value: ['b'] } };
+  }
+  const ignore = () => undefined;
+  await importRecords(client, records(), { onUnsupported: ignore, report: ignore });
+  expect(await target.dbsize()).toBe(501);
+  expect(await target.lrange('large', 0, -1)).toEqual(['a', 'b']);
 });
