@@ -66,7 +66,7 @@ function suggestFlag(oclifError: OclifError): string | undefined {
   if (arg === undefined) return undefined;
   const suggestion = nearestName(arg.replace(/^-+/, '').replace(/=.*$/, ''), known);
   if (suggestion !== null) return `--${suggestion}`;
-  return 'put -- before keys and values that begin with a dash';
+  return '--help, or put -- before keys and values that begin with a dash';
 }
 
 /**
