@@ -18,7 +18,7 @@ const MAX_BATCH_WEIGHT = 192 * 1024;
 /** Of the requests in flight, and the parts that are queued behind them. */
 const MAX_SENT_WEIGHT = 2 * 1024 * 1024;
 
-export type ImportTarget = Pick<Client, 'execute' | 'shardOf'>;
+type ImportTarget = Pick<Client, 'execute' | 'shardOf'>;
 
 export interface ImportOptions {
   /** Overrides the database of every record. */
