@@ -18,7 +18,8 @@ import {
 const QUIET_MS = 1000;
 /** The part of a pause that must be left for opening the cluster. */
 const PAUSE_RESERVE_MS = 5000;
-const FINISH_TIMEOUT_MS = 60_000;
+/** Ending an import waits for its batches in flight. */
+const END_TIMEOUT_MS = 60_000;
 const RETRY_MS = 100;
 
 export interface CutoverOptions {
@@ -56,7 +57,7 @@ export async function isCutOver(client: Client, id: number): Promise<boolean> {
 
 /** Opens the cluster to writes. Throws `CONFLICT` if the import was aborted. */
 export const finishImport = (client: Client, id: number): Promise<void> =>
-  retryFor(FINISH_TIMEOUT_MS, RETRY_MS, isTransient, () =>
+  retryFor(END_TIMEOUT_MS, RETRY_MS, isTransient, () =>
     client.admin.backup.finishRestore(id, []).catch(async (error: RkvError) => {
       // The follower also finishes a cutover that it notices, and may change the phase first.
       const hasRaced = error.code === 'CONFLICT' && (await isCutOver(client, id));
@@ -68,7 +69,7 @@ export const finishImport = (client: Client, id: number): Promise<void> =>
 export async function abortImport(client: Client): Promise<void> {
   const { id, phase } = await latestImport(client);
   if (phase === 'finished') throw noImport();
-  await client.admin.backup.abortRestore(id);
+  await retryFor(END_TIMEOUT_MS, RETRY_MS, isTransient, () => client.admin.backup.abortRestore(id));
 }
 
 /** Differs after any write or failover. The offset is left out: pings, messages and expiry move it. */

@@ -11,6 +11,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { linkSignals, retryFor, sleepUnlessAborted } from '../../common/abort.js';
+import { Backoff } from '../../common/backoff.js';
 import { IMPORT_BACKUP_ID } from '../../common/backup.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { bulk, unwrapReply } from '../../common/reply.js';
@@ -39,6 +40,8 @@ const WRITE_OPTIONS = { timeoutMs: 5 * 60 * 1000 };
 /** A frozen server must not delay the switch to its successor for long. */
 const MAX_SOURCE_TIMEOUT_MS = 5000;
 const MAX_CLAIM_ATTEMPTS = 10;
+/** Every copy makes the masters fork. */
+const RECOPY_BACKOFF = new Backoff(1000, 60_000);
 const IDLE_MS = 10;
 const POLL_MS = 1000;
 
@@ -293,7 +296,7 @@ export class Follower {
   }
 
   async #replicateAndRecopy(masters: RedisMaster[], signal: AbortSignal): Promise<never> {
-    for (;;) {
+    for (let recopies = 0; ; recopies++) {
       const stored = this.#import?.checkpoint;
       try {
         if (stored?.phase === 'following') await this.#replicate(masters, stored, signal);
@@ -303,7 +306,7 @@ export class Follower {
         this.#phase = 'connecting';
         if (this.#import?.checkpoint) await this.#commit({ phase: 'copying' });
         this.#options.warn(`${error.message}; copying all keys again`);
-        await sleep(POLL_MS);
+        await pause(RECOPY_BACKOFF.delayMs(recopies), signal);
       }
     }
   }

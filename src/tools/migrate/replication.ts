@@ -20,6 +20,8 @@ const SILENCE_TIMEOUT_MS = 60_000;
 const ACK_INTERVAL_MS = 1000;
 const RECONNECT_DELAY_MS = 250;
 const LAG_RESOLUTION_MS = 100;
+/** The newest Valkey whose RDB format rkv reads. */
+const VALKEY_VERSION = '9.0.0';
 const TRANSIENT_REFUSAL = /^-(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR BGSAVE|ERR max number)/;
 
 /** Thrown when only a new copy of all keys can bring rkv up to date. The message is the reason. */
@@ -255,6 +257,9 @@ export class ReplicationLink {
       const reply = await socket.readLine();
       if (reply !== '+OK') throw sourceError(master, new ReplyError(reply.slice(1)));
     }
+    // Valkey otherwise uses an old RDB format, and fails on field expiry. Redis rejects the option.
+    socket.send('REPLCONF', 'version', VALKEY_VERSION);
+    await socket.readLine();
     socket.send('REPLCONF', 'capa', 'eof', 'capa', 'psync2');
     let reply = await socket.readLine();
     if (reply === '+OK') {
