@@ -1,0 +1,131 @@
+/** What the tests of `rkv import --follow` share. */
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
+import { Redis, type RedisOptions } from 'ioredis';
+import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { type Client, connect } from '../../src/index.js';
+import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
+import { RedisServer } from '../server/resp/differential/server.js';
+import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
+
+export const failed = (code: number, text: string) => ({
+  code,
+  stderr: expect.stringContaining(text),
+});
+
+/** Runs write-commands.txt, and returns the number of commands that the server accepted. */
+export async function runWriteCommands(redis: Redis): Promise<number> {
+  const text = await readFile(new URL('write-commands.txt', import.meta.url), 'utf8');
+  const replies = (text.match(/^[A-Z].*/gm) ?? []).map((line) => {
+    const [name, ...args] = Array.from(line.matchAll(/"(.*?)"|\S+/g), (word) => word[1] ?? word[0]);
+    return redis.call(name!, args);
+  });
+  return (await Promise.allSettled(replies)).filter(({ status }) => status === 'fulfilled').length;
+}
+
+/** Registers hooks that give a suite one rkv cluster, which is empty at the start of each test. */
+export class FollowFixture {
+  readonly sandbox = useSandbox('all');
+  readonly cleanups: (() => unknown)[] = [];
+  cluster!: LocalCluster;
+  client!: Client;
+  target!: Redis;
+
+  constructor(nodeCount: number) {
+    beforeAll(async () => {
+      this.cluster = await this.sandbox.up(['-n', `${nodeCount}`]);
+      const { nodes } = this.cluster;
+      const endpoints = nodes.map(({ addresses }) => addresses.grpc!);
+      this.client = await connect({ endpoints, timeoutMs: 30_000 });
+      this.target = new Redis(`redis://${nodes[0]!.addresses.redis}`, { protocol: 2 });
+      this.target.on('error', () => undefined);
+    });
+    afterEach(async () => {
+      for (const cleanup of this.cleanups.splice(0).reverse()) await cleanup();
+      await this.client.admin.backup.abortRestore().catch(() => undefined);
+      await this.client.call('FLUSHALL', []);
+    });
+    afterAll(async () => {
+      this.target.disconnect();
+      await this.client.close();
+    });
+  }
+
+  connect(port: number, options: Pick<RedisOptions, 'password'> = {}): Redis {
+    const redis = new Redis(port, '127.0.0.1', { protocol: 2, ...options });
+    this.cleanups.push(() => redis.disconnect());
+    return redis.on('error', () => undefined);
+  }
+
+  async startRedis(args: readonly string[] = [], program?: string) {
+    const server = await RedisServer.start(['--repl-diskless-sync-delay', '0', ...args], program);
+    let stopped: Promise<void> | undefined;
+    const stop = () => (stopped ??= server.stop());
+    this.cleanups.push(stop);
+    const { port } = server;
+    return { redis: this.connect(port), port, stop, from: ['--from', `redis://127.0.0.1:${port}`] };
+  }
+
+  import(...args: string[]) {
+    return this.cluster.rkv('import', ...args);
+  }
+
+  follow(args: readonly string[], options?: RunOptions) {
+    const flags = ['--follow', '--json', '--cluster', this.cluster.name];
+    const child = this.sandbox.start(['import', ...flags, ...args], options);
+    const lines: string[] = [];
+    let stdout = '';
+    createInterface(child.stderr!).on('line', (line) => lines.push(line));
+    child.stdout!.on('data', (bytes) => (stdout += bytes));
+    const exited = once(child, 'close').then(([code]) => ({
+      code,
+      stdout,
+      stderr: lines.join('\n'),
+    }));
+    const kill = () => {
+      child.kill('SIGKILL');
+      return exited;
+    };
+    this.cleanups.push(kill);
+    /** Like `waitFor`, but fails with the importer's output, and at once if it exits. */
+    const until = async (condition: () => unknown): Promise<void> => {
+      const isOver = async () => child.exitCode !== null || Boolean(await condition());
+      const isMet = await waitFor('the importer', isOver).catch(() => false);
+      if (!isMet || child.exitCode !== null) throw new Error(`${condition}\n${lines.join('\n')}`);
+    };
+    const prints = (text: string) => until(() => lines.some((line) => line.includes(text)));
+    return { child, lines, exited, kill, until, prints };
+  }
+
+  async startFollowing(args: readonly string[]) {
+    const importer = this.follow(args);
+    await importer.prints('"phase":"following"');
+    return importer;
+  }
+
+  /** Changes with every new copy. */
+  async importId(): Promise<number | undefined> {
+    return (await readCheckpoint(this.client))?.id;
+  }
+
+  /** Cuts over, and checks that the importer ends well and that rkv equals the source. */
+  async finish(
+    importer: ReturnType<FollowFixture['follow']>,
+    from: readonly string[],
+    ...flags: string[]
+  ) {
+    const [cutover] = await Promise.all([
+      this.sandbox.json<{ waitedMs: number; pausedUntil: string | null }>([
+        ...['import', '--cutover', '--cluster', this.cluster.name],
+        ...from,
+        ...flags,
+      ]),
+      importer.exited.then(({ code, stderr }) => expect(code, stderr).toBe(0)),
+    ]);
+    const { code, stdout, stderr } = await this.import(...from, '--verify', '--json');
+    expect(code, stdout + stderr).toBe(0);
+    expect(JSON.parse(stdout).differences).toEqual([]);
+    return cutover;
+  }
+}

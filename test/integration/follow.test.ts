@@ -1,0 +1,69 @@
+/** `rkv import --follow` with a real Redis. Versions, topologies and more failures are in test/long. */
+import { execa } from 'execa';
+import { describe, expect, it } from 'vitest';
+import { installSubproject } from '../../scripts/lib/subproject.js';
+import { REDIS_SERVER } from '../server/resp/differential/server.js';
+import { FollowFixture, failed, runWriteCommands } from './follow-support.js';
+import { kill, waitFor } from './support.js';
+
+describe.skipIf(!REDIS_SERVER)('following Redis', () => {
+  const rkv = new FollowFixture(3);
+
+  it('applies every write command, and opens the cluster once the source is paused', async () => {
+    const { redis, from } = await rkv.startRedis();
+    await redis.set('copied', 1);
+    const importer = await rkv.startFollowing(from);
+    expect(JSON.parse(importer.lines.at(-1)!)).toMatchObject({
+      keys: 1,
+      lagMs: expect.any(Number),
+    });
+    expect(await rkv.target.get('copied')).toBe('1');
+    await expect(rkv.target.set('own', 1)).rejects.toThrow('read-only');
+    expect(await runWriteCommands(redis)).toBeGreaterThan(120);
+
+    let acknowledged = 0;
+    const write = async () => {
+      for (;;) acknowledged = await redis.incr('hot');
+    };
+    write().catch(() => undefined);
+    expect(await rkv.import(...from, '--cutover', '--wait-timeout', '1s')).toMatchObject({
+      code: 5,
+    });
+    const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
+    expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
+    expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);
+    expect(await rkv.import('--abort')).toMatchObject(failed(1, 'not following'));
+  });
+
+  it('moves a running application while the importer and a node are killed', async ({ signal }) => {
+    const node = execa({ cwd: await installSubproject('test/applications'), cancelSignal: signal });
+    const { redis, from, port } = await rkv.startRedis(['--repl-backlog-size', '64mb']);
+    const application = node`${process.execPath} migration.js run ${port}`;
+    rkv.cleanups.push(() => application.kill() && application.catch(() => undefined));
+    const moreRequests = async (server = rkv.target) => {
+      const goal = Number(await redis.get('requests')) + 30;
+      await waitFor('requests', async () => Number(await server.get('requests')) >= goal, 60_000);
+    };
+    await moreRequests(redis);
+    const first = await rkv.startFollowing(from);
+    await moreRequests();
+    await first.kill();
+    await moreRequests(redis);
+
+    const second = await rkv.startFollowing(from);
+    // Every batch writes the checkpoint, which is in the first shard.
+    const { leader } = (await rkv.client.admin.status()).shards[0]!;
+    kill(rkv.cluster.nodes.find(({ id }) => id === leader)!.pid!);
+    await moreRequests();
+    await second.kill();
+    const third = await rkv.startFollowing(from);
+    await moreRequests();
+
+    application.stdin.end();
+    const { stdout: requests } = await application;
+    await rkv.finish(third, from);
+    expect(await redis.info('stats')).toContain('sync_full:1\r');
+    await node`${process.execPath} migration.js drain ${rkv.target.options.port!} ${requests}`;
+    expect(await rkv.target.keys('session:*')).toHaveLength(20);
+  });
+});
