@@ -56,6 +56,7 @@ const MAX_COUNTING_WORK = 64 * WORK_PER_TURN;
 
 /** The time in which a client must read one part of a streamed reply. */
 const MAX_STREAM_STALL_MS = 60_000;
+const LINGER_MS = 2000;
 const LOGIN_TIMEOUT_MS = 10_000;
 /** The request limits are those of Redis. The output limit prevents CVE-2025-21605. */
 const LIMITS_BEFORE_LOGIN = {
@@ -533,8 +534,17 @@ export class Connection implements ClientControl {
     if (!this.#isStreaming) this.#send(this.#out);
     if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.#resume();
     else if (this.#isSocketClosed) this.#release();
+    else if (this.#parser.error !== null && this.client.caller.isAuthenticated) this.#linger();
     // Close both directions, or a client that never disconnects would keep its connection slot.
     else this.#socket.destroySoon();
+  }
+
+  /** Discards the rest of a refused request. Unread input would cause a reset, which loses the error. */
+  #linger(): void {
+    if (this.#socket.writableEnded) return;
+    const timer = this.#context.clock.after(LINGER_MS, () => this.#socket.destroySoon());
+    this.#socket.once('close', () => timer.cancel());
+    this.#socket.end().resume();
   }
 
   #resume(): void {

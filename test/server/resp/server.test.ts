@@ -111,6 +111,17 @@ describe('RespServer', () => {
     expect(await client.call('CONFIG', 'SET', 'timeout', '0')).toBe('+OK');
   });
 
+  it('lets a client finish sending a request that is too large, and read the error', async () => {
+    const { client } = await open(undefined, { maxRequestBytes: 1024 });
+    const value = Buffer.alloc(32 * 1024 * 1024);
+    client.socket.pause();
+    client.send(`*2\r\n$4\r\nECHO\r\n$${value.length}\r\n`);
+    expect(await new Promise((resolve) => client.socket.write(value, resolve))).toBeFalsy();
+    client.socket.resume();
+    expect(plain(await client.next())).toMatch(/^-ERR Protocol error: too big request/);
+    await client.whenClosed();
+  });
+
   it('sends a protocol error after the pending replies', async () => {
     const { fake, client } = await open('manual');
     client.send('SET a 1\r\nGET a\r\n*1\r\n:3\r\n');
