@@ -63,7 +63,8 @@ export async function massExpiry({ redisPorts }: { readonly redisPorts: readonly
   await until(1, 'HLEN', 'hash')();
   await client.call('DEL', 'hash');
   // The backlog depends on the writes in flight, not on the machine's speed or the length of the run.
-  expect(Math.max(...storedKeys, ...storedFields)).toBeLessThan(KEYS / 3);
+  expect(Math.max(...storedKeys), `${storedKeys}`).toBeLessThan(KEYS / 3);
+  expect(Math.max(...storedFields), `${storedFields}`).toBeLessThan(KEYS / 3);
 
   let deadline = Date.now() + Math.min(20_000, writeMs);
   await measure('writeMs', () => setAll(KEYS, 'PXAT', deadline));
