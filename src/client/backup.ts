@@ -25,7 +25,8 @@ export interface BackupClient {
   /**
    * Deletes the keys of an unfinished restore, and opens the cluster to clients.
    *
-   * @param id - If given, the call fails with `CONFLICT` unless this is the latest restore.
+   * @param id - If given, the call fails with `CONFLICT` unless this is the latest restore. Required
+   *   to abort an import.
    */
   abortRestore(id?: number): Promise<void>;
   /** Returns the latest restore or import, or null if there has been none. Linearizable. */

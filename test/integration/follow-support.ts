@@ -6,6 +6,7 @@ import { Redis, type RedisOptions } from 'ioredis';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 import { type Client, connect } from '../../src/index.js';
 import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
+import { abortImport } from '../../src/tools/migrate/cutover.js';
 import { RedisServer } from '../server/resp/differential/server.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
@@ -43,7 +44,7 @@ export class FollowFixture {
     });
     afterEach(async () => {
       for (const cleanup of this.cleanups.splice(0).reverse()) await cleanup();
-      await this.client.admin.backup.abortRestore().catch(() => undefined);
+      await abortImport(this.client).catch(() => undefined);
       await this.client.call('FLUSHALL', []);
     });
     afterAll(async () => {

@@ -172,7 +172,7 @@ export class RestoreService {
   /**
    * Deletes the keys of an unfinished restore, and opens the cluster to clients.
    *
-   * @param id - If given, it must be the latest restore.
+   * @param id - If given, it must be the latest restore. An import can be aborted only by its ID.
    * @throws {RkvError} `NOT_FOUND` if there is none; `CONFLICT` if clients may have seen its keys.
    */
   async abort(timeoutMs: number, id?: number): Promise<void> {
@@ -180,6 +180,8 @@ export class RestoreService {
     const restore = await this.#latest(deadline);
     if (id !== undefined && (restore?.id !== id || restore.phase === 'finished'))
       throw notRunning(restore);
+    if (id === undefined && restore !== null && isImport(restore) && isUnfinished(restore))
+      throw inProgress(restore);
     if (restore === null || restore.phase === 'finished')
       throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
     if (restore.phase === 'finishing') {

@@ -241,6 +241,7 @@ it('protects an import from its predecessor, from restores and from backups', as
   for (const call of [
     abort,
     finish,
+    ({ restore }: Admin) => restore.abort(TIMEOUT_MS),
     ({ restore }: Admin) => restore.start({ ...IMPORT, backupId: 'ab' }, TIMEOUT_MS),
     ({ backup }: Admin) => backup.open(TIMEOUT_MS),
   ])
