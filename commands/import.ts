@@ -67,6 +67,10 @@ export default class Import extends ClientCommand<typeof Import> {
       description: 'Copy, then apply every write until the cutover. Resumes if run again.',
       dependsOn: ['from'],
     }),
+    again: Flags.boolean({
+      description: 'Follow although this cluster has been cut over before. It must be empty.',
+      dependsOn: ['follow'],
+    }),
     'spool-dir': Flags.string({
       description:
         'Directory for the snapshot and unapplied writes. Defaults to the temporary one.',
@@ -131,6 +135,7 @@ export default class Import extends ClientCommand<typeof Import> {
       const follower = new Follower(client, {
         source,
         targetDatabase: this.flags.database ?? null,
+        startsAgain: this.flags.again === true,
         spoolDirectory: this.flags['spool-dir'],
         onUnsupported: this.#skip,
         warn: progress.warn,

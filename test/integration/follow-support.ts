@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { Redis, type RedisOptions } from 'ioredis';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { IMPORT_BACKUP_ID } from '../../src/common/backup.js';
 import { type Client, connect } from '../../src/index.js';
 import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
 import { abortImport } from '../../src/tools/migrate/cutover.js';
@@ -46,6 +47,10 @@ export class FollowFixture {
       for (const cleanup of this.cleanups.splice(0).reverse()) await cleanup();
       await abortImport(this.client).catch(() => undefined);
       await this.client.call('FLUSHALL', []);
+      // An aborted import replaces the record of a cutover, so the next test needs no --again.
+      const request = { backupId: IMPORT_BACKUP_ID, revision: 0, wallOffsetMs: 0 };
+      await waitFor('an import', () => this.client.admin.backup.startRestore(request));
+      await abortImport(this.client);
     });
     afterAll(async () => {
       this.target.disconnect();

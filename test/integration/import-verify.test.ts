@@ -71,7 +71,8 @@ async function verify(url: string, ...args: string[]) {
 }
 
 async function follow(url: string) {
-  const child = sandbox.start(['import', '--from', url, '--follow', '--cluster', cluster.name]);
+  const flags = ['--follow', '--again', '--cluster', cluster.name];
+  const child = sandbox.start(['import', '--from', url, ...flags]);
   const closed = once(child, 'close');
   const stop = () => {
     child.kill('SIGKILL');

@@ -174,7 +174,19 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     expect(await rkv.target.get('session')).toBe('1');
     expect(await redis.info('stats')).toContain('sync_full:1\r');
     expect(await rkv.import(...from, '--cutover')).toMatchObject({ code: 0 });
-    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(7, 'not empty'));
+    expect(await rkv.import(...from, '--follow', '--again')).toMatchObject(failed(7, 'not empty'));
+  });
+
+  it('does not bring back finished jobs when it is restarted after the cutover', async () => {
+    const { redis, from } = await rkv.startRedis();
+    await redis.rpush('jobs', 'pay');
+    await rkv.finish(await rkv.startFollowing(from), from);
+    expect(await rkv.target.lpop('jobs')).toBe('pay');
+    await expect(rkv.startFollowing(from)).rejects.toThrow();
+    expect(await rkv.import(...from, '--follow')).toMatchObject(failed(7, 'already been cut over'));
+    expect(await rkv.target.lpop('jobs')).toBeNull();
+    expect(await redis.info('stats')).toContain('sync_full:1\r');
+    await rkv.finish(await rkv.startFollowing([...from, '--again']), from);
   });
 
   it('resumes connections that drop within blocks and values', async () => {

@@ -40,7 +40,7 @@ const WRITE_OPTIONS = { timeoutMs: 5 * 60 * 1000 };
 /** A frozen server must not delay the switch to its successor for long. */
 const MAX_SOURCE_TIMEOUT_MS = 5000;
 const MAX_CLAIM_ATTEMPTS = 10;
-/** Every copy makes the masters fork. */
+/** Spaces out repeated copies, since each one makes the masters fork. */
 const RECOPY_BACKOFF = new Backoff(1000, 60_000);
 const IDLE_MS = 10;
 const POLL_MS = 1000;
@@ -48,6 +48,8 @@ const POLL_MS = 1000;
 export interface FollowOptions {
   readonly source: RedisOptions;
   readonly targetDatabase: number | null;
+  /** Whether a new import may start although the previous one was cut over. */
+  readonly startsAgain: boolean;
   readonly spoolDirectory?: string | undefined;
   /** Called for a key of a snapshot that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError) => void;
@@ -77,7 +79,7 @@ const slotMap = (masters: readonly { slots: string }[]): string =>
 const isFenced = ({ code }: RkvError): boolean =>
   code === 'IMPORT_ENDED' || code === 'IMPORT_CONFLICT';
 
-async function pause(ms: number, signal: AbortSignal): Promise<void> {
+async function sleepOrThrow(ms: number, signal: AbortSignal): Promise<void> {
   await sleepUnlessAborted(ms, signal);
   signal.throwIfAborted();
 }
@@ -159,12 +161,13 @@ export class Follower {
    * Follows the source until another process cuts over.
    *
    * @throws {RkvError} `IMPORT_ENDED` after an abort; `IMPORT_CONFLICT` after a takeover; `CONFLICT`
-   *   if the cluster is not empty; `USAGE` or `LIMIT` for what rkv cannot apply.
+   *   if the cluster is not empty or has been cut over; `USAGE` or `LIMIT` for what rkv cannot apply.
    */
   async run(): Promise<void> {
     const latest = await this.#client.admin.backup.getRestore();
     if (latest?.backupId === IMPORT_BACKUP_ID && latest.phase === 'finishing')
       return finishImport(this.#client, latest.id);
+    await this.#refuseAfterCutover();
     // A mistake in the options must not displace a running importer.
     SeekableFile.temporary(this.#options.spoolDirectory).close();
     const masters = await this.#findMasters();
@@ -236,6 +239,19 @@ export class Follower {
     current.checkpoint = next;
   }
 
+  /**
+   * A supervisor may restart the importer after the cutover. If the application had drained its queues
+   * by then, a new copy would bring the finished jobs back and make the cluster read-only.
+   */
+  async #refuseAfterCutover(): Promise<void> {
+    if (this.#options.startsAgain) return;
+    const latest = await this.#retry(() => this.#client.admin.backup.getRestore());
+    if (latest?.backupId === IMPORT_BACKUP_ID && latest.phase === 'finished')
+      throw new RkvError('CONFLICT', 'this cluster has already been cut over', {
+        hint: '--again, if that was a rehearsal and the cluster is empty now',
+      });
+  }
+
   /** Takes over an open import, which fences off the delayed batches of its previous importer. */
   #claim(): Promise<void> {
     const { source, targetDatabase } = this.#options;
@@ -256,7 +272,7 @@ export class Follower {
   /** Notices the end of the import even while there is nothing to write. */
   async #watchImport(signal: AbortSignal): Promise<never> {
     for (;;) {
-      await pause(POLL_MS, signal);
+      await sleepOrThrow(POLL_MS, signal);
       const watched = this.#import;
       if (!watched?.checkpoint) continue;
       const latest = await this.#client.admin.backup.getRestore().catch(() => null);
@@ -268,7 +284,7 @@ export class Follower {
 
   async #watchMasters(slots: string, signal: AbortSignal): Promise<never> {
     for (;;) {
-      await pause(POLL_MS, signal);
+      await sleepOrThrow(POLL_MS, signal);
       const masters = await this.#findMasters().catch(() => null);
       if (masters === null || signal.aborted) continue;
       if (slotMap(masters) !== slots) throw new RecopyNeeded('slots have moved');
@@ -278,7 +294,7 @@ export class Follower {
 
   /** Waits until the source is available and, if it is a cluster, has stopped moving slots. */
   async #settledMasters(signal: AbortSignal): Promise<RedisMaster[]> {
-    for (let previous = ''; ; await pause(POLL_MS, signal)) {
+    for (let previous = ''; ; await sleepOrThrow(POLL_MS, signal)) {
       try {
         const masters = await this.#findMasters();
         const states = await Promise.all(masters.map(inspectMaster));
@@ -306,7 +322,7 @@ export class Follower {
         this.#phase = 'connecting';
         if (this.#import?.checkpoint) await this.#commit({ phase: 'copying' });
         this.#options.warn(`${error.message}; copying all keys again`);
-        await pause(RECOPY_BACKOFF.delayMs(recopies), signal);
+        await sleepOrThrow(RECOPY_BACKOFF.delayMs(recopies), signal);
       }
     }
   }
@@ -347,6 +363,8 @@ export class Follower {
       previous.checkpoint = null;
       await this.#retry(() => backup.abortRestore(previous.id));
     }
+    // Another importer may have come and gone while this one waited for its snapshots.
+    await this.#refuseAfterCutover();
     const request = { backupId: IMPORT_BACKUP_ID, revision: 0, wallOffsetMs: 0 };
     const { id } = await this.#retry(() => backup.startRestore(request));
     this.#import = { id, checkpoint: null };
@@ -358,11 +376,11 @@ export class Follower {
   async #copy(signal: AbortSignal): Promise<void> {
     const links = this.#links;
     // A master that refuses to replicate must leave the cluster as it is.
-    while (links.some(({ snapshot }) => snapshot === null)) await pause(IDLE_MS, signal);
+    while (links.some(({ snapshot }) => snapshot === null)) await sleepOrThrow(IDLE_MS, signal);
     const id = await this.#restartImport();
     this.#phase = 'receiving';
     this.#copied = { keys: 0, bytes: 0 };
-    while (links.some(({ state }) => state === 'receiving')) await pause(IDLE_MS, signal);
+    while (links.some(({ state }) => state === 'receiving')) await sleepOrThrow(IDLE_MS, signal);
     this.#phase = 'copying';
     for (const link of links) {
       await this.#load(id, link, signal).catch((thrown) => {
