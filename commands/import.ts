@@ -178,9 +178,11 @@ export default class Import extends ClientCommand<typeof Import> {
     );
     const pausedUntil = result.pausedUntil && new Date(result.pausedUntil).toISOString();
     await this.print(
-      { cutover: true, waitedMs: result.waitedMs, pausedUntil },
+      { cutover: true, ...result, pausedUntil },
       { text: () => 'cut over: rkv accepts writes' },
     );
+    if (result.alreadyCutOver)
+      this.note('warning: an earlier command cut over; rkv lacks any writes to Redis since then');
     if (pausedUntil)
       this.note(`move all clients before ${pausedUntil}, when Redis resumes writing`);
   }

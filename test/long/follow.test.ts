@@ -4,8 +4,10 @@ import { writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { execa } from 'execa';
 import type { Redis } from 'ioredis';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { keySlot } from '../../src/common/shard/slot.js';
+import { cutOver } from '../../src/tools/migrate/cutover.js';
+import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
 import { FollowFixture, failed, runWriteCommands } from '../integration/follow-support.js';
 import { waitFor } from '../integration/support.js';
 import { freePort, REDIS_SERVER } from '../server/resp/differential/server.js';
@@ -155,6 +157,41 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await rkv.finish(importer, high.from, '--pause', '1m');
     expect(await rkv.target.get('a')).toBe('400');
     expect(await rkv.target.fcall('everywhere', 0)).toBe(1);
+  });
+});
+
+describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
+  async function prepare() {
+    const { redis, from } = await rkv.startRedis();
+    await rkv.startFollowing(from);
+    rkv.cleanups.push(() => vi.restoreAllMocks());
+    const timeoutMs = 20_000;
+    const source = { ...parseRedisUrl(from[1]!), timeoutMs };
+    const { backup } = rkv.client.admin;
+    return { redis, from, backup, original: { ...backup }, options: { source, timeoutMs } };
+  }
+
+  it('leaves the source paused if another one has opened rkv', async () => {
+    const { redis, backup, original, options } = await prepare();
+    const id = await rkv.importId();
+    vi.spyOn(backup, 'getRestore').mockImplementation(async () => {
+      if ((await redis.info('commandstats')).includes('client|pause'))
+        await waitFor('the other cutover', () => backup.finishRestore(id!, []).then(() => true));
+      return original.getRestore();
+    });
+    const error = await cutOver(rkv.client, { ...options, pauseMs: 60_000 }).catch(String);
+    expect(await redis.info('commandstats')).not.toContain('client|unpause');
+    expect(error).toContain('another command has cut over');
+  });
+
+  it('reports a write that came too late, and warns when it is repeated', async () => {
+    const { redis, from, backup, original, options } = await prepare();
+    vi.spyOn(backup, 'finishRestore').mockImplementation(async (...args) => {
+      await original.finishRestore(...args);
+      await redis.incr('late');
+    });
+    await expect(cutOver(rkv.client, options)).rejects.toThrow('written to during the cutover');
+    expect((await rkv.import(...from, '--cutover')).stderr).toContain('an earlier command');
   });
 });
 

@@ -34,6 +34,8 @@ export interface CutoverResult {
   readonly waitedMs: number;
   /** Unix milliseconds. */
   readonly pausedUntil: number | null;
+  /** An earlier command had decided the cutover, so this one neither paused nor checked the source. */
+  readonly alreadyCutOver: boolean;
 }
 
 /** Whether an idempotent call to rkv is worth repeating. */
@@ -102,7 +104,7 @@ class Cutover {
       toRkvError(error).code === 'CONFLICT' ? this.#unpauseAndThrow(error) : Promise.reject(error),
     );
     const waitedMs = Date.now() - startedAt;
-    // The application may have shut the source down already. A save resets the count.
+    // The application may have shut the source down already. An RDB save resets `changes` to 0.
     const final = await sampleWrites(masters).catch(() => sample);
     if (final.some(({ changes }, i) => changes !== 0 && changes !== sample[i]?.changes))
       throw new RkvError(
@@ -110,7 +112,7 @@ class Cutover {
         'rkv now accepts writes, but the source was written to during the cutover',
         { hint: 'stop its clients, and list what rkv lacks with rkv import --verify' },
       );
-    return { waitedMs, pausedUntil };
+    return { waitedMs, pausedUntil, alreadyCutOver: false };
   }
 
   #catchUp(): Promise<void> {
@@ -147,6 +149,10 @@ class Cutover {
   }
 
   async #unpauseAndThrow(error: unknown): Promise<never> {
+    // If a concurrent cutover has opened rkv, the blocked writes would reach only the source.
+    const latest = await latestImport(this.#client).catch(() => null);
+    if (latest?.phase === 'finishing' || latest?.phase === 'finished')
+      throw new RkvError('CONFLICT', 'another command has cut over meanwhile');
     await Promise.allSettled(
       Array.from(this.#paused.values(), (master) =>
         withRedis(master, ({ call }) => call('CLIENT', 'UNPAUSE')),
@@ -161,7 +167,7 @@ class Cutover {
  * It may be run again after any failure.
  *
  * @throws {RkvError} `NOT_FOUND` without an import. `TIMEOUT`, which leaves the import open and the
- *   source unpaused.
+ *   source unpaused. `CONFLICT` if another command ended the import, or the source took a late write.
  */
 export async function cutOver(client: Client, options: CutoverOptions): Promise<CutoverResult> {
   if ((options.pauseMs ?? Infinity) < 2 * PAUSE_RESERVE_MS)
@@ -170,5 +176,5 @@ export async function cutOver(client: Client, options: CutoverOptions): Promise<
   if (phase === 'loading') return new Cutover(client, options).run();
   if (phase === 'aborting' || phase === 'aborted') throw noImport();
   await finishImport(client, id);
-  return { waitedMs: 0, pausedUntil: null };
+  return { waitedMs: 0, pausedUntil: null, alreadyCutOver: true };
 }
