@@ -149,11 +149,7 @@ async function compareValues(
     return typeof matches === 'number' ? null : matches;
   }
   // Most keys are short strings, for which digests would cost more than the reads.
-  if (
-    target.value?.length === source.bytes &&
-    (await server.call<Buffer | null>('GET', key))?.equals(target.value)
-  )
-    return null;
+  if (source.value !== undefined && target.value?.equals(source.value)) return null;
   const [expected, actual] = await Promise.all([digestKey(source), digestKey(target)]);
   if (expected.value !== actual.value) return 'value';
   return expected.groups === actual.groups ? null : 'groups';
