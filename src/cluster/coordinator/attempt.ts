@@ -294,7 +294,7 @@ export class Attempt {
     return outcome;
   }
 
-  /** The handler of an import batch sees expired data as alive. */
+  /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
   get #ignoresExpiry(): boolean {
     return typeof this.#role === 'number';
   }

@@ -335,7 +335,7 @@ export class Evaluator {
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
     const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
     if (pending !== undefined) return blockedOnKeys(pending, NOTHING);
-    // The source checks each key, but only in a shard that has markers, and a batch may have no keys.
+    // `ShardSource` fences each key. That misses a batch without keys, and a shard without markers.
     const header = request.kind === 'batch' ? request.importHeader : null;
     if (header !== null && checkFence(this.#locks.restores.get(bucket), header.id, 'no-key'))
       return refused('IMPORT_ENDED');

@@ -20,7 +20,7 @@ export function fenceRole(request: Request): FenceRole {
 /**
  * Returns the error for a request that may not access `target`, or null.
  *
- * @param marker - The bucket's.
+ * @param marker - The latest restore or import that has reached the bucket of `target`.
  */
 export function checkFence(
   marker: RestoreMarker | undefined,

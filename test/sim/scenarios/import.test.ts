@@ -189,6 +189,19 @@ describe.for(Object.entries(PATHS))('a batch %s', ([, options]) => {
   });
 });
 
+it('commits a cross-shard batch on an expired hash field without staging its locks', async () => {
+  const s = await open(PATHS['across shards']);
+  await run(s, batch(1, ['hset a f 1', 'hpexpireat a 1 fields 1 f']));
+  for (let n = 2; n <= 4; n++) {
+    const attempt = s.send(batch(n, ['hincrby a f 1', 'incr b']), s.node(n - 1));
+    await s.until('it is answered', () => {
+      expect(lockTables(s, 1).map(({ chunks }) => chunks.size)).toEqual([0, 0]);
+      return attempt.reply !== undefined;
+    });
+    expect(outcome(attempt)).toBe('OK,OK,OK');
+  }
+});
+
 describe.for(ENDINGS)('the %s', ([, end]) => {
   it.for([
     ['intents', PATHS['across shards'], 'intents'],
