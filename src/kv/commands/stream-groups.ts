@@ -324,13 +324,15 @@ function setPending(txn: Txn, args: Args): Reply {
   const group = requireGroup(txn, args);
   const deliveryCount = int64Arg(args, 5);
   if (deliveryCount < 0n) throw SYNTAX_ERROR;
+  const id = parseId(arg(args, 3));
   group.putPending({
     consumer: openConsumer(txn, group, textArg(args, 2)).name,
-    id: parseId(arg(args, 3)),
+    id,
     deliveredAt: Math.min(toClusterTime(txn, integerArg(args, 4)), txn.now),
     deliveryCount,
   });
   group.save();
+  group.indexDangling([id]);
   return OK;
 }
 

@@ -16,6 +16,7 @@ import {
 } from '../types/stream-id.js';
 import {
   isReferencePolicy,
+  keepReferences,
   type ReferencePolicy,
   releaseEntry,
   trimEntries,
@@ -194,8 +195,10 @@ function xtrim(txn: Txn, args: Args): Reply {
 function xdel(txn: Txn, args: Args): Reply {
   const stream = openStream(txn, args);
   if (stream === null) return 0;
-  const count = args.slice(1).filter((text) => stream.delete(parseId(text))).length;
+  const ids = args.slice(1).map((text) => parseId(text));
+  const count = ids.filter((id) => stream.delete(id)).length;
   if (count > 0) {
+    keepReferences(stream, ids);
     stream.save();
     stream.key.notify('xdel');
   }
@@ -224,7 +227,7 @@ function parseDeletion(args: Args): { policy: ReferencePolicy; ids: Args } {
 /** @param acknowledging - For XACKDEL, the group in which the entries must be pending. */
 function deleteEntries(
   stream: Stream,
-  ids: Args,
+  idTexts: Args,
   policy: ReferencePolicy,
   acknowledging?: ConsumerGroup,
 ): Reply {
@@ -233,14 +236,15 @@ function deleteEntries(
     ({ name }) => name !== acknowledging?.name,
   );
   if (acknowledging !== undefined) groups.push(acknowledging);
-  const outcomes = ids.map((text) => {
-    const id = parseId(text);
+  const ids = idTexts.map((text) => parseId(text));
+  const outcomes = ids.map((id) => {
     if (acknowledging?.acknowledge(id) === false) return DELETION.notFound;
     if (!releaseEntry(groups, id, policy)) return DELETION.stillReferenced;
     return stream.delete(id) || acknowledging !== undefined ? DELETION.deleted : DELETION.notFound;
   });
   for (const group of groups) group.save();
   if (stream.length < oldLength) {
+    if (policy === 'KEEPREF') keepReferences(stream, ids);
     stream.save();
     stream.key.notify('xdel');
   }
@@ -350,7 +354,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xdel',
     arity: -3,
     keys: DELETE,
-    complexity: 'O(log N) for each ID',
+    complexity: 'O(log N) for each ID and group',
     summary: 'Removes stream entries by ID.',
     usage: 'key id [id ...]',
     handler: xdel,

@@ -3,12 +3,16 @@
  *
  *     g group                    the group's position and counters
  *     c [group] consumer         a consumer
+ *     d [group] ID               index of the dangling pending entries, whose stream entries are gone
  *     p [group] ID               a pending entry: delivered, but not acknowledged
  *     q [group] [consumer] ID    index of the pending entries by consumer
  *     r [group] time ID          index of the pending entries by delivery time
  *
  * The index by time costs an edit for each delivery and acknowledgment, so a group has it only from its
- * first XREADGROUP with CLAIM. It may omit pending entries whose stream entries are gone.
+ * first XREADGROUP with CLAIM. It may omit dangling entries.
+ *
+ * The index of dangling entries may omit those before the first stream entry, so trimming need not
+ * update it. Any other omission, as in a backup from rc.1, can only make ACKED trim an entry later.
  */
 import { must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
@@ -154,12 +158,15 @@ export class ConsumerGroup {
   consumerCount: number;
   readonly #key: Key;
   readonly #consumerPrefix: ByteKey;
+  readonly #danglingPrefix: ByteKey;
   readonly #pendingPrefix: ByteKey;
   readonly #timePrefix: ByteKey;
   #hasTimeIndex: boolean;
+  /** Looked up once, so that a large XACK does not search an empty index for each ID. */
+  #hasDangling: boolean | undefined;
   readonly #openConsumers = new NameMap<Consumer>();
   /**
-   * Whether each changed element of the two indexes is to exist. `save` writes them together,
+   * Whether each changed element of the indexes is to exist. `save` writes them together,
    * since alternating with the pending entries would descend the tree for every edit.
    */
   readonly #indexChanges = new NameMap<boolean>();
@@ -169,6 +176,7 @@ export class ConsumerGroup {
     this.name = name;
     this.#key = stream.key;
     this.#consumerPrefix = `c${scope(name)}`;
+    this.#danglingPrefix = `d${scope(name)}`;
     this.#pendingPrefix = `p${scope(name)}`;
     this.#timePrefix = `r${scope(name)}`;
     this.#hasTimeIndex = value.length > GROUP_BYTES;
@@ -240,7 +248,7 @@ export class ConsumerGroup {
   }
 
   destroy(): void {
-    for (const kind of 'cpqr') {
+    for (const kind of 'cdpqr') {
       const { from, to } = prefixRange(kind + scope(this.name));
       this.#key.deleteRange(this.#key.rank(from), this.#key.rank(to));
     }
@@ -306,15 +314,28 @@ export class ConsumerGroup {
     }
   }
 
-  /** Counts the pending entries from `start` to `end` inclusive. */
+  /** Counts the stream entries from the entry `start` to `end` inclusive that are pending. */
   countPending(start: StreamId, end: StreamId): number {
-    return this.#count(idRange(this.#pendingPrefix, start, end, Infinity));
+    return (
+      this.#count(idRange(this.#pendingPrefix, start, end, Infinity)) -
+      this.#count(idRange(this.#danglingPrefix, start, end, Infinity))
+    );
+  }
+
+  /** Indexes those of `ids` that are pending but have no stream entry. Call it last, after `save`. */
+  indexDangling(ids: readonly StreamId[]): void {
+    if (this.pendingCount === 0) return;
+    this.#key.addElements(
+      ids
+        .filter((id) => this.stream.startsBefore(id) && !this.stream.has(id))
+        .filter((id) => this.pendingEntry(id) !== null)
+        .map((id) => ({ name: nameWithId(this.#danglingPrefix, id), value: EMPTY_BYTES })),
+    );
   }
 
   /** Returns the pending entries that were delivered by `time` and are still in the stream, longest idle first. */
   claimable(time: number, limit: number): PendingEntry[] {
-    if (!this.#hasTimeIndex) {
-      this.#hasTimeIndex = true;
+    if (!this.#hasTimeIndex && this.stream.length > 0) {
       this.#key.addElements(
         Array.from(this.pendingEntries({ start: this.stream.firstId }), ({ deliveredAt, id }) => ({
           name: nameWithTime(this.#timePrefix, deliveredAt, id),
@@ -322,6 +343,7 @@ export class ConsumerGroup {
         })),
       );
     }
+    this.#hasTimeIndex = true;
     const entries: PendingEntry[] = [];
     for (const { name } of this.#key.range(this.#deliveredBy(time))) {
       if (entries.length === limit) break;
@@ -364,6 +386,8 @@ export class ConsumerGroup {
     const entry = decodePending(id, old);
     this.#unassign(entry);
     this.#indexByTime(entry, false);
+    this.#hasDangling ??= this.#count(prefixRange(this.#danglingPrefix)) > 0;
+    if (this.#hasDangling) this.#indexChanges.set(nameWithId(this.#danglingPrefix, id), false);
     return true;
   }
 

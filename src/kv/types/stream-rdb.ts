@@ -64,5 +64,7 @@ export const STREAM_TYPE: ValueType<'stream'> = {
       } else must(group, 'group').putPending({ ...item, deliveredAt: fromUnix(item.deliveredAt) });
     }
     group?.save();
+    for (const restored of ConsumerGroup.all(stream))
+      restored.indexDangling(Array.from(restored.pendingEntries({}), ({ id }) => id));
   },
 };

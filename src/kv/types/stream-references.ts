@@ -24,6 +24,12 @@ export function releaseEntry(
   return true;
 }
 
+/** Completes a deletion by ID under KEEPREF. Deleting the oldest entries, as a queue does, opens no group. */
+export function keepReferences(stream: Stream, ids: readonly StreamId[]): void {
+  if (!ids.some((id) => stream.startsBefore(id))) return;
+  for (const group of ConsumerGroup.all(stream)) group.indexDangling(ids);
+}
+
 /**
  * Removes up to `maxCount` of the oldest `candidateCount` entries, oldest first.
  *
@@ -62,7 +68,7 @@ function trimAcknowledged(stream: Stream, candidateCount: number, maxCount: numb
     const id = stream.idAt(index);
     const holder = groups.find((group) => group.pendingEntry(id) !== null);
     if (holder !== undefined) {
-      index += pendingRunLength(holder, id, index);
+      index += pendingRunLength(holder, id, index, end - index);
       continue;
     }
     let runEnd = Math.min(end, index + maxCount - removed);
@@ -77,17 +83,19 @@ function trimAcknowledged(stream: Stream, candidateCount: number, maxCount: numb
   return removed;
 }
 
-/**
- * A lower bound on the number of consecutive pending entries that start with the entry `id` at `index`.
- * Past the last gap, every pending ID has an entry, so a range with equally many of both is all pending.
- */
-function pendingRunLength(group: ConsumerGroup, id: StreamId, index: number): number {
-  const { stream } = group;
-  if (stream.hasGapFrom(id)) return 1;
+/** Counts the consecutive pending entries from the pending entry `id` at `index`, by exponential search. */
+function pendingRunLength(
+  group: ConsumerGroup,
+  id: StreamId,
+  index: number,
+  maxLength: number,
+): number {
   const isRun = (length: number): boolean =>
-    index + length <= stream.length &&
-    group.countPending(id, stream.idAt(index + length - 1)) === length;
-  let length = 1;
+    length <= maxLength && group.countPending(id, group.stream.idAt(index + length - 1)) === length;
+  if (!isRun(2)) return 1;
+  if (isRun(maxLength)) return maxLength;
+  let length = 2;
   while (isRun(2 * length)) length *= 2;
+  for (let step = length / 2; step >= 1; step /= 2) if (isRun(length + step)) length += step;
   return length;
 }

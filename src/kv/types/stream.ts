@@ -165,6 +165,11 @@ export class Stream {
     if (start === 0) this.firstId = this.idAt(0);
   }
 
+  /** Whether there is an entry below `id`. */
+  startsBefore(id: StreamId): boolean {
+    return this.length > 0 && this.firstId < id;
+  }
+
   /** Whether XDEL has left a gap at or after `id`. */
   hasGapFrom(id: StreamId): boolean {
     return this.length > 0 && this.maxDeletedId >= this.firstId && this.maxDeletedId >= id;

@@ -99,16 +99,54 @@ describe('a backlog of pending entries', () => {
     expect(keyspace.steps).toBeLessThan(20_000);
   });
 
-  it('does not hide an acknowledged entry behind a deleted one', () => {
+  it.each([
+    'xdel s 590',
+    'xdelex s IDS 2 590 590',
+    'xdelex s DELREF IDS 1 590',
+    'xdel s 590; xack s g 590',
+    'xdel s 590; xtrim s MINID 4',
+    'xgroup|create s h $; xclaim s h c 0 590 FORCE; xackdel s h IDS 1 590',
+    'xdel s 590; xgroup|destroy s g; xgroup|create s g 0; xreadgroup GROUP g c STREAMS s >',
+    'rkv.xsetpending s g c 590-1 0 1',
+  ])('is skipped by ACKED, except for an acknowledged entry, after %s', (lines) => {
+    for (const line of lines.split('; ')) expect(String(run(line))).not.toMatch(/^-/);
+    expect(run('xtrim s ACKED MAXLEN 0')).toBe(0);
+    expect(keyspace.steps).toBeLessThan(10_000);
+    run('xack s g 591');
+    expect(run('xtrim s ACKED MAXLEN 0')).toBe(1);
+    expect(run('xrange s 591 591')).toEqual([]);
+  });
+
+  it('does not hide an acknowledged entry behind a deleted one after RESTORE', () => {
     run('xdel s 5');
     run('xack s g 6');
-    expect(run('xtrim s ACKED MAXLEN 0')).toBe(1);
+    keyspace.run('restore', 't', 0, keyspace.execute(parse('dump s')) as Uint8Array);
+    expect(run('xtrim t ACKED MAXLEN 0')).toBe(1);
   });
 
   it('is scanned only by the first CLAIM', () => {
     expect(run(CLAIM)).toBeNull();
     run('xclaim s g c 0 500 IDLE 50');
     expect(run(CLAIM)).toEqual(['s', [['500-0', ['f', 'v'], 50, 2n]]]);
+    expect(keyspace.steps).toBeLessThan(20_000);
+  });
+
+  it('is ordered by idle time for the first CLAIM', () => {
+    run('xclaim s g c 0 7 IDLE 60');
+    run('xclaim s g c 0 8 9 IDLE 70');
+    expect(run(CLAIM.replace('COUNT 1', 'COUNT 9'))).toEqual([
+      's',
+      [
+        ['8-0', ['f', 'v'], 70, 2n],
+        ['9-0', ['f', 'v'], 70, 2n],
+        ['7-0', ['f', 'v'], 60, 2n],
+      ],
+    ]);
+  });
+
+  it('is not scanned by the first CLAIM if the stream is empty', () => {
+    run('xtrim s MAXLEN 0');
+    expect(run(CLAIM)).toBeNull();
     expect(keyspace.steps).toBeLessThan(20_000);
   });
 
