@@ -1,5 +1,6 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import { totalmem } from 'node:os';
+import { NameSet } from '../../common/map-key.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
@@ -50,6 +51,24 @@ function server({ context, client }: InfoRequest): Fields {
   ];
 }
 
+/** Bounds the work of INFO. Watched keys beyond this size count once for each client. */
+const MAX_COMPARED_WATCH_BYTES = 1024 * 1024;
+
+function countWatchedKeys(all: readonly Client[]): number {
+  const distinct = new NameSet();
+  let comparedBytes = 0;
+  let uncompared = 0;
+  for (const { watched, watchedBytes } of all) {
+    if (watched === null) continue;
+    if (comparedBytes + watchedBytes > MAX_COMPARED_WATCH_BYTES) uncompared += watched.size;
+    else {
+      comparedBytes += watchedBytes;
+      for (const name of watched.keys()) distinct.add(name);
+    }
+  }
+  return distinct.size + uncompared;
+}
+
 function clients({ context }: InfoRequest): Fields {
   const all = context.clients.all();
   return [
@@ -73,6 +92,7 @@ function clients({ context }: InfoRequest): Fields {
       ).length,
     ],
     ['watching_clients', all.filter((client) => client.watched !== null).length],
+    ['total_watched_keys', countWatchedKeys(all)],
   ];
 }
 

@@ -266,6 +266,20 @@ describe('RespServer', () => {
     expect(fake.router.executed).toBe(16);
   });
 
+  it('counts the distinct watched keys in INFO', async () => {
+    const { fake, client } = await open();
+    const other = await connect(fake);
+    const counts = async () =>
+      String(await client.call('INFO', 'clients')).match(/(?<=watch\w+:)\d+/g);
+    await client.call('WATCH', 'a', 'b');
+    await other.call('WATCH', 'b', 'c');
+    expect(await counts()).toEqual(['2', '3']);
+    await other.call('UNWATCH');
+    expect(await counts()).toEqual(['1', '2']);
+    await other.call('WATCH', ...Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(4000)));
+    expect(await counts()).toEqual(['2', '302']);
+  });
+
   it('closes a monitor that does not read', async () => {
     const { fake, client } = await open(undefined, { outputBytes: MIB });
     const other = await connect(fake);

@@ -142,7 +142,8 @@ export const INFO_SPECS: readonly RespSpec[] = [
     summary: 'Returns information and statistics about this node.',
     differs:
       'Describes this node only. The keyspace section counts local replicas (followers lag ' +
-      'by about 100 ms), and avg_ttl is always 0. Keyspace hits and misses count GET and MGET only.',
+      'by about 100 ms), and avg_ttl is always 0. Keyspace hits and misses count GET and MGET only. ' +
+      'Beyond 1 MiB of watches (about 7,000 keys), total_watched_keys counts a key once for each client.',
     handle: info,
   },
   withHelp(CONFIG, '5.0.0'),
