@@ -174,7 +174,7 @@ export default class Import extends ClientCommand<typeof Import> {
     );
     const { cutOver } = await import('../src/tools/migrate/cutover.js');
     const result = await this.withClient((client) =>
-      cutOver(client, { source, pauseMs, timeoutMs }),
+      cutOver(client, { source, pauseMs, timeoutMs, onWait: (message) => this.note(message) }),
     );
     const pausedUntil = result.pausedUntil && new Date(result.pausedUntil).toISOString();
     await this.print(

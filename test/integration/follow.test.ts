@@ -1,4 +1,5 @@
 /** `rkv import --follow` with a real Redis. Versions, topologies and more failures are in test/long. */
+import { once } from 'node:events';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
@@ -26,9 +27,21 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
       for (;;) acknowledged = await redis.incr('hot');
     };
     write().catch(() => undefined);
-    expect(await rkv.import(...from, '--cutover', '--wait-timeout', '1s')).toMatchObject({
-      code: 5,
+    const flags = [...from, '--cutover', '--wait-timeout', '3s', '--cluster', rkv.cluster.name];
+    const early = rkv.sandbox.start(['import', ...flags]);
+    let stderr = '';
+    early.stderr!.on('data', (bytes) => {
+      stderr += bytes;
+      // The error must name the writes even if rkv lags at the deadline.
+      if (stderr.includes('waiting for the writes')) importer.child.kill('SIGSTOP');
     });
+    const [code] = await once(early, 'close');
+    expect({ code, stderr }).toMatchObject(failed(5, 'still being written to'));
+    expect(stderr.match(/waiting for the writes/g)).toHaveLength(1);
+    expect(await rkv.import(...from, '--cutover', '--wait-timeout', '1s')).toMatchObject(
+      failed(5, 'waiting for rkv to catch up'),
+    );
+    importer.child.kill('SIGCONT');
     const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
     expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);

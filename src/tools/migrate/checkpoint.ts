@@ -12,6 +12,7 @@ import { findMasters, inspectMaster, type RedisOptions } from './redis-source.js
 
 const POLL_MS = 20;
 const RESAMPLE_MS = 250;
+const SLOW_MS = 1000;
 
 /** A position in the replication stream of one master. */
 export interface Position {
@@ -72,14 +73,16 @@ function bytesBehind(checkpoint: Checkpoint | null, targets: readonly Position[]
 /**
  * Waits until rkv has every write that the source acknowledged before this call.
  *
+ * @param onSlow - Called at every poll once the wait has lasted a second.
  * @throws {RkvError} `TIMEOUT`, or `NOT_FOUND` if no import is open.
  */
 export async function awaitCaughtUp(
   client: Client,
   source: RedisOptions,
   timeoutMs: number,
+  onSlow?: () => void,
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
+  const startedAt = performance.now();
   let targets: Position[] = [];
   for (let bytes = Infinity; ; await sleep(bytes === Infinity ? RESAMPLE_MS : POLL_MS)) {
     // A failover or a new copy changes the streams, and so makes the sample unreachable.
@@ -89,7 +92,9 @@ export async function awaitCaughtUp(
     if (open === null) throw new RkvError('NOT_FOUND', 'the cluster is not following Redis');
     bytes = bytesBehind(open.checkpoint, targets);
     if (bytes === 0) return;
-    if (performance.now() < deadline) continue;
+    const waitedMs = performance.now() - startedAt;
+    if (waitedMs >= SLOW_MS) onSlow?.();
+    if (waitedMs < timeoutMs) continue;
     const lag = bytes === Infinity ? 'not following this source' : `${bytes} bytes behind`;
     const state = open.checkpoint?.phase === 'following' ? lag : 'still copying';
     throw new RkvError('TIMEOUT', `the import did not catch up in time: it is ${state}`, {

@@ -27,6 +27,8 @@ export interface CutoverOptions {
   /** How long to block the source's writes. Without it, the application must have stopped them. */
   readonly pauseMs?: number | undefined;
   readonly timeoutMs: number;
+  /** Told what delays the cutover, whenever that changes. */
+  readonly onWait?: (message: string) => void;
 }
 
 export interface CutoverResult {
@@ -83,6 +85,7 @@ class Cutover {
   readonly #options: CutoverOptions;
   readonly #deadline: number;
   readonly #paused = new Map<string, RedisMaster>();
+  #lastWait = '';
 
   constructor(client: Client, options: CutoverOptions) {
     this.#client = client;
@@ -116,7 +119,24 @@ class Cutover {
   }
 
   #catchUp(): Promise<void> {
-    return awaitCaughtUp(this.#client, this.#options.source, this.#deadline - performance.now());
+    const timeoutMs = this.#deadline - performance.now();
+    return awaitCaughtUp(this.#client, this.#options.source, timeoutMs, () =>
+      this.#reportWait('waiting for rkv to catch up; rkv import --follow must be running'),
+    );
+  }
+
+  #reportWait(message: string): void {
+    if (message !== this.#lastWait) this.#options.onWait?.(message);
+    this.#lastWait = message;
+  }
+
+  async #checkNoWritesSince(sample: Awaited<ReturnType<typeof sampleWrites>>): Promise<void> {
+    const later = await sampleWrites(await findMasters(this.#options.source));
+    if (isDeepStrictEqual(sample, later) && !later.some(({ isMigrating }) => isMigrating)) return;
+    this.#reportWait('waiting for the writes to Redis to stop');
+    throw new RkvError('TIMEOUT', 'the source is still being written to', {
+      hint: 'stop its clients, or block their writes with --pause 10m',
+    });
   }
 
   /** Catches up between two equal samples, which proves that rkv has every write. */
@@ -131,13 +151,13 @@ class Cutover {
     const pausedUntil = pauseMs === undefined ? null : startedAt + pauseMs;
     if (pauseMs !== undefined) for (const master of masters) await this.#pause(master, pauseMs);
     const sample = await sampleWrites(masters);
-    if (pauseMs === undefined) await sleep(QUIET_MS);
+    if (pauseMs === undefined) {
+      await sleep(QUIET_MS);
+      // Otherwise a timeout would blame the importer for the lag that new writes cause.
+      await this.#checkNoWritesSince(sample);
+    }
     await this.#catchUp();
-    const later = await sampleWrites(await findMasters(source));
-    if (!isDeepStrictEqual(sample, later) || later.some(({ isMigrating }) => isMigrating))
-      throw new RkvError('TIMEOUT', 'the source is still being written to', {
-        hint: 'stop its clients, or block their writes with --pause 10m',
-      });
+    await this.#checkNoWritesSince(sample);
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
       throw new RkvError('TIMEOUT', 'the pause is about to end', { hint: 'use a longer --pause' });
     return { id, masters, sample, startedAt, pausedUntil };
