@@ -145,7 +145,7 @@ export default class Import extends ClientCommand<typeof Import> {
     });
     await this.print(
       { cutover: true, keys, commands, skipped: this.#skipped },
-      { text: () => `cut over after ${count(keys, 'key')} and ${count(commands, 'command')}` },
+      { text: () => 'cut over: rkv no longer follows Redis' },
     );
   }
 

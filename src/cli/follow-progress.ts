@@ -38,9 +38,10 @@ function describe(progress: ReturnType<typeof measure>): string {
   const parts = [
     phase === 'copying' && count(keys, 'key'),
     phase === 'following' && count(commands, 'command'),
-    `${formatSize(bytesPerSecond)}/s`,
+    bytesPerSecond > 0 && `${formatSize(bytesPerSecond)}/s`,
     phase !== 'receiving' && `lag ${formatSize(lagBytes)} (${lag})`,
-    etaMs ? `${formatDuration(etaMs)} left` : phase === 'following' && etaMs === 0 && 'caught up',
+    etaMs && `${formatDuration(Math.max(etaMs, 1000))} left`,
+    phase === 'following' && etaMs === 0 && 'caught up',
   ];
   return `${phase}: ${parts.filter(Boolean).join(', ')}`;
 }

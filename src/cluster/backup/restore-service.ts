@@ -48,7 +48,9 @@ const notEmpty = (restore: Named, reason: string): RkvError =>
     'CONFLICT',
     `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`,
     {
-      hint: `${kindOf(restore)} into a new cluster, or stop its clients and delete all keys with FLUSHALL`,
+      hint: isImport(restore)
+        ? 'import into a new cluster, or without --follow to keep the keys of this one'
+        : 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL',
     },
   );
 
