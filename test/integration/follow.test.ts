@@ -13,7 +13,9 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
   it('applies every write command, and opens the cluster once the source is paused', async () => {
     const { redis, from } = await rkv.startRedis();
     await redis.set('copied', 1);
-    const importer = await rkv.startFollowing(from);
+    const importer = rkv.follow(from, { env: { RKV_FROM_PASSWORD: 'unneeded' } });
+    await importer.prints('"phase":"following"');
+    expect(importer.lines.filter((line) => !line.startsWith('{'))).toEqual([]);
     expect(JSON.parse(importer.lines.at(-1)!)).toMatchObject({
       keys: 1,
       lagMs: expect.any(Number),

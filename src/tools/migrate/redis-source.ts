@@ -75,13 +75,11 @@ export class RedisConnection {
   #failure: Error | null = null;
 
   private constructor(options: RedisOptions) {
-    const { host, port, usesTls, ca, username, password, timeoutMs } = options;
+    const { host, port, usesTls, ca, timeoutMs } = options;
     this.#options = options;
     this.#redis = new Redis({
       host,
       port,
-      username,
-      password,
       ...(usesTls && { tls: { ca, ...(isIP(host) === 0 && { servername: host }) } }),
       protocol: 2,
       lazyConnect: true,
@@ -102,6 +100,7 @@ export class RedisConnection {
     const connection = new RedisConnection(options);
     try {
       await connection.#redis.connect();
+      await connection.#logIn();
       return connection;
     } catch (error) {
       connection.close();
@@ -129,6 +128,15 @@ export class RedisConnection {
   async info(section: string): Promise<Record<string, string | undefined>> {
     const lines = String(await this.call('INFO', section)).matchAll(/^([^:\r\n]+):(.*)/gm);
     return Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value]));
+  }
+
+  /** ioredis's own login prints a warning for every connection if the server needs no password. */
+  async #logIn(): Promise<void> {
+    const { username, password } = this.#options;
+    if (!username && !password) return;
+    await this.#redis.call('AUTH', username ? [username, password] : [password]).catch((error) => {
+      if (!/without any password configured|no password is set/.test(error.message)) throw error;
+    });
   }
 
   #toRkvError(thrown: unknown): RkvError {
