@@ -82,7 +82,8 @@ describe('a start that fails', () => {
     'listenSentinel',
     'listenHttp',
   ] as const)('on a taken port (%s) can be retried in the same process', async (listener) => {
-    const other = createServer();
+    // A stray connection from another test would keep `close` waiting.
+    const other = createServer((socket) => socket.destroy());
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
     const options = { [listener]: `127.0.0.1:${(other.address() as { port: number }).port}` };
     expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
