@@ -160,7 +160,7 @@ export class Follower {
   /**
    * Follows the source until another process cuts over.
    *
-   * @throws {RkvError} `IMPORT_ENDED` after an abort; `IMPORT_CONFLICT` after a takeover; `CONFLICT`
+   * @throws {RkvError} `IMPORT_ENDED` after an abort; `IMPORT_CONFLICT` if replaced; `CONFLICT`
    *   if the cluster is not empty or has been cut over; `USAGE` or `LIMIT` for what rkv cannot apply.
    */
   async run(): Promise<void> {
