@@ -10,6 +10,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         find: "if (identity.kind === 'in-doubt') return false;",
         replace: '',
       },
+      // Otherwise the node would crash on the missing field, instead of applying the request twice.
+      {
+        file: 'src/cluster/txn/group-commit.ts',
+        find: 'if (clientId === null) return memberIds',
+        replace: 'if (!clientId) return memberIds',
+      },
     ],
     caughtBy: [
       {

@@ -217,37 +217,46 @@ it('keeps its markers until every participant has resolved', async () => {
   expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
 });
 
-it('applies a request once if recovery commits it while the coordinator sends the prepare again', async () => {
-  const scenario = await open();
-  await scenario.makeLeader(2);
-  let loseResponse: (() => void) | undefined;
-  const stop = intercept(scenario, 2, 4, 'prepare', (pending, write) => {
-    stop();
-    loseResponse = () => pending.done({ kind: 'outcome-unknown' });
-    write({ ...pending, done: () => undefined });
-  });
+/**
+ * Sends `INCR_ALL`, and withholds every answer to its prepare in one shard until recovery has committed
+ * and forgotten the attempt. `resume` then tells the coordinator that those answers were lost.
+ */
+async function commitByRecovery(scenario: Scenario) {
+  const stops: (() => void)[] = [];
+  const losses: (() => void)[] = [];
+  // On every node, since the leadership moves to the coordinator's node meanwhile.
+  for (const node of [1, 2, 3]) {
+    const { process } = scenario.node(node).running!;
+    const stop = intercept(scenario, node, 4, 'prepare', (pending, write) => {
+      const lose = () => pending.done({ kind: 'outcome-unknown' });
+      losses.push(() => process.receive('request', lose));
+      write({ ...pending, done: () => undefined });
+    });
+    stops.push(stop);
+  }
   const attempt = scenario.send(INCR_ALL, scenario.node(1));
   await scenario.until('it is prepared', () => hasIntents(scenario));
   await scenario.until('it is forgotten', () => !hasIntents(scenario));
-  scenario.node(2).running!.process.receive('request', loseResponse!);
+  expect(attempt.reply, 'the coordinator is still waiting').toBeUndefined();
+  const resume = (): void => {
+    for (const step of [...stops, ...losses]) step();
+  };
+  return { attempt, resume };
+}
+
+it('applies a request once if recovery commits it while the coordinator sends the prepare again', async () => {
+  const scenario = await open();
+  const { attempt, resume } = await commitByRecovery(scenario);
+  resume();
   expect(await scenario.awaitReply(attempt)).toBe('2,2,2,2');
   expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
 });
 
 it('applies a request once if its retry waits for a long command next to other requests', async () => {
   const scenario = await open();
-  await scenario.makeLeader(2);
-  let loseResponse: (() => void) | undefined;
-  const stop = intercept(scenario, 2, 4, 'prepare', (pending, write) => {
-    stop();
-    loseResponse = () => pending.done({ kind: 'outcome-unknown' });
-    write({ ...pending, done: () => undefined });
-  });
-  const attempt = scenario.send(INCR_ALL, scenario.node(1));
-  await scenario.until('it is prepared', () => hasIntents(scenario));
-  await scenario.until('it is forgotten', () => !hasIntents(scenario));
+  const { attempt, resume } = await commitByRecovery(scenario);
   await deliver(scenario, 1, { ...lockOperation('long', ['b']), isLong: true });
-  scenario.node(2).running!.process.receive('request', loseResponse!);
+  resume();
   // These keep the queue for one of its other keys occupied, so that there is a group to join.
   const other = () => scenario.send(command('msetnx', 'c', '0', 'd', '0'), scenario.node(1));
   let others = [1, 2, 3, 4].map(other);
