@@ -3,8 +3,8 @@
  * followers adopt the leader's commit index.
  */
 import { must } from '../common/assert.js';
-import type { LogIndex } from '../shard/ids.js';
-import { jointCommittedIndex } from './quorum.js';
+import type { LogIndex, ReplicaId } from '../shard/ids.js';
+import { jointAcked } from './quorum.js';
 import type { Core, Leader } from './state.js';
 
 /**
@@ -12,10 +12,8 @@ import type { Core, Leader } from './state.js';
  * (§3.6.2; Raft paper, figure 8).
  */
 export function maybeCommit(core: Core, leader: Leader): boolean {
-  const index = jointCommittedIndex(
-    core.members,
-    (replica) => leader.progress.get(replica)?.match ?? (0 as LogIndex),
-  );
+  const match = (replica: ReplicaId): number => leader.progress.get(replica)?.match ?? 0;
+  const index = jointAcked(core.members, match) as LogIndex;
   if (index <= core.log.committed || core.log.termAt(index) !== core.term) return false;
   leader.shouldSendAppends = true;
   return commitTo(core, index);

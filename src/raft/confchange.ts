@@ -7,7 +7,7 @@
  */
 import { assert } from '../common/assert.js';
 import type { ReplicaId } from '../shard/ids.js';
-import type { ConfChange, ConfChangeSingle, ConfState } from './types.js';
+import type { ConfChange, ConfState } from './types.js';
 
 /** The new configuration, or the reason the change is invalid. */
 export type ConfChangeResult =
@@ -41,24 +41,14 @@ export function nextConfState(members: ConfState, change: ConfChange): ConfChang
 function leaveJoint(members: ConfState): ConfChangeResult {
   if (!isJoint(members)) return invalid('not in a joint configuration');
   const { voters, learners, learnersNext } = members;
-  return {
-    ok: true,
-    members: {
-      voters,
-      outgoing: [],
-      learners: sorted([...learners, ...learnersNext]),
-      learnersNext: [],
-      autoLeave: false,
-    },
-  };
+  return { ok: true, members: simple(voters, [...learners, ...learnersNext]) };
 }
 
 function applySteps(
   members: ConfState,
-  change: { readonly steps: readonly ConfChangeSingle[]; readonly autoLeave: boolean },
+  { steps, autoLeave }: Extract<ConfChange, { kind: 'change' }>,
 ): ConfChangeResult {
   if (isJoint(members)) return invalid('already in a joint configuration');
-  const { steps, autoLeave } = change;
   if (new Set(steps.map((step) => step.replica)).size < steps.length) {
     return invalid('a replica appears more than once');
   }
@@ -75,7 +65,7 @@ function applySteps(
   if (changedVoters === 0 && symmetricDifferenceSize(new Set(members.learners), learners) === 0) {
     return invalid('nothing would change');
   }
-  if (changedVoters <= 1) return { ok: true, members: simple(voters, learners) };
+  if (changedVoters <= 1) return { ok: true, members: simple(sorted(voters), learners) };
   // A demoted voter becomes a learner only on leaving the joint configuration (§4.3).
   const demoted = members.voters.filter((replica) => learners.delete(replica));
   return {
@@ -90,9 +80,9 @@ function applySteps(
   };
 }
 
-function simple(voters: Iterable<ReplicaId>, learners: Iterable<ReplicaId>): ConfState {
+function simple(voters: readonly ReplicaId[], learners: Iterable<ReplicaId>): ConfState {
   return {
-    voters: sorted(voters),
+    voters,
     outgoing: [],
     learners: sorted(learners),
     learnersNext: [],

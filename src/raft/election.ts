@@ -2,7 +2,7 @@
  * Leader election (§3.4) with pre-vote (§9.6). As an extension, a follower that loses its
  * connection to the leader starts a pre-vote early instead of waiting for the election timeout.
  */
-import type { ReplicaId, Term } from '../shard/ids.js';
+import type { Term } from '../shard/ids.js';
 import { hasRecentLeaderContact, leasesEnabled } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum.js';
@@ -17,12 +17,14 @@ import {
 } from './state.js';
 import type { MessageOf } from './types.js';
 
+export type VoteRequest = MessageOf<'vote' | 'pre-vote'>;
+
 /** Early pre-votes are retried, because other followers may not have noticed the disconnect yet. */
 const EARLY_PRE_VOTE_ATTEMPTS = 4;
 const EARLY_PRE_VOTE_MAX_DELAY_TICKS = 3;
 
 /** Returns the reason this replica cannot campaign, or null if it can. */
-export function checkCanCampaign(core: Core, forced: boolean): string | null {
+function checkCanCampaign(core: Core, forced: boolean): string | null {
   const { log, members } = core;
   if (!isVoter(members, core.self)) return 'not a voter';
   if (!core.mayLead) return 'leadership is disabled';
@@ -79,16 +81,11 @@ function startElection(core: Core, forced: boolean): void {
 function tallyVotes(core: Core): void {
   const { role } = core;
   if (role.name !== 'candidate' && role.name !== 'pre-candidate') return;
-  switch (jointVote(core.members, (replica) => role.votes.get(replica))) {
-    case 'won':
-      if (role.name === 'candidate') becomeLeader(core);
-      else startElection(core, false);
-      return;
-    case 'lost':
-      abandonCampaign(core);
-      return;
-    case 'pending':
-  }
+  const result = jointVote(core.members, (replica) => role.votes.get(replica));
+  if (result === 'pending') return;
+  if (result === 'lost') abandonCampaign(core);
+  else if (role.name === 'candidate') becomeLeader(core);
+  else startElection(core, false);
 }
 
 /** Reverts to follower but keeps any scheduled early pre-vote. */
@@ -99,10 +96,7 @@ function abandonCampaign(core: Core): void {
 }
 
 /** Handles vote and pre-vote requests in any role. Only a real vote is recorded (§3.4, §3.6.1). */
-export function onVoteRequest(
-  core: Core,
-  message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
-): void {
+export function onVoteRequest(core: Core, message: VoteRequest): void {
   const isPreVote = message.kind === 'pre-vote';
   const { from, term } = message;
   const canVote =
@@ -126,11 +120,7 @@ export function onVoteRequest(
 }
 
 /** A rejection carries the local term, so that a stale candidate can catch up. */
-export function sendVoteReply(
-  core: Core,
-  message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
-  granted: boolean,
-): void {
+export function sendVoteReply(core: Core, message: VoteRequest, granted: boolean): void {
   const isPreVote = message.kind === 'pre-vote';
   core.trace({ kind: 'vote', term: message.term, candidate: message.from, granted, isPreVote });
   const { self: from, term } = core;
@@ -150,20 +140,15 @@ export function onPreVoteReply(
 ): void {
   // Ignore a grant left over from an earlier campaign.
   if (message.granted && message.term !== core.term + 1) return;
-  recordVote(core, role, message.from, message.granted);
+  onVoteReply(core, role, message);
 }
 
-export function onVoteReply(core: Core, role: Candidate, message: MessageOf<'vote-reply'>): void {
-  recordVote(core, role, message.from, message.granted);
-}
-
-function recordVote(
+export function onVoteReply(
   core: Core,
-  role: PreCandidate | Candidate,
-  from: ReplicaId,
-  granted: boolean,
+  { votes }: PreCandidate | Candidate,
+  { from, granted }: MessageOf<'vote-reply' | 'pre-vote-reply'>,
 ): void {
-  if (!role.votes.has(from)) role.votes.set(from, granted);
+  if (!votes.has(from)) votes.set(from, granted);
   tallyVotes(core);
 }
 
@@ -179,7 +164,9 @@ export function tickElection(core: Core): void {
     if (needsReset) becomeFollower(core, core.term, null);
     return;
   }
-  tickEarlyPreVote(core);
+  const { earlyPreVote } = core;
+  if (earlyPreVote === null || --earlyPreVote.delayTicks > 0) return;
+  if (!maybeCampaign(core, { early: true, forced: false })) core.earlyPreVote = null;
 }
 
 /** Schedules an early pre-vote, which succeeds only if a quorum has also lost the leader. */
@@ -196,10 +183,4 @@ function scheduleEarlyPreVote(core: Core, attemptsLeft: number): void {
     delayTicks: 1 + core.random.below(EARLY_PRE_VOTE_MAX_DELAY_TICKS),
     attemptsLeft,
   };
-}
-
-function tickEarlyPreVote(core: Core): void {
-  const { earlyPreVote } = core;
-  if (earlyPreVote === null || --earlyPreVote.delayTicks > 0) return;
-  if (!maybeCampaign(core, { early: true, forced: false })) core.earlyPreVote = null;
 }

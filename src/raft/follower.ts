@@ -160,9 +160,7 @@ export function handleSnapshot(core: Core, message: MessageOf<'snapshot'>): void
   core.trace({ kind: 'snapshot', step, replica: core.self, index: lastCompacted.index });
   if (shouldRestore) {
     log.restore({ lastCompacted, members });
-    core.membersIndex = lastCompacted.index;
-    switchToConfig(core, members);
-    core.trace({ kind: 'config', members, index: lastCompacted.index });
+    switchToConfig(core, members, lastCompacted.index);
   }
   acknowledge(core, follower, lastCompacted.index, follower.round);
 }

@@ -21,7 +21,6 @@ export {
   isJoint,
   nextConfState,
 } from './confchange.js';
-export type { RaftConfig } from './config.js';
 export {
   describeConfChange,
   describeMessage,

@@ -10,7 +10,6 @@
 import { assert } from '../common/assert.js';
 import type { LogIndex, Term } from '../shard/ids.js';
 import type {
-  ConfState,
   EntryId,
   EntryKind,
   EntryMeta,
@@ -30,10 +29,7 @@ interface PendingWrite {
   last: LogIndex;
 }
 
-export interface PendingSnapshot {
-  readonly lastCompacted: EntryId;
-  readonly members: ConfState;
-}
+type PendingSnapshot = Pick<SnapshotToInstall, 'lastCompacted' | 'members'>;
 
 const before = (index: LogIndex): LogIndex => (index - 1) as LogIndex;
 const after = (index: LogIndex): LogIndex => (index + 1) as LogIndex;
@@ -151,13 +147,10 @@ export class RaftLog {
     return entries;
   }
 
-  hasConfChange(range: Range): boolean {
-    for (let i = this.#controlEntries.length - 1; i >= 0; i--) {
-      const entry = this.#controlEntries[i]!;
-      if (entry.index < range.from) return false;
-      if (entry.kind === 'config' && entry.index <= range.to) return true;
-    }
-    return false;
+  hasConfChange({ from, to }: Range): boolean {
+    return this.#controlEntries.some(
+      ({ kind, index }) => kind === 'config' && index >= from && index <= to,
+    );
   }
 
   append(term: Term, kind: EntryKind, size: number): LogIndex {
@@ -289,12 +282,7 @@ export class RaftLog {
   #truncate(last: LogIndex): void {
     this.#runs.truncate(last);
     this.#sizes.truncate(last);
-    while (
-      this.#controlEntries.length > 0 &&
-      this.#controlEntries[this.#controlEntries.length - 1]!.index > last
-    ) {
-      this.#controlEntries.pop();
-    }
+    this.#controlEntries = this.#controlEntries.filter(({ index }) => index <= last);
     this.#durable = Math.min(this.#durable, last) as LogIndex;
     this.#submitted = Math.min(this.#submitted, last) as LogIndex;
     // An in-flight write can complete after its entries were overwritten and then restored by a
@@ -306,10 +294,7 @@ export class RaftLog {
   #compactTo(lastCompacted: EntryId): void {
     this.#runs.compact(lastCompacted.index);
     this.#sizes.compact(lastCompacted.index);
-    const firstRetained = this.#controlEntries.findIndex(
-      (entry) => entry.index > lastCompacted.index,
-    );
-    this.#controlEntries.splice(0, firstRetained < 0 ? this.#controlEntries.length : firstRetained);
+    this.#controlEntries = this.#controlEntries.filter(({ index }) => index > lastCompacted.index);
     this.#lastCompacted = lastCompacted;
     // Entries covered by a snapshot count as durable: acks and apply wait for the snapshot's Ready.
     this.#durable = Math.max(this.#durable, lastCompacted.index) as LogIndex;

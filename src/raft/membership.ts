@@ -12,7 +12,7 @@ import { send } from './outbox.js';
 import { jointVote } from './quorum.js';
 import { onRoundAck } from './read-index.js';
 import { appendEntry } from './replication.js';
-import { becomeFollower } from './role.js';
+import { stepDown } from './role.js';
 import { allMembers, type Core, isVoter, type Leader } from './state.js';
 import { newProgress } from './tracker.js';
 import { abortTransfer, bestSuccessor } from './transfer.js';
@@ -29,11 +29,12 @@ export function proposeConfChange(
   return { ok: true, index: appendChange(core, leader, change, size), term: core.term };
 }
 
+const isConfChangePending = ({ log }: Core, leader: Leader): boolean =>
+  leader.pendingConfIndex > log.applied || leader.noopIndex > log.applied;
+
 function checkConfChange(core: Core, leader: Leader, change: ConfChange): ProposalRejection | null {
-  const { log } = core;
   if (leader.transfer !== null || leader.removal !== null) return 'transferring';
-  if (leader.pendingConfIndex > log.applied || leader.noopIndex > log.applied)
-    return 'config-pending';
+  if (isConfChangePending(core, leader)) return 'config-pending';
   if (!nextConfState(core.members, change).ok) return 'config-invalid';
   if (change.kind === 'change') {
     for (const { op, replica } of change.steps) {
@@ -67,15 +68,9 @@ function appendChange(core: Core, leader: Leader, change: ConfChange, size: numb
  * Once an auto-leave joint configuration is applied, appends the empty config entry that leaves it.
  */
 export function maybeAutoLeave(core: Core): void {
-  const { role, members, log } = core;
+  const { role, members } = core;
   if (role.name !== 'leader' || !isJoint(members) || !members.autoLeave) return;
-  if (
-    role.transfer !== null ||
-    log.applied < role.pendingConfIndex ||
-    log.applied < role.noopIndex
-  ) {
-    return;
-  }
+  if (role.transfer !== null || isConfChangePending(core, role)) return;
   appendChange(core, role, { kind: 'leave' }, 0);
 }
 
@@ -86,21 +81,20 @@ export function maybeAutoLeave(core: Core): void {
 export function applyConfChange(core: Core, change: ConfChange, index: LogIndex): ConfState {
   const changed = nextConfState(core.members, change);
   if (!changed.ok) return core.members;
-  core.membersIndex = index;
-  // Trace before switching, so that this event precedes any commit the new quorum allows.
-  core.trace({ kind: 'config', members: changed.members, index });
-  switchToConfig(core, changed.members);
+  switchToConfig(core, changed.members, index);
   return core.members;
 }
 
 export function restoreConfState(core: Core, members: ConfState, index: LogIndex): void {
   assert(index >= core.membersIndex, 'configuration index must not decrease');
-  core.membersIndex = index;
-  core.trace({ kind: 'config', members, index });
-  switchToConfig(core, members);
+  switchToConfig(core, members, index);
 }
 
-export function switchToConfig(core: Core, members: ConfState): void {
+/** Makes `members` the configuration as of `index`. */
+export function switchToConfig(core: Core, members: ConfState, index: LogIndex): void {
+  core.membersIndex = index;
+  // Trace before switching, so that this event precedes any commit the new quorum allows.
+  core.trace({ kind: 'config', members, index });
   core.members = members;
   if (core.role.name === 'leader') syncProgressWithConfig(core, core.role);
 }
@@ -168,6 +162,5 @@ export function maybeFinishLeaderRemoval(core: Core): void {
   if (successor !== null) {
     send(core, { kind: 'timeout-now', from: core.self, to: successor, term: core.term });
   }
-  core.trace({ kind: 'step-down', reason: 'no longer a voter' });
-  becomeFollower(core, core.term, null);
+  stepDown(core, 'no longer a voter');
 }

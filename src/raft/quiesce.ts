@@ -33,15 +33,8 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
 function isIdle(core: Core, leader: Leader): boolean {
   const { log } = core;
   if (log.applied < log.last || leader.noopIndex > log.applied || !core.mayLead) return false;
-  if (
-    leader.transfer !== null ||
-    leader.removal !== null ||
-    leader.queuedReads.length > 0 ||
-    leader.rounds.length > 0
-  ) {
-    return false;
-  }
-  if (isJoint(core.members)) return false;
+  if (leader.transfer !== null || leader.removal !== null || isJoint(core.members)) return false;
+  if (leader.queuedReads.length > 0 || leader.rounds.length > 0) return false;
   for (const { replica, state, match, sentCommit } of leader.progress.values()) {
     if (replica === core.self) continue;
     if (state.kind !== 'replicate') return false;

@@ -1,7 +1,7 @@
 /**
  * Quorum calculations for joint configurations, which need a majority of both voter sets (§4.3).
  */
-import type { LogIndex, ReplicaId } from '../shard/ids.js';
+import type { ReplicaId } from '../shard/ids.js';
 import type { ConfState } from './types.js';
 
 type JointConfig = Pick<ConfState, 'voters' | 'outgoing'>;
@@ -20,14 +20,6 @@ export function jointVote(
   const outgoing = majorityVote(members.outgoing, vote);
   if (incoming === 'lost' || outgoing === 'lost') return 'lost';
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending';
-}
-
-/** The highest index replicated on a quorum. The caller must still check its term (§3.6.2). */
-export function jointCommittedIndex(
-  members: JointConfig,
-  match: (replica: ReplicaId) => LogIndex,
-): LogIndex {
-  return jointAcked(members, match) as LogIndex;
 }
 
 // Quorum calculations for one voter set. An empty set agrees to everything, so a joint

@@ -7,7 +7,6 @@ import type { Prng } from '../common/prng.js';
 import type { LogIndex, ReplicaId, Tick } from '../shard/ids.js';
 import { commitTo } from './commit.js';
 import { checkConfInvariants } from './confchange.js';
-import { type RaftConfig, validateConfig } from './config.js';
 import { maybeCampaign, onConnectionLost } from './election.js';
 import { checkSnapshot } from './follower.js';
 import { hasValidLease } from './lease.js';
@@ -18,7 +17,7 @@ import { readIndex } from './read-index.js';
 import { advance, hasReady, takeReady } from './ready.js';
 import { appendEntry, onUnreachable } from './replication.js';
 import { newFollower, resetElectionTimeout } from './role.js';
-import { type Core, currentLeader, type Leader } from './state.js';
+import { type Core, currentLeader, isVoter, type Leader } from './state.js';
 import { step } from './step.js';
 import { tick, transferOrStepDown } from './tick.js';
 import { becomeProbe, type Progress } from './tracker.js';
@@ -29,6 +28,7 @@ import type {
   ProposalRejection,
   ProposalResult,
   Raft,
+  RaftConfig,
   RaftStatus,
   Trace,
 } from './types.js';
@@ -50,6 +50,26 @@ export function createRaft(
   trace: Trace = () => {},
 ): Raft {
   return createRawNode(createCore(config, initial, random, trace));
+}
+
+function validateConfig(config: RaftConfig): void {
+  const { heartbeatTicks, electionTicks, leaseTicks, quiesceTicks } = config;
+  assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
+  assert(electionTicks > heartbeatTicks, 'electionTicks must be greater than heartbeatTicks');
+  assert(leaseTicks === 0 || leaseTicks >= 3, 'leaseTicks must be 0 or at least 3');
+  assert(leaseTicks <= electionTicks, 'leaseTicks must not exceed electionTicks');
+  assert(leaseTicks === 0 || config.checkQuorum, 'leaseTicks requires checkQuorum');
+  assert(config.maxAppendBytes > 0, 'maxAppendBytes must be positive');
+  assert(
+    config.maxInflightMessages >= 1 && config.maxInflightBytes >= 1,
+    'maxInflightMessages and maxInflightBytes must be at least 1',
+  );
+  assert(config.maxUncommittedBytes >= 1, 'maxUncommittedBytes must be at least 1');
+  assert(
+    quiesceTicks === 0 || quiesceTicks > heartbeatTicks,
+    'quiesceTicks must be 0 or greater than heartbeatTicks',
+  );
+  assert(config.promoteLag >= 0, 'promoteLag must not be negative');
 }
 
 function createCore(config: RaftConfig, initial: InitialState, random: Prng, trace: Trace): Core {
@@ -153,30 +173,7 @@ function createRawNode(core: Core): Raft {
       if (!allowed) checked(transferOrStepDown(core));
     },
     wake: () => wake(core),
-    ...progressMethods(core),
-    applyConfChange: (change, index) => checked(applyConfChange(core, change, index)),
-    learnCommit({ index, term }) {
-      if (log.termAt(index) === term) checked(commitTo(core, index));
-    },
-    restoreConfState: (members, index) => checked(restoreConfState(core, members, index)),
-    compact: (index) => checked(log.compact(index)),
-    logBytes: (after, to) => log.retainedBytes(after, to),
-    hasReady: () => hasReady(core),
-    ready: () => checked(takeReady(core)),
-    advance: (completion) => checked(advance(core, completion)),
-    status: () => getStatus(core),
-  };
-}
-
-type ProgressMethod = 'reportUnreachable' | 'reportSnapshot' | 'pauseAppends' | 'resumeAppends';
-
-/**
- * Methods with which the application reports on replication to one follower. No-ops unless leader.
- */
-function progressMethods(core: Core): Pick<Raft, ProgressMethod> {
-  return {
-    reportUnreachable: (replica) =>
-      withProgress(core, replica, (leader, progress) => onUnreachable(leader, progress)),
+    reportUnreachable: (replica) => withProgress(core, replica, onUnreachable),
     reportSnapshot: (replica, outcome) =>
       withProgress(core, replica, (leader, progress) => {
         if (progress.state.kind !== 'snapshot') return;
@@ -192,9 +189,21 @@ function progressMethods(core: Core): Pick<Raft, ProgressMethod> {
         progress.paused = false;
         leader.shouldSendAppends = true;
       }),
+    applyConfChange: (change, index) => checked(applyConfChange(core, change, index)),
+    learnCommit({ index, term }) {
+      if (log.termAt(index) === term) checked(commitTo(core, index));
+    },
+    restoreConfState: (members, index) => checked(restoreConfState(core, members, index)),
+    compact: (index) => checked(log.compact(index)),
+    logBytes: (after, to) => log.retainedBytes(after, to),
+    hasReady: () => hasReady(core),
+    ready: () => checked(takeReady(core)),
+    advance: (completion) => checked(advance(core, completion)),
+    status: () => getStatus(core),
   };
 }
 
+/** Acts on the application's report about one follower. Does nothing unless this replica leads. */
 function withProgress(
   core: Core,
   replica: ReplicaId,
@@ -224,7 +233,7 @@ function propose(core: Core, sizes: readonly number[]): ProposalResult {
 }
 
 /** Builds a point-in-time copy of a replica's state. */
-export function getStatus(core: Core): RaftStatus {
+function getStatus(core: Core): RaftStatus {
   const { role, log, members } = core;
   return {
     role: role.name,
@@ -237,17 +246,14 @@ export function getStatus(core: Core): RaftStatus {
     members,
     quiesced: core.quiesced,
     transferTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
-    progress: role.name === 'leader' ? getProgress(core) : [],
+    progress: role.name === 'leader' ? getProgress(core, role) : [],
   };
 }
 
-function getProgress(core: Core): ProgressStatus[] {
-  const { role, members, self } = core;
-  if (role.name !== 'leader') return [];
-  return [...role.progress.values()].map(({ replica, state, match, recentActive }) => ({
+function getProgress({ members, self }: Core, leader: Leader): ProgressStatus[] {
+  return [...leader.progress.values()].map(({ replica, state, match, recentActive }) => ({
     replica,
-    role:
-      members.voters.includes(replica) || members.outgoing.includes(replica) ? 'voter' : 'learner',
+    role: isVoter(members, replica) ? 'voter' : 'learner',
     state: replica === self ? 'replicate' : state.kind,
     match,
     active: recentActive || replica === self,

@@ -19,26 +19,14 @@ const MAX_FORWARDED = 64;
 
 export function readIndex(core: Core, context: number, mode: 'confirmed' | 'lease'): void {
   const { role } = core;
-  switch (role.name) {
-    case 'leader':
-      if (
-        mode === 'lease' &&
-        committedEntryInCurrentTerm(core, role) &&
-        hasValidLease(core, role)
-      ) {
-        core.out.reads.push({ context, outcome: 'ok', index: core.log.committed });
-      } else {
-        role.queuedReads.push({ kind: 'local', context });
-      }
-      return;
-    case 'follower':
-      if (role.leader === null) failReads(core, [context]);
-      else role.queuedReads.push(context);
-      return;
-    case 'pre-candidate':
-    case 'candidate':
-      failReads(core, [context]);
-  }
+  if (role.name === 'leader') {
+    if (mode === 'lease' && committedEntryInCurrentTerm(core, role) && hasValidLease(core, role)) {
+      core.out.reads.push({ context, outcome: 'ok', index: core.log.committed });
+    } else {
+      role.queuedReads.push({ kind: 'local', context });
+    }
+  } else if (role.name === 'follower' && role.leader !== null) role.queuedReads.push(context);
+  else failReads(core, [context]);
 }
 
 /** Fails all pending reads on a role change. */
@@ -47,7 +35,7 @@ export function failPendingReads(core: Core, role: Role): void {
     failLocalRequests(core, role.queuedReads);
     for (const { requests } of role.rounds) failLocalRequests(core, requests);
   } else if (role.name === 'follower') {
-    for (const { contexts } of role.forwarded.values()) failReads(core, contexts);
+    for (const contexts of role.forwarded.values()) failReads(core, contexts);
     failReads(core, role.queuedReads);
   }
 }
@@ -135,7 +123,7 @@ export function forwardReads(core: Core, follower: Follower): void {
   follower.queuedReads = [];
   const context = ++core.readCounter;
   if (forwarded.size === 0) follower.resendElapsed = 0;
-  forwarded.set(context, { context, contexts: queuedReads });
+  forwarded.set(context, queuedReads);
   send(core, { kind: 'read-index', from: core.self, to: leader, term: core.term, context });
 }
 
@@ -166,7 +154,7 @@ export function onReadIndexReply(
   commitTo(core, Math.min(message.index, follower.matched) as LogIndex);
   if (reads === undefined) return;
   follower.forwarded.delete(message.context);
-  for (const context of reads.contexts) {
+  for (const context of reads) {
     core.out.reads.push({ context, outcome: 'ok', index: message.index });
   }
 }

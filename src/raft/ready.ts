@@ -35,8 +35,8 @@ export function takeReady(core: Core): Ready {
   const snapshot = log.takeSnapshot(number);
   const entries = log.takeUnstableEntries(number);
   const committed = log.takeCommitted();
-  const voteChanged = termOrVoteChanged(core);
-  const hardState = takeHardState(core, voteChanged || snapshot !== null || entries.length > 0);
+  const mustSync = termOrVoteChanged(core) || snapshot !== null || entries.length > 0;
+  const hardState = takeHardState(core, mustSync);
   if (entries.length > 0) persist.wroteSinceTick = true;
   const soft = softChanged(core) ? softState(core) : null;
   if (soft !== null) persist.prevSoftState = soft;
@@ -44,7 +44,6 @@ export function takeReady(core: Core): Ready {
   out.immediate = [];
   out.afterPersist = [];
   out.reads = [];
-  const mustSync = voteChanged || snapshot !== null || entries.length > 0;
   return {
     number,
     hardState,

@@ -47,6 +47,11 @@ export function becomeFollower(core: Core, term: Term, leader: ReplicaId | null)
   transitionTo(core, newFollower(leader));
 }
 
+export function stepDown(core: Core, reason: string): void {
+  core.trace({ kind: 'step-down', reason });
+  becomeFollower(core, core.term, null);
+}
+
 /** A pre-vote changes neither the term nor the vote (§9.6). */
 export function becomePreCandidate(core: Core): void {
   assert(core.role.name !== 'leader', 'invalid transition: a leader cannot campaign');
@@ -66,10 +71,8 @@ export function becomeLeader(core: Core): void {
   const { log } = core;
   const progress = new Map<ReplicaId, Progress>();
   for (const replica of allMembers(core.members)) {
-    progress.set(replica, {
-      ...newProgress(replica, log.last),
-      recentActive: replica === core.self,
-    });
+    const recentActive = replica === core.self;
+    progress.set(replica, { ...newProgress(replica, log.last), recentActive });
   }
   const selfProgress = progress.get(core.self);
   assert(selfProgress !== undefined, 'the leader must be in the configuration');

@@ -2,24 +2,18 @@
 
 import type { Prng } from '../common/prng.js';
 import type { LogIndex, ReplicaId, Term, Tick } from '../shard/ids.js';
-import type { RaftConfig } from './config.js';
 import type { RaftLog } from './log.js';
 import type { Progress } from './tracker.js';
 import type {
   ConfState,
   HardState,
   Message,
+  RaftConfig,
   ReadState,
   RoleName,
   SoftState,
   Trace,
 } from './types.js';
-
-/** A batch of reads forwarded to the leader and awaiting its reply. */
-export interface ForwardedReads {
-  readonly context: number;
-  readonly contexts: readonly number[];
-}
 
 export interface Follower {
   readonly name: 'follower';
@@ -34,7 +28,8 @@ export interface Follower {
   conflict?: { readonly ticks: number; readonly at: Tick };
   /** Contexts of reads not yet forwarded to the leader. */
   queuedReads: number[];
-  readonly forwarded: Map<number, ForwardedReads>;
+  /** Batches of read contexts that await the leader's reply, by the context of their request. */
+  readonly forwarded: Map<number, readonly number[]>;
   resendElapsed: number;
 }
 
@@ -173,20 +168,12 @@ export function isVoter(members: ConfState, replica: ReplicaId): boolean {
 
 /** The union of incoming and outgoing voters. */
 export function allVoters(members: ConfState): ReplicaId[] {
-  if (members.outgoing.length === 0) return [...members.voters];
   return [...new Set([...members.voters, ...members.outgoing])];
 }
 
 /** All voters and learners, without duplicates. */
 export function allMembers(members: ConfState): ReplicaId[] {
-  return [
-    ...new Set([
-      ...members.voters,
-      ...members.outgoing,
-      ...members.learners,
-      ...members.learnersNext,
-    ]),
-  ];
+  return [...new Set([...allVoters(members), ...members.learners, ...members.learnersNext])];
 }
 
 export function isSoleVoter(core: Core): boolean {

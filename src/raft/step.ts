@@ -12,6 +12,7 @@ import {
   onVoteReply,
   onVoteRequest,
   sendVoteReply,
+  type VoteRequest,
 } from './election.js';
 import { handleAppendEntries, handleHeartbeat, handleSnapshot } from './follower.js';
 import { hasRecentLeaderContact } from './lease.js';
@@ -25,21 +26,10 @@ import type { Core, RoleOf } from './state.js';
 import type { Message, MessageKind, MessageOf, RoleName } from './types.js';
 
 export function step(core: Core, message: Message): void {
-  if (message.to !== core.self) {
-    traceIgnored(core, message, 'addressed to another replica');
-    return;
-  }
-  switch (classifyTerm(core, message)) {
-    case 'local':
-      traceIgnored(core, message, 'sent by this replica');
-      return;
-    case 'stale':
-      onStale(core, message);
-      return;
-    case 'current':
-    case 'newer':
-      stepCurrentOrNewer(core, message);
-  }
+  if (message.to !== core.self) traceIgnored(core, message, 'addressed to another replica');
+  else if (message.from === core.self) traceIgnored(core, message, 'sent by this replica');
+  else if (message.term < core.term) onStale(core, message);
+  else stepCurrentOrNewer(core, message);
 }
 
 function stepCurrentOrNewer(core: Core, message: Message): void {
@@ -51,8 +41,6 @@ function stepCurrentOrNewer(core: Core, message: Message): void {
   dispatch(core, message);
   maybeFinishLeaderRemoval(core);
 }
-
-type VoteRequest = Extract<Message, { kind: 'vote' | 'pre-vote' }>;
 
 const isVoteRequest = (message: Message): message is VoteRequest =>
   message.kind === 'vote' || message.kind === 'pre-vote';
@@ -74,17 +62,11 @@ function rejectDisruptiveVote(core: Core, message: VoteRequest): boolean {
   return true;
 }
 
-function impliedLeader(message: Message): ReplicaId | null {
-  switch (message.kind) {
-    case 'append':
-    case 'heartbeat':
-    case 'snapshot':
-    case 'quiesce':
-      return message.from;
-    default:
-      return null;
-  }
-}
+/** Only a leader sends these kinds of message. */
+const impliedLeader = ({ kind, from }: Message): ReplicaId | null =>
+  kind === 'append' || kind === 'heartbeat' || kind === 'snapshot' || kind === 'quiesce'
+    ? from
+    : null;
 
 function onStale(core: Core, message: Message): void {
   const { self: from, term } = core;
@@ -98,22 +80,10 @@ function onStale(core: Core, message: Message): void {
   traceIgnored(core, message, 'stale term');
 }
 
-/**
- * How a message's term compares with the local term. `local` marks a message from this replica
- * itself, which is ignored.
- */
-type TermRelation = 'local' | 'stale' | 'current' | 'newer';
-
-function classifyTerm(core: Core, message: Message): TermRelation {
-  if (message.from === core.self) return 'local';
-  if (message.term < core.term) return 'stale';
-  return message.term === core.term ? 'current' : 'newer';
-}
-
 // Message handlers by role and message kind. The compiler checks that the table is exhaustive, and
 // ignored messages are traced with a reason. `step` has already applied the term rules.
 
-export type Handler<R extends RoleName, K extends MessageKind> = (
+type Handler<R extends RoleName, K extends MessageKind> = (
   core: Core,
   role: RoleOf<R>,
   message: MessageOf<K>,
@@ -121,7 +91,7 @@ export type Handler<R extends RoleName, K extends MessageKind> = (
 
 type Table = { readonly [R in RoleName]: { readonly [K in MessageKind]: Handler<R, K> } };
 
-export function traceIgnored(core: Core, message: Message, reason: string): void {
+function traceIgnored(core: Core, message: Message, reason: string): void {
   core.trace({ kind: 'ignored', message: message.kind, role: core.role.name, reason });
 }
 
@@ -190,16 +160,12 @@ const table = {
     'read-index-reply': ignore('no forwarded reads are pending'),
     'timeout-now': ignore('already leading'),
   },
-} satisfies Table & Record<RoleName, Record<MessageKind, unknown>>;
+} satisfies Table;
 
 /** Calls the handler for the current role. */
-export function dispatch(core: Core, message: Message): void {
+function dispatch(core: Core, message: Message): void {
   const { role } = core;
   // TypeScript cannot correlate the two union-typed indexes.
-  const handler = table[role.name][message.kind] as unknown as (
-    core: Core,
-    role: unknown,
-    message: Message,
-  ) => void;
+  const handler = table[role.name][message.kind] as Handler<RoleName, MessageKind>;
   handler(core, role, message);
 }

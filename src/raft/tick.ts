@@ -10,7 +10,7 @@ import { maybeQuiesce, wake } from './quiesce.js';
 import { jointVote } from './quorum.js';
 import { tickForwarded } from './read-index.js';
 import { tickPersist } from './ready.js';
-import { becomeFollower } from './role.js';
+import { becomeFollower, stepDown } from './role.js';
 import type { Core, Leader } from './state.js';
 import { abortTransfer, bestSuccessor, startTransfer } from './transfer.js';
 
@@ -71,11 +71,6 @@ function isQuorumActive(core: Core, leader: Leader): boolean {
     return replica === core.self || leader.progress.get(replica)?.recentActive === true;
   });
   return active === 'won';
-}
-
-function stepDown(core: Core, reason: string): void {
-  core.trace({ kind: 'step-down', reason });
-  becomeFollower(core, core.term, null);
 }
 
 /**

@@ -5,8 +5,10 @@
  *
  * Invariants: `match < next`, and `match` never decreases within a term.
  */
+
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../shard/ids.js';
+import type { RaftConfig } from './types.js';
 
 export type ProgressState =
   | {
@@ -41,10 +43,7 @@ export interface Progress {
   removalRound: number | null;
 }
 
-interface Limits {
-  readonly maxInflightMessages: number;
-  readonly maxInflightBytes: number;
-}
+type Limits = Pick<RaftConfig, 'maxInflightMessages' | 'maxInflightBytes'>;
 
 const after = (index: LogIndex): LogIndex => (index + 1) as LogIndex;
 
@@ -78,10 +77,7 @@ export function becomeProbe(progress: Progress, snapshot: 'installed' | 'failed'
 }
 
 export function becomeReplicate(progress: Progress, limits: Limits): void {
-  const inflight = new Inflights({
-    maxMessages: limits.maxInflightMessages,
-    maxBytes: limits.maxInflightBytes,
-  });
+  const inflight = new Inflights(limits);
   progress.state = { kind: 'replicate', next: after(progress.match), inflight };
 }
 
@@ -145,21 +141,17 @@ export function canSendAppend(progress: Progress): boolean {
  * messages, bounded by count and bytes.
  */
 export class Inflights {
-  readonly #maxMessages: number;
-  readonly #maxBytes: number;
-  /** Last index and bytes of each message, oldest at `#head`. */
-  readonly #last: LogIndex[] = [];
-  readonly #size: number[] = [];
-  #head = 0;
+  readonly #limits: Limits;
+  /** The last index and the bytes of each message, oldest first. */
+  readonly #messages: { readonly last: LogIndex; readonly bytes: number }[] = [];
   #bytes = 0;
 
-  constructor(limits: { readonly maxMessages: number; readonly maxBytes: number }) {
-    this.#maxMessages = limits.maxMessages;
-    this.#maxBytes = limits.maxBytes;
+  constructor(limits: Limits) {
+    this.#limits = limits;
   }
 
   get count(): number {
-    return this.#last.length - this.#head;
+    return this.#messages.length;
   }
 
   get bytes(): number {
@@ -168,30 +160,22 @@ export class Inflights {
 
   /** The byte limit is soft: the last message added may exceed it. */
   get full(): boolean {
-    return this.count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
+    const { maxInflightMessages, maxInflightBytes } = this.#limits;
+    return this.count >= maxInflightMessages || this.#bytes >= maxInflightBytes;
   }
 
   add(last: LogIndex, bytes: number): void {
     assert(!this.full, 'cannot add to a full inflight window');
-    assert(
-      this.count === 0 || last > this.#last[this.#last.length - 1]!,
-      'inflight indexes must increase',
-    );
-    this.#last.push(last);
-    this.#size.push(bytes);
+    const previous = this.#messages.at(-1);
+    assert(previous === undefined || last > previous.last, 'inflight indexes must increase');
+    this.#messages.push({ last, bytes });
     this.#bytes += bytes;
   }
 
   /** Frees all messages whose last index is ≤ `match`. */
   freeTo(match: LogIndex): void {
-    while (this.count > 0 && this.#last[this.#head]! <= match) {
-      this.#bytes -= this.#size[this.#head]!;
-      this.#head++;
-    }
-    if (this.#head > 64 || this.count === 0) {
-      this.#last.splice(0, this.#head);
-      this.#size.splice(0, this.#head);
-      this.#head = 0;
+    while (this.count > 0 && this.#messages[0]!.last <= match) {
+      this.#bytes -= this.#messages.shift()!.bytes;
     }
   }
 }

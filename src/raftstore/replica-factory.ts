@@ -6,9 +6,8 @@
 import { assert } from '../common/assert.js';
 import { createPrng, type Prng } from '../common/prng.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
-import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/raw-node.js';
-import type { ConfState, InitialState } from '../raft/types.js';
+import type { ConfState, InitialState, RaftConfig } from '../raft/types.js';
 import type { Descriptor } from '../shard/descriptor.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';

@@ -2,8 +2,8 @@
  * Snapshots, flow control and quiescence. Title prefixes name the corresponding etcd-io/raft tests.
  */
 import { describe, expect, it } from 'vitest';
-import type { RaftConfig } from '../../src/raft/config.js';
 import { describeMessage, describeProgress, describeProposal } from '../../src/raft/describe.js';
+import type { RaftConfig } from '../../src/raft/types.js';
 import { at, entries, id, members, TestReplica, term } from './support/build.js';
 import { Network } from './support/network.js';
 

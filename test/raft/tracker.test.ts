@@ -21,7 +21,7 @@ const show = ({ state, match }: Progress): string =>
 
 describe('inflight', () => {
   it('fills up by message count and is freed by acks', () => {
-    const window = new Inflights({ maxMessages: 2, maxBytes: 1000 });
+    const window = new Inflights({ maxInflightMessages: 2, maxInflightBytes: 1000 });
     window.add(at(3), 10);
     window.add(at(7), 10);
     expect(window.full).toBe(true);
@@ -33,7 +33,7 @@ describe('inflight', () => {
   });
 
   it('fills up by bytes but admits one oversized message', () => {
-    const window = new Inflights({ maxMessages: 9, maxBytes: 100 });
+    const window = new Inflights({ maxInflightMessages: 9, maxInflightBytes: 100 });
     window.add(at(1), 500);
     expect(window.full).toBe(true);
     window.freeTo(at(1));
@@ -41,7 +41,7 @@ describe('inflight', () => {
   });
 
   it('requires increasing indexes', () => {
-    const window = new Inflights({ maxMessages: 9, maxBytes: 100 });
+    const window = new Inflights({ maxInflightMessages: 9, maxInflightBytes: 100 });
     window.add(at(4), 1);
     expect(() => window.add(at(4), 1)).toThrow('inflight indexes must increase');
   });

@@ -1,7 +1,6 @@
 /** The environment of a data-driven test: replicas, in-flight messages and buffered output. */
 
 import type { Prng } from '../../../src/common/prng.js';
-import type { RaftConfig } from '../../../src/raft/config.js';
 import {
   describeMessage,
   describeProgress,
@@ -17,6 +16,7 @@ import type {
   InitialState,
   Message,
   Raft,
+  RaftConfig,
   Ready,
   TraceEvent,
 } from '../../../src/raft/types.js';

@@ -1,7 +1,6 @@
 /** Builders for Raft inputs, and a single-replica harness. */
 
 import { createPrng, type Prng } from '../../../src/common/prng.js';
-import type { RaftConfig } from '../../../src/raft/config.js';
 import { describeReady, describeTrace } from '../../../src/raft/describe.js';
 import { createRaft } from '../../../src/raft/raw-node.js';
 import type {
@@ -13,6 +12,7 @@ import type {
   MessageKind,
   MessageOf,
   Raft,
+  RaftConfig,
   Ready,
 } from '../../../src/raft/types.js';
 import type { LogIndex, ReplicaId, Term } from '../../../src/shard/ids.js';

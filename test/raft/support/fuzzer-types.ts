@@ -1,6 +1,5 @@
 /** Options and simulated replica state of the Raft fuzzer. */
 
-import type { RaftConfig } from '../../../src/raft/config.js';
 import type {
   ConfState,
   EntryId,
@@ -8,6 +7,7 @@ import type {
   HardState,
   Message,
   Raft,
+  RaftConfig,
   Ready,
 } from '../../../src/raft/types.js';
 import type { LogIndex, ReplicaId, Term } from '../../../src/shard/ids.js';

@@ -4,7 +4,6 @@
  */
 
 import { createPrng } from '../../../src/common/prng.js';
-import type { RaftConfig } from '../../../src/raft/config.js';
 import { describeMessage, describeTrace } from '../../../src/raft/describe.js';
 import { createRaft } from '../../../src/raft/raw-node.js';
 import type {
@@ -13,6 +12,7 @@ import type {
   EntryMeta,
   Message,
   Raft,
+  RaftConfig,
   ReadState,
 } from '../../../src/raft/types.js';
 import type { LogIndex, ReplicaId } from '../../../src/shard/ids.js';

@@ -4,8 +4,7 @@
  * 1`, `restart 1 [applied=N]`, `wipe 1`, `remove-node 1`.
  */
 
-import type { RaftConfig } from '../../../../src/raft/config.js';
-import type { InitialState } from '../../../../src/raft/types.js';
+import type { InitialState, RaftConfig } from '../../../../src/raft/types.js';
 import type { ReplicaId, Term } from '../../../../src/shard/ids.js';
 import { index, lastCompacted, log, number, replicas, targets } from '../args.js';
 import { members } from '../disk.js';
