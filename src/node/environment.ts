@@ -24,9 +24,10 @@ import type { RaftStore } from '../raftstore/raft-store.js';
 import type { RespState } from '../redis/diagnostics.js';
 import { startRespServer } from '../redis/server.js';
 import type { RespServer, RespServerOptions } from '../redis/types.js';
-import { type GrpcTransport, openGrpcTransport } from '../rpc/transport/grpc-transport.js';
+import { openGrpcTransport } from '../rpc/transport/grpc-transport.js';
 import type { GrpcTransportOptions } from '../rpc/transport/options.js';
 import { resolveAddresses, sendPreJoin } from '../rpc/transport/pre-join.js';
+import type { Transport } from '../rpc/transport/transport.js';
 import { startGrpcServer } from '../server/grpc/server.js';
 import type { GrpcServer, GrpcServerOptions } from '../server/grpc/types.js';
 import type { HttpServer, HttpServerOptions } from '../server/http/types.js';
@@ -78,7 +79,7 @@ export interface Environment {
   openStore(dir: string, options: Options): Promise<OrderedStore>;
   /** Locks a data directory's store without opening it. If absent, stores are not rebuilt. */
   lockDamagedStore?(dir: string): Promise<DamagedStore>;
-  openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
+  openTransport(options: GrpcTransportOptions): Promise<Transport>;
   /** Checks that all listen ports are free. Absent if port conflicts are impossible. */
   checkPortsAvailable?(options: Options): Promise<void>;
   /** Reaches peer ports before this node is a member. */

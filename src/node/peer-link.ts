@@ -10,8 +10,7 @@ import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
 import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
-import type { GrpcTransport } from '../rpc/transport/grpc-transport.js';
-import type { PeerMessage, TransportHandler } from '../rpc/transport/transport.js';
+import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId } from '../shard/ids.js';
 import { failAsRemoved, type NodeContext } from './context.js';
 import { fence } from './fence.js';
@@ -19,7 +18,7 @@ import { transportLimits } from './limits.js';
 import type { LocalState } from './local-state.js';
 
 export interface PeerLink {
-  readonly transport: GrpcTransport;
+  readonly transport: Transport;
   /** Peers connected in both directions, with the local wall-clock time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
   /** Called whenever a peer connects. */

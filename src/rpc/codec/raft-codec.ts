@@ -143,16 +143,10 @@ function bodyFrom(wire: WireMessage): Message {
     case 'voteReply':
       return { kind: 'vote-reply', from, to, term, granted: wire.voteReply!.granted! };
     case 'snapshot': {
-      const { lastIndex, lastTerm, members } = wire.snapshot as rkv.raft.Snapshot;
-      const lastCompacted = { index: logIndex(lastIndex), term: toTerm(lastTerm) };
-      return {
-        kind: 'snapshot',
-        from,
-        to,
-        term,
-        lastCompacted,
-        members: membersFrom(members ?? {}),
-      };
+      const body = wire.snapshot as rkv.raft.Snapshot;
+      const lastCompacted = { index: logIndex(body.lastIndex), term: toTerm(body.lastTerm) };
+      const members = membersFrom(body.members ?? {});
+      return { kind: 'snapshot', from, to, term, lastCompacted, members };
     }
     case 'timeoutNow':
       return { kind: 'timeout-now', from, to, term };

@@ -42,13 +42,11 @@ const MAX_CLIENT_MESSAGE_BYTES = 64 * 1024;
 /** Per connection. Three are in use; the rest is headroom for streams that are closing. */
 const MAX_STREAMS = 16;
 
-function commonOptions(limits: TransportLimits): ChannelOptions {
-  return {
-    'grpc.keepalive_time_ms': limits.keepaliveMs,
-    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
-    'grpc.enable_channelz': 0,
-  };
-}
+const commonOptions = (limits: TransportLimits): ChannelOptions => ({
+  'grpc.keepalive_time_ms': limits.keepaliveMs,
+  'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+  'grpc.enable_channelz': 0,
+});
 
 export function createPeerServer(limits: TransportLimits): Server {
   return new Server({
@@ -136,11 +134,8 @@ const SERVICE: ServiceDefinition = {
   },
 };
 
-export type StreamHandler = handleServerStreamingCall<Buffer, Buffer>;
-export type SnapshotHandler = handleBidiStreamingCall<Buffer, Buffer>;
-
-interface PeerHandlers extends Readonly<Record<StreamName, StreamHandler>> {
-  readonly snapshot: SnapshotHandler;
+interface PeerHandlers extends Record<StreamName, handleServerStreamingCall<Buffer, Buffer>> {
+  readonly snapshot: handleBidiStreamingCall<Buffer, Buffer>;
   /** Handles a pre-join RPC. Returns null if this node is not ready. */
   readonly join?: (body: unknown) => Promise<unknown> | null;
 }

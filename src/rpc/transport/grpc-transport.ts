@@ -11,9 +11,11 @@
  * `send` queues messages and `flush` batches them per peer and stream. RPC requests and responses
  * are flushed automatically at the end of the event-loop iteration.
  */
+
 import type { Server, ServerWritableStream } from '@grpc/grpc-js';
 import { withPort } from '../../common/address.js';
 import { assert } from '../../common/assert.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { Listener } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { NodeId } from '../../shard/ids.js';
@@ -37,14 +39,9 @@ import {
   type Transport,
 } from './transport.js';
 
-export interface GrpcTransport extends Transport {
-  /** The bound `host:port`. */
-  readonly address: string;
-}
-
 type InboundCall = ServerWritableStream<Buffer, Buffer>;
 
-class GrpcNode implements GrpcTransport, PeerContext {
+class GrpcTransport implements Transport, PeerContext {
   address = '';
   readonly options: GrpcTransportOptions;
   readonly handshaker: Handshaker;
@@ -168,7 +165,7 @@ class GrpcNode implements GrpcTransport, PeerContext {
   ): void {
     const peer = this.#peers.get(to);
     if (peer !== undefined) peer.queues.request(method, body, timeoutMs, done);
-    else done(new CallError('not-sent', `node ${to} is not a known peer`), Buffer.alloc(0));
+    else done(new CallError('not-sent', `node ${to} is not a known peer`), EMPTY_BYTES);
   }
 
   sendSnapshot(
@@ -262,8 +259,8 @@ class GrpcNode implements GrpcTransport, PeerContext {
  *
  * @throws {RkvError} `PORT_TAKEN`, or `USAGE` if the address is invalid.
  */
-export async function openGrpcTransport(options: GrpcTransportOptions): Promise<GrpcTransport> {
-  const node = new GrpcNode(options);
-  await node.listen();
-  return node;
+export async function openGrpcTransport(options: GrpcTransportOptions): Promise<Transport> {
+  const transport = new GrpcTransport(options);
+  await transport.listen();
+  return transport;
 }

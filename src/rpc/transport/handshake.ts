@@ -4,34 +4,12 @@ import type { HelloFrame } from '../codec/peer-codec.js';
 import type { GrpcTransportOptions } from './options.js';
 import type { Identity, PeerProcess, RefusalReason } from './transport.js';
 
-export type HandshakeContext = Pick<GrpcTransportOptions, 'self' | 'identity' | 'checkPeer'>;
+type HandshakeContext = Pick<GrpcTransportOptions, 'self' | 'identity' | 'checkPeer'>;
 
 /** The highest protocol version both sides support, or null. */
 export function commonVersion(a: Identity['versions'], b: Identity['versions']): number | null {
   const highest = Math.min(a.max, b.max);
   return highest >= Math.max(a.min, b.min) ? highest : null;
-}
-
-/**
- * Returns the reason to refuse a hello, or null. `lastSeen` is the peer's previously connected
- * process, if any.
- */
-export function validateHello(
-  context: HandshakeContext,
-  hello: HelloFrame,
-  lastSeen: PeerProcess | null,
-): RefusalReason | null {
-  const { self, identity } = context;
-  if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
-  if (hello.to !== self || hello.node === self) return 'wrong-node';
-  if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
-  // Check identity first: a replaced disk also resets the boot count, and `wrong-disk` is the
-  // clearer reason.
-  const { to: _to, dialAttempt: _dialAttempt, ...peerHello } = hello;
-  const refusal = context.checkPeer(peerHello);
-  if (refusal !== null) return refusal;
-  const isDifferentBoot = lastSeen?.diskId === hello.diskId && lastSeen.bootId !== hello.bootId;
-  return isDifferentBoot && hello.bootCount <= lastSeen.bootCount ? 'old-boot' : null;
 }
 
 /** Builds this node's hellos and validates those of its peers. */
@@ -63,6 +41,17 @@ export class Handshaker {
 
   /** Returns the reason to refuse a peer's hello, or null. */
   check(hello: HelloFrame): RefusalReason | null {
-    return validateHello(this.#context, hello, this.lastConnected.get(hello.node) ?? null);
+    const { self, identity } = this.#context;
+    if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
+    if (hello.to !== self || hello.node === self) return 'wrong-node';
+    if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
+    // Check identity first: a replaced disk also resets the boot count, and `wrong-disk` is the
+    // clearer reason.
+    const { to: _to, dialAttempt: _dialAttempt, ...peerHello } = hello;
+    const refusal = this.#context.checkPeer(peerHello);
+    if (refusal !== null) return refusal;
+    const last = this.lastConnected.get(hello.node);
+    const isDifferentBoot = last?.diskId === hello.diskId && last.bootId !== hello.bootId;
+    return isDifferentBoot && hello.bootCount <= last.bootCount ? 'old-boot' : null;
   }
 }

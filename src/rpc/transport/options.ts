@@ -14,7 +14,7 @@ export interface TransportLogger {
 
 export interface GrpcTransportOptions {
   readonly self: NodeId;
-  /** `host:port` to bind. With port 0, the chosen port is reported in `GrpcTransport.address`. */
+  /** `host:port` to bind. With port 0, the chosen port is reported in `Transport.address`. */
   readonly listen: string;
   /** The address peers should dial, or null to use the bound address. */
   readonly advertise: string | null;

@@ -4,17 +4,22 @@
  *
  * The peer is up while both directions are established between the same two processes. If any
  * stream fails or the peer restarts, both directions are closed and both sides redial, so a
- * connection is never half-open.
+ * connection is never half-open. The backoff between dials starts short so that clusters start
+ * quickly, and is much longer after a refused handshake.
  */
+import { Backoff } from '../../common/backoff.js';
+import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../shard/ids.js';
 import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { StreamName } from './channel.js';
-import { type DialAttempt, Dialer } from './dialer.js';
 import type { Handshaker } from './handshake.js';
 import type { GrpcTransportOptions } from './options.js';
 import { PeerQueues } from './peer-queues.js';
-import { SendStreams, type WritableCall } from './send-streams.js';
+import { DialAttempt, SendStreams, type WritableCall } from './peer-streams.js';
 import type { PeerProcess } from './transport.js';
+
+/** An attempt with no response for this long is abandoned when the peer dials this node. */
+const STALE_ATTEMPT_MS = 1000;
 
 /** Services the transport provides to its peers. */
 export interface PeerContext {
@@ -36,7 +41,16 @@ export class Peer {
   readonly queues: PeerQueues;
   readonly #context: PeerContext;
   readonly #options: GrpcTransportOptions;
-  readonly #dialer: Dialer;
+  readonly #backoff: Backoff;
+  #configuredAddress: string | null = null;
+  /** Dial attempts alternate between the configured address and this one. */
+  #advertisedAddress: string | null = null;
+  /** The attempt in progress, or the established connection. */
+  #attempt: DialAttempt | null = null;
+  #attemptCount = 0;
+  #failures = 0;
+  #dialedAt = 0;
+  #dialTimer: Timer | null = null;
   #sendStreams: SendStreams | null = null;
   #isUp = false;
   #lastRefusal: string | null = null;
@@ -53,14 +67,7 @@ export class Peer {
       onSnapshotOffer: (offerId) => context.onSnapshotOffer(this, offerId),
       onViolation: (reason) => this.#resetConnection(reason),
     });
-    this.#dialer = new Dialer(options, this.queues, {
-      hello: () => context.handshaker.dialHello(node),
-      onWelcome: (hello, attempt) => this.#onWelcome(hello, attempt),
-      onReady: () => this.#maybeUp(),
-      onRefused: (reason) => this.#onRefused(reason),
-      onRefusedByPeer: (reason, refuser) => this.#onRefusedByPeer(reason, refuser),
-      onDisconnect: (reason) => this.#disconnect(reason),
-    });
+    this.#backoff = new Backoff(options.limits.backoffMinMs, options.limits.backoffMaxMs);
   }
 
   get up(): boolean {
@@ -68,16 +75,19 @@ export class Peer {
   }
 
   get isConfigured(): boolean {
-    return this.#dialer.isConfigured;
+    return this.#configuredAddress !== null;
   }
 
   /** The connected address, or null while down. */
   get address(): string | null {
-    return this.#isUp ? (this.#dialer.current?.address ?? null) : null;
+    return this.#isUp ? (this.#attempt?.address ?? null) : null;
   }
 
   configure(address: string): void {
-    if (this.#dialer.configure(address) && !this.#isUp) this.#dialer.restart();
+    if (address === this.#configuredAddress) return;
+    this.#configuredAddress = address;
+    this.#advertisedAddress = null;
+    if (!this.#isUp) this.#redialNow();
   }
 
   /** Attaches a stream dialed by the peer. Its hello must already be validated. */
@@ -95,8 +105,7 @@ export class Peer {
     }
     if (existing !== null && hello.dialAttempt > existing.dialAttempt) {
       // A newer attempt means the peer has abandoned both directions of the old connection.
-      if (this.#isUp) this.#dialer.reconnect();
-      this.#disconnect('the peer reconnected');
+      this.#resetConnection('the peer reconnected');
       this.#closeSendStreams();
     }
     this.#sendStreams ??= this.#createSendStreams(hello);
@@ -106,22 +115,22 @@ export class Peer {
 
   close(): void {
     this.#closed = true;
-    this.#dialer.close();
+    this.#abandonAttempt();
     this.#disconnect('the connection was closed locally');
     this.#closeSendStreams();
   }
 
   #maybeUp(): void {
     const sendStreams = this.#sendStreams;
-    const dialer = this.#dialer;
-    const { current } = dialer;
+    const current = this.#attempt;
     if (this.#isUp || this.#closed || sendStreams === null || current === null) return;
     const { peerProcess } = current;
     if (!sendStreams.complete || peerProcess?.bootId !== sendStreams.bootId) return;
     this.#context.handshaker.lastConnected.set(this.node, peerProcess);
     this.#isUp = true;
     this.#lastRefusal = null;
-    dialer.markConnected();
+    this.#failures = 0;
+    this.#attemptCount = 0;
     this.queues.connect(sendStreams);
     const { bootId } = sendStreams;
     const { logger, handler } = this.#options;
@@ -144,7 +153,8 @@ export class Peer {
 
   #resetConnection(reason: string): void {
     if (!this.#isUp) return;
-    this.#dialer.reconnect();
+    this.#abandonAttempt();
+    this.#scheduleDial(this.#nextBackoffMs());
     this.#disconnect(reason);
   }
 
@@ -155,9 +165,9 @@ export class Peer {
 
   /** Handles the first stream of a new attempt. The peer is evidently alive, so dial back now. */
   #createSendStreams(hello: HelloFrame): SendStreams {
-    const dialedBootId = this.#dialer.current?.peerProcess?.bootId ?? hello.bootId;
-    if (dialedBootId === hello.bootId) this.#dialer.expedite();
-    else this.#dialer.restart();
+    const dialedBootId = this.#attempt?.peerProcess?.bootId ?? hello.bootId;
+    if (dialedBootId === hello.bootId) this.#expediteDial();
+    else this.#redialNow();
     return new SendStreams(hello, this.#options.limits, {
       drain: (name) => this.queues.onDrain(name),
       onDisconnect: (reason) => {
@@ -169,7 +179,8 @@ export class Peer {
 
   /** Records the peer's process, and closes connections to its predecessor if it restarted. */
   #recordProcess({ bootId, bootCount, diskId, advertise }: HelloFrame): void {
-    this.#dialer.setAdvertised(advertise);
+    if (advertise !== '' && advertise !== this.#configuredAddress)
+      this.#advertisedAddress = advertise;
     if (this.lastSeen !== null && this.lastSeen.bootId !== bootId) {
       this.#disconnect('the peer restarted');
       this.#closeSendStreams();
@@ -177,10 +188,62 @@ export class Peer {
     this.lastSeen = { bootId, bootCount, diskId };
   }
 
+  /**
+   * Called when the peer is known to be alive. Dials immediately, unless already connected or a
+   * recent attempt targets its advertised address. Any other address may be a black hole.
+   */
+  #expediteDial(): void {
+    const attempt = this.#attempt;
+    if (attempt?.hasResponded) return;
+    const advertised = this.#advertisedAddress;
+    const isStale = this.#options.clock.monotonic() - this.#dialedAt >= STALE_ATTEMPT_MS;
+    if (attempt !== null && advertised !== null && attempt.address !== advertised)
+      this.#redialNow(1);
+    else if (attempt === null || isStale) this.#redialNow();
+  }
+
+  /** @param attemptCount - An odd count tries the advertised address first. */
+  #redialNow(attemptCount = 0): void {
+    this.#abandonAttempt();
+    this.#failures = 0;
+    this.#attemptCount = attemptCount;
+    this.#dial();
+  }
+
+  #abandonAttempt(): void {
+    this.#dialTimer?.cancel();
+    this.#attempt?.close();
+    this.#attempt = null;
+  }
+
+  #nextBackoffMs(): number {
+    return this.#backoff.equalJitterMs(this.#failures++, this.#options.random);
+  }
+
+  #scheduleDial(ms: number): void {
+    if (this.#closed) return;
+    this.#dialTimer?.cancel();
+    this.#dialTimer = this.#options.clock.after(ms, () => this.#dial());
+  }
+
+  #dial(): void {
+    const known = [this.#configuredAddress, this.#advertisedAddress].filter((it) => it !== null);
+    const address = known[this.#attemptCount++ % Math.max(1, known.length)];
+    if (this.#closed || address === undefined) return;
+    this.#dialedAt = this.#options.clock.monotonic();
+    const hello = this.#context.handshaker.dialHello(this.node);
+    this.#attempt = new DialAttempt(address, hello, this.#options, this.queues, {
+      onWelcome: (welcome, attempt) => this.#onWelcome(welcome, attempt),
+      onRefusedByPeer: (reason, refuser) => this.#onRefusedByPeer(reason, refuser),
+      onReady: () => this.#maybeUp(),
+      onDisconnect: (attempt, reason, refused) => this.#onAttemptEnded(attempt, reason, refused),
+    });
+  }
+
   #onWelcome(hello: HelloFrame, attempt: DialAttempt): string | null {
     if (hello.node !== this.node) return 'wrong-node';
     const refusal = this.#context.handshaker.check(hello);
-    if (refusal === null && this.#dialer.current === attempt) this.#recordProcess(hello);
+    if (refusal === null && this.#attempt === attempt) this.#recordProcess(hello);
     return refusal;
   }
 
@@ -189,10 +252,15 @@ export class Peer {
     this.#options.handler.onRefused?.(this.node, reason, refusal === reason);
   }
 
-  #onRefused(reason: string): void {
-    if (this.#lastRefusal !== reason) {
-      this.#options.logger.warn({ peer: this.node, reason }, 'peer refused');
-    }
-    this.#lastRefusal = reason;
+  #onAttemptEnded(attempt: DialAttempt, reason: string, refused: boolean): void {
+    if (this.#attempt !== attempt) return;
+    this.#attempt = null;
+    const { limits, random, logger } = this.#options;
+    if (refused && reason !== 'old-link') {
+      if (this.#lastRefusal !== reason) logger.warn({ peer: this.node, reason }, 'peer refused');
+      this.#lastRefusal = reason;
+      this.#scheduleDial(limits.refusedBackoffMs / 2 + random.below(limits.refusedBackoffMs));
+    } else this.#scheduleDial(this.#nextBackoffMs());
+    this.#disconnect(reason);
   }
 }

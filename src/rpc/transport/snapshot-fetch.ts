@@ -3,23 +3,22 @@
  * the sink, and then acknowledged. If the stream ends early, the sink is aborted exactly once.
  */
 import type { Client, ClientDuplexStream } from '@grpc/grpc-js';
-import { unreachable } from '../../common/assert.js';
 import { crc32 } from '../../common/checksum.js';
 import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../shard/ids.js';
-import type { HelloFrame } from '../codec/peer-codec.js';
+import type { HelloFrame, WelcomeFrame } from '../codec/peer-codec.js';
 import {
   decodeSnapshotSenderMessage,
   encodeSnapshotReceiverMessage,
   type SnapshotReceiverMessage,
   type SnapshotSenderMessage,
-} from '../codec/snapshot-codec.js';
+} from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
 import { createPeerClient, openSnapshotStream } from './channel.js';
 import type { GrpcTransportOptions } from './options.js';
-import type { SnapshotSink, SnapshotSummary } from './transport.js';
+import type { SnapshotHeader, SnapshotSink, SnapshotSummary } from './transport.js';
 
-export interface FetchRequest {
+interface FetchRequest {
   readonly from: NodeId;
   readonly address: string;
   readonly offerId: number;
@@ -31,10 +30,6 @@ export interface FetchRequest {
 }
 
 type FetchOptions = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'handler' | 'logger' | 'tls'>;
-type SenderMessage<K extends SnapshotSenderMessage['kind']> = Extract<
-  SnapshotSenderMessage,
-  { kind: K }
->;
 
 export class SnapshotFetch {
   readonly from: NodeId;
@@ -94,25 +89,11 @@ export class SnapshotFetch {
       this.abort(error.message);
       return;
     }
-    switch (message.kind) {
-      case 'welcome':
-        this.#onWelcome(message);
-        break;
-      case 'header':
-        this.#onHeader(message);
-        break;
-      case 'chunk':
-        this.#onChunk(message);
-        break;
-      case 'finish':
-        this.#onFinish(message.totals);
-        break;
-      case 'abort':
-        this.abort(message.reason);
-        break;
-      default:
-        unreachable(message);
-    }
+    if (message.kind === 'welcome') this.#onWelcome(message.welcome);
+    else if (message.kind === 'header') this.#onHeader(message.header);
+    else if (message.kind === 'chunk') this.#onChunk(message.data, message.crc);
+    else if (message.kind === 'finish') this.#onFinish(message.totals);
+    else this.abort(message.reason);
   }
 
   /** Enforces the order welcome, header, chunks, finish. An abort is valid at any time. */
@@ -124,14 +105,14 @@ export class SnapshotFetch {
     if (this.#isSinkBusy) throw new WireError(`${kind} before the last chunk was acknowledged`);
   }
 
-  #onWelcome({ welcome }: SenderMessage<'welcome'>): void {
+  #onWelcome(welcome: WelcomeFrame): void {
     this.#welcomed = true;
     const refusal =
       welcome.kind === 'refused' ? welcome.reason : this.#request.checkHello(welcome.hello);
     if (refusal !== null) this.abort(refusal);
   }
 
-  #onHeader({ header }: SenderMessage<'header'>): void {
+  #onHeader(header: SnapshotHeader): void {
     try {
       this.#sink = this.#options.handler.onSnapshot(this.from, header);
     } catch (error) {
@@ -139,13 +120,12 @@ export class SnapshotFetch {
     }
   }
 
-  #onChunk({ data, crc }: SenderMessage<'chunk'>): void {
+  #onChunk(data: Uint8Array, crc: number): void {
     if (crc32(data) !== crc) {
       this.abort('chunk checksum mismatch');
       return;
     }
-    this.#chunkCount += 1;
-    const chunks = this.#chunkCount;
+    const chunks = ++this.#chunkCount;
     this.#awaitSink(this.#sink?.chunk(data), () => {
       this.#stream.write(encodeSnapshotReceiverMessage({ kind: 'acked', chunks }));
     });

@@ -5,17 +5,18 @@
 
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { crc32 } from '../../common/checksum.js';
-import type { Clock, Timer } from '../../common/clock.js';
+import type { Timer } from '../../common/clock.js';
 import { createRateLimiter, type RateLimiter } from '../../common/rate-limiter.js';
 import type { NodeId } from '../../shard/ids.js';
 import {
   decodeSnapshotReceiverMessage,
   encodeSnapshotSenderMessage,
   type SnapshotReceiverMessage,
-} from '../codec/snapshot-codec.js';
+  type SnapshotSenderMessage,
+} from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
 import type { Handshaker } from './handshake.js';
-import type { GrpcTransportOptions, TransportLimits } from './options.js';
+import type { GrpcTransportOptions } from './options.js';
 import type { PendingHandshakes } from './pending-handshakes.js';
 import { SnapshotError, type SnapshotHeader, type SnapshotSummary } from './transport.js';
 
@@ -32,7 +33,7 @@ export class SnapshotOffers {
   readonly #pendingHandshakes: PendingHandshakes;
   readonly #limiter: RateLimiter;
   readonly #pending = new Map<number, Offer>();
-  readonly #running = new Map<SnapshotReplies, NodeId>();
+  readonly #running = new Map<SnapshotTransfer, NodeId>();
   #lastOfferId = 0;
 
   constructor(
@@ -53,8 +54,7 @@ export class SnapshotOffers {
    */
   send(to: NodeId, source: SnapshotSource, announce: (offerId: number) => void): Promise<void> {
     const { limits, clock } = this.#options;
-    this.#lastOfferId += 1;
-    const offerId = this.#lastOfferId;
+    const offerId = ++this.#lastOfferId;
     return new Promise((resolve, reject) => {
       const timer = clock.after(2 * limits.handshakeTimeoutMs, () => {
         this.#pending.delete(offerId);
@@ -67,22 +67,22 @@ export class SnapshotOffers {
 
   /** Serves a fetch stream. Its first message identifies the peer and the offer. */
   serve(call: SnapshotCall): void {
-    const replies = new SnapshotReplies(this.#options);
+    const transfer = new SnapshotTransfer(call, this.#options);
     let started = false;
     call.on('data', (bytes: Buffer) => {
       try {
         const message = decodeSnapshotReceiverMessage(bytes);
-        if (started) replies.onMessage(message);
-        else this.#begin(call, message, replies);
+        if (started) transfer.onMessage(message);
+        else this.#begin(call, message, transfer);
         started = true;
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
-        replies.onStreamLost(error.message);
+        transfer.onStreamLost(error.message);
         call.end();
       }
     });
     for (const event of ['cancelled', 'error', 'end']) {
-      call.on(event, () => replies.onStreamLost('the receiver closed the stream'));
+      call.on(event, () => transfer.onStreamLost('the receiver closed the stream'));
     }
   }
 
@@ -94,11 +94,11 @@ export class SnapshotOffers {
       offer.timer.cancel();
       offer.reject(new SnapshotError('not-sent', `node ${node} disconnected`));
     }
-    for (const [replies, to] of this.#running)
-      if (to === node) replies.onStreamLost('the receiver disconnected');
+    for (const [transfer, to] of this.#running)
+      if (to === node) transfer.onStreamLost('the receiver disconnected');
   }
 
-  #begin(call: SnapshotCall, message: SnapshotReceiverMessage, replies: SnapshotReplies): void {
+  #begin(call: SnapshotCall, message: SnapshotReceiverMessage, transfer: SnapshotTransfer): void {
     if (message.kind !== 'hello') throw new WireError('snapshot stream did not start with a hello');
     const { hello, offer: offerId } = message;
     const offer = this.#pending.get(offerId);
@@ -106,7 +106,7 @@ export class SnapshotOffers {
     const refused = this.#handshaker.check(hello) ?? (known ? null : 'no such offer');
     if (refused !== null || offer === undefined) {
       const welcome = { kind: 'refused' as const, reason: refused ?? 'no such offer' };
-      call.write(encodeSnapshotSenderMessage({ kind: 'welcome', welcome }));
+      transfer.write({ kind: 'welcome', welcome });
       call.end();
       return;
     }
@@ -114,11 +114,12 @@ export class SnapshotOffers {
     offer.timer.cancel();
     this.#pendingHandshakes.complete(call.getPeer());
     const welcome = { kind: 'accepted' as const, hello: this.#handshaker.hello(hello.node) };
-    call.write(encodeSnapshotSenderMessage({ kind: 'welcome', welcome }));
-    this.#running.set(replies, hello.node);
-    streamSnapshot(call, replies, offer, this.#limiter)
+    transfer.write({ kind: 'welcome', welcome });
+    this.#running.set(transfer, hello.node);
+    transfer
+      .run(offer, this.#limiter)
       .then(offer.resolve, offer.reject)
-      .finally(() => this.#running.delete(replies));
+      .finally(() => this.#running.delete(transfer));
   }
 }
 
@@ -131,18 +132,48 @@ interface SnapshotSource {
   readonly summary: () => SnapshotSummary;
 }
 
-/** Tracks the receiver's replies and lets the sender await them, with a stall timeout. */
-class SnapshotReplies {
-  readonly #clock: Clock;
-  readonly #stallMs: number;
+/** The sending end of one snapshot stream. */
+class SnapshotTransfer {
+  readonly #call: SnapshotCall;
+  readonly #options: GrpcTransportOptions;
   #ackedChunks = 0;
   #installed = false;
   #failure: SnapshotError | null = null;
   #wake: (() => void) | null = null;
 
-  constructor({ clock, limits }: { readonly clock: Clock; readonly limits: TransportLimits }) {
-    this.#clock = clock;
-    this.#stallMs = limits.snapshotStallMs;
+  constructor(call: SnapshotCall, options: GrpcTransportOptions) {
+    this.#call = call;
+    this.#options = options;
+  }
+
+  write(message: SnapshotSenderMessage): void {
+    this.#call.write(encodeSnapshotSenderMessage(message));
+  }
+
+  /**
+   * Streams the header, the chunks (each acknowledged before the next), then the summary. Resolves
+   * once the snapshot is installed. Sends an abort on error, and always ends the stream.
+   */
+  async run(source: SnapshotSource, limiter: RateLimiter): Promise<void> {
+    try {
+      this.write({ kind: 'header', header: source.header });
+      let chunks = 0;
+      for await (const data of readAhead(source.chunks)) {
+        if (this.#failure !== null) throw this.#failure;
+        await limiter.take(data.length);
+        this.write({ kind: 'chunk', data, crc: crc32(data) });
+        chunks += 1;
+        await this.#until(() => this.#ackedChunks >= chunks);
+      }
+      if (this.#failure !== null) throw this.#failure;
+      this.write({ kind: 'finish', totals: source.summary() });
+      await this.#until(() => this.#installed);
+    } catch (error) {
+      this.write({ kind: 'abort', reason: error instanceof Error ? error.message : String(error) });
+      throw error;
+    } finally {
+      this.#call.end();
+    }
   }
 
   onMessage(message: SnapshotReceiverMessage): void {
@@ -158,71 +189,27 @@ class SnapshotReplies {
     if (!this.#installed) this.#fail(new SnapshotError('lost', reason));
   }
 
-  throwIfFailed(): void {
-    if (this.#failure !== null) throw this.#failure;
-  }
-
-  waitForAck(chunks: number): Promise<void> {
-    return this.#until(() => this.#ackedChunks >= chunks);
-  }
-
-  waitForInstall(): Promise<void> {
-    return this.#until(() => this.#installed);
-  }
-
   #fail(error: SnapshotError): void {
     this.#failure ??= error;
     this.#wake?.();
   }
 
+  /** Waits for the receiver's replies to satisfy `condition`. Fails if the receiver stalls. */
   #until(condition: () => boolean): Promise<void> {
+    const { clock, limits } = this.#options;
     return new Promise((resolve, reject) => {
-      let timer: Timer | null = null;
-      const poll = (): void => {
+      const timer = clock.after(limits.snapshotStallMs, () => {
+        this.#fail(new SnapshotError('lost', 'the receiver has stalled'));
+      });
+      this.#wake = () => {
         if (this.#failure === null && !condition()) return;
-        timer?.cancel();
+        timer.cancel();
         this.#wake = null;
         if (this.#failure !== null) reject(this.#failure);
         else resolve();
       };
-      this.#wake = poll;
-      timer = this.#clock.after(this.#stallMs, () => {
-        this.#fail(new SnapshotError('lost', 'the receiver has stalled'));
-      });
-      poll();
+      this.#wake();
     });
-  }
-}
-
-/**
- * Streams the header, the chunks (each acknowledged before the next), then the summary. Resolves once
- * the snapshot is installed. Sends an abort on error, and always ends the stream.
- */
-async function streamSnapshot(
-  call: SnapshotCall,
-  replies: SnapshotReplies,
-  source: SnapshotSource,
-  limiter: RateLimiter,
-): Promise<void> {
-  try {
-    call.write(encodeSnapshotSenderMessage({ kind: 'header', header: source.header }));
-    let chunks = 0;
-    for await (const data of readAhead(source.chunks)) {
-      replies.throwIfFailed();
-      await limiter.take(data.length);
-      call.write(encodeSnapshotSenderMessage({ kind: 'chunk', data, crc: crc32(data) }));
-      chunks += 1;
-      await replies.waitForAck(chunks);
-    }
-    replies.throwIfFailed();
-    call.write(encodeSnapshotSenderMessage({ kind: 'finish', totals: source.summary() }));
-    await replies.waitForInstall();
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    call.write(encodeSnapshotSenderMessage({ kind: 'abort', reason }));
-    throw error;
-  } finally {
-    call.end();
   }
 }
 

@@ -134,6 +134,8 @@ export interface SnapshotSink {
 }
 
 export interface Transport {
+  /** The bound `host:port`. */
+  readonly address: string;
   /** Queues a message for the next `flush`. Drops it if the peer is down or the queue is full. */
   send(to: NodeId, message: PeerMessage): void;
   heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void;

@@ -1,7 +1,18 @@
 import { describe, expect, test } from 'vitest';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
-import { commonVersion, validateHello } from '../../../src/rpc/transport/handshake.js';
+import { commonVersion, Handshaker } from '../../../src/rpc/transport/handshake.js';
+import type { PeerProcess } from '../../../src/rpc/transport/transport.js';
 import { nodeId } from '../../../src/shard/ids.js';
+
+function validateHello(
+  context: ConstructorParameters<typeof Handshaker>[0],
+  hello: HelloFrame,
+  lastSeen: PeerProcess | null,
+) {
+  const handshaker = new Handshaker(context);
+  if (lastSeen !== null) handshaker.lastConnected.set(hello.node, lastSeen);
+  return handshaker.check(hello);
+}
 
 describe('handshake', () => {
   const hello: HelloFrame = {

@@ -1,10 +1,8 @@
 /** Test helpers: loopback gRPC nodes, a recording handler and message builders. */
+
 import { systemClock } from '../../../src/common/clock.js';
 import { createPrng } from '../../../src/common/prng.js';
-import {
-  type GrpcTransport,
-  openGrpcTransport,
-} from '../../../src/rpc/transport/grpc-transport.js';
+import { openGrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
 import {
   DEFAULT_TRANSPORT_LIMITS,
   type GrpcTransportOptions,
@@ -16,6 +14,7 @@ import type {
   PeerMessage,
   SnapshotHeader,
   SnapshotSink,
+  Transport,
   TransportHandler,
 } from '../../../src/rpc/transport/transport.js';
 import { groupId, logIndex, type NodeId, nodeId, replicaId, term } from '../../../src/shard/ids.js';
@@ -84,7 +83,7 @@ export function logRecorder(): TransportLogger & { readonly lines: LogLine[] } {
 export interface TestNode {
   readonly id: NodeId;
   readonly handler: Recorder;
-  readonly transport: GrpcTransport;
+  readonly transport: Transport;
   readonly log: ReturnType<typeof logRecorder>;
 }
 

@@ -9,7 +9,7 @@ import {
   decodeSnapshotReceiverMessage,
   encodeSnapshotSenderMessage,
   type SnapshotSenderMessage,
-} from '../../../src/rpc/codec/snapshot-codec.js';
+} from '../../../src/rpc/codec/peer-codec.js';
 import {
   addPeerService,
   bindPeerServer,

@@ -3,6 +3,7 @@
  * models dialing, handshakes, backoff and disconnects, which are common sources of bugs.
  */
 
+import { EMPTY_BYTES } from '../../../src/common/bytes.js';
 import {
   type AppendFrame,
   type CallFrame,
@@ -15,10 +16,9 @@ import {
   encodeControl,
   type Received,
 } from '../../../src/rpc/codec/peer-codec.js';
-import type { GrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
 import type { GrpcTransportOptions } from '../../../src/rpc/transport/options.js';
 import { type EnvelopeSink, PeerQueues } from '../../../src/rpc/transport/peer-queues.js';
-import { NO_BODY } from '../../../src/rpc/transport/send-queues.js';
+import type { Transport } from '../../../src/rpc/transport/transport.js';
 import {
   type CallCallback,
   CallError,
@@ -41,7 +41,7 @@ interface PeerState {
   failures: number;
 }
 
-export class SimTransport implements GrpcTransport {
+export class SimTransport implements Transport {
   readonly self: NodeId;
   readonly address: string;
   readonly network: Network;
@@ -87,7 +87,7 @@ export class SimTransport implements GrpcTransport {
   ): void {
     const lanes = this.#peers.get(to)?.lanes;
     if (lanes !== undefined) lanes.request(method, body, timeoutMs, done);
-    else done(new CallError('not-sent', `node ${to} is not a peer of this node`), NO_BODY);
+    else done(new CallError('not-sent', `node ${to} is not a peer of this node`), EMPTY_BYTES);
   }
 
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

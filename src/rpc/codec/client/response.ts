@@ -1,12 +1,39 @@
-/** Codec for `ServerFrame` in proto/kv.proto: responses and topology updates. */
-import { RkvError } from '../../../api/errors.js';
-import { ITEM_OVERHEAD_BYTES, type Reply, replyBytesUpTo } from '../../../api/reply.js';
+/**
+ * Codec for `ServerFrame` in proto/kv.proto: responses with their replies, and topology updates.
+ * Decoded bytes are views of the frame, and integers decode to numbers if they are safe.
+ *
+ * Hand-written, because generated code builds an object for every item. That added 4 µs of CPU to a
+ * GET that costs the client and a single node 24 µs, and 5 ms to a scan of 1,000 keys that costs 34 ms.
+ */
+
+import { isErrorCode, RkvError } from '../../../api/errors.js';
+import {
+  bulk,
+  doubleReply,
+  errorReply,
+  ITEM_OVERHEAD_BYTES,
+  isArrayReply,
+  MAX_REPLY_DEPTH,
+  NULL_ARRAY,
+  type Reply,
+  replyBytesUpTo,
+  type TaggedReply,
+} from '../../../api/reply.js';
 import type { Topology } from '../../../api/status.js';
+import { toByteKey } from '../../../common/bytes.js';
 import { rkv } from '../generated/client.js';
 import type { Writer } from '../generated/runtime.js';
-import { bytesTag, decoder, encode, parse, varintTag, WireError, WireReader } from '../wire.js';
+import {
+  bytesTag,
+  decoder,
+  encode,
+  fixed64Tag,
+  parse,
+  varintTag,
+  WireError,
+  WireReader,
+} from '../wire.js';
 import { decodeError, encodeError } from './error.js';
-import { readReply, writeReply } from './reply.js';
 
 const { ServerFrame } = rkv.v1;
 
@@ -118,4 +145,139 @@ export function readServerFrame(bytes: Uint8Array, handler: ServerFrameHandler):
       handler.onLongRequest?.(id);
     } else parse(() => reader.skipField(tag));
   }
+}
+
+/** Field tags of `Reply`. */
+const TAG = {
+  null: bytesTag(1),
+  integer: varintTag(2),
+  bulk: bytesTag(3),
+  status: bytesTag(4),
+  array: bytesTag(5),
+  error: bytesTag(6),
+  double: fixed64Tag(7),
+  boolean: varintTag(8),
+  'null-array': bytesTag(9),
+  set: bytesTag(10),
+  map: bytesTag(11),
+  pairs: bytesTag(12),
+  'nested-map': bytesTag(13),
+} as const;
+
+const AGGREGATE_KINDS = new Map(
+  (['set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [TAG[kind], kind]),
+);
+
+const LIST_ITEM = bytesTag(1);
+
+/**
+ * Reserves a four-byte length, and returns the offset after it. `fork` reserves only one byte and
+ * later shifts the contents, which would move a large value once per level of nesting.
+ */
+const reserveLength = (writer: Writer): number => writer.fixed32(0).pos;
+
+/** Fills in a reserved length as a padded varint, which can be up to 256 MiB. */
+function fillLength({ buf, pos }: Writer, start: number): void {
+  const length = pos - start;
+  for (let i = 0; i < 4; i++)
+    buf[start - 4 + i] = ((length >> (7 * i)) & 0x7f) | (i < 3 ? 0x80 : 0);
+}
+
+function writeAggregate(writer: Writer, tag: number, items: readonly Reply[]): void {
+  const replyStart = reserveLength(writer);
+  const listStart = reserveLength(writer.uint32(tag));
+  for (const item of items) writeReply(writer.uint32(LIST_ITEM), item);
+  fillLength(writer, listStart);
+  fillLength(writer, replyStart);
+}
+
+function writeTagged(writer: Writer, reply: TaggedReply): void {
+  if ('items' in reply) {
+    writeAggregate(writer, TAG[reply.kind], reply.items);
+    return;
+  }
+  writer.fork().uint32(TAG[reply.kind]);
+  if (reply.kind === 'error')
+    rkv.v1.Failure.encode({ code: reply.code, text: bulk(reply.text) }, writer.fork()).ldelim();
+  else if (reply.kind === 'double') writer.double(reply.value);
+  else writer.uint32(0);
+  writer.ldelim();
+}
+
+/** Writes a length-prefixed reply. */
+function writeReply(writer: Writer, reply: Reply): void {
+  if (reply === null) writer.fork().uint32(TAG.null).uint32(0).ldelim();
+  else if (typeof reply === 'string') writer.fork().uint32(TAG.status).bytes(bulk(reply)).ldelim();
+  else if (typeof reply === 'boolean') writer.fork().uint32(TAG.boolean).bool(reply).ldelim();
+  else if (typeof reply === 'number') writer.fork().uint32(TAG.integer).sint64(reply).ldelim();
+  else if (typeof reply === 'bigint')
+    writer.fork().uint32(TAG.integer).sint64(toLong(reply)).ldelim();
+  else if (reply instanceof Uint8Array) writer.fork().uint32(TAG.bulk).bytes(reply).ldelim();
+  else if (isArrayReply(reply)) writeAggregate(writer, TAG.array, reply);
+  else writeTagged(writer, reply);
+}
+
+const toLong = (value: bigint) => ({
+  low: Number(BigInt.asIntN(32, value)),
+  high: Number(value >> 32n),
+  unsigned: false,
+});
+
+/** Unlike `reader.sint64`, this is exact whatever the application's global `Long` setting. */
+function readInteger(reader: WireReader): number | bigint {
+  const start = reader.pos;
+  const { buf, pos: end } = reader.skip();
+  if (end - start <= 7) {
+    let small = 0;
+    for (let i = end - 1; i >= start; i--) small = small * 128 + (buf[i]! & 0x7f);
+    return small % 2 === 0 ? small / 2 : -(small + 1) / 2;
+  }
+  if (end - start > 10) throw new WireError('varint is longer than 10 bytes');
+  let zigzag = 0n;
+  for (let i = end - 1; i >= start; i--) zigzag = (zigzag << 7n) | BigInt(buf[i]! & 0x7f);
+  if (zigzag >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
+  const value = (zigzag >> 1n) ^ -(zigzag & 1n);
+  return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+}
+
+function readList(reader: WireReader, depth: number): Reply[] {
+  const items: Reply[] = [];
+  for (const end = reader.enter(); reader.hasField(end); ) {
+    const tag = reader.tag();
+    if (tag === LIST_ITEM) items.push(readReply(reader, depth + 1));
+    else reader.skipField(tag);
+  }
+  return items;
+}
+
+function readFailure(reader: WireReader): Reply {
+  const { code, text } = rkv.v1.Failure.decode(reader.bytes());
+  // A newer server may use a code that this build does not know.
+  return errorReply(isErrorCode(code) ? code : 'INTERNAL', toByteKey(text));
+}
+
+/** Reads a length-prefixed reply. Throws if it is malformed. */
+function readReply(reader: WireReader, depth = 0): Reply {
+  if (depth > MAX_REPLY_DEPTH) throw new WireError('reply is nested too deeply');
+  let reply: Reply | undefined;
+  for (const end = reader.enter(); reader.hasField(end); ) {
+    const tag = reader.tag();
+    if (tag === TAG.integer) reply = readInteger(reader);
+    else if (tag === TAG.bulk) reply = reader.bytes();
+    else if (tag === TAG.status) reply = reader.latin1();
+    else if (tag === TAG.array) reply = readList(reader, depth);
+    else if (tag === TAG.error) reply = readFailure(reader);
+    else if (tag === TAG.double) reply = doubleReply(reader.double());
+    else if (tag === TAG.boolean) reply = reader.bool();
+    else if (tag === TAG.null || tag === TAG['null-array']) {
+      reader.skipField(tag);
+      reply = tag === TAG.null ? null : NULL_ARRAY;
+    } else {
+      const kind = AGGREGATE_KINDS.get(tag);
+      if (kind === undefined) reader.skipField(tag);
+      else reply = { kind, items: readList(reader, depth) };
+    }
+  }
+  if (reply === undefined) throw new WireError('unknown reply kind');
+  return reply;
 }

@@ -1,10 +1,10 @@
-import type { GrpcTransport } from '../../../../src/rpc/transport/grpc-transport.js';
+import type { Transport } from '../../../../src/rpc/transport/transport.js';
 import { type NodeId, nodeId } from '../../../../src/shard/ids.js';
 import { openNode } from '../harness.js';
 import { type Fixture, transportConformance } from './transport.js';
 
 function grpcFixture(): Fixture {
-  const open = new Map<NodeId, GrpcTransport>();
+  const open = new Map<NodeId, Transport>();
   return {
     async open(id, boot, handler) {
       const { transport } = await openNode({ id, boot, handler });

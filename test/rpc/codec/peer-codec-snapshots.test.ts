@@ -9,7 +9,7 @@ import {
   encodeSnapshotSenderMessage,
   type SnapshotReceiverMessage,
   type SnapshotSenderMessage,
-} from '../../../src/rpc/codec/snapshot-codec.js';
+} from '../../../src/rpc/codec/peer-codec.js';
 import { WireError } from '../../../src/rpc/codec/wire.js';
 import { nodeId } from '../../../src/shard/ids.js';
 import { anyGroup, anyIndex, anyReplica, anyTerm } from './arbitraries.js';

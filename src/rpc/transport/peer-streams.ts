@@ -1,21 +1,29 @@
-/** The dialing side of a peer connection, on which this node receives. */
-import type { Client, ClientReadableStream } from '@grpc/grpc-js';
+/**
+ * The two halves of a peer connection, with three streams each. This node receives on the streams of
+ * its own `DialAttempt`, and sends on the `SendStreams` that the peer dialed.
+ */
+import type { Client, ClientReadableStream, ServerWritableStream } from '@grpc/grpc-js';
 import { findTlsError } from '../../api/tls.js';
-import { Backoff } from '../../common/backoff.js';
 import type { Timer } from '../../common/clock.js';
-import type { MonoMs } from '../../common/time.js';
 import {
+  type AppendFrame,
+  type CallFrame,
+  type ControlFrame,
   decodeAppends,
   decodeCalls,
   decodeControl,
+  encodeAppends,
+  encodeCalls,
+  encodeControl,
   encodeHello,
+  encodeWelcome,
   type HelloFrame,
   type Received,
   type WelcomeFrame,
 } from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
 import { createPeerClient, openStream, STREAM_NAMES, type StreamName } from './channel.js';
-import type { GrpcTransportOptions } from './options.js';
+import type { GrpcTransportOptions, TransportLimits } from './options.js';
 import type { PeerQueues } from './peer-queues.js';
 import type { PeerProcess } from './transport.js';
 
@@ -29,7 +37,7 @@ interface DialEvents {
   /** All three streams completed the handshake with the same process. */
   onReady(): void;
   /** The final event, emitted once. `refused` is set if either side refused the handshake. */
-  onDisconnect(reason: string, refused: boolean): void;
+  onDisconnect(attempt: DialAttempt, reason: string, refused: boolean): void;
 }
 
 /**
@@ -94,7 +102,7 @@ export class DialAttempt {
   #fail(reason: string, refused = false): void {
     if (this.#closed) return;
     this.close();
-    this.#events.onDisconnect(reason, refused);
+    this.#events.onDisconnect(this, reason, refused);
   }
 
   #open<Frame>(
@@ -135,7 +143,7 @@ export class DialAttempt {
 
   #handleWelcome(stream: ClientReadableStream<Buffer>, welcome: WelcomeFrame): void {
     if (welcome.kind === 'refused') {
-      if (!this.#closed) this.#events.onRefusedByPeer(welcome.reason, welcome.refuser ?? null);
+      this.#events.onRefusedByPeer(welcome.reason, welcome.refuser ?? null);
       this.#fail(welcome.reason, true);
       return;
     }
@@ -154,161 +162,99 @@ export class DialAttempt {
   }
 }
 
-/** An attempt with no response for this long is abandoned when the peer dials this node. */
-const STALE_ATTEMPT_MS = 1000;
+export type WritableCall = Pick<ServerWritableStream<Buffer, Buffer>, 'write' | 'end' | 'on'>;
 
-export interface DialerEvents extends Omit<DialEvents, 'onDisconnect'> {
+interface SendStreamsEvents {
+  /** The stream is writable again. */
+  drain(name: StreamName): void;
+  /** Not emitted after `end`. */
   onDisconnect(reason: string): void;
-  /** Builds the hello for a new attempt. */
-  hello(): HelloFrame;
-  onRefused(reason: string): void;
 }
 
-/**
- * Maintains the connection to one peer: picks the address and schedules retries. Backoff starts
- * short so that clusters start quickly, and is much longer after a refused handshake.
- */
-export class Dialer {
-  readonly #options: GrpcTransportOptions;
-  readonly #queues: PeerQueues;
-  readonly #events: DialerEvents;
-  readonly #backoff: Backoff;
-  #configured: string | null = null;
-  /**
-   * The address the peer advertises. Attempts alternate between the configured address and this
-   * one.
-   */
-  #advertised: string | null = null;
-  #attempts = 0;
-  #failures = 0;
-  #startedAt: MonoMs;
-  #timer: Timer | null = null;
-  #closed = false;
-  /** The attempt in progress, or the established connection. */
-  current: DialAttempt | null = null;
+/** A gRPC stream would buffer without limit, so its unfinished writes are counted. */
+interface Stream {
+  readonly call: WritableCall;
+  pendingWrites: number;
+  pendingBytes: number;
+  needsDrain: boolean;
+}
 
-  constructor(options: GrpcTransportOptions, queues: PeerQueues, events: DialerEvents) {
-    const { backoffMinMs, backoffMaxMs } = options.limits;
-    this.#options = options;
-    this.#queues = queues;
+/** Matches the object-mode high-water mark of grpc-js streams. */
+const MAX_PENDING_WRITES = 16;
+
+/** The three streams opened by one dial attempt of the peer. */
+export class SendStreams {
+  /** The peer's dial attempt number, unique within `bootId`. */
+  readonly dialAttempt: number;
+  readonly bootId: string;
+  readonly #limits: TransportLimits;
+  readonly #events: SendStreamsEvents;
+  readonly #streams = new Map<StreamName, Stream>();
+
+  constructor(hello: HelloFrame, limits: TransportLimits, events: SendStreamsEvents) {
+    this.dialAttempt = hello.dialAttempt;
+    this.bootId = hello.bootId;
+    this.#limits = limits;
     this.#events = events;
-    this.#backoff = new Backoff(backoffMinMs, backoffMaxMs);
-    this.#startedAt = options.clock.monotonic();
   }
 
-  get isConfigured(): boolean {
-    return this.#configured !== null;
+  get complete(): boolean {
+    return this.#streams.size === STREAM_NAMES.length;
   }
 
-  /** Sets the configured address. Returns whether it changed. */
-  configure(address: string | null): boolean {
-    if (address === this.#configured) return false;
-    this.#configured = address;
-    if (address !== null) this.#advertised = null;
-    return true;
+  has(name: StreamName): boolean {
+    return this.#streams.has(name);
   }
 
-  setAdvertised(address: string): void {
-    if (address !== '' && address !== this.#configured) this.#advertised = address;
+  add(name: StreamName, call: WritableCall, localHello: HelloFrame): void {
+    const onDisconnect = (reason: string) => (): void => {
+      if (this.#streams.delete(name)) this.#events.onDisconnect(reason);
+    };
+    call.on('cancelled', onDisconnect('the peer canceled the stream'));
+    call.on('error', onDisconnect('the stream failed'));
+    call.on('close', onDisconnect('the stream closed'));
+    this.#streams.set(name, { call, pendingWrites: 0, pendingBytes: 0, needsDrain: false });
+    this.#write(name, encodeWelcome({ kind: 'accepted', hello: localHello }));
   }
 
-  /**
-   * Called when the peer is known to be alive. Dials immediately, unless already connected or a
-   * recent attempt targets its advertised address. Any other address may be a black hole.
-   */
-  expedite(): void {
-    const current = this.current;
-    const advertised = this.#advertised;
-    if (
-      advertised !== null &&
-      current !== null &&
-      !current.hasResponded &&
-      current.address !== advertised
-    ) {
-      this.restart(1);
-      return;
-    }
-    const isRecent = this.#options.clock.monotonic() - this.#startedAt < STALE_ATTEMPT_MS;
-    if (this.current !== null && (this.current.hasResponded || isRecent)) return;
-    this.restart();
+  /** After this returns false, `drain` fires when the stream is writable again. */
+  isWritable(name: StreamName): boolean {
+    const stream = this.#streams.get(name);
+    if (stream === undefined) return false;
+    stream.needsDrain =
+      stream.pendingBytes >= this.#limits.writeBufferBytes ||
+      stream.pendingWrites >= MAX_PENDING_WRITES;
+    return !stream.needsDrain;
   }
 
-  /**
-   * Abandons the current attempt and dials immediately. An odd `attempts` tries the advertised
-   * address first.
-   */
-  restart(attempts = 0): void {
-    this.#drop();
-    this.#failures = 0;
-    this.#attempts = attempts;
-    this.#dial();
+  control(frame: ControlFrame): void {
+    this.#write('control', encodeControl(frame));
   }
 
-  /** Closes the connection and redials after the backoff delay. */
-  reconnect(): void {
-    this.#drop();
-    this.#scheduleDial(this.#backoff.equalJitterMs(this.#failures++, this.#options.random));
+  appends(frame: AppendFrame): void {
+    this.#write('append', encodeAppends(frame));
   }
 
-  /** Resets the backoff once the connection is up. */
-  markConnected(): void {
-    this.#failures = 0;
-    this.#attempts = 0;
+  calls(frame: CallFrame): void {
+    this.#write('call', encodeCalls(frame));
   }
 
-  close(): void {
-    this.#closed = true;
-    this.#drop();
+  end(): void {
+    const streams = [...this.#streams.values()];
+    this.#streams.clear();
+    for (const { call } of streams) call.end();
   }
 
-  #drop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
-    this.current?.close();
-    this.current = null;
-  }
-
-  #scheduleDial(ms: number): void {
-    if (this.#closed) return;
-    this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(ms, () => this.#dial());
-  }
-
-  #nextAddress(): string | null {
-    const known = [this.#configured, this.#advertised].filter((address) => address !== null);
-    const address = known[this.#attempts % Math.max(1, known.length)] ?? null;
-    this.#attempts += 1;
-    return address;
-  }
-
-  #dial(): void {
-    this.#timer = null;
-    const address = this.#nextAddress();
-    if (this.#closed || address === null) return;
-    this.#startedAt = this.#options.clock.monotonic();
-    const attempt: DialAttempt = new DialAttempt(
-      address,
-      this.#events.hello(),
-      this.#options,
-      this.#queues,
-      {
-        ...this.#events,
-        onDisconnect: (reason, refused) => this.#onDisconnect(attempt, reason, refused),
-      },
-    );
-    this.current = attempt;
-  }
-
-  #onDisconnect(attempt: DialAttempt, reason: string, refused: boolean): void {
-    if (this.current !== attempt) return;
-    this.current = null;
-    const { limits, random } = this.#options;
-    if (refused && reason !== 'old-link') {
-      this.#events.onRefused(reason);
-      this.#scheduleDial(limits.refusedBackoffMs / 2 + random.below(limits.refusedBackoffMs));
-    } else {
-      this.#scheduleDial(this.#backoff.equalJitterMs(this.#failures++, this.#options.random));
-    }
-    this.#events.onDisconnect(reason);
+  #write(name: StreamName, bytes: Buffer): void {
+    const stream = this.#streams.get(name);
+    if (stream === undefined) return;
+    const { length } = bytes;
+    stream.pendingWrites++;
+    stream.pendingBytes += length;
+    stream.call.write(bytes, () => {
+      stream.pendingWrites--;
+      stream.pendingBytes -= length;
+      if (stream.needsDrain && this.isWritable(name)) this.#events.drain(name);
+    });
   }
 }
