@@ -41,7 +41,7 @@ export function startAccessControl(
     expectsUsers,
     checkCommandRule,
     onChanged() {
-      for (const replica of raftStore.replicas.values()) replica.returnQueuedRequests();
+      for (const replica of raftStore.replicas.values()) replica.requests.writes?.returnRequests();
       longCommands.stopRevoked();
     },
     store: {

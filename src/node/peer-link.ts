@@ -58,26 +58,26 @@ export async function openPeerLink(
     },
     syncedFrame: () => storage.log.syncedFrame,
     onSyncedFrame: (from, frame) => validator.onSyncedFrame(from, frame, clock.monotonic()),
-    onHeartbeat: (from, beat) => context.raftStore?.onHeartbeat(from, beat),
+    onHeartbeat: (from, beat) => context.raftStore?.heartbeats.onHeartbeat(from, beat),
     onPeerUp(peer, process) {
       validator.onPeerUp(peer, process);
       rejections.onPeerUp(peer);
       link.connected.set(peer, clock.wall() as EpochMs);
       link.onPeerConnected?.();
-      context.raftStore?.onPeerUp(peer);
+      context.raftStore?.heartbeats.onPeerUp(peer);
       if (link.connected.size >= meta.metadata.nodes.length - 1) allowElections();
       else if (heldBack !== null) clock.after(options.electionMs / 2, allowElections);
     },
     onPeerDown(peer) {
       validator.onPeerDown(peer);
       link.connected.delete(peer);
-      context.raftStore?.onPeerDown(peer);
+      context.raftStore?.heartbeats.onPeerDown(peer);
     },
-    onDropped: (peer, group) => context.raftStore?.onDropped(peer, group),
+    onDropped: (peer, group) => context.raftStore?.heartbeats.onDropped(peer, group),
     onCall: (_from, method, body, respond) => link.messenger?.serve(method, body, respond),
     onSnapshot(from, header) {
       if (context.raftStore === null) throw new Error('the node is starting');
-      return context.raftStore.onSnapshot(from, header);
+      return context.raftStore.snapshots.receive(from, header);
     },
     onRefused(peer, reason, mutual) {
       // One peer is enough: its metadata reflects a committed removal.

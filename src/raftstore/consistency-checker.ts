@@ -85,10 +85,6 @@ export class ConsistencyChecker {
   onTick(now: MonoMs): void {
     if (now < this.#nextCheckAt) return;
     this.#nextCheckAt = (now + this.#context.limits.digestIntervalMs) as MonoMs;
-    this.#proposeDigests();
-  }
-
-  #proposeDigests(): void {
     for (const [group, replica] of this.#context.replicas) {
       if (!replica.isLeader) continue;
       const { applied } = replica;

@@ -70,16 +70,15 @@ const CHECK_INTERVAL_MS = 500;
 export class PreferredLeaders {
   readonly #context: RaftStoreContext;
   readonly #policy = new LeaderTransferPolicy();
-  #nextCheckAt: MonoMs;
+  #nextCheckAt = 0;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
-    this.#nextCheckAt = context.clock.monotonic();
   }
 
   onTick(now: MonoMs): void {
     if (now < this.#nextCheckAt) return;
-    this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
+    this.#nextCheckAt = now + CHECK_INTERVAL_MS;
     for (const [group, replica] of this.#context.replicas) {
       if (!replica.isLeader || replica.stateMachine === null) continue;
       const to = this.#policy.pickTransferee(

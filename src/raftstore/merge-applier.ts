@@ -60,12 +60,11 @@ export class MergeApplier {
   readonly #blocked = new Map<GroupId, BlockedMerge>();
   #pendingTombstones: readonly PendingTombstone[] = [];
   readonly #listeners: ((merge: MergeEvent) => void)[] = [];
-  #nextCheckAt: MonoMs;
+  #nextCheckAt = 0;
 
   constructor(context: RaftStoreContext, lifecycle: ReplicaLifecycle) {
     this.#context = context;
     this.#lifecycle = lifecycle;
-    this.#nextCheckAt = context.clock.monotonic();
   }
 
   onMerge(listener: (merge: MergeEvent) => void): void {
@@ -142,22 +141,23 @@ export class MergeApplier {
 
   /** Step 3. Tombstones the sources whose logs are no longer needed for replay. */
   onFlushed(groups: readonly { readonly group: GroupId; readonly index: LogIndex }[]): void {
-    if (this.#pendingTombstones.length === 0) return;
     const isSafe = ({ mergedInto, index }: PendingTombstone): boolean =>
       groups.some((flushed) => flushed.group === mergedInto && flushed.index >= index);
     const safe = this.#pendingTombstones.filter(isSafe);
     if (safe.length === 0) return;
     this.#pendingTombstones = this.#pendingTombstones.filter((tombstone) => !isSafe(tombstone));
-    const records = safe.map(({ group, replica }) => {
-      return { kind: 'tombstone', group, replica } as const;
-    });
+    const records = safe.map(({ group, replica }) => ({
+      kind: 'tombstone' as const,
+      group,
+      replica,
+    }));
     this.#context.scheduler.write(records, true, () => undefined);
   }
 
   onTick(): void {
     const now = this.#context.clock.monotonic();
     if (now < this.#nextCheckAt) return;
-    this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
+    this.#nextCheckAt = now + CHECK_INTERVAL_MS;
     for (const [group, blocked] of this.#blocked) this.#retryBlocked(group, blocked, now);
     for (const { group, self } of [...this.#context.replicas.values()]) {
       const merged = this.#context.desired.merged(group);

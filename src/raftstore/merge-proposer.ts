@@ -118,15 +118,11 @@ export class MergeProposer {
     const waitedMs = now - stage.since;
     switch (desired.phase) {
       case 'hold':
-        if (mergeState.kind === 'held')
-          this.#abortIfTimedOut(
-            group,
-            desired,
-            waitedMs > MAX_HELD_MS,
-            'the source shard did not freeze in time',
-          );
-        else if (waitedMs >= desired.abortedAttempts * RETRY_BACKOFF_MS)
-          this.#prepare(replica, desired, 'hold', waitedMs);
+        if (mergeState.kind !== 'held') {
+          if (waitedMs >= desired.abortedAttempts * RETRY_BACKOFF_MS)
+            this.#prepare(replica, desired, 'hold', waitedMs);
+        } else if (waitedMs > MAX_HELD_MS)
+          this.#abort(group, desired.attempt, 'the source shard did not freeze in time');
         break;
       case 'freeze':
         if (mergeState.kind === 'frozen') this.#maybeCommit(replica, desired, waitedMs);
@@ -162,7 +158,7 @@ export class MergeProposer {
     const { clusterClock } = this.#context;
     const reason = this.#findBlocker(replica);
     if (reason !== null) {
-      this.#abortIfTimedOut(group, desired, waitedMs > CATCH_UP_TIMEOUT_MS, reason);
+      if (waitedMs > CATCH_UP_TIMEOUT_MS) this.#abort(group, desired.attempt, reason);
       return;
     }
     const { attempt, partner } = desired;
@@ -187,7 +183,7 @@ export class MergeProposer {
     if (waitedMs > MAX_FROZEN_MS) {
       const node = replica.nodeForReplica(lagging.replica);
       const reason = `node ${node} did not replicate the freeze of shard ${group} in time`;
-      this.#requestDecision(group, { kind: 'abort', attempt, reason });
+      this.#abort(group, attempt, reason);
     }
   }
 
@@ -205,13 +201,8 @@ export class MergeProposer {
     return null;
   }
 
-  #abortIfTimedOut(
-    group: GroupId,
-    { attempt }: DesiredMerge,
-    timedOut: boolean,
-    reason: string,
-  ): void {
-    if (timedOut) this.#requestDecision(group, { kind: 'abort', attempt, reason });
+  #abort(group: GroupId, attempt: number, reason: string): void {
+    this.#requestDecision(group, { kind: 'abort', attempt, reason });
   }
 
   #requestDecision(group: GroupId, request: DecisionRequest): void {

@@ -3,7 +3,6 @@
  * time. It tracks no proposals, because the descriptor shows which changes were applied.
  */
 
-import type { MonoMs } from '../common/time.js';
 import type { ConfChange, ConfChangeSingle, RaftStatus } from '../raft/types.js';
 import type { Descriptor } from '../shard/descriptor.js';
 import { META_GROUP, type NodeId, type ReplicaId } from '../shard/ids.js';
@@ -18,16 +17,15 @@ const IDLE_INTERVAL_MS = 200;
 
 export class PlacementReconciler {
   readonly #context: RaftStoreContext;
-  #nextCheckAt: MonoMs;
+  #nextCheckAt = 0;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
-    this.#nextCheckAt = context.clock.monotonic();
   }
 
   /** Runs the reconciler on the next tick. */
   scheduleCheck(): void {
-    this.#nextCheckAt = this.#context.clock.monotonic();
+    this.#nextCheckAt = 0;
   }
 
   onTick(): void {
@@ -42,7 +40,7 @@ export class PlacementReconciler {
       // The metadata group always has a desired placement, even when nothing is moving.
       busy ||= replica.group !== META_GROUP;
     }
-    this.#nextCheckAt = (busy ? now : now + IDLE_INTERVAL_MS) as MonoMs;
+    this.#nextCheckAt = busy ? now : now + IDLE_INTERVAL_MS;
   }
 
   #reconcile(replica: Replica, desired: readonly Placement[]): void {

@@ -7,7 +7,6 @@
 
 import { RkvError } from '../api/errors.js';
 import { describeApplyFailure } from '../api/status.js';
-import type { MonoMs } from '../common/time.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
@@ -22,18 +21,20 @@ export class Quarantine {
   readonly #reasons = new Map<GroupId, string>();
   /** Groups whose appends were dropped for lack of disk space since the last snapshot request. */
   readonly #droppedAppends = new Set<GroupId>();
-  #nextRebuildAt: MonoMs;
+  #nextRebuildAt = 0;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
-    this.#nextRebuildAt = context.clock.monotonic();
   }
 
   onTick(): void {
     const now = this.#context.clock.monotonic();
     if (now < this.#nextRebuildAt) return;
-    this.#nextRebuildAt = (now + REBUILD_INTERVAL_MS) as MonoMs;
-    this.#rebuildQuarantined();
+    this.#nextRebuildAt = now + REBUILD_INTERVAL_MS;
+    for (const [group, replica] of this.#context.replicas) {
+      if (replica.quarantined && !replica.stopped && !replica.applyFailure)
+        this.#requestSnapshot(group, replica);
+    }
     this.#requestSmallerSnapshots();
   }
 
@@ -70,13 +71,6 @@ export class Quarantine {
     store.abandon(shard);
     for (const replica of replicas.values())
       if (replica.stateMachine?.state.detached) replica.halt(failure);
-  }
-
-  #rebuildQuarantined(): void {
-    for (const [group, replica] of this.#context.replicas) {
-      if (replica.quarantined && !replica.stopped && !replica.applyFailure)
-        this.#requestSnapshot(group, replica);
-    }
   }
 
   /** Does nothing unless another node is known to be the leader. */

@@ -1,17 +1,12 @@
 /**
  * Multi-Raft: owns all replicas on a node, wires up the components that manage them, and dispatches
- * ticks and transport events. All groups share one WAL, one ticker and one node heartbeat. Client
+ * ticks and Raft messages. All groups share one WAL, one ticker and one node heartbeat. Client
  * protocols and request routing are handled by higher layers.
  */
 
 import { epochMs } from '../common/time.js';
 import type { SoftState } from '../raft/types.js';
-import type {
-  NodeHeartbeat,
-  PeerMessage,
-  SnapshotHeader,
-  TransportHandler,
-} from '../rpc/transport/transport.js';
+import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { GroupId, LogIndex, NodeId } from '../shard/ids.js';
 import { preferredLeader } from '../shard/preferred-leader.js';
 import { CatchUp } from './catch-up.js';
@@ -39,7 +34,7 @@ import { SplitManager } from './split-manager.js';
 import { Ticker } from './ticker.js';
 import type { RaftStoreOptions } from './types.js';
 
-export class RaftStore implements Omit<TransportHandler, 'onCall'> {
+export class RaftStore {
   readonly node: NodeId;
   readonly expiry: ExpiryScheduler;
   /** The current `notify-keyspace-events` mask. */
@@ -85,15 +80,8 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.health = new NodeHealth(options);
     const { clusterClock, scheduler, health } = this;
     const outbox = new Outbox(clock, options.transport);
-    const replicaContext = {
-      ...options,
-      outbox,
-      clusterClock,
-      ticker,
-      scheduler,
-      health,
-      observer,
-    };
+    const services = { outbox, clusterClock, ticker, scheduler, health, observer };
+    const replicaContext = { ...options, ...services };
     this.heartbeats = new NodeHeartbeats(replicaContext, replicas, leaders);
 
     const context: RaftStoreContext = {
@@ -147,12 +135,19 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   };
 
   /**
-   * Opens the replicas, and starts ticks, heartbeats and elections.
+   * Opens every replica found in the store or the WAL, and starts ticks, heartbeats and elections.
    *
    * @param isBootstrap - Whether the groups were created during this start.
    */
   async open(isBootstrap: boolean): Promise<void> {
-    await this.#openReplicas(isBootstrap);
+    const { store, wal, factory } = this.#context;
+    for (const group of store.descriptors.keys()) {
+      this.replicas.set(group, await factory.fromStore(group, isBootstrap));
+    }
+    for (const [group, restored] of wal.restored.groups) {
+      if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));
+    }
+    this.scheduler.start();
     this.lifecycle.start();
     this.#context.ticker.start();
     this.heartbeats.start();
@@ -162,18 +157,6 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
         this.#campaigns.start(group, true);
       this.scheduler.wake(group);
     }
-  }
-
-  /** Opens every replica found in the store or the WAL, then starts the scheduler. */
-  async #openReplicas(isBootstrap: boolean): Promise<void> {
-    const { store, wal, factory } = this.#context;
-    for (const group of store.descriptors.keys()) {
-      this.replicas.set(group, await factory.fromStore(group, isBootstrap));
-    }
-    for (const [group, restored] of wal.restored.groups) {
-      if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));
-    }
-    this.scheduler.start();
   }
 
   /** Subscribes to the writes that any local replica applies. The listener runs during apply. */
@@ -202,7 +185,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     const counted = Math.min(count, Math.ceil(electionMs / tickMs / 4));
     for (const replica of this.replicas.values()) {
       for (let i = 0; i < count; i++) replica.tick(i >= counted);
-      replica.rejectTimedOut();
+      replica.requests.rejectTimedOut(this.#context.clock.monotonic());
     }
     const now = this.#context.clock.monotonic();
     if (this.health.checkDiskStall(counted * tickMs)) this.#updateMayLead();
@@ -246,26 +229,6 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
         this.quarantine.onReplicaFatal(group, error);
       }
     }
-  }
-
-  onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
-    this.heartbeats.onHeartbeat(from, heartbeat);
-  }
-
-  onPeerUp(peer: NodeId): void {
-    this.heartbeats.onPeerUp(peer);
-  }
-
-  onPeerDown(peer: NodeId): void {
-    this.heartbeats.onPeerDown(peer);
-  }
-
-  onDropped(peer: NodeId, group: GroupId): void {
-    this.heartbeats.onDropped(peer, group);
-  }
-
-  onSnapshot(from: NodeId, header: SnapshotHeader) {
-    return this.snapshots.receive(from, header);
   }
 
   /** Starts a leadership transfer to node `to`. Does nothing unless this node leads the group. */

@@ -7,8 +7,7 @@ import { assert } from '../common/assert.js';
 import { createPrng, type Prng } from '../common/prng.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
 import { createRaft } from '../raft/raw-node.js';
-import type { ConfState, InitialState, RaftConfig } from '../raft/types.js';
-import type { Descriptor } from '../shard/descriptor.js';
+import type { ConfState, EntryId, InitialState, RaftConfig } from '../raft/types.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
@@ -18,11 +17,13 @@ import type { RaftStoreLimits } from './types.js';
 
 type LogState = Pick<InitialState, 'hardState' | 'lastCompacted' | 'entries'>;
 
-const EMPTY_LOG: LogState = {
-  hardState: { term: ZERO_TERM, vote: null, commit: ZERO_INDEX },
-  lastCompacted: { index: ZERO_INDEX, term: ZERO_TERM },
+/** A log without entries, which continues after a committed entry. */
+const emptyLog = ({ index, term }: EntryId): LogState => ({
+  hardState: { term, vote: null, commit: index },
+  lastCompacted: { index, term },
   entries: [],
-};
+});
+
 /** A replica with an empty configuration never campaigns, but it votes and acknowledges appends. */
 const NO_MEMBERS: ConfState = {
   voters: [],
@@ -51,29 +52,21 @@ export class ReplicaFactory {
     // Release flushed entries now. An idle shard never flushes again, so the WAL would keep
     // rewriting them.
     wal.release(group, store.flushed(group).index);
-    return this.fromStateMachine(
-      group,
-      await openStateMachine(group, store.shard(group)),
-      isBootstrap,
-    );
+    const stateMachine = await openStateMachine(group, store.shard(group));
+    return this.fromStateMachine(group, stateMachine, isBootstrap);
   }
 
   fromStateMachine(group: GroupId, stateMachine: StateMachine, isBootstrap: boolean): Replica {
     const { wal } = this.#context;
     const { descriptor } = stateMachine.state;
     const logState =
-      wal.groupState(group) ?? (isBootstrap ? initialLogState(descriptor) : undefined);
+      wal.groupState(group) ?? (isBootstrap ? emptyLog(descriptor.applied) : undefined);
     assert(logState !== undefined, `group ${group} has a descriptor but no log`);
     // The store has lost entries that the log has already compacted. Only a snapshot can repair
     // that.
     const storeLost = descriptor.applied.index < logState.lastCompacted.index;
-    const restored: InitialState = {
-      hardState: logState.hardState,
-      lastCompacted: logState.lastCompacted,
-      entries: logState.entries,
-      applied: storeLost ? logState.lastCompacted.index : descriptor.applied.index,
-      members: toRaftMembers(descriptor),
-    };
+    const applied = storeLost ? logState.lastCompacted.index : descriptor.applied.index;
+    const restored = { ...logState, applied, members: toRaftMembers(descriptor) };
     const replica = this.#create(group, descriptor.replica, restored, stateMachine);
     if (descriptor.state === 'quarantined' || storeLost) replica.quarantine();
     return replica;
@@ -83,21 +76,17 @@ export class ReplicaFactory {
    * Opens a replica found only in the WAL. If its log has been initialized, it is quarantined so
    * that it requests a snapshot. Otherwise it stays uninitialized.
    */
-  fromWal({ group, replica: self, hardState, lastCompacted, entries }: RestoredGroup): Replica {
-    const restored = {
-      hardState,
-      lastCompacted,
-      entries,
-      applied: lastCompacted.index,
-      members: NO_MEMBERS,
-    };
+  fromWal(log: RestoredGroup): Replica {
+    const { group, replica: self, lastCompacted } = log;
+    const restored = { ...log, applied: lastCompacted.index, members: NO_MEMBERS };
     const replica = this.#create(group, self, restored, null);
     if (lastCompacted.index > ZERO_INDEX) replica.quarantine();
     return replica;
   }
 
   uninitialized(group: GroupId, self: ReplicaId): Replica {
-    const restored = { ...EMPTY_LOG, applied: ZERO_INDEX, members: NO_MEMBERS };
+    const log = emptyLog({ index: ZERO_INDEX, term: ZERO_TERM });
+    const restored = { ...log, applied: ZERO_INDEX, members: NO_MEMBERS };
     return this.#create(group, self, restored, null);
   }
 
@@ -108,12 +97,8 @@ export class ReplicaFactory {
     stateMachine: StateMachine | null,
   ): Replica {
     const { limits, trace } = this.#context;
-    const raft = createRaft(
-      raftConfig(limits, group, self),
-      restored,
-      this.#random,
-      trace && ((event) => trace(group, event)),
-    );
+    const config = raftConfig(limits, group, self);
+    const raft = createRaft(config, restored, this.#random, trace && ((it) => trace(group, it)));
     return new Replica(this.#context, group, self, raft, stateMachine);
   }
 }
@@ -135,14 +120,5 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     // Broadcast metadata commits immediately, since routers and merges wait for them.
     commitBroadcast: group === META_GROUP ? 'immediate' : 'heartbeat',
     promoteLag: 1000,
-  };
-}
-
-function initialLogState(descriptor: Descriptor): LogState {
-  const { index, term } = descriptor.applied;
-  return {
-    hardState: { term, vote: null, commit: index },
-    lastCompacted: { index, term },
-    entries: [],
   };
 }

@@ -10,7 +10,6 @@
  * so it can be destroyed without waiting for the other members to learn of the removal.
  */
 
-import type { MonoMs } from '../common/time.js';
 import type { Message } from '../raft/types.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { Descriptor, Member } from '../shard/descriptor.js';
@@ -40,7 +39,7 @@ export class ReplicaLifecycle {
   readonly #destroying = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
   #started = false;
-  #nextCheckAt: MonoMs;
+  #nextCheckAt = 0;
   #checkCount = 0;
 
   constructor(context: RaftStoreContext) {
@@ -49,7 +48,6 @@ export class ReplicaLifecycle {
     for (const [group, replica] of context.lostReplicas ?? []) {
       if (replica > (this.#tombstones.get(group) ?? 0)) this.#tombstones.set(group, replica);
     }
-    this.#nextCheckAt = context.clock.monotonic();
   }
 
   /** Subscribes to completed membership changes of groups that this node leads. */
@@ -159,7 +157,7 @@ export class ReplicaLifecycle {
   onTick(): void {
     const now = this.#context.clock.monotonic();
     if (now < this.#nextCheckAt) return;
-    this.#nextCheckAt = (now + REMOVAL_CHECK_INTERVAL_MS) as MonoMs;
+    this.#nextCheckAt = now + REMOVAL_CHECK_INTERVAL_MS;
     const checkAll = this.#checkCount++ % FULL_CHECK_PERIOD === 0;
     const queries = new Map<NodeId, ReplicaRef[]>();
     const leaderless = new Set<GroupId>();

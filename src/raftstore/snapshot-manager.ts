@@ -79,22 +79,16 @@ export class SnapshotManager {
     return this.#sentBytesByTransfer.get(`${group}:${to}`) ?? 0;
   }
 
-  /** Metadata snapshots are never throttled: they are small and a node cannot work without them. */
-  #isThrottled(group: GroupId, to: ReplicaId): boolean {
-    const members = this.#context.replicas.get(group)?.descriptor.members ?? [];
-    return (
-      group !== META_GROUP &&
-      members.some(({ replica, role }) => replica === to && role === 'learner')
-    );
-  }
-
   async *#meterChunks(
     group: GroupId,
     to: ReplicaId,
     node: NodeId,
     chunks: AsyncIterable<Uint8Array>,
   ): AsyncIterable<Uint8Array> {
-    const isThrottled = this.#isThrottled(group, to);
+    const members = this.#context.replicas.get(group)?.descriptor.members ?? [];
+    const isLearner = members.some(({ replica, role }) => replica === to && role === 'learner');
+    // Metadata snapshots are never throttled: they are small and a node cannot work without them.
+    const isThrottled = isLearner && group !== META_GROUP;
     for await (const chunk of chunks) {
       if (isThrottled) await this.#rateLimiter.take(chunk.length);
       yield chunk;
@@ -147,10 +141,8 @@ export class SnapshotManager {
     if (replica.applyFailure) throw new Error('the replica is halted');
     this.#context.logEvent('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#context.store.receive(group, header.to, header.descriptor);
-    const spaceGuard = new SnapshotSpaceGuard(this.#context, {
-      dataBytes: header.dataBytes,
-      replacedBytes: replica.stateMachine?.state.counts().bytes ?? 0,
-    });
+    const replacedBytes = replica.stateMachine?.state.counts().bytes ?? 0;
+    const spaceGuard = new SnapshotSpaceGuard(this.#context, header.dataBytes, replacedBytes);
     // Once `finish` starts, an abort must not delete the data: its WAL record may already be
     // durable.
     let finishing = false;
@@ -240,13 +232,6 @@ const CHECK_INTERVAL_BYTES = 4 * 1024 * 1024;
 /** Delays the rejection, because the sender retries immediately. */
 const REJECT_DELAY_MS = 1_000;
 
-interface SnapshotSizes {
-  /** Estimated size of the snapshot. 0 if empty or unknown. */
-  readonly dataBytes: number;
-  /** Size of the local data that the snapshot replaces. */
-  readonly replacedBytes: number;
-}
-
 /**
  * Rejects an incoming snapshot as soon as the rest of it would not fit on disk. At the critical
  * level a node accepts no appends for any shard, and with a full disk it may be unable to restart.
@@ -259,7 +244,11 @@ export class SnapshotSpaceGuard {
   #receivedBytes = 0;
   #bytesUntilCheck = 0;
 
-  constructor(context: RaftStoreContext, { dataBytes, replacedBytes }: SnapshotSizes) {
+  /**
+   * @param dataBytes - Estimated size of the snapshot. 0 if empty or unknown.
+   * @param replacedBytes - Size of the local data that the snapshot replaces.
+   */
+  constructor(context: RaftStoreContext, dataBytes: number, replacedBytes: number) {
     this.#context = context;
     this.#remainingBytes = dataBytes;
     this.#replacedBytes = replacedBytes;

@@ -167,7 +167,7 @@ export class SplitManager {
   #openWithoutSplit(group: GroupId): void {
     const { store, wal } = this.#context;
     if (store.descriptors.has(group)) {
-      this.#open(group, null, false).catch((error: unknown) => this.#context.onFatal(error));
+      this.#open(group, null, false).catch(this.#context.onFatal);
       return;
     }
     const logState = wal.groupState(group);
@@ -184,9 +184,7 @@ export class SplitManager {
       initialized: stateMachine !== null,
     });
     if (this.#pendingChildren.has(group)) {
-      this.#open(group, stateMachine, isLeader).catch((error: unknown) =>
-        this.#context.onFatal(error),
-      );
+      this.#open(group, stateMachine, isLeader).catch(this.#context.onFatal);
     }
     // If the child is tombstoned here, leave reporting it to the nodes that still have it.
     if (!this.#lifecycle.canCreate(group, child.replica)) return;
@@ -205,14 +203,11 @@ export class SplitManager {
   ): Promise<void> {
     const pending = this.#pendingChildren.get(group);
     if (pending !== undefined) pending.opening = true;
+    const { factory, wrapChildStateMachine } = this.#context;
     const replica =
       stateMachine === null
-        ? await this.#context.factory.fromStore(group, false)
-        : this.#context.factory.fromStateMachine(
-            group,
-            this.#context.wrapChildStateMachine(group, stateMachine),
-            false,
-          );
+        ? await factory.fromStore(group, false)
+        : factory.fromStateMachine(group, wrapChildStateMachine(group, stateMachine), false);
     // Quarantine at this point means that a snapshot reset the child's log before the split
     // applied.
     replica.awaitingInitialSnapshot = replica.quarantined;

@@ -10,10 +10,11 @@ function createGuard(dataBytes: number, ...readings: number[]) {
   const clock = manualClock();
   const spareBytes = async () => readings.shift() ?? expect.fail('unexpected disk space check');
   return {
-    guard: new SnapshotSpaceGuard({ clock, spareBytes } as unknown as RaftStoreContext, {
+    guard: new SnapshotSpaceGuard(
+      { clock, spareBytes } as unknown as RaftStoreContext,
       dataBytes,
-      replacedBytes: 0,
-    }),
+      0,
+    ),
     clock,
     readings,
   };
@@ -54,10 +55,11 @@ it.each([
     const [, dataBytes, fits] = testCase;
     const clock = manualClock();
     const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
-    const guard = new SnapshotSpaceGuard({ clock, spareBytes } as unknown as RaftStoreContext, {
+    const guard = new SnapshotSpaceGuard(
+      { clock, spareBytes } as unknown as RaftStoreContext,
       dataBytes,
-      replacedBytes: 10 * MIB,
-    });
+      10 * MIB,
+    );
     const admitted = guard.admit(1).then(
       () => true,
       () => false,
@@ -71,10 +73,11 @@ it.each([
 it('uses the received size when it exceeds the announced size', async () => {
   const clock = manualClock();
   const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
-  const guard = new SnapshotSpaceGuard({ clock, spareBytes } as unknown as RaftStoreContext, {
-    dataBytes: 0,
-    replacedBytes: 10 * MIB,
-  });
+  const guard = new SnapshotSpaceGuard(
+    { clock, spareBytes } as unknown as RaftStoreContext,
+    0,
+    10 * MIB,
+  );
   for (let i = 0; i < 8; i++) await guard.admit(MIB);
   const admitted = guard.admit(MIB);
   const rejected = expect(admitted).rejects.toMatchObject({ code: 'FULL' });

@@ -21,7 +21,7 @@ export function proposeMetaCommand(cluster: Cluster, command: MetaCommand): bool
   if (leader === undefined) return false;
   const { process } = leader.running;
   process.schedule(0, 'metadata command', () =>
-    leader.replica.proposeMeta({
+    leader.replica.requests.proposeMeta({
       command: encodeMetaCommand(command),
       deadline: (process.monotonic() + TIMEOUT_MS) as MonoMs,
       done: () => undefined,

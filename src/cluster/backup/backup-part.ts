@@ -76,7 +76,7 @@ export class BackupPart {
       if (isLeader && stateMachine?.locks.chunkedIntents().length)
         throw notReady(`shard ${group} is committing a long command`);
     for (const [group, replica] of raftStore.replicas) {
-      const pause = group === META_GROUP ? null : replica.pauseWrites();
+      const pause = group === META_GROUP ? null : replica.requests.pauseWrites();
       if (pause !== null) this.#pauses.set(group, pause);
     }
     this.#pauseTimer = clock.after(pauseMs, () => this.#resumeWrites());

@@ -42,7 +42,7 @@ export class MetaClient {
     if (replica === undefined || !replica.isLeader) return null;
     const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
     return new Promise((resolve) =>
-      replica.proposeMeta({
+      replica.requests.proposeMeta({
         command,
         deadline,
         done: (response) => resolve(response.kind === 'reply' ? response.reply : null),

@@ -126,7 +126,7 @@ export class GroupReporter {
     const view = replica.view();
     const { descriptor } = replica;
     const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
-    const { traffic } = replica;
+    const { traffic, loadSampler } = replica.requests;
     const [reads = 0, writes = 0] = this.#rates.sample(replica, [traffic.reads, traffic.writes]);
     return {
       group: replica.group,
@@ -141,8 +141,8 @@ export class GroupReporter {
       bytes: counts.bytes,
       readsPerSecond: reads,
       writesPerSecond: writes,
-      loadSplit: replica.isLeader ? replica.loadSampler.bestSplitPoint(descriptor.range) : null,
-      hottest: localHotKeys(replica.loadSampler, reads + writes),
+      loadSplit: replica.isLeader ? loadSampler.bestSplitPoint(descriptor.range) : null,
+      hottest: localHotKeys(loadSampler, reads + writes),
       rangeEpoch: descriptor.rangeEpoch,
       membersEpoch: descriptor.membersEpoch,
       members: descriptor.members.map((member) => ({

@@ -5,7 +5,6 @@
  */
 
 import { assert, must } from '../../common/assert.js';
-import type { MonoMs } from '../../common/time.js';
 import { isCommitMerge, isSplit } from '../../kv/entry/codec.js';
 import { EntryVersionError } from '../../kv/entry/errors.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
@@ -87,12 +86,8 @@ export class Applier {
     this.#blocked = false;
   }
 
-  run(): void {
-    this.#run(this.#context.clock.monotonic());
-  }
-
   /** @param startedAt - Start of the time budget. */
-  #run(startedAt: MonoMs): void {
+  run(startedAt = this.#context.clock.monotonic()): void {
     const { stateMachine } = this.#replica;
     const { clock, limits, store } = this.#context;
     if (stateMachine === null || !this.hasWork) return;
@@ -166,7 +161,7 @@ export class Applier {
           // Count the loaded entry against the time budget, since it may be large.
           const startedAt = this.#context.clock.monotonic();
           next();
-          this.#run(startedAt);
+          this.run(startedAt);
         } catch (error) {
           this.#replica.fail(error);
         }

@@ -12,7 +12,7 @@ import type { ConfChange, ProposalResult, Raft } from '../../raft/types.js';
 import type { Descriptor } from '../../shard/descriptor.js';
 import type { LogIndex, ReplicaId } from '../../shard/ids.js';
 import { applyConfigToDescriptor, type ReplicaLocation } from '../../shard/members.js';
-import type { CacheEntry } from './write-queue.js';
+import type { EntryCache } from './entry-cache.js';
 
 /**
  * Appends a config entry, which a later leader may still overwrite.
@@ -24,14 +24,15 @@ export function proposeConfChange(
   descriptor: Descriptor,
   change: ConfChange,
   placed: readonly ReplicaLocation[],
-  cacheEntry: CacheEntry,
+  cache: EntryCache,
 ): ProposalResult {
   if (descriptor.mergeState.kind !== 'none') return { ok: false, reason: 'config-pending' };
   if (!isValidChange(descriptor, change, placed)) return { ok: false, reason: 'config-invalid' };
   const payload: EntryPayload = { kind: 'config', change, placed };
   const bytes = encodeEntry(payload);
   const proposal = raft.proposeConfChange(change, bytes.length);
-  if (proposal.ok) cacheEntry(proposal.index, proposal.term, bytes, payload);
+  if (proposal.ok)
+    cache.put({ index: proposal.index, term: proposal.term, kind: 'config', bytes, payload });
   return proposal;
 }
 

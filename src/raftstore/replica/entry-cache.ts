@@ -39,8 +39,7 @@ export class EntryCache {
 
   /** Adds an entry, replacing any conflicting entry at the same index. */
   put(entry: CachedEntry): void {
-    if (this.#entries.size === 0) this.#first = entry.index;
-    else if (entry.index < this.#first) this.#first = entry.index;
+    if (this.#entries.size === 0 || entry.index < this.#first) this.#first = entry.index;
     this.#delete(entry.index);
     this.#entries.set(entry.index, entry);
     this.#bytes += entry.bytes.length;

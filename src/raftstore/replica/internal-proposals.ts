@@ -18,11 +18,7 @@ export class InternalProposals {
   readonly #metaProposals = new PendingProposals<MetaResult>();
   #meta: PendingMeta[] = [];
   #readsNeedingTime: PendingRead[] = [];
-  #timeProposals: {
-    readonly index: LogIndex;
-    readonly term: Term;
-    readonly reads: PendingRead[];
-  }[] = [];
+  #timeProposals: { readonly index: LogIndex; readonly reads: PendingRead[] }[] = [];
   #queued: EntryPayload[] = [];
 
   get hasWork(): boolean {
@@ -60,11 +56,7 @@ export class InternalProposals {
     if (this.#readsNeedingTime.length > 0) {
       const proposal = append({ kind: 'time', timestamp });
       if (!proposal.ok) return;
-      this.#timeProposals.push({
-        index: proposal.index,
-        term: proposal.term,
-        reads: this.#readsNeedingTime,
-      });
+      this.#timeProposals.push({ index: proposal.index, reads: this.#readsNeedingTime });
       this.#readsNeedingTime = [];
     }
     for (let payload = this.#queued[0]; payload !== undefined; payload = this.#queued[0]) {
@@ -74,10 +66,7 @@ export class InternalProposals {
   }
 
   onApplied(index: LogIndex, term: Term, replies: readonly Uint8Array[]): void {
-    const resultAt = (i: number): MetaResult => ({
-      kind: 'reply',
-      reply: replies[i] as Uint8Array,
-    });
+    const resultAt = (i: number): MetaResult => ({ kind: 'reply', reply: replies[i]! });
     this.#metaProposals.onApplied(index, term, replies.length, resultAt, { kind: 'not-leader' });
   }
 
@@ -91,10 +80,7 @@ export class InternalProposals {
   }
 
   onLeadershipLost(): void {
-    const reads = [
-      ...this.#readsNeedingTime,
-      ...this.#timeProposals.flatMap((proposal) => proposal.reads),
-    ];
+    const reads = this.#readsNeedingTime.concat(this.#timeProposals.flatMap((it) => it.reads));
     const meta = this.#meta;
     this.#meta = [];
     this.#readsNeedingTime = [];
@@ -122,7 +108,6 @@ function partitionByDeadline<T extends { readonly deadline: MonoMs }>(
   all: T[],
   now: MonoMs,
 ): [T[], T[]] {
-  if (!all.some(({ deadline }) => deadline <= now)) return [all, []];
   return [
     all.filter(({ deadline }) => deadline > now),
     all.filter(({ deadline }) => deadline <= now),

@@ -13,6 +13,10 @@ import type { Outbox } from '../outbox.js';
 import type { EntryCache } from './entry-cache.js';
 import type { ReplicaContext, ReplicaHandle } from './types.js';
 
+type Append = MessageOf<'append'>;
+
+const NO_BYTE_LIMIT = Number.MAX_SAFE_INTEGER;
+
 /** A shard replica, or the replica of the Raft library in `runtime`. */
 type SendingReplica = Pick<
   ReplicaHandle,
@@ -31,7 +35,7 @@ export class MessageSender {
    * Appends queued behind a WAL read, per follower. They must stay in order, or the follower would
    * reject one and force a resend of all that follow.
    */
-  readonly #queuedAppends = new Map<ReplicaId, MessageOf<'append'>[]>();
+  readonly #queuedAppends = new Map<ReplicaId, Append[]>();
 
   constructor(context: SenderContext, replica: SendingReplica, cache: EntryCache) {
     this.#context = context;
@@ -61,7 +65,7 @@ export class MessageSender {
   }
 
   /** Returns null unless all payloads are in memory. */
-  #cachedPayloads(message: MessageOf<'append'>): Uint8Array[] | null {
+  #cachedPayloads(message: Append): Uint8Array[] | null {
     const payloads: Uint8Array[] = [];
     for (const { index, term, size } of message.entries) {
       const bytes = size === 0 ? EMPTY_BYTES : this.#cache.get(index, term)?.bytes;
@@ -72,19 +76,13 @@ export class MessageSender {
   }
 
   /** Applied entries leave the entry cache but stay in the WAL's cache for a while. */
-  #recentPayloads(message: MessageOf<'append'>): Uint8Array[] | null {
-    const { from, to } = indexRange(message);
-    const found = this.#context.wal.cachedEntries(
-      this.#replica.group,
-      from,
-      to,
-      Number.MAX_SAFE_INTEGER,
-    );
-    if (found === null || !matchesAppend(found, message)) return null;
-    return found.map((entry) => entry.bytes);
+  #recentPayloads(message: Append): Uint8Array[] | null {
+    const [from, to] = indexRange(message);
+    const found = this.#context.wal.cachedEntries(this.#replica.group, from, to, NO_BYTE_LIMIT);
+    return payloadsOf(message, found);
   }
 
-  #readBack(node: NodeId, first: MessageOf<'append'>): void {
+  #readBack(node: NodeId, first: Append): void {
     const appends = [first];
     this.#queuedAppends.set(first.to, appends);
     this.#replica.raft.pauseAppends(first.to);
@@ -92,11 +90,7 @@ export class MessageSender {
   }
 
   /** Also sends appends that are added to `appends` while it runs. */
-  async #sendInOrder(
-    node: NodeId,
-    member: ReplicaId,
-    appends: readonly MessageOf<'append'>[],
-  ): Promise<void> {
+  async #sendInOrder(node: NodeId, member: ReplicaId, appends: readonly Append[]): Promise<void> {
     const { group, raft } = this.#replica;
     for (const append of appends) {
       const payloads = this.#cachedPayloads(append) ?? (await this.#readPayloads(append));
@@ -114,26 +108,23 @@ export class MessageSender {
     this.#replica.wake();
   }
 
-  async #readPayloads(message: MessageOf<'append'>): Promise<Uint8Array[] | null> {
-    const { from, to } = indexRange(message);
+  async #readPayloads(message: Append): Promise<Uint8Array[] | null> {
+    const [from, to] = indexRange(message);
     // Yield first: new entries reach the WAL only at the end of the scheduler's current run.
     await Promise.resolve();
-    const found = await this.#context.wal.entries(
-      this.#replica.group,
-      from,
-      to,
-      Number.MAX_SAFE_INTEGER,
-    );
-    return found !== null && matchesAppend(found, message) ? found.map(({ bytes }) => bytes) : null;
+    const found = await this.#context.wal.entries(this.#replica.group, from, to, NO_BYTE_LIMIT);
+    return payloadsOf(message, found);
   }
 }
 
-const indexRange = ({ entries }: MessageOf<'append'>): { from: LogIndex; to: LogIndex } => ({
-  from: must(entries[0], 'first entry').index,
-  to: must(entries.at(-1), 'last entry').index,
-});
+const indexRange = ({ entries }: Append): [from: LogIndex, to: LogIndex] => [
+  must(entries[0], 'first entry').index,
+  must(entries.at(-1), 'last entry').index,
+];
 
-/** Whether the log still holds exactly the entries that the message refers to. */
-const matchesAppend = (found: readonly LogEntry[], message: MessageOf<'append'>): boolean =>
-  found.length === message.entries.length &&
-  found.every((entry, i) => entry.term === message.entries[i]?.term);
+/** Returns null unless the log still holds exactly the entries that the message refers to. */
+function payloadsOf({ entries }: Append, found: readonly LogEntry[] | null): Uint8Array[] | null {
+  if (found?.length !== entries.length) return null;
+  const matches = found.every((entry, i) => entry.term === entries[i]?.term);
+  return matches ? found.map(({ bytes }) => bytes) : null;
+}

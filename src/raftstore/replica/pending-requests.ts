@@ -13,6 +13,7 @@ import {
 } from '../../kv/operation.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { LogIndex } from '../../shard/ids.js';
+import type { EntryCache } from './entry-cache.js';
 import { InternalProposals } from './internal-proposals.js';
 import { LoadSampler } from './load-sampler.js';
 import { isFrozen, ReadQueue } from './read-queue.js';
@@ -23,7 +24,7 @@ import type {
   ReplicaContext,
   ReplicaHandle,
 } from './types.js';
-import { type CacheEntry, type Propose, type WritePause, WriteQueue } from './write-queue.js';
+import { type Propose, type WritePause, WriteQueue } from './write-queue.js';
 
 /** Entries that change which keys the shard may write. */
 const BARRIERS: ReadonlySet<EntryPayload['kind']> = new Set(['split', 'mergeStep', 'commitMerge']);
@@ -39,19 +40,14 @@ export class PendingRequests {
   readonly reads: ReadQueue;
   readonly #internal = new InternalProposals();
   readonly loadSampler: LoadSampler;
-  #writeCount = 0;
-  #readCount = 0;
+  /** Cumulative request counts, for computing rates. */
+  readonly traffic = { writes: 0, reads: 0 };
 
   constructor(context: ReplicaContext, replica: ReplicaHandle) {
     this.#context = context;
     this.#replica = replica;
     this.loadSampler = new LoadSampler(replica.group);
     this.reads = new ReadQueue(context, replica, this.#internal);
-  }
-
-  /** Cumulative request counts, for computing rates. */
-  get traffic(): { readonly writes: number; readonly reads: number } {
-    return { writes: this.#writeCount, reads: this.#readCount };
   }
 
   write(pending: PendingWrite): void {
@@ -70,7 +66,7 @@ export class PendingRequests {
     }
     // Expiry is not client load.
     if (pending.requestId !== null || !isRequest(pending.work)) {
-      this.#writeCount++;
+      this.traffic.writes++;
       this.loadSampler.record(pending.work);
     }
     if (!this.#writeQueue(stateMachine).add(pending))
@@ -106,6 +102,7 @@ export class PendingRequests {
     return this.#writes;
   }
 
+  /** Returns null unless this replica is the leader. */
   pauseWrites(): WritePause | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
@@ -117,7 +114,7 @@ export class PendingRequests {
       pending.done({ kind: 'not-leader' });
       return;
     }
-    this.#readCount++;
+    this.traffic.reads++;
     this.loadSampler.record(pending.work);
     if (this.reads.tryStaleRead(pending)) return;
     if (!this.reads.add(pending)) pending.done({ kind: 'refused', code: 'OVERLOADED' });
@@ -142,19 +139,19 @@ export class PendingRequests {
   }
 
   /** Proposes the queued writes and starts a ReadIndex round for the queued reads. */
-  submit(cacheEntry: CacheEntry): void {
-    if (this.#replica.isLeader && this.#context.clusterClock.trusted) this.#propose(cacheEntry);
+  submit(cache: Pick<EntryCache, 'put'>): void {
+    if (this.#replica.isLeader && this.#context.clusterClock.trusted) this.#propose(cache);
     this.reads.submit();
   }
 
-  #propose(cacheEntry: CacheEntry): void {
+  #propose(cache: Pick<EntryCache, 'put'>): void {
     const { clusterClock, scheduler } = this.#context;
     const { raft, group } = this.#replica;
     const writes = this.#writes;
     const propose: Propose = (payload, bytes) => {
       const proposal = raft.propose([bytes.length]);
       if (!proposal.ok) return proposal;
-      cacheEntry(proposal.index, proposal.term, bytes, payload);
+      cache.put({ index: proposal.index, term: proposal.term, kind: 'normal', bytes, payload });
       if (BARRIERS.has(payload.kind)) writes?.setBarrier(proposal.index);
       return proposal;
     };

@@ -22,13 +22,13 @@ import type { PendingRead, ReplicaContext, ReplicaHandle } from './types.js';
 interface ConfirmedRound {
   readonly index: LogIndex;
   readonly startedAt: MonoMs;
-  readonly reads: readonly PendingRead[];
+  readonly reads: PendingRead[];
   /** Whether log time was already advanced for the reads. */
   readonly timeAdvanced?: boolean;
 }
 
 interface Round {
-  reads: readonly PendingRead[];
+  reads: PendingRead[];
   /** The round's index covers every write acknowledged before this time. */
   readonly startedAt: MonoMs;
   /** The number of reads when the round started, including those that have timed out since. */
@@ -73,10 +73,8 @@ export class ReadQueue {
   /** Whether `submit` would start a round now. If it is too early, the group joins the next batch. */
   get hasWork(): boolean {
     if (this.#waiting.length === 0) return false;
-    const {
-      limits,
-      scheduler: { readBatcher },
-    } = this.#context;
+    const { limits, scheduler } = this.#context;
+    const { readBatcher } = scheduler;
     if (!readBatcher.window.hasRoom(this.#rounds.size, limits.maxReadRounds)) return false;
     return readBatcher.mayStart(this.#replica.group, this.#waiting.length);
   }
@@ -220,18 +218,14 @@ export class ReadQueue {
     let outOfTime = false;
     for (const round of all) {
       const { reads, startedAt } = round;
-      this.#updateFreshness(startedAt);
+      const isNewer = this.#freshAsOf === null || startedAt > this.#freshAsOf;
+      if (isNewer && !isFrozen(this.#replica.stateMachine)) this.#freshAsOf = startedAt;
       const done = outOfTime ? 0 : this.#runUntil(end, round);
       if (done === reads.length) continue;
       this.#confirmed.push({ ...round, reads: reads.slice(done) });
       outOfTime = true;
     }
     if (outOfTime) this.#replica.wake();
-  }
-
-  #updateFreshness(startedAt: MonoMs): void {
-    const isNewer = this.#freshAsOf === null || startedAt > this.#freshAsOf;
-    if (isNewer && !isFrozen(this.#replica.stateMachine)) this.#freshAsOf = startedAt;
   }
 
   /** Runs at least one read and returns the number run. */
@@ -367,11 +361,11 @@ export class ReadQueue {
     }));
   }
 
-  #removeTimedOut<T extends readonly PendingRead[]>(reads: T, now: MonoMs): PendingRead[] {
+  #removeTimedOut(reads: PendingRead[], now: MonoMs): PendingRead[] {
     const isTimedOut = ({ deadline, waitUntil = deadline }: PendingRead): boolean =>
       deadline <= now || waitUntil <= now;
     const timedOut = reads.filter(isTimedOut);
-    if (timedOut.length === 0) return reads as unknown as PendingRead[];
+    if (timedOut.length === 0) return reads;
     for (const read of timedOut) read.done({ kind: 'refused', code: 'TIMEOUT' });
     return reads.filter((read) => !isTimedOut(read));
   }

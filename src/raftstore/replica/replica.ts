@@ -38,18 +38,10 @@ import type { LogRecord } from '../../storage/wal/log.js';
 import { Applier } from './applier.js';
 import { proposeConfChange } from './conf-change.js';
 import { EntryCache } from './entry-cache.js';
-import type { LoadSampler } from './load-sampler.js';
 import { MessageSender } from './message-sender.js';
 import { PendingRequests } from './pending-requests.js';
 import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
-import type {
-  PendingMeta,
-  PendingRead,
-  PendingWrite,
-  ReplicaContext,
-  ReplicaHandle,
-} from './types.js';
-import type { CacheEntry, WritePause } from './write-queue.js';
+import type { PendingRead, PendingWrite, ReplicaContext, ReplicaHandle } from './types.js';
 
 export interface ReceivedSnapshot {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
@@ -69,13 +61,13 @@ export class Replica implements ReplicaHandle {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly raft: Raft;
+  readonly requests: PendingRequests;
   /** Number of requests that have waited for a transaction's lock. */
   lockWaits = 0;
   /** Set while `CatchUp` slows the group's writes, which then wait for a positive quota. */
   throttle: ReplicaHandle['throttle'] = null;
   readonly #context: ReplicaContext;
   readonly #cache: EntryCache;
-  readonly #requests: PendingRequests;
   readonly #applier: Applier;
   readonly #sender: MessageSender;
   readonly #readyQueue: ReadyQueue;
@@ -118,8 +110,8 @@ export class Replica implements ReplicaHandle {
     this.#cache = new EntryCache(context.limits.maxUnappliedBytes);
     this.#sender = new MessageSender(context, this, this.#cache);
     this.#readyQueue = new ReadyQueue(raft, (message) => this.#sendPersisted(message));
-    this.#requests = new PendingRequests(context, this);
-    this.#applier = new Applier(context, this, this.#cache, this.#requests);
+    this.requests = new PendingRequests(context, this);
+    this.#applier = new Applier(context, this, this.#cache, this.requests);
   }
 
   get isLeader(): boolean {
@@ -145,14 +137,6 @@ export class Replica implements ReplicaHandle {
   /** Whether the replica is stopped, quarantined or has no state machine. */
   get unavailable(): boolean {
     return this.#stopped || this.#quarantined || this.#stateMachine === null;
-  }
-
-  get traffic(): PendingRequests['traffic'] {
-    return this.#requests.traffic;
-  }
-
-  get loadSampler(): LoadSampler {
-    return this.#requests.loadSampler;
   }
 
   view(): RaftStatus {
@@ -198,17 +182,17 @@ export class Replica implements ReplicaHandle {
   };
 
   write(pending: PendingWrite): void {
-    this.#requests.write(pending);
+    this.requests.write(pending);
   }
 
   /** Locks keys for a coordinator on this node. Returns null if that would have to wait. */
   lockNow(lock: OperationOf<'lock'>): OperationResults['lock'] | null {
-    return this.#failOnError(() => this.#requests.lockNow(lock));
+    return this.#failOnError(() => this.requests.lockNow(lock));
   }
 
   /** Reads keys without a read index, so they may be stale. Returns null if that would have to wait. */
   readNow(read: OperationOf<'read-keys'>): OperationResults['read-keys'] {
-    return this.unavailable ? null : this.#failOnError(() => this.#requests.reads.readNow(read));
+    return this.unavailable ? null : this.#failOnError(() => this.requests.reads.readNow(read));
   }
 
   #failOnError<T>(work: () => T): T | null {
@@ -228,56 +212,39 @@ export class Replica implements ReplicaHandle {
    */
   findPage(tree: TreeRef, page: PageVersion, token?: string): Page | null {
     const proposed =
-      token === undefined ? null : this.#requests.writes?.evaluator.findPage(tree, page, token);
+      token === undefined ? null : this.requests.writes?.evaluator.findPage(tree, page, token);
     return proposed ?? this.#stateMachine?.state.findPage(tree, page) ?? null;
   }
 
   /** Memory used by the shard's key locks. */
   get lockBytes(): number {
-    const proposedBytes = this.#requests.writes?.evaluator.lockBytes ?? 0;
+    const proposedBytes = this.requests.writes?.evaluator.lockBytes ?? 0;
     return proposedBytes + (this.stateMachine?.locks.memoryBytes ?? 0);
   }
 
   /** Whether this replica leads, and has granted in-memory locks to the transaction attempt `id`. */
   holdsGrant(id: string): boolean {
-    return this.#requests.writes?.evaluator.holdsGrant(id) ?? false;
+    return this.requests.writes?.evaluator.holdsGrant(id) ?? false;
   }
 
   /** See `Evaluator.isLocked`. */
   isLocked(ref: KeyRef): boolean {
-    return this.#requests.writes?.evaluator.isLocked(ref) ?? false;
-  }
-
-  /** See `WriteQueue.returnRequests`. */
-  returnQueuedRequests(): void {
-    this.#requests.writes?.returnRequests();
-  }
-
-  /** Returns null unless this replica is the leader. */
-  pauseWrites(): WritePause | null {
-    return this.#requests.pauseWrites();
+    return this.requests.writes?.evaluator.isLocked(ref) ?? false;
   }
 
   read(pending: PendingRead): void {
-    this.#requests.read(pending);
-  }
-
-  proposeMeta(pending: PendingMeta): void {
-    this.#requests.proposeMeta(pending);
+    this.requests.read(pending);
   }
 
   /** Queues an entry generated by the leader itself, such as a split or a digest. */
   proposeInternal(payload: EntryPayload): void {
-    this.#requests.queue(payload);
+    this.requests.queue(payload);
   }
 
   /** Proposes a membership change; only one may be pending. `placed` gives new replicas' nodes. */
   changeMembers(change: ConfChange, placed: readonly ReplicaLocation[] = []): ProposalResult {
     if (!this.#isLeader || this.unavailable) return { ok: false, reason: 'not-leader' };
-    const cacheEntry: CacheEntry = (index, term, bytes, payload) => {
-      this.#cache.put({ index, term, kind: 'config', bytes, payload });
-    };
-    const proposal = proposeConfChange(this.raft, this.descriptor, change, placed, cacheEntry);
+    const proposal = proposeConfChange(this.raft, this.descriptor, change, placed, this.#cache);
     this.wake();
     return proposal;
   }
@@ -304,17 +271,13 @@ export class Replica implements ReplicaHandle {
     if (this.raft.hasReady() || this.#delayedAcks.size > 0) this.wake();
   }
 
-  rejectTimedOut(): void {
-    this.#requests.rejectTimedOut(this.#context.clock.monotonic());
-  }
-
   /** Submits queued requests, handles every Ready and applies committed entries. */
   process(shouldApply = true): void {
     if (this.#stopped) return;
     this.#processing = true;
     this.#madeProgress = false;
     try {
-      this.#requests.submit(this.#cacheEntry);
+      this.requests.submit(this.#cache);
       if (shouldApply) this.#applier.run();
       while (this.raft.hasReady()) {
         const ready = this.raft.ready();
@@ -328,21 +291,17 @@ export class Replica implements ReplicaHandle {
       this.#processing = false;
       this.#cache.clearStaged();
       // Completed proposals may have freed capacity for queued requests.
-      if (this.#madeProgress && this.#requests.hasWork) this.wake();
+      if (this.#madeProgress && this.requests.hasWork) this.wake();
     }
   }
 
   /** Schedules processing if there is work. During `process`, the running call picks it up. */
   wakeIfNeeded(): void {
     if (this.#processing) this.#madeProgress = true;
-    else if (this.raft.hasReady() || this.#applier.hasWork || this.#requests.hasWork) {
+    else if (this.raft.hasReady() || this.#applier.hasWork || this.requests.hasWork) {
       this.wake();
     }
   }
-
-  readonly #cacheEntry: CacheEntry = (index, term, bytes, payload) => {
-    this.#cache.put({ index, term, kind: 'normal', bytes, payload });
-  };
 
   #onReady(ready: Ready): void {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
@@ -360,7 +319,7 @@ export class Replica implements ReplicaHandle {
     if (records.length === 0) this.#complete(inFlight);
     else this.#context.scheduler.write(records, ready.mustSync, () => this.#onDurable(inFlight));
     if (ready.committed !== null) this.#applier.onCommitted(ready.committed.to);
-    for (const state of ready.reads) this.#requests.reads.onReadState(state);
+    for (const state of ready.reads) this.requests.reads.onReadState(state);
   }
 
   /**
@@ -370,7 +329,7 @@ export class Replica implements ReplicaHandle {
   #sendTimeoutNow(timeoutNow: Message, since: number): void {
     const { clock, limits } = this.#context;
     if (
-      this.#requests.writes?.hasEntriesInFlight &&
+      this.requests.writes?.hasEntriesInFlight &&
       clock.monotonic() - since < limits.electionMs / 4
     )
       clock.after(1, () => this.#sendTimeoutNow(timeoutNow, since));
@@ -436,7 +395,7 @@ export class Replica implements ReplicaHandle {
     if (term !== this.#term) this.#delayedAcks.clear();
     this.#isLeader = isLeader;
     this.#term = term;
-    if (lost) this.#requests.onLeadershipLost();
+    if (lost) this.requests.onLeadershipLost();
     this.#context.observer.onSoftState(this.group, soft);
   }
 
@@ -461,7 +420,7 @@ export class Replica implements ReplicaHandle {
     this.#applier.pause();
     if (this.#applyFailure === null) this.#stateMachine?.state.update({ state: 'quarantined' });
     this.raft.setMayLead(false);
-    this.#requests.rejectAll();
+    this.requests.rejectAll();
     this.wake();
   }
 
@@ -550,15 +509,12 @@ export class Replica implements ReplicaHandle {
     assert(accepted, 'a snapshot must be accepted before it is installed');
     this.#fallbackDescriptor = this.descriptor;
     this.#stateMachine = null;
-    this.#requests.abandonWrites();
+    this.requests.abandonWrites();
     try {
       const stateMachine = await received.install();
       const { group, replica, index } = received.record;
-      this.#context.scheduler.write(
-        [{ kind: 'installed', group, replica, index }],
-        false,
-        () => undefined,
-      );
+      const record = { kind: 'installed', group, replica, index } as const;
+      this.#context.scheduler.write([record], false, () => undefined);
       this.#snapshot = null;
       this.#onInstalled(stateMachine, index);
       received.onInstalled();
@@ -579,7 +535,7 @@ export class Replica implements ReplicaHandle {
     this.raft.restoreConfState(toRaftMembers(stateMachine.state.descriptor), index);
     this.raft.setMayLead(this.#context.health.mayLead);
     this.#applier.restart(index);
-    this.#requests.onBatchApplied(this.#applier.applied);
+    this.requests.onBatchApplied(this.#applier.applied);
   }
 
   /** Stops all processing and fails pending requests. */
@@ -587,7 +543,7 @@ export class Replica implements ReplicaHandle {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#applier.pause();
-    this.#requests.rejectAll();
+    this.requests.rejectAll();
   }
 
   /** Call after `stop`. Resolves when the replica no longer accesses the store. */

@@ -23,12 +23,7 @@ import {
   type WriteBatch,
 } from '../../kv/entry/types.js';
 import { valueBytes } from '../../kv/entry/value.js';
-import {
-  type Evaluated,
-  type Evaluation,
-  Evaluator,
-  type Outcome,
-} from '../../kv/evaluation/evaluator.js';
+import { type Evaluated, Evaluator, type Outcome } from '../../kv/evaluation/evaluator.js';
 import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
 import {
   isRequest,
@@ -45,14 +40,6 @@ import { limitShare } from '../../shard/descriptor.js';
 import type { LogIndex, Term } from '../../shard/ids.js';
 import { pageMemory } from '../../storage/tree/page.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
-
-/** Receives the payload of an entry that was just appended. */
-export type CacheEntry = (
-  index: LogIndex,
-  term: Term,
-  bytes: Uint8Array,
-  payload: EntryPayload,
-) => void;
 
 /** Offers an entry to Raft. */
 export type Propose = (payload: EntryPayload, bytes: Uint8Array) => ProposalResult;
@@ -297,7 +284,9 @@ export class WriteQueue {
         return;
       }
       this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
-      this.#dispatch(pending, evaluation, time.now);
+      if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
+      else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
+      else pending.done(evaluation);
       if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
       if (!this.#canEvaluate) return;
       if (slice.isSpent) {
@@ -406,11 +395,8 @@ export class WriteQueue {
   }
 
   get #maxWaitingBytes(): number {
-    return limitShare(
-      this.#context.limits.maxWaitingBytes,
-      this.stateMachine.state.descriptor.range,
-      1 / 2,
-    );
+    const { range } = this.stateMachine.state.descriptor;
+    return limitShare(this.#context.limits.maxWaitingBytes, range, 1 / 2);
   }
 
   /** Throttling the later steps of a transaction would only keep its keys locked for longer. */
@@ -439,16 +425,6 @@ export class WriteQueue {
     if (this.#isEvaluating || this.evaluator.isSuspended) return false;
     const { trusted } = this.#context.clusterClock;
     return trusted && this.#canEvaluate && this.#waiting[0]?.blocked === undefined;
-  }
-
-  #dispatch(
-    pending: QueuedWrite,
-    evaluation: Exclude<Evaluation, { kind: 'loading' }>,
-    now: EpochMs,
-  ): void {
-    if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, now);
-    else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, now);
-    else pending.done(evaluation);
   }
 
   /** Parked writes get half of the queue's capacity, which leaves room for lock releases. */

@@ -13,8 +13,10 @@ it.each([
   const clock = manualClock();
   const replica = {
     isLeader: true,
-    proposeMeta: ({ deadline, done }: { deadline: number; done(response: object): void }) =>
-      clock.after(deadline - clock.monotonic(), () => done({ kind: 'late' })),
+    requests: {
+      proposeMeta: ({ deadline, done }: { deadline: number; done(response: object): void }) =>
+        clock.after(deadline - clock.monotonic(), () => done({ kind: 'late' })),
+    },
   };
   const raftStore = {
     node: 1,

@@ -15,8 +15,10 @@ const replicaWith = (reads: number) => ({
   isLeader: true,
   applied: 1,
   quarantined: false,
-  loadSampler: { bestSplitPoint: () => null, hottest: () => [] },
-  traffic: { reads, writes: 0 },
+  requests: {
+    loadSampler: { bestSplitPoint: () => null, hottest: () => [] },
+    traffic: { reads, writes: 0 },
+  },
 });
 
 it('request rates reset when a shard returns to a node', () => {
@@ -27,7 +29,7 @@ it('request rates reset when a shard returns to a node', () => {
   const rate = () => reporter.groups()[0]?.readsPerSecond;
   expect(rate()).toBe(0);
   now += 5_000;
-  Object.assign(replicas.get(4) ?? {}, { traffic: { reads: 5_000, writes: 0 } });
+  Object.assign(replicas.get(4)?.requests ?? {}, { traffic: { reads: 5_000, writes: 0 } });
   expect(rate()).toBe(1_000);
   replicas.set(4, replicaWith(10));
   now += 5_000;

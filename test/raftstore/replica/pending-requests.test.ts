@@ -74,9 +74,11 @@ async function openLeader(maxEntriesInFlight = 100) {
       });
     }
     let batches = 0;
-    requests.submit((index, term, bytes, payload) => {
-      unapplied.push({ index, term, bytes, kind: 'normal' });
-      if (payload.kind === 'writes') batches += payload.batches.length;
+    requests.submit({
+      put({ payload, ...entry }) {
+        unapplied.push(entry);
+        if (payload?.kind === 'writes') batches += payload.batches.length;
+      },
     });
     return batches;
   };

@@ -386,8 +386,8 @@ export class SimNode {
     return () => {
       let writes = 0;
       for (const replica of running.raftStore?.replicas.values() ?? []) {
-        writes += replica.traffic.writes - (countedWrites.get(replica) ?? 0);
-        countedWrites.set(replica, replica.traffic.writes);
+        writes += replica.requests.traffic.writes - (countedWrites.get(replica) ?? 0);
+        countedWrites.set(replica, replica.requests.traffic.writes);
       }
       const { now } = this.deps.timeline;
       cpuMs += Math.min(now - measuredAt, writes * this.cpuMsPerWrite);

@@ -105,7 +105,9 @@ describe('a revocation', () => {
   it('ends writes and pops that are queued at the leader, however soon they could run', async () => {
     const { scenario, running, callerOn, change, send, replies } = await open();
     await scenario.execute(parse('rpush list x'));
-    const pauses = [...running(1).raftStore!.replicas.values()].map((each) => each.pauseWrites());
+    const pauses = [...running(1).raftStore!.replicas.values()].map((each) =>
+      each.requests.pauseWrites(),
+    );
     const writes = NODES.map((id) => send(parse('rpush list y'), id));
     const pop = parse('blpop list 0');
     const waiter = running(2).blocking!.start(pop, planWait(pop)!, 'default', () => callerOn(2));
