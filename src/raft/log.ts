@@ -122,10 +122,6 @@ export class RaftLog {
     return this.#sizes.between(this.#committed, this.last);
   }
 
-  bytes(range: Range): number {
-    return this.#sizes.between(before(range.from), range.to);
-  }
-
   /** Bytes of the entries in (`after`, `to`], either of which may be outside the log. */
   retainedBytes(after: LogIndex, to: LogIndex): number {
     const start = Math.max(after, this.#lastCompacted.index) as LogIndex;

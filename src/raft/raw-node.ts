@@ -33,6 +33,8 @@ import type {
   Trace,
 } from './types.js';
 
+const rejected = (reason: ProposalRejection): ProposalResult => ({ ok: false, reason });
+
 /**
  * Creates a Raft replica from its persisted state. It starts as a follower.
  *
@@ -49,79 +51,7 @@ export function createRaft(
   random: Prng,
   trace: Trace = () => {},
 ): Raft {
-  return createRawNode(createCore(config, initial, random, trace));
-}
-
-function validateConfig(config: RaftConfig): void {
-  const { heartbeatTicks, electionTicks, leaseTicks, quiesceTicks } = config;
-  assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
-  assert(electionTicks > heartbeatTicks, 'electionTicks must be greater than heartbeatTicks');
-  assert(leaseTicks === 0 || leaseTicks >= 3, 'leaseTicks must be 0 or at least 3');
-  assert(leaseTicks <= electionTicks, 'leaseTicks must not exceed electionTicks');
-  assert(leaseTicks === 0 || config.checkQuorum, 'leaseTicks requires checkQuorum');
-  assert(config.maxAppendBytes > 0, 'maxAppendBytes must be positive');
-  assert(
-    config.maxInflightMessages >= 1 && config.maxInflightBytes >= 1,
-    'maxInflightMessages and maxInflightBytes must be at least 1',
-  );
-  assert(config.maxUncommittedBytes >= 1, 'maxUncommittedBytes must be at least 1');
-  assert(
-    quiesceTicks === 0 || quiesceTicks > heartbeatTicks,
-    'quiesceTicks must be 0 or greater than heartbeatTicks',
-  );
-  assert(config.promoteLag >= 0, 'promoteLag must not be negative');
-}
-
-function createCore(config: RaftConfig, initial: InitialState, random: Prng, trace: Trace): Core {
-  validateConfig(config);
-  if (initial.members.voters.length > 0) checkConfInvariants(initial.members);
-  const { hardState } = initial;
-  const log = new RaftLog(initial);
-  // A shard split can initialize the log with a term above the persisted one. Adopt that term.
-  const logTermIsNewer = hardState.term < log.lastTerm;
-  const core: Core = {
-    config,
-    self: config.self,
-    random,
-    trace,
-    log,
-    term: logTermIsNewer ? log.lastTerm : hardState.term,
-    vote: logTermIsNewer ? null : hardState.vote,
-    role: newFollower(null),
-    members: initial.members,
-    membersIndex: log.applied,
-    now: 0 as Tick,
-    electionElapsed: 0,
-    electionTimeout: 0,
-    // This replica may have granted a lease just before restarting, so assume recent leader
-    // contact.
-    lastLeaderContact: config.leaseTicks > 0 ? (0 as Tick) : null,
-    leaderConnected: true,
-    earlyPreVote: null,
-    mayLead: true,
-    leaseAllowed: true,
-    catchUpWindowBytes: Infinity,
-    quiesced: false,
-    readCounter: random.below(2 ** 31) * 2 ** 20,
-    out: { immediate: [], afterPersist: [], reads: [] },
-    persist: {
-      lastIssued: 0,
-      prevHardState: hardState,
-      durableTerm: hardState.term,
-      pendingTerms: [],
-      lastCompleted: 0,
-      mustPersistCommit: false,
-      wroteSinceTick: false,
-      prevSoftState: { role: 'follower', leader: null, term: hardState.term },
-    },
-  };
-  resetElectionTimeout(core);
-  return core;
-}
-
-const rejected = (reason: ProposalRejection): ProposalResult => ({ ok: false, reason });
-
-function createRawNode(core: Core): Raft {
+  const core = createCore(config, initial, random, trace);
   const { log } = core;
   /** Checks the log invariants after an operation and passes its result through. */
   const checked = <T>(result: T): T => {
@@ -201,6 +131,73 @@ function createRawNode(core: Core): Raft {
     advance: (completion) => checked(advance(core, completion)),
     status: () => getStatus(core),
   };
+}
+
+function validateConfig(config: RaftConfig): void {
+  const { heartbeatTicks, electionTicks, leaseTicks, quiesceTicks } = config;
+  assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
+  assert(electionTicks > heartbeatTicks, 'electionTicks must be greater than heartbeatTicks');
+  assert(leaseTicks === 0 || leaseTicks >= 3, 'leaseTicks must be 0 or at least 3');
+  assert(leaseTicks <= electionTicks, 'leaseTicks must not exceed electionTicks');
+  assert(leaseTicks === 0 || config.checkQuorum, 'leaseTicks requires checkQuorum');
+  assert(config.maxAppendBytes > 0, 'maxAppendBytes must be positive');
+  assert(
+    config.maxInflightMessages >= 1 && config.maxInflightBytes >= 1,
+    'maxInflightMessages and maxInflightBytes must be at least 1',
+  );
+  assert(config.maxUncommittedBytes >= 1, 'maxUncommittedBytes must be at least 1');
+  assert(
+    quiesceTicks === 0 || quiesceTicks > heartbeatTicks,
+    'quiesceTicks must be 0 or greater than heartbeatTicks',
+  );
+  assert(config.promoteLag >= 0, 'promoteLag must not be negative');
+}
+
+function createCore(config: RaftConfig, initial: InitialState, random: Prng, trace: Trace): Core {
+  validateConfig(config);
+  if (initial.members.voters.length > 0) checkConfInvariants(initial.members);
+  const { hardState } = initial;
+  const log = new RaftLog(initial);
+  // A shard split can initialize the log with a term above the persisted one. Adopt that term.
+  const logTermIsNewer = hardState.term < log.lastTerm;
+  const core: Core = {
+    config,
+    self: config.self,
+    random,
+    trace,
+    log,
+    term: logTermIsNewer ? log.lastTerm : hardState.term,
+    vote: logTermIsNewer ? null : hardState.vote,
+    role: newFollower(null),
+    members: initial.members,
+    membersIndex: log.applied,
+    now: 0 as Tick,
+    electionElapsed: 0,
+    electionTimeout: 0,
+    // This replica may have granted a lease just before restarting, so assume recent leader
+    // contact.
+    lastLeaderContact: config.leaseTicks > 0 ? (0 as Tick) : null,
+    leaderConnected: true,
+    earlyPreVote: null,
+    mayLead: true,
+    leaseAllowed: true,
+    catchUpWindowBytes: Infinity,
+    quiesced: false,
+    readCounter: random.below(2 ** 31) * 2 ** 20,
+    out: { immediate: [], afterPersist: [], reads: [] },
+    persist: {
+      lastIssued: 0,
+      prevHardState: hardState,
+      durableTerm: hardState.term,
+      pendingTerms: [],
+      lastCompleted: 0,
+      mustPersistCommit: false,
+      wroteSinceTick: false,
+      prevSoftState: { role: 'follower', leader: null, term: hardState.term },
+    },
+  };
+  resetElectionTimeout(core);
+  return core;
 }
 
 /** Acts on the application's report about one follower. Does nothing unless this replica leads. */

@@ -14,7 +14,7 @@ import { maybeAutoLeave } from './membership.js';
 import { forwardReads, hasReadsToForward, shouldBeginRound } from './read-index.js';
 import { broadcast } from './replication.js';
 import { type Core, currentLeader } from './state.js';
-import type { Completion, HardState, Ready, SoftState } from './types.js';
+import type { Completion, HardState, Ready } from './types.js';
 
 export function hasReady(core: Core): boolean {
   const { out, log, persist, role } = core;
@@ -38,7 +38,9 @@ export function takeReady(core: Core): Ready {
   const mustSync = termOrVoteChanged(core) || snapshot !== null || entries.length > 0;
   const hardState = takeHardState(core, mustSync);
   if (entries.length > 0) persist.wroteSinceTick = true;
-  const soft = softChanged(core) ? softState(core) : null;
+  const soft = softChanged(core)
+    ? { role: role.name, leader: currentLeader(core), term: core.term }
+    : null;
   if (soft !== null) persist.prevSoftState = soft;
   const { immediate: messages, afterPersist: messagesAfterPersist, reads } = out;
   out.immediate = [];
@@ -74,10 +76,6 @@ function takeHardState(core: Core, hasOtherWrites: boolean): HardState | null {
     persist.pendingTerms.push({ lastIssued: persist.lastIssued, term });
   persist.prevHardState = next;
   return next;
-}
-
-function softState(core: Core): SoftState {
-  return { role: core.role.name, leader: currentLeader(core), term: core.term };
 }
 
 function softChanged(core: Core): boolean {

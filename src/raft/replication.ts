@@ -136,7 +136,7 @@ function sendAppend(
   const lastSent = entries[entries.length - 1];
   if (lastSent !== undefined && progress.state.kind === 'replicate') {
     progress.state.next = (lastSent.index + 1) as LogIndex;
-    progress.state.inflight.add(lastSent.index, log.bytes({ from: next, to: lastSent.index }));
+    progress.state.inflight.add(lastSent.index, log.retainedBytes(prevIndex, lastSent.index));
   }
   return true;
 }
