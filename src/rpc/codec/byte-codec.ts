@@ -181,27 +181,22 @@ export class ByteReader {
   readonly buffer: Buffer;
   /** Where the next read starts. Can be restored to an earlier value. */
   offset = 0;
-  /** Where the readable input ends. */
-  protected limit = 0;
+  /** Where the input ends. */
+  readonly #limit: number;
 
   constructor(bytes: Uint8Array) {
     this.buffer = asBuffer(bytes);
-    this.limit = bytes.length;
-  }
-
-  /** Builds the error that the reads throw. */
-  protected malformed(detail: string): Error {
-    return new MalformedRecord(detail);
+    this.#limit = bytes.length;
   }
 
   get remaining(): number {
-    return this.limit - this.offset;
+    return this.#limit - this.offset;
   }
 
   /** Skips `length` bytes and returns their offset. */
   advance(length: number): number {
     const start = this.offset;
-    if (length > this.limit - start) throw this.malformed('unexpected end of input');
+    if (length > this.#limit - start) throw new MalformedRecord('unexpected end of input');
     this.offset = start + length;
     return start;
   }
@@ -212,20 +207,21 @@ export class ByteReader {
 
   flag(): boolean {
     const flag = this.byte();
-    if (flag > 1) throw this.malformed(`flag ${flag}`);
+    if (flag > 1) throw new MalformedRecord(`flag ${flag}`);
     return flag === 1;
   }
 
   varint(): number {
     const { offset } = this;
-    const byte = offset < this.limit ? (this.buffer[offset] as number) : 0x80;
+    const byte = offset < this.#limit ? (this.buffer[offset] as number) : 0x80;
     if (byte >= 0x80) return this.#longVarint();
     this.offset = offset + 1;
     return byte;
   }
 
   #longVarint(): number {
-    const { buffer, limit } = this;
+    const { buffer } = this;
+    const limit = this.#limit;
     let offset = this.offset;
     // The first four bytes, and thus every length, need only 32-bit integer arithmetic.
     let low = 0;
@@ -240,17 +236,17 @@ export class ByteReader {
     let value = low;
     let scale = 2 ** 28;
     for (let i = 4; i < MAX_VARINT_BYTES; i++) {
-      if (offset >= limit) throw this.malformed('unexpected end of input');
+      if (offset >= limit) throw new MalformedRecord('unexpected end of input');
       const byte = buffer[offset++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
-        if (!Number.isSafeInteger(value)) throw this.malformed('varint exceeds 2^53');
+        if (!Number.isSafeInteger(value)) throw new MalformedRecord('varint exceeds 2^53');
         this.offset = offset;
         return value;
       }
       scale *= 128;
     }
-    throw this.malformed('varint is longer than 10 bytes');
+    throw new MalformedRecord('varint is longer than 10 bytes');
   }
 
   optionalVarint(): number | null {
@@ -282,7 +278,8 @@ export class ByteReader {
   /** Reads a list length and checks it against the remaining input, at one byte or more per item. */
   count(): number {
     const count = this.varint();
-    if (count > this.remaining) throw this.malformed('list length exceeds the remaining input');
+    if (count > this.remaining)
+      throw new MalformedRecord('list length exceeds the remaining input');
     return count;
   }
 
@@ -294,7 +291,7 @@ export class ByteReader {
   }
 
   end(): void {
-    if (this.remaining !== 0) throw this.malformed(`${this.remaining} trailing bytes`);
+    if (this.remaining !== 0) throw new MalformedRecord(`${this.remaining} trailing bytes`);
   }
 }
 

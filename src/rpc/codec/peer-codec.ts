@@ -294,12 +294,10 @@ const headerFrom = (wire: rkv.peer.SnapshotHeader): SnapshotHeader => ({
   dataBytes: wire.dataBytes,
 });
 
-/** A chunk has 16 bytes of framing at most. */
-const expectedBytes = (message: SnapshotSenderMessage): number =>
-  message.kind === 'chunk' ? message.data.length + 16 : 0;
-
-export const encodeSnapshotSenderMessage = (message: SnapshotSenderMessage): Buffer =>
-  encode(peer.SnapshotSenderMessage, senderProperties(message), expectedBytes(message));
+export function encodeSnapshotSenderMessage(message: SnapshotSenderMessage): Buffer {
+  const bytes = message.kind === 'chunk' ? message.data.length + ENVELOPE_BYTES : 0;
+  return encode(peer.SnapshotSenderMessage, senderProperties(message), bytes);
+}
 
 function senderProperties(message: SnapshotSenderMessage) {
   switch (message.kind) {

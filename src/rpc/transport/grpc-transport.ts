@@ -26,8 +26,7 @@ import { Handshaker } from './handshake.js';
 import type { GrpcTransportOptions } from './options.js';
 import { Peer, type PeerContext } from './peer.js';
 import { PendingHandshakes } from './pending-handshakes.js';
-import { SnapshotFetch } from './snapshot-fetch.js';
-import { type SnapshotCall, SnapshotOffers } from './snapshot-send.js';
+import { type SnapshotCall, SnapshotFetch, SnapshotOffers } from './snapshots.js';
 import {
   type CallCallback,
   CallError,
@@ -111,8 +110,7 @@ class GrpcTransport implements Transport, PeerContext {
 
   onSnapshotOffer(peer: Peer, offerId: number): void {
     const { address, lastSeen } = peer;
-    let running = 0;
-    for (const { from } of this.#fetches) if (from === peer.node) running += 1;
+    const running = [...this.#fetches].filter(({ from }) => from === peer.node).length;
     if (address === null || running >= this.options.limits.maxSnapshotFetches) return;
     const fetch = new SnapshotFetch(this.options, {
       from: peer.node,

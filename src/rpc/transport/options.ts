@@ -2,15 +2,11 @@
 
 import type { Clock } from '../../common/clock.js';
 import type { TlsTerminator } from '../../common/listener.js';
+import type { Logger } from '../../common/logging/logger.js';
 import type { Prng } from '../../common/prng.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { TlsDialOptions } from '../tls-credentials.js';
 import type { Identity, PeerHello, RefusalReason, TransportHandler } from './transport.js';
-
-export interface TransportLogger {
-  info(fields: Readonly<Record<string, unknown>>, text: string): void;
-  warn(fields: Readonly<Record<string, unknown>>, text: string): void;
-}
 
 export interface GrpcTransportOptions {
   readonly self: NodeId;
@@ -31,7 +27,7 @@ export interface GrpcTransportOptions {
   readonly limits: TransportLimits;
   readonly clock: Clock;
   readonly random: Prng;
-  readonly logger: TransportLogger;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
 
 /**

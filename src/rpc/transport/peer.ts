@@ -14,7 +14,7 @@ import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { StreamName } from './channel.js';
 import type { Handshaker } from './handshake.js';
 import type { GrpcTransportOptions } from './options.js';
-import { PeerQueues } from './peer-queues.js';
+import { PeerQueues, type QueueEvents } from './peer-queues.js';
 import { DialAttempt, SendStreams, type WritableCall } from './peer-streams.js';
 import type { PeerProcess } from './transport.js';
 
@@ -22,13 +22,9 @@ import type { PeerProcess } from './transport.js';
 const STALE_ATTEMPT_MS = 1000;
 
 /** Services the transport provides to its peers. */
-export interface PeerContext {
+export interface PeerContext extends Pick<QueueEvents, 'scheduleFlush' | 'scheduleSweep'> {
   readonly options: GrpcTransportOptions;
   readonly handshaker: Handshaker;
-  /** Requests a flush at the end of the event-loop iteration. */
-  scheduleFlush(): void;
-  /** Requests periodic checks for timed-out requests. */
-  scheduleSweep(): void;
   onSnapshotOffer(peer: Peer, offerId: number): void;
   onDown(peer: Peer): void;
 }

@@ -1,13 +1,13 @@
 /** Test helpers: loopback gRPC nodes, a recording handler and message builders. */
 
 import { systemClock } from '../../../src/common/clock.js';
+import type { Logger } from '../../../src/common/logging/logger.js';
 import { createPrng } from '../../../src/common/prng.js';
 import { openGrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
 import {
   DEFAULT_TRANSPORT_LIMITS,
   type GrpcTransportOptions,
   type TransportLimits,
-  type TransportLogger,
 } from '../../../src/rpc/transport/options.js';
 import type {
   NodeHeartbeat,
@@ -71,7 +71,7 @@ export interface LogLine {
   readonly text: string;
 }
 
-export function logRecorder(): TransportLogger & { readonly lines: LogLine[] } {
+export function logRecorder(): Pick<Logger, 'info' | 'warn'> & { readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   return {
     lines,

@@ -16,7 +16,7 @@ import {
   createPeerServer,
 } from '../../../src/rpc/transport/channel.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/options.js';
-import { SnapshotFetch } from '../../../src/rpc/transport/snapshot-fetch.js';
+import { SnapshotFetch } from '../../../src/rpc/transport/snapshots.js';
 import type { SnapshotHeader, SnapshotSink } from '../../../src/rpc/transport/transport.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../../src/shard/ids.js';
 import { logRecorder, openPair, recorder, until } from './harness.js';
