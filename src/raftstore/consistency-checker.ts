@@ -7,7 +7,6 @@ import type { MonoMs } from '../common/time.js';
 import type { GroupId, LogIndex, ReplicaId } from '../shard/ids.js';
 import type { RaftStoreContext } from './context.js';
 import type { Quarantine } from './quarantine.js';
-import type { Replica } from './replica/replica.js';
 import type { DigestReport } from './types.js';
 
 export interface ReportedDigest {
@@ -113,20 +112,17 @@ export class ConsistencyChecker {
   onDigestReport(report: DigestReport): void {
     const replica = this.#context.replicas.get(report.group);
     if (replica === undefined || replica.stateMachine === null) return;
-    const voters = replica.descriptor.members.filter((member) => member.role === 'voter');
-    const divergent = this.digests.onReport(
-      report,
-      voters.map((member) => member.replica),
-    );
+    const voters = replica.descriptor.members.filter(({ role }) => role === 'voter');
+    const voterIds = voters.map((voter) => voter.replica);
+    const divergent = this.digests.onReport(report, voterIds);
     if (!replica.isLeader) return;
-    for (const other of divergent) this.#quarantineDivergent(replica, other, report.index);
-  }
-
-  #quarantineDivergent(leader: Replica, replica: ReplicaId, index: LogIndex): void {
+    const { group, index } = report;
     const reason = `its digest at index ${index} differs from the majority's`;
-    const node = leader.nodeForReplica(replica);
-    if (replica === leader.self) this.#quarantine.add(leader.group, reason);
-    else if (node !== null)
-      this.#context.peers.quarantine(node, { group: leader.group, replica, reason });
+    for (const other of divergent) {
+      const node = replica.nodeForReplica(other);
+      if (other === replica.self) this.#quarantine.add(group, reason);
+      else if (node !== null)
+        this.#context.peers.quarantine(node, { group, replica: other, reason });
+    }
   }
 }

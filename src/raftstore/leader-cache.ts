@@ -18,10 +18,6 @@ export class LeaderCache {
     return this.#known.get(group)?.node ?? null;
   }
 
-  term(group: GroupId): Term | null {
-    return this.#known.get(group)?.term ?? null;
-  }
-
   /** The number of terms in which a leader of the group was seen. */
   electionCount(group: GroupId): number {
     return this.#elections.get(group)?.count ?? 0;

@@ -92,8 +92,7 @@ export class MergeProposer {
 
   /** Called when a follower replies to an append. */
   onProgress(group: GroupId): void {
-    if (this.#replicatingFreeze.size > 0 && this.#replicatingFreeze.has(group))
-      this.scheduleCheck();
+    if (this.#replicatingFreeze.has(group)) this.scheduleCheck();
   }
 
   #forget({ group, raft }: Replica): void {

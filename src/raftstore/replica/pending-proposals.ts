@@ -22,17 +22,6 @@ interface PendingProposal<A> {
 export class PendingProposals<A> {
   #proposals: PendingProposal<A>[] = [];
 
-  get size(): number {
-    return this.#proposals.length;
-  }
-
-  /** Number of requests in pending proposals, including those that timed out. */
-  get waiters(): number {
-    let sum = 0;
-    for (const { waiters } of this.#proposals) sum += waiters.length;
-    return sum;
-  }
-
   add(index: LogIndex, term: Term, waiters: readonly Waiter<A>[]): void {
     this.#proposals.push({ index, term, waiters: [...waiters] });
   }

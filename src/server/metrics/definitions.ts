@@ -187,7 +187,7 @@ export const METRICS: readonly MetricDefinition[] = [
   counter(
     'rkv_raft_proposals_total',
     'Client writes submitted to the replica as leader. Several can share a log entry.',
-    perReplica(({ traffic }) => traffic.writes),
+    perReplica(({ requests }) => requests.traffic.writes),
   ),
   gauge(
     'rkv_raft_commit_index',
@@ -226,7 +226,7 @@ export const METRICS: readonly MetricDefinition[] = [
   counter(
     'rkv_shard_reads_total',
     'Reads submitted to the replica.',
-    perReplica(({ traffic }) => traffic.reads),
+    perReplica(({ requests }) => requests.traffic.reads),
   ),
   counter(
     'rkv_txn_commits_total',

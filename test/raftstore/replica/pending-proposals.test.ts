@@ -18,7 +18,8 @@ describe('PendingProposals', () => {
     expect(log).toEqual([]);
     proposals.onApplied(logIndex(5), term(2), 2, result, 'lost');
     expect(log).toEqual(['a:ok0', 'b:ok1']);
-    expect(proposals.size).toBe(0);
+    proposals.rejectAll('still pending');
+    expect(log).toHaveLength(2);
   });
 
   it('fails a proposal overwritten in another term', () => {

@@ -152,7 +152,9 @@ describe('events', () => {
     const scenario = await Scenario.open({ nodes: 4, replicas: 3 });
     const node = [1, 2, 3, 4].find((id) => replicas(scenario, id).length === 0)!;
     const reads = () =>
-      [1, 2, 3, 4].flatMap((id) => replicas(scenario, id)).map(({ traffic }) => traffic.reads);
+      [1, 2, 3, 4]
+        .flatMap((id) => replicas(scenario, id))
+        .map(({ requests }) => requests.traffic.reads);
     const watcher = await watch(scenario, {}, node);
     await watcher.drain();
     const before = reads();
