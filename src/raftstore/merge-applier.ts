@@ -146,11 +146,9 @@ export class MergeApplier {
     const safe = this.#pendingTombstones.filter(isSafe);
     if (safe.length === 0) return;
     this.#pendingTombstones = this.#pendingTombstones.filter((tombstone) => !isSafe(tombstone));
-    const records = safe.map(({ group, replica }) => ({
-      kind: 'tombstone' as const,
-      group,
-      replica,
-    }));
+    const records = safe.map(({ group, replica }) => {
+      return { kind: 'tombstone', group, replica } as const;
+    });
     this.#context.scheduler.write(records, true, () => undefined);
   }
 

@@ -135,19 +135,12 @@ export class RaftStore {
   };
 
   /**
-   * Opens every replica found in the store or the WAL, and starts ticks, heartbeats and elections.
+   * Opens the replicas, and starts ticks, heartbeats and elections.
    *
    * @param isBootstrap - Whether the groups were created during this start.
    */
   async open(isBootstrap: boolean): Promise<void> {
-    const { store, wal, factory } = this.#context;
-    for (const group of store.descriptors.keys()) {
-      this.replicas.set(group, await factory.fromStore(group, isBootstrap));
-    }
-    for (const [group, restored] of wal.restored.groups) {
-      if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));
-    }
-    this.scheduler.start();
+    await this.#openReplicas(isBootstrap);
     this.lifecycle.start();
     this.#context.ticker.start();
     this.heartbeats.start();
@@ -157,6 +150,18 @@ export class RaftStore {
         this.#campaigns.start(group, true);
       this.scheduler.wake(group);
     }
+  }
+
+  /** Opens every replica found in the store or the WAL, then starts the scheduler. */
+  async #openReplicas(isBootstrap: boolean): Promise<void> {
+    const { store, wal, factory } = this.#context;
+    for (const group of store.descriptors.keys()) {
+      this.replicas.set(group, await factory.fromStore(group, isBootstrap));
+    }
+    for (const [group, restored] of wal.restored.groups) {
+      if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));
+    }
+    this.scheduler.start();
   }
 
   /** Subscribes to the writes that any local replica applies. The listener runs during apply. */
