@@ -444,7 +444,7 @@ export class Link {
       frame.heartbeat !== null && this.#shouldDrop(from, wire, 'node heartbeat')
         ? null
         : frame.heartbeat;
-    return { ...frame, messages, beat: heartbeat };
+    return { ...frame, messages, heartbeat };
   }
 
   #shouldDrop(from: SimTransport, wire: Wire, kind: string): boolean {
