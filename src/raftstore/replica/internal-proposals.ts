@@ -108,6 +108,7 @@ function partitionByDeadline<T extends { readonly deadline: MonoMs }>(
   all: T[],
   now: MonoMs,
 ): [T[], T[]] {
+  if (!all.some(({ deadline }) => deadline <= now)) return [all, []];
   return [
     all.filter(({ deadline }) => deadline > now),
     all.filter(({ deadline }) => deadline <= now),

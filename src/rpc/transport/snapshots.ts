@@ -4,6 +4,7 @@
  */
 
 import type { Client, ClientDuplexStream, ServerDuplexStream } from '@grpc/grpc-js';
+import { unreachable } from '../../common/assert.js';
 import { crc32 } from '../../common/checksum.js';
 import type { Timer } from '../../common/clock.js';
 import { createRateLimiter, type RateLimiter } from '../../common/rate-limiter.js';
@@ -311,11 +312,25 @@ export class SnapshotFetch {
       this.abort(error.message);
       return;
     }
-    if (message.kind === 'welcome') this.#onWelcome(message.welcome);
-    else if (message.kind === 'header') this.#onHeader(message.header);
-    else if (message.kind === 'chunk') this.#onChunk(message.data, message.crc);
-    else if (message.kind === 'finish') this.#onFinish(message.totals);
-    else this.abort(message.reason);
+    switch (message.kind) {
+      case 'welcome':
+        this.#onWelcome(message.welcome);
+        break;
+      case 'header':
+        this.#onHeader(message.header);
+        break;
+      case 'chunk':
+        this.#onChunk(message.data, message.crc);
+        break;
+      case 'finish':
+        this.#onFinish(message.totals);
+        break;
+      case 'abort':
+        this.abort(message.reason);
+        break;
+      default:
+        unreachable(message);
+    }
   }
 
   /** Enforces the order welcome, header, chunks, finish. An abort is valid at any time. */
