@@ -1,6 +1,8 @@
 /** What the HTTP and gRPC servers share: the node's services and the classification of errors. */
 
 import type { ErrorCode, RkvError } from '../api/errors.js';
+import type { Clock } from '../common/clock.js';
+import type { TlsTerminator } from '../common/listener.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import type { Admin } from './admin.js';
@@ -11,6 +13,11 @@ import type { RequestScheduler } from './scheduler.js';
 import type { WatchApi } from './watch-api.js';
 
 export interface ApiDeps {
+  /** host:port. Port 0 selects a free port. */
+  readonly listen: string;
+  /** Absent for a plaintext port. */
+  readonly terminateTls?: TlsTerminator;
+  readonly clock: Clock;
   readonly kv: KvService;
   readonly watches: WatchApi;
   readonly admin: Admin;

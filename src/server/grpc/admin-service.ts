@@ -7,89 +7,101 @@ import { parseStartJobRequest } from '../../api/jobs.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Topology } from '../../api/status.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
-import { ADMIN_METHODS, adminMethod } from '../../rpc/codec/client/admin.js';
-import { type Admin, commandOwner, type JobsAdmin, visibleStatus } from '../admin.js';
+import { ADMIN_METHODS, adminMethod, type UnaryMethod } from '../../rpc/codec/client/admin.js';
+import { type Admin, commandOwner, visibleStatus } from '../admin.js';
+import type { Caller } from '../auth/caller.js';
 import { type UserService, withoutSecrets } from '../auth/user-service.js';
 import type { MethodRegistry } from './methods.js';
 
+type Methods = typeof ADMIN_METHODS;
+
+/** `timeoutMs` is the request's own, if it has one, limited by the call's deadline. */
+type Handler<Method> =
+  Method extends UnaryMethod<infer Request, infer Response>
+    ? (request: Request, timeoutMs: number, caller: Caller) => Promise<Response>
+    : never;
+
 export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: UserService): void {
-  methods.unary(ADMIN_METHODS.status, async ({ timeoutMs }, timeout, caller) =>
-    visibleStatus(caller, await admin.status(timeout(timeoutMs))),
-  );
+  for (const [name, handler] of Object.entries(unaryHandlers(admin, users))) {
+    const method = ADMIN_METHODS[name as keyof Methods] as UnaryMethod<
+      { timeoutMs?: number },
+      unknown
+    >;
+    methods.unary(method, (request, timeout, caller) =>
+      handler(request as never, timeout(request.timeoutMs), caller),
+    );
+  }
   methods.serverStream(
     adminMethod<object, Topology>('WatchTopology'),
     (_request, _timeout, ended) => topologyUpdates(admin, ended),
   );
-  methods.unary(ADMIN_METHODS.transferLeader, ({ shard, toNode, timeoutMs }, timeout) =>
-    admin.transferLeader(shard, toNode, timeout(timeoutMs)),
-  );
-  methods.unary(
-    ADMIN_METHODS.probe,
-    async ({ timeoutMs }, timeout) => (await admin.probe(timeout(timeoutMs))).shards,
-  );
-  methods.unary(ADMIN_METHODS.options, async () => admin.options());
-  methods.unary(ADMIN_METHODS.listSettings, ({ timeoutMs }, timeout) =>
-    admin.settings.list(timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.changeSettings, (change, timeout, { user }) =>
-    admin.settings.change(user, change, timeout(change.timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.balance, ({ verb, timeoutMs }, timeout) =>
-    admin.balance(parseBalanceAction(verb), timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.undrainNode, ({ node, timeoutMs }, timeout) =>
-    admin.undrainNode(node, timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.removeNode, ({ node, timeoutMs }, timeout) =>
-    admin.removeNode(node, timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.localRead, async ({ database, key }, _timeout, caller) => {
-    // The hidden databases hold the stored replies of all users.
-    caller.requireRead(database > MAX_USER_DATABASE ? { prefix: Buffer.alloc(0) } : { key });
-    if (database <= 255 && key.length <= MAX_KEY_BYTES) {
-      return { value: await admin.localRead(database, key) };
-    }
-    throw new RkvError(
-      'LIMIT',
-      `the database must be at most 255 and the key at most ${MAX_KEY_BYTES} bytes`,
-    );
-  });
-  methods.unary(ADMIN_METHODS.listLongCommands, ({ timeoutMs }, timeout, caller) =>
-    admin.longCommands.list(commandOwner(caller), timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.cancelLongCommand, ({ id, timeoutMs }, timeout) =>
-    admin.longCommands.cancel(id, timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.getSlowlog, (query, timeout) =>
-    admin.diagnostics.slowlog(query, timeout()),
-  );
-  methods.unary(ADMIN_METHODS.resetSlowlog, (filter, timeout) =>
-    admin.diagnostics.resetSlowlog(filter, timeout()),
-  );
-  methods.unary(ADMIN_METHODS.listClients, (query, timeout) =>
-    admin.diagnostics.clients(query, timeout()),
-  );
-  methods.unary(ADMIN_METHODS.killClients, (filter, timeout, { user }) =>
-    admin.diagnostics.killClients(filter, user, timeout()),
-  );
-  addJobMethods(methods, admin.jobs);
-  addBackupMethods(methods, admin, users);
-  addUserMethods(methods, users);
 }
 
-function addJobMethods(methods: MethodRegistry, jobs: JobsAdmin): void {
-  methods.unary(ADMIN_METHODS.startJob, (call, timeout) => {
-    const keyed = { ...call, request: call.request || randomUUID() };
-    const { request, job, timeoutMs, dryRun } = parseStartJobRequest(keyed);
-    return dryRun ? jobs.preview(job) : jobs.start(request, job, timeout(timeoutMs));
-  });
-  methods.unary(ADMIN_METHODS.cancelJob, ({ job, timeoutMs }, timeout) =>
-    jobs.cancel(job, timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.watchJob, ({ job, timeoutMs }, timeout) =>
-    jobs.watch(job, timeout(timeoutMs)),
-  );
-  methods.unary(ADMIN_METHODS.listJobs, () => jobs.list());
+function unaryHandlers(
+  admin: Admin,
+  users: UserService,
+): { [Name in keyof Methods]: Handler<Methods[Name]> } {
+  const { settings, longCommands, diagnostics, jobs, backup, restore } = admin;
+  return {
+    status: async (_, timeoutMs, caller) => visibleStatus(caller, await admin.status(timeoutMs)),
+    transferLeader: ({ shard, toNode }, timeoutMs) =>
+      admin.transferLeader(shard, toNode, timeoutMs),
+    probe: async (_, timeoutMs) => (await admin.probe(timeoutMs)).shards,
+    options: async () => admin.options(),
+    listSettings: (_, timeoutMs) => settings.list(timeoutMs),
+    changeSettings: (change, timeoutMs, { user }) => settings.change(user, change, timeoutMs),
+    balance: ({ verb }, timeoutMs) => admin.balance(parseBalanceAction(verb), timeoutMs),
+    undrainNode: ({ node }, timeoutMs) => admin.undrainNode(node, timeoutMs),
+    removeNode: ({ node }, timeoutMs) => admin.removeNode(node, timeoutMs),
+    async localRead({ database, key }, _timeoutMs, caller) {
+      // The hidden databases hold the stored replies of all users.
+      caller.requireRead(database > MAX_USER_DATABASE ? { prefix: Buffer.alloc(0) } : { key });
+      if (database <= 255 && key.length <= MAX_KEY_BYTES) {
+        return { value: await admin.localRead(database, key) };
+      }
+      throw new RkvError(
+        'LIMIT',
+        `the database must be at most 255 and the key at most ${MAX_KEY_BYTES} bytes`,
+      );
+    },
+
+    listLongCommands: (_, timeoutMs, caller) => longCommands.list(commandOwner(caller), timeoutMs),
+    cancelLongCommand: ({ id }, timeoutMs) => longCommands.cancel(id, timeoutMs),
+    getSlowlog: (query, timeoutMs) => diagnostics.slowlog(query, timeoutMs),
+    resetSlowlog: (filter, timeoutMs) => diagnostics.resetSlowlog(filter, timeoutMs),
+    listClients: (query, timeoutMs) => diagnostics.clients(query, timeoutMs),
+    killClients: (filter, timeoutMs, { user }) => diagnostics.killClients(filter, user, timeoutMs),
+
+    startJob(call, timeoutMs) {
+      const keyed = { ...call, request: call.request || randomUUID() };
+      const { request, job, dryRun } = parseStartJobRequest(keyed);
+      return dryRun ? jobs.preview(job) : jobs.start(request, job, timeoutMs);
+    },
+    cancelJob: ({ job }, timeoutMs) => jobs.cancel(job, timeoutMs),
+    watchJob: ({ job }, timeoutMs) => jobs.watch(job, timeoutMs),
+    listJobs: () => jobs.list(),
+
+    openBackup: (_, timeoutMs) => backup.open(timeoutMs),
+    readBackup: async (request) => ({ chunk: (await backup.read(request)) ?? EMPTY_BYTES }),
+    releaseBackup: async ({ id }) => backup.release(id),
+    recordBackup: (_, timeoutMs) => backup.record(timeoutMs),
+    async startRestore(request, timeoutMs) {
+      const { id, phase } = await restore.start(request, timeoutMs);
+      return { id, isLoaded: phase !== 'loading' };
+    },
+    restoreChunk: ({ id, chunk }, timeoutMs) => restore.load(id, chunk, timeoutMs),
+    finishRestore: (request, timeoutMs, caller) =>
+      restore.finish(request.id, () => users.import(caller, request.users), timeoutMs),
+    abortRestore: ({ id }, timeoutMs) => restore.abort(timeoutMs, id),
+    getRestore: async (_, timeoutMs) => ({ restore: await restore.get(timeoutMs) }),
+
+    listUsers: async () => (await users.records()).map(withoutSecrets),
+    addUser: ({ name, ...change }, _timeoutMs, caller) => users.add(caller, name, change),
+    updateUser: ({ name, ...change }, _timeoutMs, caller) => users.update(caller, name, change),
+    removeUser: async ({ name }, _timeoutMs, caller) => (await users.remove(caller, [name])) > 0,
+    exportUsers: () => users.records(),
+    importUsers: (records, _timeoutMs, caller) => users.import(caller, records),
+  };
 }
 
 /** Yields the topology now and after each change. A slow reader skips to the latest. */
@@ -109,49 +121,4 @@ async function* topologyUpdates(admin: Admin, signal: AbortSignal) {
   } finally {
     unwatch();
   }
-}
-
-function addBackupMethods(
-  methods: MethodRegistry,
-  { backup, restore }: Admin,
-  userService: UserService,
-): void {
-  methods.unary(ADMIN_METHODS.openBackup, (_request, timeout) => backup.open(timeout()));
-  methods.unary(ADMIN_METHODS.readBackup, async (request) => ({
-    chunk: (await backup.read(request)) ?? EMPTY_BYTES,
-  }));
-  methods.unary(ADMIN_METHODS.releaseBackup, async ({ id }) => backup.release(id));
-  methods.unary(ADMIN_METHODS.recordBackup, (_request, timeout) => backup.record(timeout()));
-  methods.unary(ADMIN_METHODS.startRestore, async (request, timeout) => {
-    const { id, phase } = await restore.start(request, timeout());
-    return { id, isLoaded: phase !== 'loading' };
-  });
-  methods.unary(ADMIN_METHODS.restoreChunk, ({ id, chunk }, timeout) =>
-    restore.load(id, chunk, timeout()),
-  );
-  methods.unary(ADMIN_METHODS.finishRestore, ({ id, users }, timeout, caller) =>
-    restore.finish(id, () => userService.import(caller, users), timeout()),
-  );
-  methods.unary(ADMIN_METHODS.abortRestore, ({ id }, timeout) => restore.abort(timeout(), id));
-  methods.unary(ADMIN_METHODS.getRestore, async (_request, timeout) => ({
-    restore: await restore.get(timeout()),
-  }));
-}
-
-function addUserMethods(methods: MethodRegistry, users: UserService): void {
-  methods.unary(ADMIN_METHODS.listUsers, async () => (await users.records()).map(withoutSecrets));
-  methods.unary(ADMIN_METHODS.addUser, ({ name, ...change }, _timeout, caller) =>
-    users.add(caller, name, change),
-  );
-  methods.unary(ADMIN_METHODS.updateUser, ({ name, ...change }, _timeout, caller) =>
-    users.update(caller, name, change),
-  );
-  methods.unary(
-    ADMIN_METHODS.removeUser,
-    async ({ name }, _timeout, caller) => (await users.remove(caller, [name])) > 0,
-  );
-  methods.unary(ADMIN_METHODS.exportUsers, () => users.records());
-  methods.unary(ADMIN_METHODS.importUsers, (records, _timeout, caller) =>
-    users.import(caller, records),
-  );
 }

@@ -51,7 +51,6 @@ export class CallGuard {
   readonly #stream: ServerHttp2Stream;
   readonly #encoding: unknown;
   readonly #options: GrpcServerOptions;
-  readonly #limits: GrpcServerLimits;
   readonly #prefix = Buffer.allocUnsafe(PREFIX_BYTES);
   /** Functions that free the delivered messages which the handler has not taken, oldest first. */
   readonly #delivered: (() => void)[] = [];
@@ -80,13 +79,11 @@ export class CallGuard {
     headers: IncomingHttpHeaders,
     connection: Connection,
     options: GrpcServerOptions,
-    limits: GrpcServerLimits,
   ) {
     this.connection = connection;
     this.#stream = stream;
     this.#encoding = headers['grpc-encoding'];
     this.#options = options;
-    this.#limits = limits;
     const push = stream.push.bind(stream);
     stream.push = (chunk: Buffer | null) => {
       if (chunk === null) return push(null);
@@ -124,7 +121,7 @@ export class CallGuard {
   ): ServerInterceptingCall {
     this.#call = call;
     this.#method = method;
-    this.#maxBytes = maxRequestBytes(method.path, this.#limits);
+    this.#maxBytes = maxRequestBytes(method.path, this.#options.limits);
     if (!method.requestStream) this.#startReceiveTimer();
     this.#stream.removeAllListeners('data');
     this.#stream.on('data', (chunk: Buffer) => {
@@ -175,7 +172,7 @@ export class CallGuard {
       this.#fail(tooManyUnsentReplies());
       return;
     }
-    this.#stallTimer = this.#options.clock.after(this.#limits.stallTimeoutMs, () =>
+    this.#stallTimer = this.#options.clock.after(this.#options.limits.stallTimeoutMs, () =>
       connection.close('the client is not reading replies'),
     );
     this.#call.sendMessage(message, () => {
@@ -288,7 +285,7 @@ export class CallGuard {
   }
 
   #startReceiveTimer(): void {
-    this.#receiveTimer ??= this.#options.clock.after(this.#limits.receiveTimeoutMs, () =>
+    this.#receiveTimer ??= this.#options.clock.after(this.#options.limits.receiveTimeoutMs, () =>
       this.#fail(new RkvError('TIMEOUT', 'the request did not arrive in time')),
     );
   }

@@ -146,7 +146,8 @@ export class Connections {
   readonly limits: GrpcServerLimits;
   #inputCheck: Timer | null = null;
 
-  constructor(options: GrpcServerOptions, limits: GrpcServerLimits) {
+  constructor(options: GrpcServerOptions) {
+    const { limits } = options;
     this.#options = options;
     this.limits = limits;
     this.log = new RateLimitedLog(options.clock, options.logger);

@@ -7,10 +7,9 @@ import { Reader } from '../../rpc/codec/generated/runtime.js';
 import { type Decodable, encode, passThrough } from '../../rpc/codec/wire.js';
 import type { Caller } from '../auth/caller.js';
 import { MAX_BATCH_KEYS } from '../kv-service.js';
-import type { RequestScheduler } from '../scheduler.js';
 import { guardOf } from './call-guard.js';
 import { toGrpcStatus } from './status.js';
-import type { GrpcServerLimits } from './types.js';
+import type { GrpcServerOptions } from './types.js';
 
 /** Enough for the largest batch or transaction, with every field of every item set. */
 const MAX_FIELDS = 12 * MAX_BATCH_KEYS;
@@ -74,13 +73,11 @@ function decode<Request>({ path, request }: Method<Request, never>, bytes: Buffe
 
 export class MethodRegistry {
   readonly #server: Server;
-  readonly #limits: GrpcServerLimits;
-  readonly #scheduler: RequestScheduler;
+  readonly #options: GrpcServerOptions;
 
-  constructor(server: Server, limits: GrpcServerLimits, scheduler: RequestScheduler) {
-    this.#scheduler = scheduler;
+  constructor(server: Server, options: GrpcServerOptions) {
     this.#server = server;
-    this.#limits = limits;
+    this.#options = options;
   }
 
   unary<Request, Response>(
@@ -92,15 +89,16 @@ export class MethodRegistry {
       requester: Requester,
     ) => Promise<NoInfer<Response>>,
   ): void {
+    const { scheduler } = this.#options;
     const handle = async (call: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>) => {
       const guard = guardOf(call);
       // The router keeps the request even if the client cancels the call.
       const freeRequest = guard.takeMessage();
       try {
-        const response = await this.#scheduler.runTimed(() =>
+        const response = await scheduler.runTimed(() =>
           run(decode(spec, call.request), this.#timeout(call.getDeadline()), guard.caller, guard),
         );
-        await this.#scheduler.runTimed(() => {
+        await scheduler.runTimed(() => {
           if (!call.cancelled) done(null, spec.response.encode(response));
         });
       } catch (thrown) {
@@ -122,6 +120,7 @@ export class MethodRegistry {
       caller: Caller,
     ) => AsyncIterable<NoInfer<Response>>,
   ): void {
+    const { scheduler } = this.#options;
     const handle = async (call: ServerWritableStream<Buffer, Buffer>) => {
       const ended = new AbortController();
       let resume = (): void => undefined;
@@ -131,10 +130,10 @@ export class MethodRegistry {
       });
       try {
         const timeout = this.#timeout(call.getDeadline());
-        const request = await this.#scheduler.runTimed(() => decode(spec, call.request));
+        const request = await scheduler.runTimed(() => decode(spec, call.request));
         if (call.destroyed) return;
         for await (const message of run(request, timeout, ended.signal, guardOf(call).caller)) {
-          const bytes = await this.#scheduler.runTimed(() => spec.response.encode(message));
+          const bytes = await scheduler.runTimed(() => spec.response.encode(message));
           if (call.destroyed) return;
           await new Promise<void>((resolve) => {
             resume = resolve;
@@ -150,7 +149,7 @@ export class MethodRegistry {
   }
 
   #timeout(deadline: Date | number): Timeout {
-    const { defaultTimeoutMs, maxTimeoutMs } = this.#limits;
+    const { defaultTimeoutMs, maxTimeoutMs } = this.#options.limits;
     return (requestedMs) => {
       const remainingMs = Number(deadline) - Date.now();
       const usableMs = Math.max(1, Math.floor(remainingMs / 2), remainingMs - DEADLINE_MARGIN_MS);

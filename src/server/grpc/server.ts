@@ -17,12 +17,7 @@ import { addKvMethods } from './kv-methods.js';
 import { MethodRegistry } from './methods.js';
 import { SessionStream } from './session-stream.js';
 import { addHealthService, addReflectionService } from './standard-services.js';
-import {
-  DEFAULT_GRPC_LIMITS,
-  type GrpcServer,
-  type GrpcServerLimits,
-  type GrpcServerOptions,
-} from './types.js';
+import type { GrpcServer, GrpcServerOptions } from './types.js';
 
 type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 
@@ -44,13 +39,11 @@ async function shutDown(server: Server, clock: Clock, graceMs: number): Promise<
 
 class SessionManager {
   readonly #options: GrpcServerOptions;
-  readonly #limits: GrpcServerLimits;
   readonly #streams = new Set<SessionStream>();
   #draining = false;
 
-  constructor(options: GrpcServerOptions, limits: GrpcServerLimits) {
+  constructor(options: GrpcServerOptions) {
     this.#options = options;
-    this.#limits = limits;
   }
 
   accept(call: SessionCall): void {
@@ -59,7 +52,7 @@ class SessionManager {
       call.emit('error', { code: status.UNAVAILABLE, details: 'this node is stopping' });
       return;
     }
-    if (this.#streams.size >= this.#limits.streams) {
+    if (this.#streams.size >= this.#options.limits.streams) {
       call.emit('error', { code: status.RESOURCE_EXHAUSTED, details: 'too many client streams' });
       return;
     }
@@ -72,7 +65,7 @@ class SessionManager {
     };
     const sessionOwner = parseBasicAuth(call.metadata.get('authorization')[0])?.user ?? caller.user;
     const client = { caller, sessionOwner, address: connection.peer, memory: connection };
-    const stream = new SessionStream(call, client, this.#options, this.#limits, onMalformed);
+    const stream = new SessionStream(call, client, this.#options, onMalformed);
     this.#streams.add(stream);
     const unwatch = this.#options.admin.watchTopology((topology) => stream.onTopology(topology));
     const cleanup = (): void => {
@@ -97,9 +90,9 @@ class SessionManager {
 }
 
 export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
-  const { limits = DEFAULT_GRPC_LIMITS } = options;
-  const sessions = new SessionManager(options, limits);
-  const connections = new Connections(options, limits);
+  const { limits } = options;
+  const sessions = new SessionManager(options);
+  const connections = new Connections(options);
   /** The guard of the stream that grpc-js is turning into a call, which it does synchronously. */
   let dispatched: CallGuard;
   const server = new Server({
@@ -116,7 +109,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   // Frames are decoded by `SessionStream`, so a malformed one is not mistaken for a transport error.
   const accept = (call: SessionCall) => sessions.accept(call);
   server.register(KV_SESSION_PATH, accept, passThrough, passThrough, 'bidi');
-  const methods = new MethodRegistry(server, limits, options.scheduler);
+  const methods = new MethodRegistry(server, options);
   addKvMethods(methods, options.kv);
   methods.serverStream(WATCH_METHOD, (request, _timeout, ended, caller) =>
     options.watches.open(caller, request, ended),
@@ -127,7 +120,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   const inject = createInjector(server, (stream, headers, dispatch) => {
     const connection = stream.session && connections.open.get(stream.session);
     if (connection === undefined) return void stream.destroy();
-    const guard = new CallGuard(stream, headers, connection, options, limits);
+    const guard = new CallGuard(stream, headers, connection, options);
     options.scheduler
       .runTimed(() => {
         dispatched = guard;

@@ -105,13 +105,12 @@ export class SessionStream {
     call: FrameCall,
     client: SessionClient,
     options: GrpcServerOptions,
-    limits: GrpcServerLimits,
     onMalformed: (error: WireError) => void,
   ) {
     this.#call = call;
     this.#client = client;
     this.#options = options;
-    this.#limits = limits;
+    this.#limits = options.limits;
     this.#onMalformed = onMalformed;
   }
 
@@ -254,18 +253,15 @@ export class SessionStream {
 
   #observeLatency(arrivedAt: number): void {
     const { metrics, clock } = this.#options;
-    if (metrics === undefined) return;
     metrics.observe(clock.monotonic() - arrivedAt);
     metrics.followingRequests++;
   }
 
   #onResult({ id, sequence }: WireRequest, isWrite: boolean, result: ReplyOrError): void {
     if (this.#closed) return;
-    // The client's estimate of cluster time is off. A topology frame carries the current time.
-    if (result instanceof RkvError && result.code === 'EXPIRED') {
-      this.#topology ??= this.#options.admin.topology();
-    }
     if (result instanceof RkvError) {
+      // The client's estimate of cluster time is off. A topology frame carries the current time.
+      if (result.code === 'EXPIRED') this.#topology ??= this.#options.admin.topology();
       this.#reply(id, result);
       return;
     }
@@ -277,14 +273,12 @@ export class SessionStream {
       return;
     }
     const size = sizeOfResult(result);
-    // A write was applied, so a lack of memory must not turn it into an error.
-    if (isWrite) this.#push({ id, result, size });
-    else if (
+    const isShortOfMemory =
       this.#unsentBytes > this.#limits.unsentBytes ||
-      (size > LARGE_MESSAGE_BYTES && this.#client.memory.isShortOfMemory)
-    ) {
-      this.#reply(id, tooManyUnsentReplies());
-    } else this.#push({ id, result, size });
+      (size > LARGE_MESSAGE_BYTES && this.#client.memory.isShortOfMemory);
+    // A write was applied, so a lack of memory must not turn it into an error.
+    if (isShortOfMemory && !isWrite) this.#reply(id, tooManyUnsentReplies());
+    else this.#push({ id, result, size });
   }
 
   #reply(id: number, result: ReplyOrError): void {
@@ -294,7 +288,7 @@ export class SessionStream {
   #push(response: WireResponse): void {
     const { result } = response;
     if (result instanceof RkvError || isErrorReply(result)) {
-      this.#options.metrics?.countError(result.code);
+      this.#options.metrics.countError(result.code);
     }
     if (this.#closed) return;
     if (this.#outboxBytes + response.size > this.#limits.frameBytes) this.#writeOutbox();

@@ -2,76 +2,52 @@
 
 import { MAX_API_REPLY_BYTES } from '../../api/limits.js';
 import type { Router } from '../../cluster/router/types.js';
-import type { Clock } from '../../common/clock.js';
-import type { TlsTerminator } from '../../common/listener.js';
+import { MIB } from '../../config/units.js';
 import type { ApiDeps } from '../api.js';
-
-export interface GrpcServerLimits {
-  /** Maximum message size: the largest request plus framing. */
-  readonly messageBytes: number;
-  /** Maximum size of one reply. */
-  readonly replyBytes: number;
-  /** A user's large requests wait at a quarter of this, and its large reads fail at half. */
-  readonly bufferBytes: number;
-  /** Memory of all clients that have not logged in. */
-  readonly anonymousBytes: number;
-  /** Maximum connections without a login. A new one replaces the oldest of the busiest host. */
-  readonly anonymousConnections: number;
-  /** In-flight requests at which a stream is paused. */
-  readonly inFlight: number;
-  readonly inFlightBytes: number;
-  /** Unsent reply bytes at which a stream is paused and its reads are rejected. */
-  readonly unsentBytes: number;
-  /** A connection is closed if the client takes this long to read one message. */
-  readonly stallTimeoutMs: number;
-  /** Target size of a reply frame. */
-  readonly frameBytes: number;
-  /** Maximum client connections, including idle ones. */
-  readonly connections: number;
-  /** Maximum Session streams across all connections. */
-  readonly streams: number;
-  /** Time allowed for a call's only request, or any large one, to arrive. */
-  readonly receiveTimeoutMs: number;
-  /** Used when a request specifies no timeout. */
-  readonly defaultTimeoutMs: number;
-  /** Longer request timeouts are clamped to this. */
-  readonly maxTimeoutMs: number;
-}
-
-const MIB = 1024 * 1024;
 
 /** Smaller messages never wait for memory, and are never refused for lack of it. */
 export const LARGE_MESSAGE_BYTES = 64 * 1024;
 
-export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
+export const DEFAULT_GRPC_LIMITS = {
+  /** Maximum message size: the largest request plus framing. */
   messageBytes: 17 * MIB,
+  /** Maximum size of one reply. */
   replyBytes: MAX_API_REPLY_BYTES,
+  /** A user's large requests wait at a quarter of this, and its large reads fail at half. */
   bufferBytes: 512 * MIB,
+  /** Memory of all clients that have not logged in. */
   anonymousBytes: 64 * MIB,
+  /** Maximum connections without a login. A new one replaces the oldest of the busiest host. */
   anonymousConnections: 1024,
+  /** In-flight requests at which a stream is paused. */
   inFlight: 8192,
   inFlightBytes: 64 * MIB,
+  /** Unsent reply bytes at which a stream is paused and its reads are rejected. */
   unsentBytes: 64 * MIB,
+  /** A connection is closed if the client takes this long to read one message. */
   stallTimeoutMs: 30_000,
+  /** Target size of a reply frame. */
   frameBytes: MIB,
+  /** Maximum client connections, including idle ones. */
   connections: 10_000,
+  /** Maximum Session streams across all connections. */
   streams: 10_000,
+  /** Time allowed for a call's only request, or any large one, to arrive. */
   receiveTimeoutMs: 30_000,
+  /** Used when a request specifies no timeout. */
   defaultTimeoutMs: 5000,
+  /** Longer request timeouts are clamped to this. */
   maxTimeoutMs: 5 * 60_000,
 };
 
+export type GrpcServerLimits = Readonly<typeof DEFAULT_GRPC_LIMITS>;
+
 export interface GrpcServerOptions extends ApiDeps {
-  /** host:port. Port 0 selects a free port. */
-  readonly listen: string;
-  /** Absent for a plaintext port. */
-  readonly terminateTls?: TlsTerminator;
   readonly router: Router;
   /** Whether to serve the reflection service. */
   readonly reflection: boolean;
-  readonly clock: Clock;
   /** May change while the server runs. */
-  readonly limits?: GrpcServerLimits;
+  readonly limits: GrpcServerLimits;
   /** Cluster time in Unix milliseconds. Null while unknown; clients then use their own clock. */
   readonly now: () => number | null;
 }

@@ -1,7 +1,5 @@
 /** Options and limits of the HTTP server. Importing this file does not load Fastify. */
 
-import type { Clock } from '../../common/clock.js';
-import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiDeps } from '../api.js';
 import type { MetricSources } from '../metrics/definitions.js';
 
@@ -17,11 +15,6 @@ export interface HttpLimits {
 }
 
 export interface HttpServerOptions extends ApiDeps {
-  readonly clock: Clock;
-  /** host:port. Port 0 selects a free port. */
-  readonly listen: string;
-  /** Absent for a plaintext port. */
-  readonly terminateTls?: TlsTerminator;
   /** Names accepted in the Host header besides `localhost` and IP addresses. `*` accepts any. */
   readonly allowedHosts: readonly string[];
   /** The version shown in the OpenAPI document. */

@@ -77,6 +77,7 @@ function open(
   const options = {
     auth,
     clock: loop,
+    limits: { ...DEFAULT_GRPC_LIMITS, ...limits },
     scheduler: new RequestScheduler(loop),
     metrics: { observe: () => undefined, countError: () => clock.advance(costMs) } as never,
     router: {
@@ -91,7 +92,6 @@ function open(
     call,
     { caller: auth.anonymous(), sessionOwner: 'default', address: '', memory },
     options,
-    { ...DEFAULT_GRPC_LIMITS, ...limits },
     (error) => {
       errors.push(error.message);
       stream.onClose();
