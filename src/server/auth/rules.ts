@@ -6,6 +6,7 @@ import { run } from '../../kv/access/access.js';
 import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
 import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
 import { commandsOf, type Request } from '../../kv/request.js';
+import { METHODS } from '../../rpc/codec/generated/admin-schema.js';
 import type { Caller } from './caller.js';
 
 /** With `user`, any login is enough to reach the handler, which then checks the keys. */
@@ -32,6 +33,8 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'Scan',
     'Watch',
   ]),
+  // Every Admin RPC needs the admin right, unless a later entry lowers its rule.
+  ...rules('admin', '/rkv.v1.Admin/', Object.keys(METHODS)),
   ...rules('user', '/rkv.v1.Admin/', [
     'Status',
     'WatchTopology',
@@ -45,34 +48,6 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'ReadBackup',
     'ReleaseBackup',
     'RecordBackup',
-  ]),
-  ...rules('admin', '/rkv.v1.Admin/', [
-    'TransferLeader',
-    'Options',
-    'ListSettings',
-    'ChangeSettings',
-    'StartJob',
-    'CancelJob',
-    'CancelLongCommand',
-    'GetSlowlog',
-    'ResetSlowlog',
-    'ListClients',
-    'KillClients',
-    'Balance',
-    'UndrainNode',
-    'RemoveNode',
-    'LocalRead',
-    'ListUsers',
-    'AddUser',
-    'UpdateUser',
-    'RemoveUser',
-    'ExportUsers',
-    'ImportUsers',
-    'StartRestore',
-    'RestoreChunk',
-    'FinishRestore',
-    'AbortRestore',
-    'GetRestore',
   ]),
 ]);
 

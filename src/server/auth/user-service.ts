@@ -106,18 +106,9 @@ function validateRight(right: string, check: CommandRuleCheck): void {
 
 /** Checks the types too, because a malformed record would be replicated to every node. */
 function validateUser(user: UserRecord, check: CommandRuleCheck): void {
-  const {
-    name,
-    enabled,
-    noPassword,
-    rights,
-    readKeys,
-    writeKeys,
-    channels,
-    passwordHashes,
-    ...unknown
-  } = user;
-  ensure(Object.keys(unknown).length === 0, `a user has no field '${Object.keys(unknown)[0]}'`);
+  const { name, enabled, noPassword, rights, passwordHashes } = user;
+  const unknown = Object.keys(user).find((field) => !Object.hasOwn(IMPLICIT_USER, field));
+  ensure(unknown === undefined, `a user has no field '${unknown}'`);
   ensure(
     typeof name === 'string' && /^[\w.@-]{1,64}$/.test(name),
     'a user name must have 1 to 64 letters, digits or any of _.@-',
