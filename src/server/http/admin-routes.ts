@@ -1,10 +1,12 @@
-/** The administration and health routes. */
+/** The administration routes. */
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import { CLIENT_ORDERS, CLIENT_TYPES } from '../../api/diagnostics.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError, toRkvError } from '../../api/errors.js';
 import { isFinished, type JobRequest, parseStartJobRequest, splitRequest } from '../../api/jobs.js';
 import { drainSurplusNodes, type ResizeAdmin, releaseNode } from '../../api/resize.js';
+import { MAX_STALL_MS, writeBackup } from '../../cluster/backup/backup-stream.js';
 import { commandOwner, visibleStatus } from '../admin.js';
 import {
   type App,
@@ -148,7 +150,7 @@ const STARTS_JOB = {
 };
 
 /** The schema of a route whose only query parameter is the timeout. */
-const operation = (operationId: string, summary: string, response: TSchema) => ({
+const operation = (operationId: string, summary: string, response: object) => ({
   tags,
   operationId,
   summary,
@@ -194,16 +196,12 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     });
   }
 
-  app.route({
-    method: 'GET',
-    url: '/v1/status',
+  app.get('/v1/status', {
     schema: operation('status', 'Get the status of the cluster', Status),
     handler: async ({ caller, query }) => visibleStatus(caller, await status(query)),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/shards',
+  app.get('/v1/shards', {
     schema: operation('listShards', 'List the shards', Type.Pick(Status, ['shards'])),
     handler: async ({ caller, query }) => ({
       shards: visibleStatus(caller, await status(query)).shards,
@@ -254,9 +252,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   );
 
   const Transferred = Type.Object(fields(Type.Integer(), 'shard', 'leader'));
-  app.route({
-    method: 'POST',
-    url: '/v1/shards/:id/transfer',
+  app.post('/v1/shards/:id/transfer', {
     schema: {
       ...operation('transferLeader', 'Transfer leadership of a shard', Transferred),
       params: IdParams,
@@ -268,9 +264,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/nodes',
+  app.get('/v1/nodes', {
     schema: operation('listNodes', 'List the nodes', Type.Pick(Status, ['nodes'])),
     handler: async ({ query }) => ({ nodes: (await status(query)).nodes }),
   });
@@ -284,9 +278,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   );
 
   const NodeId = Type.Object({ node: Type.Integer() });
-  app.route({
-    method: 'DELETE',
-    url: '/v1/nodes/:id/drain',
+  app.delete('/v1/nodes/:id/drain', {
     schema: {
       ...operation('undrainNode', 'Return a drained node to service', NodeId),
       params: IdParams,
@@ -297,9 +289,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/v1/nodes/:id',
+  app.delete('/v1/nodes/:id', {
     schema: {
       ...operation('removeNode', 'Remove a drained node. Send this to a different node.', NodeId),
       params: IdParams,
@@ -311,9 +301,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Resized = Type.Object({ nodes: Type.Array(Type.Integer()), removed: Type.Boolean() });
-  app.route({
-    method: 'POST',
-    url: '/v1/nodes/resize',
+  app.post('/v1/nodes/resize', {
     schema: {
       ...operation('resizeCluster', 'Drain and remove the nodes above an ordinal', Resized),
       body: strict({
@@ -345,16 +333,12 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/settings',
+  app.get('/v1/settings', {
     schema: operation('listSettings', 'List the options of all nodes', SettingList),
     handler: ({ query }) => admin.settings.list(timeout(query)),
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/settings',
+  app.post('/v1/settings', {
     schema: {
       ...operation('changeSettings', 'Change cluster settings. Null resets one.', SettingList),
       body: strict({
@@ -365,9 +349,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     handler: ({ caller, body, query }) => admin.settings.change(caller.user, body, timeout(query)),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/jobs',
+  app.get('/v1/jobs', {
     schema: operation(
       'listJobs',
       'List active and recent jobs',
@@ -376,9 +358,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     handler: async () => ({ jobs: await admin.jobs.list() }),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/jobs/:id',
+  app.get('/v1/jobs/:id', {
     schema: {
       ...operation('getJob', 'Get the progress of a job', JobResponse),
       params: IdParams,
@@ -390,18 +370,14 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/jobs/:id/cancel',
+  app.post('/v1/jobs/:id/cancel', {
     schema: { ...operation('cancelJob', 'Cancel a job', JobResponse), params: IdParams },
     handler: async ({ params, query }) => ({
       job: await admin.jobs.cancel(params.id, timeout(query)),
     }),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/commands',
+  app.get('/v1/commands', {
     schema: operation('listLongCommands', 'List the long commands of all nodes', LongCommandList),
     async handler({ caller, query }) {
       await app.scheduler.nextSlice();
@@ -410,9 +386,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Canceled = Type.Object({ command: LongCommand });
-  app.route({
-    method: 'POST',
-    url: '/v1/commands/:id/cancel',
+  app.post('/v1/commands/:id/cancel', {
     schema: {
       ...operation('cancelLongCommand', 'Cancel a long command', Canceled),
       params: Type.Object({ id: Type.String({ description: 'ID of the command, such as 2-17.' }) }),
@@ -423,9 +397,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Slowlog = Type.Object({ entries: Type.Array(SlowlogEntry), omitted, unreachable });
-  app.route({
-    method: 'GET',
-    url: '/v1/slowlog',
+  app.get('/v1/slowlog', {
     schema: {
       ...operation('getSlowlog', 'List the slow Redis commands of all nodes', Slowlog),
       querystring: strict({ ...NODE_FILTER, limit }),
@@ -434,9 +406,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Cleared = Type.Object({ cleared: Type.Integer(), unreachable });
-  app.route({
-    method: 'DELETE',
-    url: '/v1/slowlog',
+  app.delete('/v1/slowlog', {
     schema: {
       ...operation('resetSlowlog', 'Clear the slow logs of all nodes', Cleared),
       querystring: strict(NODE_FILTER),
@@ -445,9 +415,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Clients = Type.Object({ clients: Type.Array(Client), omitted, unreachable });
-  app.route({
-    method: 'GET',
-    url: '/v1/clients',
+  app.get('/v1/clients', {
     schema: {
       ...operation('listClients', 'List the Redis connections of all nodes', Clients),
       querystring: strict({
@@ -461,9 +429,7 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 
   const Killed = Type.Object({ killed: Type.Integer(), unreachable });
-  app.route({
-    method: 'POST',
-    url: '/v1/clients/kill',
+  app.post('/v1/clients/kill', {
     schema: {
       ...operation('killClients', 'Close the Redis connections that match every filter', Killed),
       querystring: strict({ ...CLIENT_FILTER, all: optionalFlag('Required without a filter.') }),
@@ -476,31 +442,63 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
   });
 }
 
-export function addHealthRoutes(app: App, { isReady }: HttpServerOptions): void {
-  const health = { tags: ['Health'], response: responses(Type.Object({ status: Type.String() })) };
+const BINARY = 'application/octet-stream';
+/** With `Connection: close`, Node's `fetch` would take a response that is cut off for complete. */
+const BACKUP_HEADERS = { 'content-type': BINARY, 'x-accel-buffering': 'no' };
 
-  app.route({
-    method: 'GET',
-    url: '/livez',
-    config: { anyHost: true },
-    schema: { ...health, operationId: 'live', summary: 'Check that the process responds' },
-    handler: async () => ({ status: 'ok' }),
+/** The HTTP forms of `rkv backup create -` and `rkv backup record`. */
+export function addBackupRoutes(
+  app: App,
+  { admin, clock, limits, logger }: HttpServerOptions,
+): void {
+  const Backup = { content: { [BINARY]: { schema: Type.String({ format: 'binary' }) } } };
+  const schema = {
+    ...operation(
+      'createBackup',
+      'Take a backup. If it fails midway, the response is cut off.',
+      Backup,
+    ),
+    querystring: strict({
+      ...TIMEOUT_QUERY,
+      compress: optionalFlag('True by default.'),
+      record: optionalFlag('If false, the metrics wait for `/v1/backup/record`.'),
+    }),
+  };
+  app.post('/v1/backup', { schema }, async ({ caller, query, socket }, reply) => {
+    const response = reply.raw;
+    const timeoutMs = requestTimeout(query, limits);
+    const closed = new AbortController();
+    response.once('close', () => closed.abort());
+    if (response.destroyed) closed.abort();
+    socket.setTimeout(MAX_STALL_MS);
+    const write = async (bytes: Buffer): Promise<void> => {
+      const denial = caller.recheck();
+      if (denial !== null) throw denial;
+      if (!response.headersSent) reply.hijack().raw.writeHead(200, BACKUP_HEADERS);
+      if (!response.write(bytes)) await once(response, 'drain', { signal: closed.signal });
+    };
+    try {
+      await writeBackup(admin.backup, clock, write, {
+        timeoutMs,
+        compress: query.compress ?? true,
+      });
+      await once(response.end(), 'finish', { signal: closed.signal });
+      if (query.record !== false) await admin.backup.record(timeoutMs);
+    } catch (thrown) {
+      if (!response.headersSent) throw thrown;
+      logger.warn({ error: toRkvError(thrown).message }, 'a backup over HTTP did not complete');
+      response.destroy();
+    }
   });
 
-  app.route({
-    method: 'GET',
-    url: '/readyz',
-    config: { anyHost: true },
-    schema: { ...health, operationId: 'ready', summary: 'Check that the node can serve every key' },
-    async handler() {
-      if (isReady()) return { status: 'ok' };
-      throw new RkvError(
-        'NOT_READY',
-        'this node is catching up, a shard has no leader, or most nodes are unreachable',
-        {
-          hint: 'GET /v1/status',
-        },
-      );
-    },
+  const Recorded = Type.Object({ recorded: Type.Boolean() });
+  app.post('/v1/backup/record', {
+    schema: operation(
+      'recordBackup',
+      'Record in the metrics that a backup has just been stored',
+      Recorded,
+    ),
+    handler: ({ query }) =>
+      admin.backup.record(requestTimeout(query, limits)).then(() => ({ recorded: true })),
   });
 }

@@ -44,23 +44,18 @@ interface Connection {
   hasLeft: boolean;
 }
 
-type ConnectionOptions = Pick<
-  HttpServerOptions,
-  'limits' | 'scheduler' | 'clock' | 'logger' | 'auth' | 'clientMemory'
->;
-
 /** Replaces Node's handling of an idle socket, because a long command causes no traffic. */
 function closeUnlessRunning(this: ServerResponse): void {
   if (this.headersSent || !this.req.complete) this.socket?.destroy();
 }
 
 export class Connections {
-  readonly #options: ConnectionOptions;
+  readonly #options: HttpServerOptions;
   readonly #log: RateLimitedLog;
   readonly #all = new Map<Socket, Connection>();
   readonly #pool: ClientPool;
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: HttpServerOptions) {
     this.#options = options;
     this.#log = new RateLimitedLog(options.clock, options.logger);
     this.#pool = new ClientPool(options.limits, ANONYMOUS_BYTES, options.clientMemory);

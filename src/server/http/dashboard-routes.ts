@@ -53,17 +53,13 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
 
   app.get('/', { schema: { hide: true } }, (_request, reply) => sendFile(reply, 'index.html'));
 
-  app.route({
-    method: 'GET',
-    url: '/assets/:name',
+  app.get('/assets/:name', {
     config: { anyOrigin: true },
     schema: { hide: true, params: Type.Object({ name: FileName }) },
     handler: ({ params }, reply) => sendFile(reply, params.name),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/browse',
+  app.get('/v1/browse', {
     schema: {
       hide: true,
       querystring: strict({
@@ -90,9 +86,7 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/inspect',
+  app.get('/v1/inspect', {
     schema: {
       hide: true,
       querystring: strict({ key: Type.String(), database: Type.Integer(), cursor: Type.String() }),

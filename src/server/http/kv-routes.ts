@@ -40,13 +40,16 @@ const OCTET_STREAM = 'application/octet-stream';
 export const KV_TAG = 'Keys';
 const tags = [KV_TAG];
 
+const oneOf = <T extends string>(choices: readonly T[]) =>
+  Type.Union(choices.map((text) => Type.Literal(text)));
+
 const WriteQuery = strict({
   ...TIMEOUT_QUERY,
   database: Type.Optional(Type.Integer({ description: 'Database, 0 to 15.', default: 0 })),
 });
 const ReadQuery = strict({
   ...WriteQuery.properties,
-  read: Type.Optional(Type.Union(READ_MODES.map((mode) => Type.Literal(mode)))),
+  read: Type.Optional(oneOf(READ_MODES)),
   maxStaleness: optionalText('Required with read=stale: the maximum age of the data, such as 5s.'),
 });
 const KeyParams = Type.Object({
@@ -77,7 +80,6 @@ const Item = Type.Object({
   found: optionalFlag('False for a missing key; otherwise absent.'),
 });
 
-const oneOf = (choices: readonly string[]) => Type.Union(choices.map((text) => Type.Literal(text)));
 const Int64 = Type.Optional(Type.Union([Type.Integer(), Type.String()]));
 const Compare = strict({
   ...KEY,
@@ -107,6 +109,9 @@ const OperationResult = Type.Object({
   deleted: optionalFlag('Whether a deleted key existed.'),
 });
 
+/** The schema shared by the routes that write several keys. */
+const BATCH_WRITE = { tags, querystring: WriteQuery, headers: Type.Object(IDEMPOTENCY_KEY) };
+
 type Origin = Pick<FastifyRequest, 'caller' | 'socket'> & {
   readonly query: Static<typeof ReadQuery>;
   readonly headers: IncomingHttpHeaders & { 'idempotency-key'?: string };
@@ -133,9 +138,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     throw new RkvError('USAGE', 'this route does not support If-Match or If-None-Match');
   };
 
-  app.route({
-    method: 'GET',
-    url: '/v1/kv/:key',
+  app.get('/v1/kv/:key', {
     schema: {
       tags,
       operationId: 'get',
@@ -164,9 +167,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/v1/kv/:key',
+  app.put('/v1/kv/:key', {
     bodyLimit: MAX_VALUE_BYTES,
     config: { rawBody: true },
     schema: {
@@ -200,9 +201,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/v1/kv/:key',
+  app.delete('/v1/kv/:key', {
     schema: {
       tags,
       operationId: 'delete',
@@ -221,9 +220,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/v1/kv',
+  app.get('/v1/kv', {
     schema: {
       tags,
       operationId: 'scan',
@@ -269,9 +266,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/increment/:key',
+  app.post('/v1/increment/:key', {
     schema: {
       tags,
       operationId: 'increment',
@@ -294,9 +289,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/batch/get',
+  app.post('/v1/batch/get', {
     bodyLimit: MAX_REQUEST_BYTES,
     schema: {
       tags,
@@ -318,16 +311,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/batch/put',
+  app.post('/v1/batch/put', {
     bodyLimit: MAX_REQUEST_BYTES,
     schema: {
-      tags,
+      ...BATCH_WRITE,
       operationId: 'batchPut',
       summary: 'Set several keys',
-      querystring: WriteQuery,
-      headers: Type.Object(IDEMPOTENCY_KEY),
       body: strict({ items: Type.Array(strict({ ...KEY, ...VALUE })) }),
       response: responses(Type.Object({ written: Type.Integer() })),
     },
@@ -341,16 +330,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/batch/delete',
+  app.post('/v1/batch/delete', {
     bodyLimit: MAX_REQUEST_BYTES,
     schema: {
-      tags,
+      ...BATCH_WRITE,
       operationId: 'batchDelete',
       summary: 'Delete several keys, and count those that existed',
-      querystring: WriteQuery,
-      headers: Type.Object(IDEMPOTENCY_KEY),
       body: Keys,
       response: responses(Type.Object({ deleted: Type.Integer() })),
     },
@@ -364,16 +349,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/v1/txn',
+  app.post('/v1/txn', {
     bodyLimit: MAX_REQUEST_BYTES,
     schema: {
-      tags,
+      ...BATCH_WRITE,
       operationId: 'txn',
       summary: 'Atomically run `success` if every comparison holds, and `failure` otherwise',
-      querystring: WriteQuery,
-      headers: Type.Object(IDEMPOTENCY_KEY),
       body: strict({
         compare: Type.Optional(Type.Array(Compare)),
         success: Type.Optional(Type.Array(Operation)),

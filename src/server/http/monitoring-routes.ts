@@ -1,22 +1,47 @@
-/** The Prometheus endpoint and the history behind the dashboard's charts. */
+/** The health checks, the Prometheus endpoint and the history behind the dashboard's charts. */
 import { Type } from '@sinclair/typebox';
+import { RkvError } from '../../api/errors.js';
+import { LatencyHistogram } from '../../common/metrics.js';
 import type { MetricSources } from '../metrics/definitions.js';
-import { MetricsExporter } from '../metrics/exporter.js';
+import { PROMETHEUS_TYPE, renderMetrics, sampleEventLoop } from '../metrics/exporter.js';
 import { type App, responses } from './schema.js';
 
+export function addHealthRoutes(app: App, isReady: () => boolean): void {
+  const health = { tags: ['Health'], response: responses(Type.Object({ status: Type.String() })) };
+
+  app.get('/livez', {
+    config: { anyHost: true },
+    schema: { ...health, operationId: 'live', summary: 'Check that the process responds' },
+    handler: async () => ({ status: 'ok' }),
+  });
+
+  app.get('/readyz', {
+    config: { anyHost: true },
+    schema: { ...health, operationId: 'ready', summary: 'Check that the node can serve every key' },
+    async handler() {
+      if (isReady()) return { status: 'ok' };
+      throw new RkvError(
+        'NOT_READY',
+        'this node is catching up, a shard has no leader, or most nodes are unreachable',
+        { hint: 'GET /v1/status' },
+      );
+    },
+  });
+}
+
 export function addMonitoringRoutes(app: App, sources: MetricSources): void {
-  const exporter = new MetricsExporter(sources);
-  app.server.once('listening', () => app.server.once('close', exporter.sampleEventLoop().stop));
-  app.server.once('listening', () => app.server.once('close', sources.history.start().stop));
+  const eventLoopDelay = new LatencyHistogram();
+  app.server.once('listening', () => {
+    app.server.once('close', sampleEventLoop(sources.clock, eventLoopDelay).stop);
+    app.server.once('close', sources.history.start().stop);
+  });
 
   app.get('/v1/history', { schema: { hide: true } }, async () => {
     await app.scheduler.nextSlice();
     return sources.history.get();
   });
 
-  app.route({
-    method: 'GET',
-    url: '/metrics',
+  app.get('/metrics', {
     config: { anyHost: true },
     schema: {
       tags: ['Monitoring'],
@@ -26,8 +51,8 @@ export function addMonitoringRoutes(app: App, sources: MetricSources): void {
     },
     async handler(_request, reply) {
       await app.scheduler.nextSlice();
-      reply.type(exporter.contentType);
-      return exporter.render();
+      reply.type(PROMETHEUS_TYPE);
+      return renderMetrics(sources, eventLoopDelay);
     },
   });
 }

@@ -30,9 +30,7 @@ const formatEvent = (message: WatchMessage): string =>
   `event: ${message.type}\nid: ${message.token}\ndata: ${JSON.stringify(watchMessageJson(message))}\n\n`;
 
 export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions): void {
-  app.route({
-    method: 'GET',
-    url: '/v1/watch',
+  app.get('/v1/watch', {
     exposeHeadRoute: false,
     schema: {
       tags: ['Watch'],

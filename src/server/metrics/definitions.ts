@@ -48,13 +48,18 @@ export interface MetricDefinition {
 
 type Collector = Pick<MetricDefinition, 'labels' | 'collect'>;
 
+const unlabeled = (read: (scrape: Scrape) => Series[0]): Collector => ({
+  labels: [],
+  collect: (scrape) => [[read(scrape)]],
+});
+
+/** A metric without labels needs only the function that reads its value. */
 const define =
   (type: MetricDefinition['type']) =>
-  (name: string, help: string, collector: Collector): MetricDefinition => ({
-    name,
+  (help: string, source: Collector | ((scrape: Scrape) => Series[0])) => ({
     type,
     help,
-    ...collector,
+    ...(typeof source === 'function' ? unlabeled(source) : source),
   });
 const counter = define('counter');
 const gauge = define('gauge');
@@ -62,11 +67,6 @@ const histogram = define('histogram');
 
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
 const replicas = (scrape: Scrape): Replica[] => [...scrape.raftStore.replicas.values()];
-
-const perNode = (read: (scrape: Scrape) => Series[0]): Collector => ({
-  labels: [],
-  collect: (scrape) => [[read(scrape)]],
-});
 
 const perReplica = (read: (replica: Replica, scrape: Scrape) => Series[0]): Collector => ({
   labels: ['shard'],
@@ -83,11 +83,15 @@ const perApi = (read: (requests: LatencyHistogram) => Series[0]): Collector => (
   collect: ({ metrics }) => API_NAMES.map((api) => [read(metrics.api[api]), api]),
 });
 
-const perComponent = (read: (scrape: Scrape) => Record<string, number>): Collector => ({
-  labels: ['component'],
+/** One series per property. The label's value is the property's name in snake case. */
+const perProperty = (
+  label: string,
+  read: (scrape: Scrape) => Record<string, number>,
+): Collector => ({
+  labels: [label],
   collect: (scrape) =>
-    Object.entries(read(scrape)).map(([name, bytes]) => [
-      bytes,
+    Object.entries(read(scrape)).map(([name, value]) => [
+      value,
       name.replace(/[A-Z]/g, '_$&').toLowerCase(),
     ]),
 });
@@ -121,24 +125,21 @@ const INITIAL_ERROR_COUNTS = Object.entries(ERRORS)
   .filter(([, { retryable, kind }]) => retryable || kind === 'unknown')
   .map(([code]) => [code, 0] as const);
 
-export const METRICS: readonly MetricDefinition[] = [
-  gauge('rkv_node_info', 'Identifies the node. Always 1.', {
+const METRICS_BY_NAME = {
+  rkv_node_info: gauge('Identifies the node. Always 1.', {
     labels: ['node', 'cluster_id', 'version', 'engine'],
     collect: ({ node, clusterId, options }) => [[1, node, clusterId, RELEASE, options.engine]],
   }),
 
-  counter(
-    'rkv_requests_total',
+  rkv_requests_total: counter(
     'Client requests completed, including failed ones.',
     perApi(({ count }) => count),
   ),
-  histogram(
-    'rkv_request_duration_seconds',
+  rkv_request_duration_seconds: histogram(
     'Time from the arrival of a request to its result.',
     perApi((requests) => requests),
   ),
-  counter(
-    'rkv_request_errors_total',
+  rkv_request_errors_total: counter(
     'Failed requests by rkv error code, or else by Redis error prefix.',
     {
       labels: ['api', 'code'],
@@ -149,63 +150,52 @@ export const METRICS: readonly MetricDefinition[] = [
         }),
     },
   ),
-  counter(
-    'rkv_shed_requests_total',
+  rkv_shed_requests_total: counter(
     'Requests that admission control refused under overload. A refused pipeline counts once.',
-    perNode(({ metrics }) => metrics.shedRequests),
+    ({ metrics }) => metrics.shedRequests,
   ),
-  counter(
-    'rkv_dropped_writes_total',
+  rkv_dropped_writes_total: counter(
     'Redis writes and publishes of closed connections that did not run. A lower bound for long pipelines.',
-    perNode(({ metrics }) => metrics.api.resp.droppedWrites),
+    ({ metrics }) => metrics.api.resp.droppedWrites,
   ),
-  counter(
-    'rkv_forwarded_requests_total',
+  rkv_forwarded_requests_total: counter(
     'Commands forwarded to another node.',
-    perNode(({ peers }) => peers.forwardedCommands),
+    ({ peers }) => peers.forwardedCommands,
   ),
 
-  gauge('rkv_raft_role', 'The current role of the replica. Always 1.', {
+  rkv_raft_role: gauge('The current role of the replica. Always 1.', {
     labels: ['shard', 'role'],
     collect: (scrape) => replicas(scrape).map((replica) => [1, replica.group, replica.view().role]),
   }),
-  gauge(
-    'rkv_raft_has_leader',
+  rkv_raft_has_leader: gauge(
     '1 if the replica knows a leader.',
     perReplica((replica) => Number(replica.view().leader !== null)),
   ),
-  gauge(
-    'rkv_raft_term',
+  rkv_raft_term: gauge(
     'Current Raft term.',
     perReplica((replica) => replica.view().term),
   ),
-  counter(
-    'rkv_raft_leader_changes_total',
+  rkv_raft_leader_changes_total: counter(
     'Terms in which this node has seen a leader.',
     perReplica(({ group }, { raftStore }) => raftStore.leaders.electionCount(group)),
   ),
-  counter(
-    'rkv_raft_proposals_total',
+  rkv_raft_proposals_total: counter(
     'Client writes submitted to the replica as leader. Several can share a log entry.',
     perReplica(({ requests }) => requests.traffic.writes),
   ),
-  gauge(
-    'rkv_raft_commit_index',
+  rkv_raft_commit_index: gauge(
     'Highest log index known to be committed.',
     perReplica((replica) => replica.view().commit),
   ),
-  gauge(
-    'rkv_raft_applied_index',
+  rkv_raft_applied_index: gauge(
     'Highest log index applied by the replica.',
     perReplica(({ applied }) => applied),
   ),
-  gauge(
-    'rkv_raft_writes_throttled',
+  rkv_raft_writes_throttled: gauge(
     '1 while the leader slows writes so that a follower can catch up.',
     perReplica(({ isLeader, throttle }) => Number(isLeader && throttle !== null)),
   ),
-  gauge(
-    'rkv_raft_follower_lag_entries',
+  rkv_raft_follower_lag_entries: gauge(
     'Committed entries that a follower has not acknowledged. Reported by the leader.',
     {
       labels: ['shard', 'peer'],
@@ -213,78 +203,56 @@ export const METRICS: readonly MetricDefinition[] = [
     },
   ),
 
-  gauge(
-    'rkv_shard_voters',
+  rkv_shard_voters: gauge(
     'Voting replicas. Every node reports every shard.',
     countVoters(() => true),
   ),
-  gauge(
-    'rkv_shard_live_voters',
+  rkv_shard_live_voters: gauge(
     'Voting replicas on this node or on peers that send it heartbeats.',
     countVoters((node, { raftStore }) => raftStore.heartbeats.isAlive(node)),
   ),
-  counter(
-    'rkv_shard_reads_total',
+  rkv_shard_reads_total: counter(
     'Reads submitted to the replica.',
     perReplica(({ requests }) => requests.traffic.reads),
   ),
-  counter(
-    'rkv_txn_commits_total',
+  rkv_txn_commits_total: counter(
     'Write commands and transactions that this node received and committed.',
-    {
-      labels: ['scope'],
-      collect: ({ metrics }) => [
-        [metrics.transactions.commits.singleShard, 'single_shard'],
-        [metrics.transactions.commits.crossShard, 'cross_shard'],
-      ],
-    },
+    perProperty('scope', ({ metrics }) => metrics.transactions.commits),
   ),
-  counter(
-    'rkv_txn_conflicts_total',
+  rkv_txn_conflicts_total: counter(
     'Cross-shard attempts that met a conflict. The server retries them.',
-    perNode(({ metrics }) => metrics.transactions.conflicts),
+    ({ metrics }) => metrics.transactions.conflicts,
   ),
-  counter(
-    'rkv_txn_lock_waits_total',
+  rkv_txn_lock_waits_total: counter(
     "Requests that waited at the replica for a transaction's lock.",
     perReplica(({ lockWaits }) => lockWaits),
   ),
-  counter(
-    'rkv_txn_recoveries_total',
+  rkv_txn_recoveries_total: counter(
     'Abandoned transactions that this node completed, or whose locks it released.',
-    {
-      labels: ['outcome'],
-      collect: ({ metrics }) =>
-        Object.entries(metrics.transactions.recoveries).map(([outcome, count]) => [count, outcome]),
-    },
+    perProperty('outcome', ({ metrics }) => metrics.transactions.recoveries),
   ),
-  gauge(
-    'rkv_shard_keys',
+  rkv_shard_keys: gauge(
     'Keys in the replica.',
     perReplica(({ stateMachine }) => stateMachine?.state.counts().keys ?? null),
   ),
-  gauge(
-    'rkv_shard_bytes',
+  rkv_shard_bytes: gauge(
     'Size of the data in the replica, before compression.',
     perReplica(({ stateMachine }) => stateMachine?.state.counts().bytes ?? null),
   ),
-  gauge(
-    'rkv_shard_quarantined',
+  rkv_shard_quarantined: gauge(
     '1 if the replica is corrupt and waiting to be rebuilt.',
     perReplica((replica) =>
       Number(replica.quarantined && !replica.awaitingInitialSnapshot && !replica.applyFailure),
     ),
   ),
-  gauge(
-    'rkv_shard_halted_index',
+  rkv_shard_halted_index: gauge(
     'The log entry that the replica cannot apply, or 0.',
     perReplica(({ group, applyFailure }) =>
       applyFailure?.shard === group ? applyFailure.index : 0,
     ),
   ),
 
-  gauge(
-    'rkv_long_commands',
+  rkv_long_commands: gauge(
     'Long commands of this node by phase: queued, running, staging or committing.',
     {
       labels: ['phase'],
@@ -294,94 +262,68 @@ export const METRICS: readonly MetricDefinition[] = [
       },
     },
   ),
-  gauge(
-    'rkv_long_command_oldest_seconds',
+  rkv_long_command_oldest_seconds: gauge(
     'Age of the oldest long command of this node, including its time in the queue, or 0.',
-    perNode(({ longCommands, clock }) => {
+    ({ longCommands, clock }) => {
       const [oldest] = longCommands.active.values();
       return oldest === undefined ? 0 : seconds(clock.monotonic() - oldest.startedAt);
-    }),
-  ),
-  gauge(
-    'rkv_long_command_workers',
-    'Worker threads for long commands, including idle ones.',
-    perNode(({ longCommands }) => longCommands.workerCount),
-  ),
-  counter(
-    'rkv_long_commands_ended_total',
-    'Long commands by outcome: completed, canceled, limit (time or memory) or failed (no free worker, or an unavailable shard).',
-    {
-      labels: ['outcome'],
-      collect: ({ longCommands }) =>
-        Object.entries(longCommands.ended).map(([outcome, count]) => [count, outcome]),
     },
   ),
+  rkv_long_command_workers: gauge(
+    'Worker threads for long commands, including idle ones.',
+    ({ longCommands }) => longCommands.workerCount,
+  ),
+  rkv_long_commands_ended_total: counter(
+    'Long commands by outcome: completed, canceled, limit (time or memory) or failed (no free worker, or an unavailable shard).',
+    perProperty('outcome', ({ longCommands }) => longCommands.ended),
+  ),
 
-  gauge(
-    'rkv_watchers',
-    'Watchers connected to this node.',
-    perNode(({ metrics }) => metrics.watch.watchers),
-  ),
-  counter(
-    'rkv_watch_events_total',
+  rkv_watchers: gauge('Watchers connected to this node.', ({ metrics }) => metrics.watch.watchers),
+  rkv_watch_events_total: counter(
     'Events delivered to the watchers of this node.',
-    perNode(({ metrics }) => metrics.watch.events),
+    ({ metrics }) => metrics.watch.events,
   ),
-  counter(
-    'rkv_watch_lagged_total',
+  rkv_watch_lagged_total: counter(
     'Watchers canceled for falling behind the retained history.',
-    perNode(({ metrics }) => metrics.watch.lagged),
+    ({ metrics }) => metrics.watch.lagged,
   ),
-  gauge(
-    'rkv_watch_registrations',
+  rkv_watch_registrations: gauge(
     'Keys and prefixes whose changes the replica records.',
     perReplica(({ stateMachine }) => stateMachine?.watches.selectorCount ?? null),
   ),
-  gauge(
-    'rkv_watch_history_bytes',
+  rkv_watch_history_bytes: gauge(
     'Size of the changes that the replica retains for watchers.',
     perReplica(({ stateMachine }) => stateMachine?.watches.bytes ?? null),
   ),
 
-  histogram(
-    'rkv_wal_fsync_duration_seconds',
+  rkv_wal_fsync_duration_seconds: histogram(
     'Time to write and sync one WAL frame.',
-    perNode(({ metrics }) => metrics.walSync),
+    ({ metrics }) => metrics.walSync,
   ),
-  gauge(
-    'rkv_wal_pending_fsync_seconds',
-    'Age of the WAL write in progress, or 0.',
-    perNode(({ wal }) => seconds(wal.frameAgeMs())),
+  rkv_wal_pending_fsync_seconds: gauge('Age of the WAL write in progress, or 0.', ({ wal }) =>
+    seconds(wal.frameAgeMs()),
   ),
-  gauge(
-    'rkv_wal_bytes',
-    'Size of the WAL.',
-    perNode(({ wal }) => wal.stats().bytes),
-  ),
-  counter(
-    'rkv_store_flushed_bytes_total',
+  rkv_wal_bytes: gauge('Size of the WAL.', ({ wal }) => wal.stats().bytes),
+  rkv_store_flushed_bytes_total: counter(
     'Keys and values written to the store.',
-    perNode(({ storeStats }) => storeStats().batchBytes),
+    ({ storeStats }) => storeStats().batchBytes,
   ),
-  counter(
-    'rkv_store_table_bytes_total',
+  rkv_store_table_bytes_total: counter(
     'Data that LevelDB wrote to tables, including compactions. Absent with the memory engine.',
-    perNode(({ storeStats }) => storeStats().tableBytes),
+    ({ storeStats }) => storeStats().tableBytes,
   ),
-  gauge(
-    'rkv_store_write_amplification',
+  rkv_store_write_amplification: gauge(
     'Table bytes per flushed byte since the node started. Absent with the memory engine.',
-    perNode(({ storeStats }) => {
+    ({ storeStats }) => {
       const { tableBytes, batchBytes } = storeStats();
       return tableBytes === null ? null : tableBytes / Math.max(1, batchBytes);
-    }),
+    },
   ),
-  gauge(
-    'rkv_disk_available_bytes',
+  rkv_disk_available_bytes: gauge(
     'Free disk space above the reserve. Absent with the memory engine.',
-    perNode((scrape) => scrape.availableBytes()),
+    (scrape) => scrape.availableBytes(),
   ),
-  counter('rkv_snapshots_total', 'Snapshots by outcome: sent, send_failed or installed.', {
+  rkv_snapshots_total: counter('Snapshots by outcome: sent, send_failed or installed.', {
     labels: ['outcome'],
     collect: ({ raftStore: { snapshots } }) => [
       [snapshots.stats.sent, 'sent'],
@@ -389,77 +331,61 @@ export const METRICS: readonly MetricDefinition[] = [
       [snapshots.stats.installed, 'installed'],
     ],
   }),
-  counter(
-    'rkv_snapshot_sent_bytes_total',
+  rkv_snapshot_sent_bytes_total: counter(
     'Snapshot data sent to peers.',
-    perNode(({ raftStore }) => raftStore.snapshots.stats.sentBytes),
+    ({ raftStore }) => raftStore.snapshots.stats.sentBytes,
   ),
 
-  gauge(
-    'rkv_peer_up',
+  rkv_peer_up: gauge(
     '1 if the peer sent a heartbeat within the election timeout.',
     perPeer((peer, { raftStore }) => Number(raftStore.heartbeats.isAlive(peer))),
   ),
-  gauge(
-    'rkv_peer_round_trip_seconds',
+  rkv_peer_round_trip_seconds: gauge(
     'Duration of an empty RPC during this scrape. Absent if the peer did not respond.',
     perPeer((peer, { roundTripsMs }) => seconds(roundTripsMs.get(peer) ?? null)),
   ),
-  gauge(
-    'rkv_backup_last_completed_timestamp_seconds',
+  rkv_backup_last_completed_timestamp_seconds: gauge(
     'Unix time at which a backup of the cluster was last written in full, or 0 if none was.',
-    perNode(({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0)),
+    ({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0),
   ),
-  gauge(
-    'rkv_clock_offset_seconds',
+  rkv_clock_offset_seconds: gauge(
     "This node's wall clock minus the time that the cluster agrees on.",
-    perNode(({ raftStore: { clusterClock } }) =>
+    ({ raftStore: { clusterClock } }) =>
       clusterClock.trusted ? seconds(clusterClock.localSkewMs) : null,
-    ),
   ),
-  gauge(
-    'rkv_clock_jump_seconds',
+  rkv_clock_jump_seconds: gauge(
     'Net forward jump of the wall clocks that the cluster has followed. Normally 0.',
-    perNode(({ raftStore }) => seconds(raftStore.clusterClock.wallOffsetMs)),
+    ({ raftStore }) => seconds(raftStore.clusterClock.wallOffsetMs),
   ),
 
-  gauge(
-    'rkv_tls_certificate_expiry_time_seconds',
+  rkv_tls_certificate_expiry_time_seconds: gauge(
     "Unix time at which the node's certificate or one of its issuers expires. +Inf without TLS.",
-    perNode(({ certificates }) => seconds(certificates?.expiresAt ?? Infinity)),
+    ({ certificates }) => seconds(certificates?.expiresAt ?? Infinity),
   ),
-  gauge(
-    'rkv_tls_reload_failed',
+  rkv_tls_reload_failed: gauge(
     '1 while the TLS files are invalid and the previous certificate remains in use.',
-    perNode(({ certificates }) => (certificates?.reloadError ? 1 : 0)),
+    ({ certificates }) => (certificates?.reloadError ? 1 : 0),
   ),
 
-  histogram(
-    'rkv_event_loop_delay_seconds',
+  rkv_event_loop_delay_seconds: histogram(
     'Lateness of a periodic timer.',
-    perNode(({ eventLoopDelay }) => eventLoopDelay),
+    ({ eventLoopDelay }) => eventLoopDelay,
   ),
-  counter(
-    'rkv_process_cpu_seconds_total',
-    'User and system CPU time.',
-    perNode(() => {
-      const { user, system } = process.cpuUsage();
-      return (user + system) / 1e6;
-    }),
-  ),
-  gauge(
-    'rkv_memory_budget_bytes',
+  rkv_process_cpu_seconds_total: counter('User and system CPU time.', () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1e6;
+  }),
+  rkv_memory_budget_bytes: gauge(
     'The parts of `--memory`. `shared` is for the components that have no part of their own, and lends `page_cache` its part.',
-    perComponent(({ memoryPlan }) => ({
+    perProperty('component', ({ memoryPlan }) => ({
       ...memoryPlan.reserved,
       pageCache: memoryPlan.pageCacheBytes,
       shared: memoryPlan.sharedBytes,
     })),
   ),
-  gauge(
-    'rkv_memory_used_bytes',
+  rkv_memory_used_bytes: gauge(
     'Memory held by each component, excluding the runtime and LevelDB.',
-    perComponent(({ memory, memoryPlan, storeStats, wal }) => {
+    perProperty('component', ({ memory, memoryPlan, storeStats, wal }) => {
       const { activeBytes, flushingBytes, pageCacheBytes } = storeStats();
       return {
         ...memory.usage(),
@@ -472,24 +398,17 @@ export const METRICS: readonly MetricDefinition[] = [
       };
     }),
   ),
-  counter(
-    'rkv_clients_evicted_total',
+  rkv_clients_evicted_total: counter(
     'Connections closed because they held too much memory, usually by not reading.',
-    perNode(({ clientMemory }) => clientMemory.evictions),
+    ({ clientMemory }) => clientMemory.evictions,
   ),
-  gauge(
-    'rkv_process_resident_memory_bytes',
-    'Resident set size.',
-    perNode(() => process.memoryUsage.rss()),
+  rkv_process_resident_memory_bytes: gauge('Resident set size.', () => process.memoryUsage.rss()),
+  rkv_process_heap_bytes: gauge('JavaScript heap in use.', () => process.memoryUsage().heapUsed),
+  rkv_process_start_time_seconds: gauge('Unix time at which the process started.', () =>
+    seconds(performance.timeOrigin),
   ),
-  gauge(
-    'rkv_process_heap_bytes',
-    'JavaScript heap in use.',
-    perNode(() => process.memoryUsage().heapUsed),
-  ),
-  gauge(
-    'rkv_process_start_time_seconds',
-    'Unix time at which the process started.',
-    perNode(() => seconds(performance.timeOrigin)),
-  ),
-];
+};
+
+export const METRICS: readonly MetricDefinition[] = Object.entries(METRICS_BY_NAME).map(
+  ([name, metric]) => ({ name, ...metric }),
+);

@@ -1,59 +1,53 @@
 /** Renders a node's metrics in the Prometheus text format. */
 import { type Metric, Registry } from 'prom-client';
-import { type PeriodicTask, repeat } from '../../common/clock.js';
-import { LATENCY_BOUNDS_MS, LatencyHistogram } from '../../common/metrics.js';
+import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
+import { LATENCY_BOUNDS_MS, type LatencyHistogram } from '../../common/metrics.js';
 import { type NodeId, nodeId } from '../../shard/ids.js';
 import { METRICS, type MetricDefinition, type MetricSources, type Series } from './definitions.js';
 
 const EVENT_LOOP_SAMPLE_MS = 250;
 const PING_TIMEOUT_MS = 500;
 
-export class MetricsExporter {
-  readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE;
-  readonly #sources: MetricSources;
-  readonly #eventLoopDelay = new LatencyHistogram();
+export const PROMETHEUS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 
-  constructor(sources: MetricSources) {
-    this.#sources = sources;
-  }
+/** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
+export function sampleEventLoop(clock: Clock, delay: LatencyHistogram): PeriodicTask {
+  let expectedAt: number | undefined;
+  return repeat(clock, async () => {
+    const now = clock.monotonic();
+    if (expectedAt !== undefined) delay.observe(Math.max(0, now - expectedAt));
+    expectedAt = now + EVENT_LOOP_SAMPLE_MS;
+    return EVENT_LOOP_SAMPLE_MS;
+  });
+}
 
-  /** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
-  sampleEventLoop(): PeriodicTask {
-    const { clock } = this.#sources;
-    let expectedAt: number | undefined;
-    return repeat(clock, async () => {
-      const now = clock.monotonic();
-      if (expectedAt !== undefined) this.#eventLoopDelay.observe(Math.max(0, now - expectedAt));
-      expectedAt = now + EVENT_LOOP_SAMPLE_MS;
-      return EVENT_LOOP_SAMPLE_MS;
-    });
+/** Works without a quorum. An unresponsive peer delays it by at most half a second. */
+export async function renderMetrics(
+  sources: MetricSources,
+  eventLoopDelay: LatencyHistogram,
+): Promise<string> {
+  const { node, meta } = sources;
+  const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
+  const pings = peers.map(async (peer) => [peer, await roundTripMs(sources, peer)] as const);
+  const roundTripsMs = new Map(await Promise.all(pings));
+  const scrape = { ...sources, roundTripsMs, eventLoopDelay };
+  // A registry per scrape drops the series of shards that have left this node.
+  const registry = new Registry();
+  for (const definition of METRICS) {
+    const { name, help, type } = definition;
+    const values = definition.collect(scrape).flatMap((series) => toSamples(definition, series));
+    // prom-client's Histogram cannot be loaded with bucket counts, but a registry needs only `get`.
+    const metric = { name, get: () => ({ name, help, type, values }) };
+    registry.registerMetric(metric as unknown as Metric);
   }
+  return registry.metrics();
+}
 
-  /** Works without a quorum. An unresponsive peer delays it by at most half a second. */
-  async render(): Promise<string> {
-    const { node, meta } = this.#sources;
-    const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
-    const pings = peers.map(async (peer) => [peer, await this.#roundTripMs(peer)] as const);
-    const roundTripsMs = new Map(await Promise.all(pings));
-    const scrape = { ...this.#sources, roundTripsMs, eventLoopDelay: this.#eventLoopDelay };
-    // A registry per scrape drops the series of shards that have left this node.
-    const registry = new Registry();
-    for (const definition of METRICS) {
-      const { name, help, type } = definition;
-      const values = definition.collect(scrape).flatMap((series) => toSamples(definition, series));
-      // prom-client's Histogram cannot be loaded with bucket counts, but a registry needs only `get`.
-      const metric = { name, get: () => ({ name, help, type, values }) };
-      registry.registerMetric(metric as unknown as Metric);
-    }
-    return registry.metrics();
-  }
-
-  async #roundTripMs(peer: NodeId): Promise<number | null> {
-    const { clock, peers, raftStore } = this.#sources;
-    if (!raftStore.heartbeats.isAlive(peer)) return null;
-    const sentAt = clock.monotonic();
-    return (await peers.ping(peer, null, PING_TIMEOUT_MS)) ? clock.monotonic() - sentAt : null;
-  }
+async function roundTripMs(sources: MetricSources, peer: NodeId): Promise<number | null> {
+  const { clock, peers, raftStore } = sources;
+  if (!raftStore.heartbeats.isAlive(peer)) return null;
+  const sentAt = clock.monotonic();
+  return (await peers.ping(peer, null, PING_TIMEOUT_MS)) ? clock.monotonic() - sentAt : null;
 }
 
 function toSamples(
