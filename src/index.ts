@@ -54,7 +54,7 @@ export type {
 } from './api/status.js';
 export type { Grants, Right, User, UserChange } from './api/users.js';
 export type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from './api/watch.js';
-export type { AdminClient, AdminOptions } from './client/admin.js';
+export type { AdminClient, AdminOptions, UserAdmin } from './client/admin.js';
 export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
 export type { Lock, LockOptions } from './client/lock.js';
@@ -64,25 +64,7 @@ export type {
   TransactionOptions,
   TransactionScanOptions,
 } from './client/transaction.js';
-export type {
-  Bytes,
-  CallArgument,
-  CallOptions,
-  CallResult,
-  ConnectOptions,
-  ExecuteOptions,
-  KeyEvent,
-  KeyValue,
-  Page,
-  ScanOptions,
-  SetOptions,
-  TlsOptions,
-  Value,
-  WatchEvent,
-  WatchOptions,
-  WriteResult,
-} from './client/types.js';
-export type { UserAdmin } from './client/users.js';
+export type * from './client/types.js';
 export type { ServerOptions } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';
 export type { RunningNode } from './node/types.js';

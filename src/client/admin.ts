@@ -6,6 +6,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import type { ReadBackupRequest, StartRestoreRequest } from '../api/backup.js';
 import type { BalanceAction, BalanceStatus } from '../api/balance.js';
 import type {
   ClientKill,
@@ -24,12 +25,11 @@ import type {
   SettingChange,
   SettingList,
 } from '../api/status.js';
+import type { User, UserChange, UserRecord } from '../api/users.js';
 import { ADMIN_METHODS, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { passThrough } from '../rpc/codec/wire.js';
-import { type BackupClient, createBackupClient } from './backup.js';
-import { type ChannelSecurity, openChannel, reportedError } from './connection.js';
-import type { RoutingTable } from './routing-table.js';
-import type { UserAdmin } from './users.js';
+import { openChannel, reportedError } from './connection.js';
+import type { Dispatcher } from './dispatcher.js';
 import { normalizeTimeoutMs } from './validation.js';
 
 /** Options accepted by every admin call. */
@@ -40,12 +40,35 @@ export interface AdminOptions {
   readonly node?: number;
 }
 
-/** The endpoints and topology discovered by the data client. */
-interface ClusterEndpoints extends ChannelSecurity {
-  /** Known node addresses, connected ones first. */
-  readonly addresses: readonly string[];
-  readonly routingTable: RoutingTable;
+/**
+ * User management, available as `client.admin.users`. Every call needs the admin right. A change
+ * rejects with `USAGE` for an invalid field, and with `CONFLICT` if no administrator would remain.
+ */
+export interface UserAdmin {
+  /** Returns the users by name. An empty list means that access control is off. */
+  list(): Promise<readonly User[]>;
+  /**
+   * Creates a user. The first one must have the admin right, and turns on access control.
+   *
+   * @throws {RkvError} `CONFLICT` if the user exists with other settings.
+   */
+  add(name: string, settings: UserChange & { readonly password: string }): Promise<User>;
+  /**
+   * Changes a user, with effect on its open connections.
+   *
+   * @throws {RkvError} `NOT_FOUND`.
+   */
+  update(name: string, change: UserChange): Promise<User>;
+  /** Deletes a user and closes its connections. Returns whether it existed. */
+  remove(name: string): Promise<boolean>;
+  /** @internal Returns the users with their password hashes, for a backup. */
+  export(): Promise<readonly UserRecord[]>;
+  /** @internal Adds exported users, except those that already exist. */
+  import(records: readonly UserRecord[]): Promise<void>;
 }
+
+/** @internal */
+export type BackupClient = AdminClient['backup'];
 
 /** Added to the client's deadline so that the server times out first and can report why. */
 const MARGIN_MS = 200;
@@ -66,12 +89,6 @@ interface Failure {
   readonly error: RkvError;
   /** True if the request may have reached the node but no response arrived. */
   readonly outcomeUnknown: boolean;
-}
-
-function toFailure(error: ServiceError, address: string, wasSent: boolean): Failure {
-  const reported = reportedError(error);
-  if (reported !== null) return { error: reported, outcomeUnknown: false };
-  return { error: toRkvError(error, address), outcomeUnknown: wasSent };
 }
 
 function toRkvError(error: ServiceError, address: string): RkvError {
@@ -104,19 +121,46 @@ export class AdminClient {
     export: () => this.#query(ADMIN_METHODS.exportUsers, {}),
     import: (records) => this.#mutate(ADMIN_METHODS.importUsers, records),
   };
-  /** @internal The low-level calls behind `rkv backup`. */
-  readonly backup: BackupClient = createBackupClient((method, request) =>
-    this.#query(method, request),
-  );
-  readonly #nodes: ClusterEndpoints;
-  readonly #timeoutMs: number;
+  /** @internal The low-level calls behind `rkv backup`. All of them may be repeated. */
+  readonly backup = {
+    /** Captures the state of all shards at one moment. Pauses writes briefly. */
+    open: () => this.#query(ADMIN_METHODS.openBackup, {}),
+    /** Returns a chunk of one node's part, or null after its last. */
+    read: async (request: ReadBackupRequest) => {
+      const { chunk } = await this.#query(ADMIN_METHODS.readBackup, request);
+      return chunk.length === 0 ? null : chunk;
+    },
+    /** Frees the disk space that an open backup retains. */
+    release: (id: string) => this.#query(ADMIN_METHODS.releaseBackup, { id }),
+    /** Records that a backup has just been written in full, for monitoring. */
+    record: () => this.#query(ADMIN_METHODS.recordBackup, {}),
+    /** Closes an empty cluster to clients. If `isLoaded`, an earlier run has loaded every chunk. */
+    startRestore: (request: StartRestoreRequest) =>
+      this.#query(ADMIN_METHODS.startRestore, request),
+    /** Loads a chunk. The chunks of a bucket must be loaded in the order in which they were read. */
+    restoreChunk: (id: number, chunk: Uint8Array) =>
+      this.#query(ADMIN_METHODS.restoreChunk, { id, chunk }),
+    /** Adds the missing users and opens the cluster. Call only after loading every chunk. */
+    finishRestore: (id: number, users: readonly UserRecord[]) =>
+      this.#query(ADMIN_METHODS.finishRestore, { id, users }),
+    /**
+     * Deletes the keys of an unfinished restore, and opens the cluster to clients.
+     *
+     * @param id - If given, the call fails with `CONFLICT` unless this is the latest restore.
+     *   Required to abort an import.
+     */
+    abortRestore: (id?: number) => this.#query(ADMIN_METHODS.abortRestore, { id }),
+    /** Returns the latest restore or import, or null if there has been none. Linearizable. */
+    getRestore: async () => (await this.#query(ADMIN_METHODS.getRestore, {})).restore,
+  };
+  /** Supplies the endpoints, topology and credentials. */
+  readonly #dispatcher: Dispatcher;
   readonly #channels = new Map<string, GrpcClient>();
   readonly #activeCalls = new Set<ClientUnaryCall>();
   #closed = false;
 
-  constructor(nodes: ClusterEndpoints, timeoutMs: number) {
-    this.#nodes = nodes;
-    this.#timeoutMs = timeoutMs;
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
   }
 
   /**
@@ -207,11 +251,8 @@ export class AdminClient {
   /** Returns a job's status when it finishes, or after `waitMs` milliseconds if it has not. */
   async watchJob(job: number, waitMs: number, options: AdminOptions = {}): Promise<JobStatus> {
     const call = { job, timeoutMs: normalizeTimeoutMs('waitMs', waitMs) };
-    const longPollOptions = {
-      ...options,
-      timeoutMs: call.timeoutMs + this.#resolveTimeout(options),
-    };
-    return this.#query(ADMIN_METHODS.watchJob, call, longPollOptions);
+    const timeoutMs = call.timeoutMs + this.#resolveTimeout(options);
+    return this.#query(ADMIN_METHODS.watchJob, call, { ...options, timeoutMs });
   }
 
   /** Lists active and recently finished jobs. */
@@ -271,13 +312,13 @@ export class AdminClient {
     await this.#mutate(ADMIN_METHODS.removeNode, { node }, options);
   }
 
-  #resolveTimeout({ timeoutMs = this.#timeoutMs }: AdminOptions): number {
+  #resolveTimeout({ timeoutMs = this.#dispatcher.timeoutMs }: AdminOptions): number {
     return normalizeTimeoutMs('timeoutMs', timeoutMs);
   }
 
   #addresses(options: AdminOptions): readonly string[] {
-    if (options.node === undefined) return this.#nodes.addresses;
-    const address = this.#nodes.routingTable.addressOf(options.node);
+    if (options.node === undefined) return this.#dispatcher.addresses;
+    const address = this.#dispatcher.routingTable.addressOf(options.node);
     if (address !== null) return [address];
     throw new RkvError(
       'NOT_FOUND',
@@ -338,8 +379,10 @@ export class AdminClient {
     request: Buffer,
     deadline: number,
   ): Promise<{ readonly response: Response } | Failure> {
+    const channel = this.#channels.get(address) ?? openChannel(address, this.#dispatcher);
+    this.#channels.set(address, channel);
     return new Promise((resolve) => {
-      const activeCall = this.#channel(address).makeUnaryRequest(
+      const activeCall = channel.makeUnaryRequest(
         call.path,
         passThrough,
         call.response.decode,
@@ -347,23 +390,15 @@ export class AdminClient {
         { deadline },
         (error, response) => {
           this.#activeCalls.delete(activeCall);
+          if (error === null) return resolve({ response: response as Response });
+          const reported = reportedError(error);
           // A call has an auth context only after it was assigned a connection.
-          const wasSent = activeCall.getAuthContext() !== null;
-          if (error !== null) resolve(toFailure(error, address, wasSent));
-          else resolve({ response: response as Response });
+          const outcomeUnknown = reported === null && activeCall.getAuthContext() !== null;
+          resolve({ error: reported ?? toRkvError(error, address), outcomeUnknown });
         },
       );
       this.#activeCalls.add(activeCall);
     });
-  }
-
-  #channel(address: string): GrpcClient {
-    let channel = this.#channels.get(address);
-    if (channel === undefined) {
-      channel = openChannel(address, this.#nodes);
-      this.#channels.set(address, channel);
-    }
-    return channel;
   }
 
   /** @internal Rejects pending and future calls. */

@@ -16,7 +16,7 @@ import {
   timeToken,
   writeCall,
 } from '../api/kv-calls.js';
-import { type Reply, unwrapReply } from '../api/reply.js';
+import { isArrayReply, type Reply, replyError, toPairs, unwrapReply } from '../api/reply.js';
 import { type Command, LINEARIZABLE, withIdempotencyKey } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import type { WatchFlushEvent } from '../api/watch.js';
@@ -24,7 +24,6 @@ import { copyBytes } from '../common/bytes.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
 import { AdminClient } from './admin.js';
-import { checkPositive, copyScanOptions, toArgument, toBytes, toCallResult } from './commands.js';
 import type { Dispatcher, SubmitOptions } from './dispatcher.js';
 import {
   describeThisProcess,
@@ -52,40 +51,29 @@ import type {
   WatchOptions,
   WriteResult,
 } from './types.js';
-import { WatchClient } from './watch.js';
-
-interface Subscription {
-  readonly callbacks: Set<() => void>;
-  readonly listener: () => void;
-}
+import { checkPositive, copyScanOptions, toArgument, toBytes } from './validation.js';
+import { toWatchRequest, WatchClient } from './watch.js';
 
 /**
  * Shares one listener among all calls that use the same AbortSignal, because Node prints a leak
  * warning above ten listeners.
  */
 class AbortListeners {
-  readonly #subscriptions = new Map<AbortSignal, Subscription>();
+  readonly #callbacks = new Map<AbortSignal, Set<() => void>>();
+  readonly #listener = ({ target }: Event): void => {
+    for (const onAbort of [...(this.#callbacks.get(target as AbortSignal) ?? [])]) onAbort();
+  };
 
   /** Returns an unsubscribe function. The listener is removed with its last subscriber. */
   watch(signal: AbortSignal, onAbort: () => void): () => void {
-    const subscription = this.#subscriptions.get(signal) ?? this.#listen(signal);
-    subscription.callbacks.add(onAbort);
+    const callbacks = this.#callbacks.get(signal) ?? new Set();
+    if (callbacks.size === 0) signal.addEventListener('abort', this.#listener);
+    this.#callbacks.set(signal, callbacks.add(onAbort));
     return () => {
-      if (!subscription.callbacks.delete(onAbort) || subscription.callbacks.size > 0) return;
-      signal.removeEventListener('abort', subscription.listener);
-      this.#subscriptions.delete(signal);
+      if (!callbacks.delete(onAbort) || callbacks.size > 0) return;
+      signal.removeEventListener('abort', this.#listener);
+      this.#callbacks.delete(signal);
     };
-  }
-
-  #listen(signal: AbortSignal): Subscription {
-    const callbacks = new Set<() => void>();
-    const listener = (): void => {
-      for (const onAbort of [...callbacks]) onAbort();
-    };
-    const subscription = { callbacks, listener };
-    this.#subscriptions.set(signal, subscription);
-    signal.addEventListener('abort', listener);
-    return subscription;
   }
 }
 
@@ -120,7 +108,7 @@ export class Client {
     this.#database = options.database ?? 0;
     setMaxListeners(0, this.#closed.signal);
     this.#watches = new WatchClient(dispatcher, this.#closed.signal);
-    this.admin = new AdminClient(dispatcher, dispatcher.timeoutMs);
+    this.admin = new AdminClient(dispatcher);
   }
 
   /** The latest nodes, shards and leaders pushed by the cluster. */
@@ -413,7 +401,7 @@ export class Client {
   /** With `progress`, also yields markers. */
   watch(options: WatchOptions): AsyncGenerator<WatchEvent, void, void>;
   watch(options: WatchOptions): AsyncGenerator<WatchEvent, void, void> {
-    return this.#watches.watch(options, this.#database);
+    return this.#watches.follow(toWatchRequest(options, this.#database), options);
   }
 
   /**
@@ -462,6 +450,17 @@ export class Client {
     this.admin.close();
     this.#dispatcher.close();
   }
+}
+
+/** Copies the bytes of a reply, so that a value does not pin its frame. */
+function toCallResult(reply: Reply): CallResult {
+  if (typeof reply !== 'object' || reply === null) return reply;
+  if (reply instanceof Uint8Array) return copyBytes(reply);
+  if (isArrayReply(reply)) return reply.map(toCallResult);
+  if (reply.kind === 'error') return replyError(reply);
+  if (reply.kind === 'double') return reply.value;
+  if (reply.kind === 'null-array') return null;
+  return toCallResult(reply.kind === 'set' ? reply.items : toPairs(reply.items));
 }
 
 const BUCKETS_PER_PARTITION = 16;

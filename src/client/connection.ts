@@ -8,7 +8,6 @@ import {
   type ClientDuplexStream,
   Client as GrpcClient,
   type Interceptor,
-  Metadata,
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
@@ -150,13 +149,7 @@ export class Connection implements ServerFrameHandler {
     this.#owner = owner;
     this.#batcher = new AdaptiveBatcher(owner.clock, this.#flush);
     this.#channel = openChannel(address, owner);
-    this.#call = this.#channel.makeBidiStreamRequest(
-      KV_SESSION_PATH,
-      passThrough,
-      passThrough,
-      new Metadata(),
-      {},
-    );
+    this.#call = this.#channel.makeBidiStreamRequest(KV_SESSION_PATH, passThrough, passThrough);
     this.#call.on('data', (frame: Buffer) => this.#onFrame(frame));
     this.#call.on('drain', () => this.#onDrain());
     this.#call.on('error', (error: ServiceError) => {

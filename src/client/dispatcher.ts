@@ -8,7 +8,7 @@
 import type { Interceptor } from '@grpc/grpc-js';
 import { RkvError } from '../api/errors.js';
 import { SESSION_WINDOW_MS } from '../api/limits.js';
-import { type Command, LINEARIZABLE, type ReadMode, requestBytes } from '../api/request.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep, systemClock, type Timer } from '../common/clock.js';
@@ -19,18 +19,16 @@ import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { PendingRequest } from './pending-request.js';
 import { ConnectionPool } from './pool.js';
-import { RoutingTable, routingBucket } from './routing-table.js';
+import { RoutingTable } from './routing-table.js';
 import { loginInterceptors, resolveTls } from './security.js';
 import { ClientSession } from './session.js';
 import { DeadlineTimer, RetryQueue, setIoTimeout } from './timers.js';
-import type { ConnectOptions } from './types.js';
+import type { CallOptions, ConnectOptions } from './types.js';
 import { checkCommand, normalizeReadMode } from './validation.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_MAX_PENDING = 100_000;
 const DEFAULT_MAX_PENDING_BYTES = 256 * 1024 * 1024;
-/** Approximate size of a request without its arguments. */
-const REQUEST_OVERHEAD_BYTES = 64;
 const MAX_RETRY_MS = 250;
 /** Starts low, since most rejections are brief elections. */
 const RETRY_BACKOFF = new Backoff(10, MAX_RETRY_MS);
@@ -50,12 +48,7 @@ const KNOWN_READS: ReadonlySet<string> = new Set([
 ]);
 
 /** Per-request overrides for `Client.submit`. */
-export interface SubmitOptions {
-  /** Timeout in milliseconds, including retries. */
-  readonly timeoutMs?: number;
-  /** Read consistency. Ignored for writes. */
-  readonly read?: ReadMode;
-}
+export type SubmitOptions = Pick<CallOptions, 'timeoutMs' | 'read'>;
 
 export class Dispatcher implements ConnectionOwner {
   readonly clock: Clock;
@@ -184,8 +177,6 @@ export class Dispatcher implements ConnectionOwner {
     const pending = new PendingRequest({
       command,
       read,
-      bucket: routingBucket(command),
-      bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
       sequence: KNOWN_READS.has(command.name) ? 0 : this.session.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
       callTimeoutMs: timeoutMs,
@@ -200,7 +191,7 @@ export class Dispatcher implements ConnectionOwner {
   }
 
   #checkCapacity(): RkvError | null {
-    if (this.#closed) return new RkvError('CANCELLED', 'this client is closed');
+    if (this.#closed) return clientClosed();
     if (this.#active.size < this.#maxPending && this.#activeBytes < this.#maxPendingBytes) {
       return null;
     }
@@ -212,11 +203,8 @@ export class Dispatcher implements ConnectionOwner {
 
   /** Abandons a request. A write that was already sent may still be applied. */
   cancel(pending: PendingRequest, cause: unknown): void {
-    if (pending.completed) return;
-    this.#complete(
-      pending,
-      pending.finalError(new RkvError('CANCELLED', 'the call was aborted', { cause })),
-    );
+    const reason = new RkvError('CANCELLED', 'the call was aborted', { cause });
+    this.#complete(pending, pending.finalError(reason));
   }
 
   #route(pending: PendingRequest): void {
@@ -400,17 +388,16 @@ export class Dispatcher implements ConnectionOwner {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#onInitialConnect?.(new RkvError('CANCELLED', 'this client is closed'));
+    this.#onInitialConnect?.(clientClosed());
     this.#dialTimer?.cancel();
     this.#retries.close();
     this.#deadlines.close();
-    for (const pending of this.#active) {
-      const reason = new RkvError('CANCELLED', 'this client is closed');
-      this.#complete(pending, pending.finalError(reason));
-    }
+    for (const pending of this.#active) this.#complete(pending, pending.finalError(clientClosed()));
     this.#pool.closeAll('this client is closed');
   }
 }
+
+const clientClosed = (): RkvError => new RkvError('CANCELLED', 'this client is closed');
 
 function validateTimeout(timeoutMs: number): void {
   if (timeoutMs >= 1 && timeoutMs <= SESSION_WINDOW_MS) return;

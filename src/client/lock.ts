@@ -162,9 +162,7 @@ export class LockRequest {
   readonly #name: string;
   readonly #key: string;
   readonly #holder: string;
-  readonly #ttlMs: number;
-  readonly #waitMs: number;
-  readonly #signal: AbortSignal | undefined;
+  readonly #options: LockOptions & { readonly ttlMs: number; readonly waitMs: number };
   /**
    * The values of attempts that may have created the key without being granted. Every attempt has
    * its own value, so that a delayed one cannot restore the condition of a lock that was lost.
@@ -194,25 +192,21 @@ export class LockRequest {
     this.#name = name;
     this.#key = lockKey(name);
     this.#holder = holder;
-    this.#ttlMs = ttlMs;
-    this.#waitMs = waitMs;
-    this.#signal = signal;
+    this.#options = { ttlMs, waitMs, signal };
   }
 
   async acquire(): Promise<Lock> {
     const { client, clock, closed } = this.#deps;
-    const cancelled = linkSignals(closed, this.#signal);
+    const cancelled = linkSignals(closed, this.#options.signal);
     // The deadline does not interrupt an attempt, since that would leave its outcome unknown.
     const waiting = linkSignals(cancelled.signal);
-    const timer = clock.after(this.#waitMs, () => waiting.abort());
-    if (this.#waitMs === 0) waiting.abort();
+    const timer = clock.after(this.#options.waitMs, () => waiting.abort());
+    if (this.#options.waitMs === 0) waiting.abort();
     try {
       do {
         try {
-          return createHeldLock(
-            this.#deps,
-            await this.#waitForGrant(cancelled.signal, waiting.signal),
-          );
+          const grant = await this.#waitForGrant(cancelled.signal, waiting.signal);
+          return createHeldLock(this.#deps, grant);
         } catch (thrown) {
           const error = toRkvError(thrown);
           if (cancelled.signal.aborted) break;
@@ -260,7 +254,7 @@ export class LockRequest {
   async #attempt(signal: AbortSignal): Promise<Grant | null> {
     const { client, clock } = this.#deps;
     const key = this.#key;
-    const ttlMs = this.#ttlMs;
+    const { ttlMs } = this.#options;
     const value = `${randomUUID()} ${this.#holder}`;
     const request: TxnRequest = {
       compare: [{ key, exists: false }],
@@ -303,12 +297,8 @@ export async function* observeHolder(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<string | null, void, void> {
   let reported: string | null | undefined;
-  for await (const event of client.watch({
-    key: lockKey(name),
-    initial: true,
-    progress: true,
-    signal,
-  })) {
+  const events = client.watch({ key: lockKey(name), initial: true, progress: true, signal });
+  for await (const event of events) {
     if (event.type === 'created' || event.type === 'progress') continue;
     if (event.type === 'synced' && reported !== undefined) continue;
     const value = event.type === 'put' ? String(event.value) : null;

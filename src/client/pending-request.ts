@@ -4,10 +4,19 @@
  */
 
 import { RkvError } from '../api/errors.js';
-import type { Command, ReadMode } from '../api/request.js';
+import { type Command, type ReadMode, requestBytes } from '../api/request.js';
 import type { EpochMs } from '../common/time.js';
 import type { WireRequest } from '../rpc/codec/client/request.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
+import { routingBucket } from './routing-table.js';
+
+/** Approximate size of a request without its arguments. */
+const REQUEST_OVERHEAD_BYTES = 64;
+
+type Call = Pick<
+  PendingRequest,
+  'command' | 'read' | 'sequence' | 'deadline' | 'callTimeoutMs' | 'hasOwnTimeout' | 'done'
+>;
 
 export class PendingRequest implements WireRequest {
   readonly command: Command;
@@ -44,21 +53,11 @@ export class PendingRequest implements WireRequest {
   /** Address of the node that last rejected the request. The next attempt avoids it. */
   rejectedBy: string | null = null;
 
-  constructor(fields: {
-    command: Command;
-    read: ReadMode;
-    bucket: number;
-    bytes: number;
-    sequence: number;
-    deadline: number;
-    callTimeoutMs: number;
-    hasOwnTimeout: boolean;
-    done: (response: ReplyOrError) => void;
-  }) {
+  constructor(fields: Call) {
     this.command = fields.command;
     this.read = fields.read;
-    this.bucket = fields.bucket;
-    this.bytes = fields.bytes;
+    this.bucket = routingBucket(fields.command);
+    this.bytes = REQUEST_OVERHEAD_BYTES + requestBytes(fields.command);
     this.sequence = fields.sequence;
     this.deadline = fields.deadline;
     this.callTimeoutMs = fields.callTimeoutMs;
@@ -83,17 +82,13 @@ export class PendingRequest implements WireRequest {
 
   /** Returns the error to report when no further attempt will be made. */
   finalError(reason: RkvError): RkvError {
-    if (this.isWrite && (this.maybeApplied || this.sent)) {
-      if (reason.code === 'OUTCOME_UNKNOWN') return reason;
-      return new RkvError(
-        'OUTCOME_UNKNOWN',
-        'no response received; the write may or may not have been applied',
-        {
-          ...(reason.details.shard === undefined ? {} : { shard: reason.details.shard }),
-          cause: reason,
-        },
-      );
-    }
-    return reason;
+    const mayBeApplied = this.isWrite && (this.maybeApplied || this.sent);
+    if (!mayBeApplied || reason.code === 'OUTCOME_UNKNOWN') return reason;
+    const { shard } = reason.details;
+    return new RkvError(
+      'OUTCOME_UNKNOWN',
+      'no response received; the write may or may not have been applied',
+      { ...(shard !== undefined && { shard }), cause: reason },
+    );
   }
 }

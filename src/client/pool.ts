@@ -5,24 +5,24 @@ import { Connection, type ConnectionOwner } from './connection.js';
 import type { PendingRequest } from './pending-request.js';
 import type { RoutingTable } from './routing-table.js';
 
-interface EndpointState {
-  connection: Connection | null;
-  /** Consecutive connection failures. */
-  failures: number;
-  connectTimeoutMs: number;
-  /** Earliest time to redial, in monotonic milliseconds. */
-  retryAt: number;
-  /** Number of requests that would have used this endpoint if it had been connected. */
-  demand: number;
-  reason: string;
-}
-
 /** Short-lived clients rely on server-side forwarding instead of connecting to each leader. */
 const MIN_DEMAND_TO_CONNECT = 8;
 const REDIAL_BACKOFF = new Backoff(50, 1000);
 /** The connect timeout doubles after each expiry, to avoid worsening a reconnect storm. */
 const FIRST_CONNECT_MS = 2000;
 const MAX_CONNECT_MS = 16_000;
+
+class EndpointState {
+  connection: Connection | null = null;
+  /** Consecutive connection failures. */
+  failures = 0;
+  connectTimeoutMs = FIRST_CONNECT_MS;
+  /** Earliest time to redial, in monotonic milliseconds. */
+  retryAt = 0;
+  /** Number of requests that would have used this endpoint if it had been connected. */
+  demand = 0;
+  reason = '';
+}
 
 export class ConnectionPool {
   readonly #endpoints: readonly string[];
@@ -62,15 +62,7 @@ export class ConnectionPool {
   #stateFor(address: string): EndpointState {
     let state = this.#states.get(address);
     if (state === undefined) {
-      const connectTimeoutMs = FIRST_CONNECT_MS;
-      state = {
-        connection: null,
-        failures: 0,
-        connectTimeoutMs,
-        retryAt: 0,
-        demand: 0,
-        reason: '',
-      };
+      state = new EndpointState();
       this.#states.set(address, state);
     }
     return state;
@@ -86,10 +78,9 @@ export class ConnectionPool {
     return [...new Set([...ready, ...this.#candidates()])];
   }
 
-  open(address: string): Connection {
+  open(address: string): void {
     const state = this.#stateFor(address);
     state.connection ??= new Connection(address, this.#owner, state.connectTimeoutMs);
-    return state.connection;
   }
 
   /** Picks a ready connection, preferring the shard's leader. Returns null if there is none. */

@@ -9,27 +9,19 @@ import type { Topology } from '../api/status.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
 
 export class RoutingTable {
+  topology: Topology | null = null;
+  /** Addresses of all nodes that serve gRPC. */
+  addresses: readonly string[] = [];
   #leaders = new Array<string | null>(BUCKETS).fill(null);
-  #addresses: readonly string[] = [];
-  #topology: Topology | null = null;
   /** The latest topology from each connected node, most recent last. */
   readonly #reports = new Map<string, Topology>();
-
-  get topology(): Topology | null {
-    return this.#topology;
-  }
-
-  /** Addresses of all nodes that serve gRPC. */
-  get addresses(): readonly string[] {
-    return this.#addresses;
-  }
 
   leaderOf(bucket: number): string | null {
     return this.#leaders[bucket] ?? null;
   }
 
   addressOf(node: number): string | null {
-    return this.#topology?.nodes.find((candidate) => candidate.id === node)?.grpc ?? null;
+    return this.topology?.nodes.find((candidate) => candidate.id === node)?.grpc ?? null;
   }
 
   /**
@@ -55,14 +47,13 @@ export class RoutingTable {
 
   #rebuild(): boolean {
     const topology = [...this.#reports.values()].at(-1);
-    if (topology === undefined || topology === this.#topology) return false;
-    this.#topology = topology;
-    this.#addresses = topology.nodes.flatMap((node) => (node.grpc === null ? [] : [node.grpc]));
+    if (topology === undefined || topology === this.topology) return false;
+    this.topology = topology;
+    this.addresses = topology.nodes.flatMap((node) => (node.grpc === null ? [] : [node.grpc]));
     const leaders = new Array<string | null>(BUCKETS).fill(null);
     for (const shard of topology.shards) {
       const address = shard.leader === null ? null : this.addressOf(shard.leader);
-      const last = Math.min(shard.lastBucket, BUCKETS - 1);
-      for (let bucket = shard.firstBucket; bucket <= last; bucket++) leaders[bucket] = address;
+      leaders.fill(address, shard.firstBucket, shard.lastBucket + 1);
     }
     this.#leaders = leaders;
     return true;

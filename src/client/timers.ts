@@ -57,17 +57,12 @@ export class DeadlineTimer {
   }
 }
 
-interface Delayed {
-  /** Retry time in monotonic milliseconds. */
-  readonly at: number;
-  readonly pending: PendingRequest;
-}
-
 /** Holds rejected requests until their backoff ends, using a single timer. */
 export class RetryQueue {
   readonly #retry: (pending: PendingRequest) => void;
   readonly #timer: DeadlineTimer;
-  #delayed: Delayed[] = [];
+  /** Retry times in monotonic milliseconds. */
+  readonly #delayed = new Map<PendingRequest, number>();
 
   constructor(clock: Clock, retry: (pending: PendingRequest) => void) {
     this.#retry = retry;
@@ -75,30 +70,26 @@ export class RetryQueue {
   }
 
   push(pending: PendingRequest, at: number): void {
-    this.#delayed.push({ at, pending });
+    this.#delayed.set(pending, at);
     this.#timer.schedule(at);
   }
 
   /** Retries the matching requests immediately. */
-  release(predicate: (pending: PendingRequest) => boolean): void {
-    if (this.#delayed.length > 0) this.#releaseMatching(({ pending }) => predicate(pending));
+  release(matches: (pending: PendingRequest, at: number) => boolean): void {
+    const ready = [...this.#delayed].filter(
+      ([pending, at]) => pending.completed || matches(pending, at),
+    );
+    for (const [pending] of ready) this.#delayed.delete(pending);
+    for (const [pending] of ready) if (!pending.completed) this.#retry(pending);
   }
 
   close(): void {
     this.#timer.close();
-    this.#delayed = [];
-  }
-
-  #releaseMatching(matches: (entry: Delayed) => boolean): void {
-    const delayed = this.#delayed.filter((entry) => !entry.pending.completed);
-    const ready = delayed.filter(matches);
-    if (ready.length > 0) this.#delayed = delayed.filter((entry) => !matches(entry));
-    else this.#delayed = delayed;
-    for (const { pending } of ready) if (!pending.completed) this.#retry(pending);
+    this.#delayed.clear();
   }
 
   #onTimer(now: number): number {
-    this.#releaseMatching((entry) => entry.at <= now);
-    return this.#delayed.reduce((next, { at }) => Math.min(next, at), Number.POSITIVE_INFINITY);
+    this.release((_pending, at) => at <= now);
+    return [...this.#delayed.values()].reduce((next, at) => Math.min(next, at), Infinity);
   }
 }

@@ -18,11 +18,11 @@ import { RkvError } from '../api/errors.js';
 import { keyRange } from '../api/key-range.js';
 import { LINEARIZABLE } from '../api/request.js';
 import { Backoff } from '../common/backoff.js';
-import { type ByteKey, copyBytes, toByteKey } from '../common/bytes.js';
+import { type ByteKey, copyBytes, fromByteKey, toByteKey } from '../common/bytes.js';
 import { systemRandom } from '../common/prng.js';
-import { checkPositive, toBytes } from './commands.js';
 import { type Lock, lockLost } from './lock.js';
 import type { Bytes, CallOptions, KeyValue, Page, ScanOptions, Value } from './types.js';
+import { checkPositive, toBytes } from './validation.js';
 
 const ISOLATION_LEVELS = ['serializable', 'repeatable-read', 'read-committed'] as const;
 const DEFAULT_MAX_ATTEMPTS = 32;
@@ -83,7 +83,6 @@ interface Range {
   readonly to: ByteKey;
 }
 
-const keyBytes = (name: ByteKey): Buffer => Buffer.from(name, 'latin1');
 const includes = ({ from, to }: Range, name: ByteKey) => name >= from && (to === '' || name < to);
 
 /** Returns the part of a range that a scan has covered once it reaches `lastKey`. */
@@ -137,18 +136,14 @@ class OptimisticTransaction implements Transaction {
     checkPositive('limit', options.limit);
     const bounds = keyRange(toBytes(prefix), toBytes(from), toBytes(to));
     const range = { from: toByteKey(bounds.from), to: bounds.to ? toByteKey(bounds.to) : '' };
-    const query = { ...this.#options, from: bounds.from, to: bounds.to ?? '', reverse };
     const writes = new Map(this.#writes);
     const pageSize = Math.min(limit + writes.size, PAGE_KEYS);
+    const query = { ...this.#options, from: bounds.from, to: bounds.to ?? '', reverse, pageSize };
     const fetched: Items = new Map();
     let cursor: Buffer | null = null;
     let items: KeyValue[];
     do {
-      const page: Page = await this.#client.scanPage({
-        ...query,
-        pageSize,
-        ...(cursor && { cursor }),
-      });
+      const page: Page = await this.#client.scanPage(cursor ? { ...query, cursor } : query);
       for (const item of page.items) fetched.set(toByteKey(item.key), item);
       cursor = page.cursor;
       const covered = cursor ? coveredRange(range, cursor, reverse) : range;
@@ -173,7 +168,7 @@ class OptimisticTransaction implements Transaction {
     checkPositive('ttlMs', ttlMs);
     const name = toByteKey(toBytes(key));
     this.#writes.set(name, {
-      key: keyBytes(name),
+      key: fromByteKey(name),
       value: copyBytes(toBytes(value)),
       type: 'string',
       revision: 0,
@@ -192,7 +187,7 @@ class OptimisticTransaction implements Transaction {
     this.#hasEnded = true;
     const compare = [
       ...Array.from(this.#reads, ([name, item]) => ({
-        key: keyBytes(name),
+        key: fromByteKey(name),
         revision: item?.revision ?? 0,
       })),
       ...this.#rangeCounts,
@@ -201,19 +196,14 @@ class OptimisticTransaction implements Transaction {
       this.#writes,
       ([name, item]): TxnOperation =>
         item === null
-          ? { op: 'delete', key: keyBytes(name) }
+          ? { op: 'delete', key: fromByteKey(name) }
           : { op: 'put', key: item.key, value: item.value, ttlMs: item.ttlMs },
     );
-    if (lock !== undefined) return this.#commitIfHeld(lock, compare, success);
-    if (compare.length + success.length === 0) return true;
-    return (await this.#client.txn({ compare, success }, this.#options)).succeeded;
-  }
-
-  async #commitIfHeld(
-    { name, condition }: Lock,
-    compare: TxnCompare[],
-    success: TxnOperation[],
-  ): Promise<boolean> {
+    if (lock === undefined) {
+      if (compare.length + success.length === 0) return true;
+      return (await this.#client.txn({ compare, success }, this.#options)).succeeded;
+    }
+    const { name, condition } = lock;
     const { succeeded, results } = await this.#client.txn(
       { compare: [condition, ...compare], success, failure: [{ op: 'get', key: condition.key }] },
       this.#options,
@@ -233,13 +223,13 @@ class OptimisticTransaction implements Transaction {
 
   /** Reads a key of any type, so that it is validated even if the callback catches `WRONG_TYPE`. */
   async #fetch(name: ByteKey): Promise<KeyValue | null> {
-    const key = keyBytes(name);
+    const key = fromByteKey(name);
     try {
       const stored = await this.#client.get(key, this.#options);
       return stored && { ...stored, key, type: 'string' };
     } catch (error) {
       if (!(error instanceof RkvError && error.code === 'WRONG_TYPE')) throw error;
-      const onlyKey = { from: key, to: keyBytes(`${name}\0`) };
+      const onlyKey = { from: key, to: fromByteKey(`${name}\0`) };
       return (await this.#client.scanPage({ ...this.#options, ...onlyKey })).items[0] ?? null;
     }
   }
@@ -257,7 +247,7 @@ class OptimisticTransaction implements Transaction {
     for (const [name, item] of fetched) if (includes(range, name)) this.#recordRead(name, item);
     if (this.#isolation !== 'serializable') return;
     const count = mergeLayers(range, this.#reads).length;
-    this.#rangeCounts.push({ from: keyBytes(range.from), to: keyBytes(range.to), count });
+    this.#rangeCounts.push({ from: fromByteKey(range.from), to: fromByteKey(range.to), count });
   }
 
   #checkActive(): void {

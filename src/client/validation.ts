@@ -1,8 +1,15 @@
-/** Validates input that the wire format cannot carry. The server checks everything else. */
+/**
+ * Copies the caller's arguments, and validates what the wire format cannot carry. The server checks
+ * everything else.
+ */
 
+import { types } from 'node:util';
 import { RkvError } from '../api/errors.js';
+import { type ScanParameters, token } from '../api/kv-calls.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import { type Command, checkRequestSize, type ReadMode, requestBytes } from '../api/request.js';
+import { copyBytes } from '../common/bytes.js';
+import type { Bytes, CallArgument, ScanOptions } from './types.js';
 
 const MAX_UINT32 = 0xffff_ffff;
 
@@ -54,4 +61,36 @@ export function normalizeReadMode(read: ReadMode): ReadMode {
       // Reachable from untyped callers. The server would close the whole stream.
       throw new RkvError('USAGE', `unknown read mode ${JSON.stringify(read)}`);
   }
+}
+
+/**
+ * Copies a key or value. Requests are serialized later and again on each retry, by which time the
+ * caller may have reused its buffer.
+ *
+ * @throws {RkvError} `USAGE` for any other type.
+ */
+export function toBytes(value: Bytes): Uint8Array {
+  if (typeof value === 'string') return Buffer.from(value, 'utf8');
+  if (types.isUint8Array(value)) return copyBytes(value);
+  throw new RkvError('USAGE', 'keys and values must be strings or Uint8Arrays');
+}
+
+/** Throws `USAGE` unless the option is absent or a positive integer. */
+export function checkPositive(name: string, value: number | undefined): void {
+  if (value === undefined || (Number.isSafeInteger(value) && value >= 1)) return;
+  throw new RkvError('USAGE', `${name} must be a positive integer, got ${value}`);
+}
+
+/** Encodes an argument of `Client.call`. */
+export const toArgument = (value: CallArgument): Uint8Array =>
+  typeof value === 'number' || typeof value === 'bigint' ? token(String(value)) : toBytes(value);
+
+/** Copies the range bounds, so that later pages are unaffected if the caller reuses a buffer. */
+export function copyScanOptions(options: ScanOptions): ScanOptions & ScanParameters {
+  const copy: { -readonly [Name in keyof ScanOptions]: ScanOptions[Name] } = { ...options };
+  for (const name of ['prefix', 'from', 'to', 'cursor'] as const) {
+    const bytes = options[name];
+    if (bytes !== undefined) copy[name] = toBytes(bytes);
+  }
+  return copy as ScanOptions & ScanParameters;
 }

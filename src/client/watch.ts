@@ -9,12 +9,11 @@ import { Backoff } from '../common/backoff.js';
 import { sleep } from '../common/clock.js';
 import { systemRandom } from '../common/prng.js';
 import { WATCH_METHOD } from '../rpc/codec/client/watch.js';
-import { toBytes } from './commands.js';
 import { describeConnectionError, openChannel, reportedError } from './connection.js';
 import type { Dispatcher } from './dispatcher.js';
 import { setIoTimeout } from './timers.js';
 import type { WatchEvent, WatchOptions } from './types.js';
-import { validateId } from './validation.js';
+import { toBytes, validateId } from './validation.js';
 
 /** Detects a node that answers keepalive pings but makes no progress. Pings find a frozen one sooner. */
 const MAX_SILENCE_MS = 3 * WATCH_PROGRESS_INTERVAL_MS;
@@ -30,7 +29,7 @@ interface SharedChannel {
 }
 
 /** @throws {RkvError} `USAGE`. */
-function toRequest(options: WatchOptions, defaultDatabase: number): WatchRequest {
+export function toWatchRequest(options: WatchOptions, defaultDatabase: number): WatchRequest {
   const { key, prefix, initial, resumeToken, database = defaultDatabase, ...rest } = options;
   if ((key === undefined) === (prefix === undefined))
     throw new RkvError('USAGE', 'a watch needs exactly one of the options key and prefix');
@@ -68,11 +67,7 @@ export class WatchClient {
   }
 
   /** Implements `Client.watch`. */
-  watch(options: WatchOptions, defaultDatabase: number): AsyncGenerator<WatchEvent, void, void> {
-    return this.#follow(toRequest(options, defaultDatabase), options);
-  }
-
-  async *#follow(
+  async *follow(
     request: WatchRequest,
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent, void, void> {
@@ -88,12 +83,8 @@ export class WatchClient {
         const resumed = { ...request, resumeToken: token ?? request.resumeToken };
         const firstReplyMs = FIRST_REPLY_TIMEOUT.delayMs(failures);
         try {
-          for await (const event of this.#stream(
-            this.#nextAddress(tried),
-            resumed,
-            firstReplyMs,
-            signal,
-          )) {
+          const address = this.#nextAddress(tried);
+          for await (const event of this.#stream(address, resumed, firstReplyMs, signal)) {
             if (signal.aborted) return;
             token = event.token;
             // A node that fails right after accepting the watch must not reset the backoff.

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { type BackupManifest, revisionAfterRollback } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
 import { PROBE_DATABASE } from '../../api/limits.js';
-import type { BackupClient } from '../../client/backup.js';
+import type { BackupClient } from '../../client/admin.js';
 import {
   BackupReader,
   retry,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
-import type { BackupClient } from '../../../src/client/backup.js';
+import type { BackupClient } from '../../../src/client/admin.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
 
