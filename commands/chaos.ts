@@ -1,8 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { Flags } from '@oclif/core';
-import { durationFlag } from '../src/cli/client-command.js';
+import { credentialsFromFlags, durationFlag, loginFlags } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
-import { credentialsFromFlags, loginFlags } from '../src/cli/connection-flags.js';
 import { flushAndExit, runUntilSignal } from '../src/cli/exit.js';
 import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
 import type { Verdict } from '../src/tools/chaos/verdict.js';

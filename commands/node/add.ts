@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core';
-import { durationFlag } from '../../src/cli/client-command.js';
+import { credentialsFromFlags, durationFlag, loginFlags } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
-import { credentialsFromFlags, loginFlags } from '../../src/cli/connection-flags.js';
 
 export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
   static override summary = 'Add a node to a running local cluster';

@@ -42,21 +42,16 @@ export function normalizeArgv(args: readonly string[]): string[] {
   return rest;
 }
 
-export interface NormalizedArgs {
-  /** The arguments to pass to oclif. */
-  readonly argv: string[];
-  /** Names of the flags that were explicitly set to false. */
-  readonly falseFlags: string[];
-}
-
 /**
  * Supports `--flag=true` and `--flag=false`, like etcdctl and kubectl. oclif would treat the value
  * as a positional argument, which for `del` means one more key to delete.
+ *
+ * @returns The arguments to pass to oclif, and the names of the flags that were set to false.
  */
 export function normalizeBooleanFlags(
   args: readonly string[],
   flags: Interfaces.FlagInput,
-): NormalizedArgs {
+): { argv: string[]; falseFlags: string[] } {
   const argv: string[] = [];
   const falseFlags: string[] = [];
   const takesValue = (arg: string): boolean =>

@@ -101,7 +101,6 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async catch(error: Error): Promise<void> {
     // Suppress oclif's "did not parse its arguments" warning after a parse error.
     this.parsed = true;
-    const code = reportError(error, wantsJson(this.argv), this.config.commandIDs);
-    process.exitCode = code;
+    process.exitCode = reportError(error, wantsJson(this.argv), this.config.commandIDs);
   }
 }

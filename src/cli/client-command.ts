@@ -2,10 +2,12 @@
  * Base class of commands that connect to a cluster. The client and gRPC are loaded lazily, in
  * `withClient`, to keep startup fast.
  */
-import { Args, type Command, Flags } from '@oclif/core';
+import { Args, type Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../api/errors.js';
+import { readPem } from '../api/tls.js';
 import type { Client } from '../client/client.js';
-import type { ConnectOptions } from '../client/types.js';
+import type { ConnectOptions, TlsOptions } from '../client/types.js';
+import { readPasswordFile } from '../config/password-file.js';
 import { parseDurationFlag } from '../config/units.js';
 import {
   type EndpointFlags,
@@ -14,14 +16,6 @@ import {
   resolveEndpoints,
 } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
-import {
-  credentialsFromFlags,
-  type LoginFlags,
-  loginFlags,
-  type TlsFlags,
-  tlsFlags,
-  tlsFromFlags,
-} from './connection-flags.js';
 
 /** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
 function parseDuration(name: string, text: string, allowZero = false): number {
@@ -52,29 +46,88 @@ export const idArg = Args.custom<number, { readonly min?: number }>({
 /** Must equal the client library's default timeout. */
 const DEFAULT_TIMEOUT_MS = 5000;
 
-export const clusterFlags = {
-  endpoints: Flags.string({
-    description:
-      'Comma-separated gRPC addresses (host:port) of one or more nodes [env: RKV_ENDPOINTS]',
+/** How commands log in. There is no `--password`, because process arguments are not private. */
+export const loginFlags = {
+  user: Flags.string({
+    description: 'User to log in as; admin if only a password is given [env: RKV_USER]',
     helpGroup: 'CLUSTER',
   }),
-  cluster: Flags.string({
-    description: 'Name of a local cluster [env: RKV_CLUSTER]',
-    aliases: ['name'],
-    helpGroup: 'CLUSTER',
-  }),
-  timeout: durationFlag({
-    description: 'Request timeout',
-    default: DEFAULT_TIMEOUT_MS,
-    defaultHelp: async () => '5s',
+  'password-file': Flags.string({
+    description: 'File with the password [env: RKV_PASSWORD_FILE, or the password in RKV_PASSWORD]',
+    helpValue: '<file>',
     helpGroup: 'CLUSTER',
   }),
 };
 
+type LoginFlags = { readonly [Name in keyof typeof loginFlags]?: string | undefined };
+
+/** Returns only the fields that were given, so that they can override a local cluster's. */
+export async function credentialsFromFlags(
+  flags: LoginFlags,
+): Promise<Pick<ConnectOptions, 'user' | 'password'>> {
+  const { RKV_USER, RKV_PASSWORD, RKV_PASSWORD_FILE } = process.env;
+  const user = flags.user ?? RKV_USER;
+  const file = flags['password-file'] ?? (RKV_PASSWORD ? undefined : RKV_PASSWORD_FILE);
+  const password = file ? await readPasswordFile(file) : RKV_PASSWORD;
+  return { ...(user && { user }), ...(password && { password }) };
+}
+
+const fileFlag = (description: string, env: string) =>
+  Flags.string({ description, env, helpValue: 'FILE', helpGroup: 'TLS' });
+
+const tlsFlags = {
+  tls: Flags.boolean({
+    description: "Use TLS with Node.js's default CAs. Implied by the other TLS flags.",
+    env: 'RKV_TLS',
+    helpGroup: 'TLS',
+  }),
+  cacert: fileFlag('CA certificate that verifies the nodes', 'RKV_CACERT'),
+  'client-cert': fileFlag('Client certificate, if the nodes require one', 'RKV_CLIENT_CERT'),
+  'client-key': fileFlag('Private key of the client certificate', 'RKV_CLIENT_KEY'),
+  'server-name': Flags.string({
+    description: "Name to expect in the nodes' certificates instead of their hosts",
+    env: 'RKV_SERVER_NAME',
+    helpGroup: 'TLS',
+  }),
+};
+
+type TlsFlags = Partial<Interfaces.InferredFlags<typeof tlsFlags>>;
+
+/** Reads the files that the flags name. Returns undefined for plaintext. Rejects with `USAGE`. */
+async function tlsFromFlags(
+  flags: TlsFlags,
+  defaults: TlsOptions | undefined,
+): Promise<TlsOptions | undefined> {
+  const { cacert, 'client-cert': cert, 'client-key': key, 'server-name': serverName } = flags;
+  if (!(flags.tls || cacert || cert || key || serverName)) return defaults;
+  return {
+    ...defaults,
+    ...(cacert && { ca: await readPem(cacert, '--cacert') }),
+    ...(cert && { cert: await readPem(cert, '--client-cert') }),
+    ...(key && { key: await readPem(key, '--client-key') }),
+    ...(serverName && { serverName }),
+  };
+}
+
 export abstract class ClientCommand<T extends typeof Command> extends BaseCommand<T> {
   static override baseFlags = {
     ...BaseCommand.baseFlags,
-    ...clusterFlags,
+    endpoints: Flags.string({
+      description:
+        'Comma-separated gRPC addresses (host:port) of one or more nodes [env: RKV_ENDPOINTS]',
+      helpGroup: 'CLUSTER',
+    }),
+    cluster: Flags.string({
+      description: 'Name of a local cluster [env: RKV_CLUSTER]',
+      aliases: ['name'],
+      helpGroup: 'CLUSTER',
+    }),
+    timeout: durationFlag({
+      description: 'Request timeout',
+      default: DEFAULT_TIMEOUT_MS,
+      defaultHelp: async () => '5s',
+      helpGroup: 'CLUSTER',
+    }),
     ...loginFlags,
     ...tlsFlags,
   };

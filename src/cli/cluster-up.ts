@@ -50,29 +50,22 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
       secure: flags.secure,
     });
   const result = showProgress ? await withProgress(spec.name, start) : await start(() => undefined);
-  const example = exampleCommand(spec.name);
-  const failed = failureNotes(result.view);
-  const common = { view: result.view, notes: [...spec.notes, ...failed] };
+  const { view } = result;
+  if (result.kind === 'was-running') {
+    const notes = [`cluster '${spec.name}' is already running`, ...failureNotes(view)];
+    return { view, notes, hint: null, exited: null };
+  }
+  const notes = [...spec.notes, ...failureNotes(view)];
   if (rkvHome() === fallbackHome()) {
-    common.notes.push(
+    notes.push(
       `no writable home directory: using the temporary directory ${fallbackHome()}; set RKV_HOME to keep the data`,
     );
   }
-  switch (result.kind) {
-    case 'was-running': {
-      const notes = [`cluster '${spec.name}' is already running`, ...failed];
-      return { ...common, notes, hint: null, exited: null };
-    }
-    case 'detached':
-      return { ...common, hint: `try: ${example}`, exited: null };
-    case 'foreground':
-      setShutdownHook(result.stop);
-      return {
-        ...common,
-        hint: `try in another terminal: ${example}; Ctrl-C stops the cluster`,
-        exited: result.ended,
-      };
-  }
+  const example = exampleCommand(spec.name);
+  if (result.kind === 'detached') return { view, notes, hint: `try: ${example}`, exited: null };
+  setShutdownHook(result.stop);
+  const hint = `try in another terminal: ${example}; Ctrl-C stops the cluster`;
+  return { view, notes, hint, exited: result.ended };
 }
 
 /** Returns a warning for each node that failed to start in an otherwise available cluster. */

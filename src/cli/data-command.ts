@@ -3,7 +3,6 @@ import { fstatSync } from 'node:fs';
 import { type Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../api/errors.js';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
-import type { ReadMode } from '../api/request.js';
 import type { ConnectOptions } from '../client/types.js';
 import { parseBytesArg } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';
@@ -49,18 +48,13 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
   }
 
   protected override connectOptions(): Partial<ConnectOptions> {
-    const read = this.#readMode();
-    return read === null ? {} : { read };
-  }
-
-  #readMode(): ReadMode | null {
     const { read, 'max-staleness': maxStalenessMs } = this.#dataFlags;
     if (read === 'stale') {
       if (maxStalenessMs === undefined) this.usageError('--read stale requires --max-staleness');
-      return { kind: 'stale', maxStalenessMs };
+      return { read: { kind: 'stale', maxStalenessMs } };
     }
     if (maxStalenessMs !== undefined) this.usageError('--max-staleness requires --read stale');
-    return read === undefined ? null : { kind: read };
+    return read === undefined ? {} : { read: { kind: read } };
   }
 
   protected key(arg: string): Buffer {

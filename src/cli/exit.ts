@@ -12,17 +12,11 @@ import { reportError } from './report-error.js';
 const EXIT_BROKEN_PIPE = 141;
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-function flush(stream: NodeJS.WriteStream): Promise<void> {
-  return new Promise((resolve) => {
-    if (stream.writableLength === 0) resolve();
-    else stream.write('', () => resolve());
-  });
-}
-
 /** Resolves when stdout and stderr have been flushed. */
 export async function flushOutput(): Promise<void> {
-  await flush(process.stdout);
-  await flush(process.stderr);
+  for (const stream of [process.stdout, process.stderr]) {
+    if (stream.writableLength > 0) await new Promise((resolve) => stream.write('', resolve));
+  }
 }
 
 /** Flushes the output, then exits with `code` or, by default, `process.exitCode`. */
@@ -63,8 +57,11 @@ let onStderrError: OnError | null = null;
 let shutdownHook: (() => Promise<void>) | null = null;
 let isExiting = false;
 
-/** Exits synchronously, unless there is a shutdown hook to run first. */
-function exitNow(code: number): void {
+/** Exits synchronously, unless there is a shutdown hook to run first. Later calls do nothing. */
+function exitOnce(getExitCode: () => number): void {
+  if (isExiting) return;
+  isExiting = true;
+  const code = getExitCode();
   if (shutdownHook === null) process.exit(code);
   void shutdownHook().finally(() => process.exit(code));
 }
@@ -77,11 +74,6 @@ function exitNow(code: number): void {
  */
 export function exitOnOutputError(json: boolean): void {
   retryShortWrites(process.stdout);
-  const exitOnce = (getExitCode: () => number): void => {
-    if (isExiting) return;
-    isExiting = true;
-    exitNow(getExitCode());
-  };
   onStdoutError = (error) =>
     exitOnce(() =>
       error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : reportError(outputError(error), json),

@@ -34,18 +34,11 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
     onStarted: (client: Client, job: JobStatus) => Promise<void> = async () => undefined,
   ): Promise<void> {
     const flags = this.flags as { readonly 'no-wait'?: boolean; readonly 'dry-run'?: boolean };
-    const noWait = flags['no-wait'] === true;
     await this.withClient(async (client) => {
-      if (flags['dry-run'] === true) {
-        await this.printJob(await client.admin.previewJob(request));
-        return;
-      }
+      if (flags['dry-run']) return this.printJob(await client.admin.previewJob(request));
       const started = await client.admin.startJob(request);
       await onStarted(client, started);
-      if (noWait) {
-        await this.printJob(started);
-        return;
-      }
+      if (flags['no-wait']) return this.printJob(started);
       const job = await this.waitForJob(client, started);
       const text = await formatResult(job, client);
       await this.print({ job }, { text: () => text });

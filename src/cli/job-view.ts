@@ -3,23 +3,20 @@
 import type { BalanceStatus, BalanceStep } from '../api/balance.js';
 import type { JobStatus } from '../api/jobs.js';
 import { formatDuration, formatSize } from './status-view.js';
-import { type Cell, table } from './table.js';
+import { type Cell, table, tableOf } from './table.js';
 
 const percent = (job: JobStatus): string => `${Math.floor(job.progress * 100)} %`;
 
 export function jobsTable(jobs: readonly JobStatus[]): string {
-  return table(
-    ['JOB', 'KIND', 'STATE', 'DONE', 'LEFT', 'SHARDS', 'STEP'],
-    jobs.map((job) => [
-      job.id,
-      job.kind,
-      job.state,
-      percent(job),
-      formatDuration(job.etaMs),
-      job.shards.join(' '),
-      job.error ?? job.step,
-    ]),
-  );
+  return tableOf(jobs, {
+    JOB: ({ id }) => id,
+    KIND: ({ kind }) => kind,
+    STATE: ({ state }) => state,
+    DONE: percent,
+    LEFT: ({ etaMs }) => formatDuration(etaMs),
+    SHARDS: ({ shards }) => shards.join(' '),
+    STEP: ({ error, step }) => error ?? step,
+  });
 }
 
 export function progressLine(job: JobStatus): string {
@@ -48,9 +45,9 @@ export const leadershipTable = ({ nodes }: BalanceStatus): string =>
   );
 
 export function balanceTable({ paused, steps }: BalanceStatus): string {
-  const state = paused ? 'The balancer is paused. Run "rkv balance resume" to resume it.' : null;
-  if (steps.length === 0) return [state, 'nothing to balance'].filter(Boolean).join('\n');
-  return [state, table(['SHARD', 'ACTION', 'FROM', 'TO', 'REASON'], steps.map(stepRow))]
-    .filter(Boolean)
-    .join('\n');
+  const plan =
+    steps.length === 0
+      ? 'nothing to balance'
+      : table(['SHARD', 'ACTION', 'FROM', 'TO', 'REASON'], steps.map(stepRow));
+  return paused ? `The balancer is paused. Run "rkv balance resume" to resume it.\n${plan}` : plan;
 }

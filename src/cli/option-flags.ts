@@ -35,10 +35,8 @@ function flagFor(name: OptionName) {
   })();
 }
 
-type OptionFlag = ReturnType<typeof flagFor>;
-
 /** Returns oclif flag definitions for the options, keyed by flag name (`node-id`). */
-export function optionFlags(names: readonly OptionName[]): Record<string, OptionFlag> {
+export function optionFlags(names: readonly OptionName[]) {
   return Object.fromEntries(names.map((name) => [flagName(name), flagFor(name)]));
 }
 

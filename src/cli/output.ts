@@ -1,11 +1,9 @@
 /** Erases a terminal's current line. */
 export const CLEAR_LINE = '\r\x1b[K';
 
-export type Terminal = Pick<NodeJS.WriteStream, 'isTTY' | 'columns' | 'write'>;
-
 /** Overwrites the current line. Truncates the text, because a wrapped line could not be erased. */
-export function drawStatusLine(text: string, terminal: Terminal = process.stderr): void {
-  terminal.write(CLEAR_LINE + text.slice(0, (terminal.columns || 80) - 1));
+export function drawStatusLine(text: string): void {
+  process.stderr.write(CLEAR_LINE + text.slice(0, (process.stderr.columns || 80) - 1));
 }
 
 /** The values of `--output`. */

@@ -5,7 +5,7 @@ import { ERRORS, toRkvError } from '../api/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../api/status.js';
 import { describeApplyFailure } from '../api/status.js';
 import { oneLine } from './bytes.js';
-import { type Cell, table } from './table.js';
+import { type Cell, table, tableOf } from './table.js';
 
 const KIB = 1024;
 const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
@@ -135,9 +135,6 @@ export function nodesTable(nodes: readonly NodeStatus[]): string {
   );
 }
 
-const maxLag = (shard: ShardStatus): number =>
-  shard.members.reduce((lag, member) => Math.max(lag, member.lag), 0);
-
 /** Lists node IDs in order, with learners in parentheses. */
 const formatMembers = (shard: ShardStatus): string =>
   [...shard.members]
@@ -146,38 +143,21 @@ const formatMembers = (shard: ShardStatus): string =>
     .join(' ');
 
 export function shardsTable(shards: readonly ShardStatus[]): string {
-  return table(
-    [
-      'SHARD',
-      'SLOTS',
-      'STATE',
-      'LEADER',
-      'TERM',
-      'COMMIT',
-      'APPLIED',
-      'LAG',
-      'KEYS',
-      'SIZE',
-      'READS/S',
-      'WRITES/S',
-      'NODES',
-    ],
-    shards.map((shard) => [
-      shard.id === 0 ? 'meta' : shard.id,
-      shard.id === 0 ? '-' : `${shard.slots[0]}-${shard.slots[1]}`,
-      shard.state,
-      shard.leader,
-      shard.term,
-      shard.commit,
-      shard.applied,
-      maxLag(shard),
-      shard.keys,
-      formatSize(shard.bytes),
-      Math.round(shard.readsPerSecond),
-      Math.round(shard.writesPerSecond),
-      formatMembers(shard),
-    ]),
-  );
+  return tableOf(shards, {
+    SHARD: ({ id }) => (id === 0 ? 'meta' : id),
+    SLOTS: ({ id, slots }) => (id === 0 ? '-' : `${slots[0]}-${slots[1]}`),
+    STATE: ({ state }) => state,
+    LEADER: ({ leader }) => leader,
+    TERM: ({ term }) => term,
+    COMMIT: ({ commit }) => commit,
+    APPLIED: ({ applied }) => applied,
+    LAG: ({ members }) => Math.max(0, ...members.map(({ lag }) => lag)),
+    KEYS: ({ keys }) => keys,
+    SIZE: ({ bytes }) => formatSize(bytes),
+    'READS/S': ({ readsPerSecond }) => Math.round(readsPerSecond),
+    'WRITES/S': ({ writesPerSecond }) => Math.round(writesPerSecond),
+    NODES: formatMembers,
+  });
 }
 
 /** Lists the hot keys of each shard. Returns null if there are none. */

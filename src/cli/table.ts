@@ -5,20 +5,7 @@ const colorEnabled = (): boolean =>
   process.stdout.isTTY === true && !process.env.NO_COLOR && process.env.TERM !== 'dumb';
 
 const NO_BORDERS = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '',
-  'mid-mid': '',
-  right: '',
-  'right-mid': '',
+  ...Object.fromEntries(Object.keys(new CliTable().options.chars).map((name) => [name, ''])),
   middle: '  ',
 };
 
@@ -52,4 +39,13 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
   const measured = blocks.map((block) => layOut(head, block, []).widths);
   const widths = head.map((_, i) => Math.max(...measured.map((block) => block[i] ?? 0)));
   return blocks.flatMap((block, i) => layOut(i === 0 ? head : [], block, widths).lines).join('\n');
+}
+
+/** Renders one row per item. `columns` maps each heading to the function that gives its cell. */
+export function tableOf<Item>(
+  items: readonly Item[],
+  columns: Record<string, (item: Item) => Cell>,
+): string {
+  const rows = items.map((item) => Object.values(columns).map((cell) => cell(item)));
+  return table(Object.keys(columns), rows);
 }

@@ -2,7 +2,7 @@
 
 import type { BackupFile } from '../tools/backup/backup.js';
 import { durationFlag } from './client-command.js';
-import { CLEAR_LINE, drawStatusLine, type Terminal } from './output.js';
+import { CLEAR_LINE, drawStatusLine } from './output.js';
 import { formatSize } from './status-view.js';
 
 /** Longer than for other commands, so that a transfer outlasts a failover. */
@@ -45,9 +45,8 @@ export function printAboveProgress(line: string): void {
 export async function withTransferProgress<T>(
   label: string,
   work: (report: (progress: TransferProgress) => void) => Promise<T>,
-  terminal: Terminal = process.stderr,
 ): Promise<T> {
-  if (!terminal.isTTY) return work(() => undefined);
+  if (!process.stderr.isTTY) return work(() => undefined);
   const startedAt = performance.now();
   let nextDrawAt = startedAt;
   try {
@@ -55,10 +54,10 @@ export async function withTransferProgress<T>(
       const now = performance.now();
       if (now < nextDrawAt) return;
       nextDrawAt = now + REDRAW_INTERVAL_MS;
-      drawStatusLine(`${label}: ${describe(progress, now - startedAt)}`, terminal);
+      drawStatusLine(`${label}: ${describe(progress, now - startedAt)}`);
     });
   } finally {
-    terminal.write(CLEAR_LINE);
+    process.stderr.write(CLEAR_LINE);
   }
 }
 

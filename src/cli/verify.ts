@@ -12,7 +12,6 @@ import {
   isFaultLine,
   isRecordingLine,
   parseHistoryLine,
-  type RecordingLine,
 } from '../tools/verify/history.js';
 import {
   HistoryChecker,
@@ -32,41 +31,37 @@ export interface CheckedFile {
   readonly elapsedMs: number;
 }
 
-/** Parses history lines and detects a truncated recording. */
-class HistoryParser {
-  #lineNumber = 0;
-  /** `open`: a begin marker awaits its end marker. `truncated`: an end marker was missing. */
-  #recording: 'none' | 'open' | 'truncated' = 'none';
-  /**
-   * Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
-   */
-  #tornLineError: HistoryError | null = null;
-
-  get cutOff(): boolean {
-    return this.#recording !== 'none';
-  }
-
-  /** Returns null for a blank or torn line. Throws `HistoryError` for a malformed one. */
-  parse(line: string): HistoryLine | null {
-    this.#lineNumber += 1;
-    if (line.trim() === '') return null;
-    if (this.#tornLineError !== null) throw this.#tornLineError;
+/** Adds the operations of a history to the checker. Throws `HistoryError` for a malformed line. */
+async function readHistory(lines: AsyncIterable<string>, checker: HistoryChecker) {
+  // `open`: a begin marker awaits its end marker. `truncated`: an end marker was missing.
+  let recording: 'none' | 'open' | 'truncated' = 'none';
+  // Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
+  let tornLineError: HistoryError | null = null;
+  let lineNumber = 0;
+  const counts = { operations: 0, faults: 0 };
+  for await (const line of lines) {
+    lineNumber += 1;
+    if (line.trim() === '') continue;
+    if (tornLineError !== null) throw tornLineError;
+    let parsed: HistoryLine;
     try {
-      const parsed = parseHistoryLine(line, this.#lineNumber);
-      if (isRecordingLine(parsed)) this.#onMarker(parsed.recording);
-      return parsed;
+      parsed = parseHistoryLine(line, lineNumber);
     } catch (error) {
-      if (!(error instanceof HistoryError) || error.isJson || !this.cutOff) throw error;
-      this.#tornLineError = error;
-      return null;
+      if (!(error instanceof HistoryError) || error.isJson || recording === 'none') throw error;
+      tornLineError = error;
+      continue;
+    }
+    if (isRecordingLine(parsed)) {
+      // Recordings can be concatenated. If any of them is truncated, so is the whole history.
+      if (parsed.recording === 'begin') recording = recording === 'none' ? 'open' : 'truncated';
+      else if (recording === 'open') recording = 'none';
+    } else if (isFaultLine(parsed)) counts.faults += 1;
+    else {
+      checker.add(parsed);
+      counts.operations += 1;
     }
   }
-
-  /** Recordings can be concatenated. If any of them is truncated, so is the whole history. */
-  #onMarker(marker: RecordingLine['recording']): void {
-    if (marker === 'begin') this.#recording = this.#recording === 'none' ? 'open' : 'truncated';
-    else if (this.#recording === 'open') this.#recording = 'none';
-  }
+  return { ...counts, cutOff: recording !== 'none' };
 }
 
 /** In a truncated history, a missing operation could explain an apparent violation. */
@@ -84,29 +79,16 @@ function downgradeViolations(verdict: Verdict): Verdict {
 export async function checkHistoryFile(path: string, budgetMs?: number): Promise<CheckedFile> {
   const startedAt = performance.now();
   const checker = new HistoryChecker();
-  const parser = new HistoryParser();
-  let faults = 0;
-  let operations = 0;
   const input = createReadStream(path);
-  try {
-    for await (const line of createInterface({ input, crlfDelay: Infinity })) {
-      const parsed = parser.parse(line);
-      if (parsed === null || isRecordingLine(parsed)) continue;
-      if (isFaultLine(parsed)) faults += 1;
-      else {
-        checker.add(parsed);
-        operations += 1;
-      }
-    }
-  } catch (error) {
-    throw toUsageError(path, error);
-  } finally {
-    input.destroy();
-  }
+  const lines = createInterface({ input, crlfDelay: Infinity });
+  const { operations, faults, cutOff } = await readHistory(lines, checker)
+    .catch((error) => {
+      throw toUsageError(path, error);
+    })
+    .finally(() => input.destroy());
   if (operations === 0) {
     throw new RkvError('USAGE', `${path} contains no operations`, { hint: FORMAT_HINT });
   }
-  const { cutOff } = parser;
   const result = checker.check({
     shouldStop: perKeyBudget(systemClock, budgetMs),
     ...(cutOff ? { maxCounterexamples: 0 } : {}),
@@ -134,10 +116,9 @@ const truncate = (text: string): string => (text.length <= 60 ? text : `${text.s
 
 function formatResult({ result, out }: HistoryOp): string {
   if (result !== 'ok') return result;
-  const fields: string[] = [];
-  for (const [name, value] of Object.entries(out)) {
-    fields.push(name === 'value' ? JSON.stringify(value) : `${name} ${JSON.stringify(value)}`);
-  }
+  const fields = Object.entries(out).map(([name, value]) =>
+    name === 'value' ? JSON.stringify(value) : `${name} ${JSON.stringify(value)}`,
+  );
   return fields.length === 0 ? 'ok' : truncate(fields.join(', '));
 }
 

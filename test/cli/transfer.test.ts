@@ -1,16 +1,17 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { withTransferProgress } from '../../src/cli/transfer.js';
 
 async function outputOfFailedTransfer(isTTY: boolean): Promise<string[]> {
   const output: string[] = [];
-  const transfer = withTransferProgress(
-    'Importing',
-    async (report) => {
-      report({ keys: 1200, bytes: 3 * 2 ** 20, fraction: 0.5 });
-      throw new Error('failed');
-    },
-    { isTTY, columns: 80, write: (text) => output.push(String(text)) > 0 },
-  );
+  const stderr = vi.spyOn(process, 'stderr', 'get').mockReturnValue({
+    isTTY,
+    columns: 80,
+    write: (text: string) => output.push(text) > 0,
+  } as never);
+  const transfer = withTransferProgress('Importing', async (report) => {
+    report({ keys: 1200, bytes: 3 * 2 ** 20, fraction: 0.5 });
+    throw new Error('failed');
+  }).finally(() => stderr.mockRestore());
   await expect(transfer).rejects.toThrow('failed');
   return output;
 }
