@@ -6,6 +6,7 @@ import type {
   ClientKill,
   ClientList,
   ClientQuery,
+  Coverage,
   NodeFilter,
   SlowlogList,
   SlowlogQuery,
@@ -25,16 +26,13 @@ export type JobsAdmin = Pick<JobService, keyof JobService>;
 /** The slow logs and Redis connections of all nodes. `unreachable` lists the nodes that did not answer. */
 export interface RedisDiagnostics {
   slowlog(query: SlowlogQuery, timeoutMs: number): Promise<SlowlogList>;
-  resetSlowlog(
-    filter: NodeFilter,
-    timeoutMs: number,
-  ): Promise<{ cleared: number; unreachable: number[] }>;
+  resetSlowlog(filter: NodeFilter, timeoutMs: number): Promise<Coverage & { cleared: number }>;
   clients(query: ClientQuery, timeoutMs: number): Promise<ClientList>;
   killClients(
     filter: ClientKill,
     user: string,
     timeoutMs: number,
-  ): Promise<{ killed: number; unreachable: number[] }>;
+  ): Promise<Coverage & { killed: number }>;
 }
 
 /** Administrative operations; each rejects with an RkvError. */

@@ -1,6 +1,7 @@
 /** What the HTTP and gRPC servers share: the node's services and the classification of errors. */
 
-import type { ErrorCode, RkvError } from '../api/errors.js';
+import type { status } from '@grpc/grpc-js';
+import type { ErrorCode, ErrorKind, RkvError } from '../api/errors.js';
 import type { Clock } from '../common/clock.js';
 import type { TlsTerminator } from '../common/listener.js';
 import type { Logger } from '../common/logging/logger.js';
@@ -39,51 +40,39 @@ export function recordRequest(metrics: ApiMetrics, outcome: string, elapsedMs: n
 }
 
 /** An HTTP status code and the name of the matching gRPC status. */
-const STATUSES = {
-  invalid: { http: 400, grpc: 'INVALID_ARGUMENT' },
-  unauthenticated: { http: 401, grpc: 'UNAUTHENTICATED' },
-  forbidden: { http: 403, grpc: 'PERMISSION_DENIED' },
-  notFound: { http: 404, grpc: 'NOT_FOUND' },
-  conflict: { http: 409, grpc: 'FAILED_PRECONDITION' },
-  gone: { http: 410, grpc: 'OUT_OF_RANGE' },
-  conditionFalse: { http: 412, grpc: 'FAILED_PRECONDITION' },
-  tooLarge: { http: 413, grpc: 'INVALID_ARGUMENT' },
-  internal: { http: 500, grpc: 'INTERNAL' },
-  corrupt: { http: 500, grpc: 'DATA_LOSS' },
-  unavailable: { http: 503, grpc: 'UNAVAILABLE' },
-  exhausted: { http: 503, grpc: 'RESOURCE_EXHAUSTED' },
-  readTimeout: { http: 503, grpc: 'DEADLINE_EXCEEDED' },
-  outcomeUnknown: { http: 504, grpc: 'DEADLINE_EXCEEDED' },
-} as const;
+interface ApiStatus {
+  readonly http: number;
+  readonly grpc: keyof typeof status;
+}
 
-type ApiStatus = (typeof STATUSES)[keyof typeof STATUSES];
+const UNAVAILABLE: ApiStatus = { http: 503, grpc: 'UNAVAILABLE' };
 
 /** Codes whose status does not follow from their kind. */
 const STATUS_BY_CODE: Partial<Record<ErrorCode, ApiStatus>> = {
-  UNAUTHENTICATED: STATUSES.unauthenticated,
-  NOT_ALLOWED: STATUSES.forbidden,
-  NOT_FOUND: STATUSES.notFound,
-  CONDITION_FALSE: STATUSES.conditionFalse,
-  LIMIT: STATUSES.tooLarge,
-  TOO_LARGE: STATUSES.tooLarge,
-  REPLY_TOO_LARGE: STATUSES.tooLarge,
-  WATCH_TOKEN_EXPIRED: STATUSES.gone,
-  WATCH_LAGGED: STATUSES.gone,
-  CORRUPT: STATUSES.corrupt,
-  EXPIRED: STATUSES.unavailable,
-  RESTORING: STATUSES.unavailable,
-  OVERLOADED: STATUSES.exhausted,
-  FULL: STATUSES.exhausted,
-  TIMEOUT: STATUSES.readTimeout,
+  UNAUTHENTICATED: { http: 401, grpc: 'UNAUTHENTICATED' },
+  NOT_ALLOWED: { http: 403, grpc: 'PERMISSION_DENIED' },
+  NOT_FOUND: { http: 404, grpc: 'NOT_FOUND' },
+  CONDITION_FALSE: { http: 412, grpc: 'FAILED_PRECONDITION' },
+  LIMIT: { http: 413, grpc: 'INVALID_ARGUMENT' },
+  TOO_LARGE: { http: 413, grpc: 'INVALID_ARGUMENT' },
+  REPLY_TOO_LARGE: { http: 413, grpc: 'INVALID_ARGUMENT' },
+  WATCH_TOKEN_EXPIRED: { http: 410, grpc: 'OUT_OF_RANGE' },
+  WATCH_LAGGED: { http: 410, grpc: 'OUT_OF_RANGE' },
+  CORRUPT: { http: 500, grpc: 'DATA_LOSS' },
+  EXPIRED: UNAVAILABLE,
+  RESTORING: UNAVAILABLE,
+  OVERLOADED: { http: 503, grpc: 'RESOURCE_EXHAUSTED' },
+  FULL: { http: 503, grpc: 'RESOURCE_EXHAUSTED' },
+  TIMEOUT: { http: 503, grpc: 'DEADLINE_EXCEEDED' },
 };
 
-const STATUS_BY_KIND = {
-  usage: STATUSES.invalid,
-  refused: STATUSES.conflict,
-  unknown: STATUSES.outcomeUnknown,
-  fatal: STATUSES.internal,
+const STATUS_BY_KIND: Record<ErrorKind, ApiStatus> = {
+  usage: { http: 400, grpc: 'INVALID_ARGUMENT' },
+  refused: { http: 409, grpc: 'FAILED_PRECONDITION' },
+  unknown: { http: 504, grpc: 'DEADLINE_EXCEEDED' },
+  fatal: { http: 500, grpc: 'INTERNAL' },
 };
 
 /** Returns the HTTP and gRPC status that report an error. */
 export const apiStatus = ({ code, kind, retryable }: RkvError): ApiStatus =>
-  STATUS_BY_CODE[code] ?? (retryable ? STATUSES.unavailable : STATUS_BY_KIND[kind]);
+  STATUS_BY_CODE[code] ?? (retryable ? UNAVAILABLE : STATUS_BY_KIND[kind]);

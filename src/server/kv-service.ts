@@ -275,12 +275,8 @@ export class KvService {
       }
       case 'zset': {
         const { first, last, next } = indexPage(cursor, length);
-        const { items } = await this.#call<AggregateReply>(context, 'zrange', [
-          key,
-          first,
-          last,
-          'WITHSCORES',
-        ]);
+        const args = [key, first, last, 'WITHSCORES'];
+        const { items } = await this.#call<AggregateReply>(context, 'zrange', args);
         const pairs = toPairs(items) as [Uint8Array, Extract<Reply, { kind: 'double' }>][];
         const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
         return { length, elements, cursor: next };

@@ -1,5 +1,6 @@
 /** Password hashing with scrypt (RFC 7914). */
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { promisify } from 'node:util';
 import { RkvError } from '../../api/errors.js';
 import { MAX_PASSWORD_BYTES } from '../../api/users.js';
 import { FairQueue } from '../fair-queue.js';
@@ -62,13 +63,8 @@ export class PasswordHasher {
   }
 
   async #derive(password: Uint8Array, salt: Buffer, host: string): Promise<Buffer> {
-    const run = () =>
-      new Promise<Buffer>((resolve, reject) => {
-        scrypt(password, salt, KEY_BYTES, COST, (error, key) =>
-          error ? reject(error) : resolve(key),
-        );
-      });
-    const key = await this.#queue.run(host, run);
+    const scryptAsync = promisify<Uint8Array, Buffer, number, typeof COST, Buffer>(scrypt);
+    const key = await this.#queue.run(host, () => scryptAsync(password, salt, KEY_BYTES, COST));
     if (key === null) throw tooManyLogins();
     return key;
   }

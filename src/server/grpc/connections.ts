@@ -15,7 +15,7 @@ import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { Caller } from '../auth/caller.js';
 import { ClientPool, ClientSlot, TransferQuota } from '../client-pool.js';
-import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
+import type { GrpcServerOptions } from './types.js';
 
 /** Concurrent calls before login. Clients queue further calls until a login raises the limit. */
 const ANONYMOUS_STREAMS = 8;
@@ -55,7 +55,7 @@ export class Connection {
 
   /** Whether the account holds so much that large replies to reads should be refused. */
   get isShortOfMemory(): boolean {
-    return this.#slot.accountBytes > this.#all.limits.bufferBytes / 2;
+    return this.#slot.accountBytes > this.#all.options.limits.bufferBytes / 2;
   }
 
   /** Returns an error if the user has no room for another connection. */
@@ -75,7 +75,7 @@ export class Connection {
   /** Returns false if a large request must wait. `retry` is then called once there is room. */
   admitLargeRequest(retry: () => void): boolean {
     const hasRoom =
-      this.#userQuota.hasRoom && this.#largeRequestBytes < this.#all.limits.bufferBytes / 8;
+      this.#userQuota.hasRoom && this.#largeRequestBytes < this.#all.options.limits.bufferBytes / 8;
     if (hasRoom) this.cancelWait(retry);
     else this.#userQuota.waiting.add(retry);
     return hasRoom;
@@ -133,7 +133,10 @@ export class Connection {
 
   #setUser(user: string): boolean {
     if (!this.#slot.setUser(user)) return false;
-    this.#userQuota = this.#all.pool.transferQuotaOf(user, this.#all.limits.bufferBytes / 4);
+    this.#userQuota = this.#all.pool.transferQuotaOf(
+      user,
+      this.#all.options.limits.bufferBytes / 4,
+    );
     return true;
   }
 }
@@ -142,20 +145,18 @@ export class Connections {
   readonly open = new Map<Http2Session, Connection>();
   readonly pool: ClientPool;
   readonly log: RateLimitedLog;
-  readonly #options: GrpcServerOptions;
-  readonly limits: GrpcServerLimits;
+  readonly options: GrpcServerOptions;
   #inputCheck: Timer | null = null;
 
   constructor(options: GrpcServerOptions) {
     const { limits } = options;
-    this.#options = options;
-    this.limits = limits;
+    this.options = options;
     this.log = new RateLimitedLog(options.clock, options.logger);
     this.pool = new ClientPool(limits, limits.anonymousBytes, options.clientMemory);
   }
 
   accept(socket: Socket, inject: (socket: Socket, settings: Settings) => ServerHttp2Session): void {
-    const { isEnabled } = this.#options.auth;
+    const { isEnabled } = this.options.auth;
     if (!this.pool.makeRoom(isEnabled)) {
       const peer = peerAddress(socket);
       this.log.warn(peer, { peer }, 'too many client connections');
@@ -174,7 +175,7 @@ export class Connections {
   }
 
   #scheduleInputCheck(): void {
-    this.#inputCheck ??= this.#options.clock.after(ANONYMOUS_INPUT.checkMs, () => {
+    this.#inputCheck ??= this.options.clock.after(ANONYMOUS_INPUT.checkMs, () => {
       this.#inputCheck = null;
       for (const connection of this.open.values())
         if (connection.isAnonymous) connection.checkInputRate();

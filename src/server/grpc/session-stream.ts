@@ -290,7 +290,6 @@ export class SessionStream {
     if (result instanceof RkvError || isErrorReply(result)) {
       this.#options.metrics.countError(result.code);
     }
-    if (this.#closed) return;
     if (this.#outboxBytes + response.size > this.#limits.frameBytes) this.#writeOutbox();
     this.#outbox.push(response);
     this.#outboxBytes += response.size;

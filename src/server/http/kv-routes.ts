@@ -1,10 +1,11 @@
-/** The key-value routes. JSON responses have the same shapes as the CLI's. */
+/** The key-value and watch routes. JSON responses have the same shapes as the CLI's. */
 
+import { once } from 'node:events';
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Static, Type } from '@sinclair/typebox';
 import type { FastifyRequest } from 'fastify';
 import { COMPARE_OPERATORS, operationJson } from '../../api/conditional-txn.js';
-import { RkvError } from '../../api/errors.js';
+import { RkvError, toRkvError, withResumeToken } from '../../api/errors.js';
 import {
   bytesField,
   decodeBytesField,
@@ -14,12 +15,16 @@ import {
   notFoundJson,
   scanItemJson,
   valueJson,
+  watchMessageJson,
 } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import type { WatchMessage } from '../../api/watch.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
+import { apiStatus } from '../api.js';
 import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
-import { listPayload } from './flow-control.js';
+import { listPayload, overloaded } from './flow-control.js';
+import { problemJson } from './problem.js';
 import {
   type App,
   nullable,
@@ -36,7 +41,7 @@ import { requestKey } from './url.js';
 
 const DEFAULT_SCAN_LIMIT = 1000;
 const OCTET_STREAM = 'application/octet-stream';
-/** The OpenAPI tag of these routes. Only they count toward the request metrics. */
+/** The OpenAPI tag of the key-value routes. Only they count toward the request metrics. */
 export const KV_TAG = 'Keys';
 const tags = [KV_TAG];
 
@@ -109,6 +114,8 @@ const OperationResult = Type.Object({
   deleted: optionalFlag('Whether a deleted key existed.'),
 });
 
+/** The schema shared by the routes that take a key in their path. */
+const ONE_KEY = { tags, params: KeyParams };
 /** The schema shared by the routes that write several keys. */
 const BATCH_WRITE = { tags, querystring: WriteQuery, headers: Type.Object(IDEMPOTENCY_KEY) };
 
@@ -140,10 +147,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
 
   app.get('/v1/kv/:key', {
     schema: {
-      tags,
+      ...ONE_KEY,
       operationId: 'get',
       summary: 'Get a value. ETag holds its revision, and Rkv-Expires-At its expiry.',
-      params: KeyParams,
       querystring: strict({ ...KEY_QUERY, ...ReadQuery.properties }),
       headers: Type.Object({
         ...IF_MATCH,
@@ -171,10 +177,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     bodyLimit: MAX_VALUE_BYTES,
     config: { rawBody: true },
     schema: {
-      tags,
+      ...ONE_KEY,
       operationId: 'put',
       summary: 'Set a key to the request body, whatever its content type',
-      params: KeyParams,
       querystring: strict({
         ...KEY_QUERY,
         ...WriteQuery.properties,
@@ -203,10 +208,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
 
   app.delete('/v1/kv/:key', {
     schema: {
-      tags,
+      ...ONE_KEY,
       operationId: 'delete',
       summary: 'Delete a key, if it exists',
-      params: KeyParams,
       querystring: strict({ ...KEY_QUERY, ...WriteQuery.properties }),
       headers: Type.Object({ ...IF_MATCH, ...IDEMPOTENCY_KEY }),
       response: responses(Type.Object({ ...KEY, deleted: Type.Boolean() })),
@@ -250,13 +254,8 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       }
       const bytes = (text = '') => Buffer.from(text, 'latin1');
       const range = { prefix: bytes(query.prefix), from: bytes(query.from), to: bytes(query.to) };
-      const page = await kv.scan(context(request), {
-        ...range,
-        pageSize,
-        reverse,
-        keysOnly,
-        cursor,
-      });
+      const parameters = { ...range, pageSize, reverse, keysOnly, cursor };
+      const page = await kv.scan(context(request), parameters);
       return listPayload(reply, {
         items: page.items,
         bytesOf: ({ key, value }) => key.length + value.length,
@@ -268,10 +267,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
 
   app.post('/v1/increment/:key', {
     schema: {
-      tags,
+      ...ONE_KEY,
       operationId: 'increment',
       summary: 'Add to a signed 64-bit counter, which starts at 0',
-      params: KeyParams,
       querystring: strict({
         ...KEY_QUERY,
         by: Type.Optional(Type.String({ pattern: '^-?\\d{1,19}$', default: '1' })),
@@ -340,12 +338,8 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ deleted: Type.Integer() })),
     },
     async handler(request) {
-      return {
-        deleted: await kv.batchDelete(
-          unconditionalContext(request),
-          request.body.keys.map(decodeKey),
-        ),
-      };
+      const call = unconditionalContext(request);
+      return { deleted: await kv.batchDelete(call, request.body.keys.map(decodeKey)) };
     },
   });
 
@@ -415,3 +409,79 @@ const decodeKey = (item: Static<typeof Keys>['keys'][number]): Buffer =>
   typeof item === 'string'
     ? decodeBytesField('key', item)
     : decodeBytesField('key', item.key, item.keyBase64);
+
+const EVENT_STREAM = 'text/event-stream';
+const EVENT_HEADERS = {
+  'content-type': EVENT_STREAM,
+  'cache-control': 'no-store, no-transform',
+  // Stops nginx from holding events back.
+  'x-accel-buffering': 'no',
+  // A connection that became idle during shutdown would delay it.
+  connection: 'close',
+};
+
+const Events = Type.String({
+  description:
+    'Events named put, delete, expire, flush, created, synced or progress, with a resume token as ' +
+    'the ID and JSON as the data. A final event named error holds problem details and resumeToken.',
+});
+
+const formatEvent = (message: WatchMessage): string =>
+  `event: ${message.type}\nid: ${message.token}\ndata: ${JSON.stringify(watchMessageJson(message))}\n\n`;
+
+/** Sends server-sent events (HTML Living Standard, section 9.2). */
+export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions): void {
+  app.get('/v1/watch', {
+    exposeHeadRoute: false,
+    schema: {
+      tags: ['Watch'],
+      operationId: 'watch',
+      summary: 'Stream the changes to a key or prefix as server-sent events',
+      querystring: strict({
+        key: optionalText('The key to watch.'),
+        prefix: optionalText('Replaces `key`. An empty prefix matches every key.'),
+        initial: optionalFlag('Start with the existing keys. Ignored when resuming.'),
+        resume: optionalText('Continue after the event with this token.'),
+        database: WriteQuery.properties.database,
+      }),
+      headers: Type.Object({ 'last-event-id': optionalText('Overrides `resume`.') }),
+      response: responses({ content: { [EVENT_STREAM]: { schema: Events } } }),
+    },
+    async handler({ caller, query, headers, socket }, reply) {
+      const { key, prefix, initial, database = 0 } = query;
+      if ((key === undefined) === (prefix === undefined))
+        throw new RkvError('USAGE', 'pass exactly one of ?key= and ?prefix=');
+      const request = {
+        database,
+        key: Buffer.from(key ?? prefix!, 'latin1'),
+        isPrefix: key === undefined,
+        initial,
+        resumeToken: headers['last-event-id'] || query.resume,
+      };
+      const response = reply.raw;
+      const ended = new AbortController();
+      const { signal } = ended;
+      response.once('close', () => ended.abort());
+      if (response.destroyed) ended.abort();
+      let token: string | undefined;
+      try {
+        for await (const batch of watches.open(caller, request, signal)) {
+          if (!response.headersSent) reply.hijack().raw.writeHead(200, EVENT_HEADERS);
+          const text = await app.scheduler.runTimed(() => batch.map(formatEvent).join(''));
+          if (!app.connections.reserve(socket, text.length))
+            throw withResumeToken(overloaded(), token);
+          token = batch.at(-1)?.token;
+          if (!response.write(text)) await once(response, 'drain', { signal });
+          app.connections.release(socket);
+        }
+      } catch (thrown) {
+        if (!response.headersSent) throw thrown;
+        if (signal.aborted) return;
+        const error = toRkvError(thrown);
+        if (error.code === 'INTERNAL') logger.error({ error: error.message }, 'watch failed');
+        response.write(`event: error\ndata: ${problemJson(error, apiStatus(error).http)}\n\n`);
+      }
+      reply.hijack().raw.end();
+    },
+  });
+}

@@ -47,19 +47,17 @@ export interface MetricDefinition {
 }
 
 type Collector = Pick<MetricDefinition, 'labels' | 'collect'>;
-
-const unlabeled = (read: (scrape: Scrape) => Series[0]): Collector => ({
-  labels: [],
-  collect: (scrape) => [[read(scrape)]],
-});
+type Read<Value> = (scrape: Scrape) => Value;
 
 /** A metric without labels needs only the function that reads its value. */
 const define =
   (type: MetricDefinition['type']) =>
-  (help: string, source: Collector | ((scrape: Scrape) => Series[0])) => ({
+  (help: string, source: Collector | Read<Series[0]>): Omit<MetricDefinition, 'name'> => ({
     type,
     help,
-    ...(typeof source === 'function' ? unlabeled(source) : source),
+    ...(typeof source === 'function'
+      ? { labels: [], collect: (scrape) => [[source(scrape)]] }
+      : source),
   });
 const counter = define('counter');
 const gauge = define('gauge');
@@ -68,10 +66,15 @@ const histogram = define('histogram');
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
 const replicas = (scrape: Scrape): Replica[] => [...scrape.raftStore.replicas.values()];
 
-const perReplica = (read: (replica: Replica, scrape: Scrape) => Series[0]): Collector => ({
-  labels: ['shard'],
-  collect: (scrape) => replicas(scrape).map((replica) => [read(replica, scrape), replica.group]),
-});
+const perReplica =
+  (type: MetricDefinition['type']) =>
+  (help: string, read: (replica: Replica, scrape: Scrape) => Series[0]) =>
+    define(type)(help, {
+      labels: ['shard'],
+      collect: (scrape) => replicas(scrape).map((it) => [read(it, scrape), it.group]),
+    });
+const replicaCounter = perReplica('counter');
+const replicaGauge = perReplica('gauge');
 
 const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector => ({
   labels: ['peer'],
@@ -84,10 +87,7 @@ const perApi = (read: (requests: LatencyHistogram) => Series[0]): Collector => (
 });
 
 /** One series per property. The label's value is the property's name in snake case. */
-const perProperty = (
-  label: string,
-  read: (scrape: Scrape) => Record<string, number>,
-): Collector => ({
+const perProperty = (label: string, read: Read<Record<string, number>>): Collector => ({
   labels: [label],
   collect: (scrape) =>
     Object.entries(read(scrape)).map(([name, value]) => [
@@ -167,33 +167,29 @@ const METRICS_BY_NAME = {
     labels: ['shard', 'role'],
     collect: (scrape) => replicas(scrape).map((replica) => [1, replica.group, replica.view().role]),
   }),
-  rkv_raft_has_leader: gauge(
-    '1 if the replica knows a leader.',
-    perReplica((replica) => Number(replica.view().leader !== null)),
+  rkv_raft_has_leader: replicaGauge('1 if the replica knows a leader.', (replica) =>
+    Number(replica.view().leader !== null),
   ),
-  rkv_raft_term: gauge(
-    'Current Raft term.',
-    perReplica((replica) => replica.view().term),
-  ),
-  rkv_raft_leader_changes_total: counter(
+  rkv_raft_term: replicaGauge('Current Raft term.', (replica) => replica.view().term),
+  rkv_raft_leader_changes_total: replicaCounter(
     'Terms in which this node has seen a leader.',
-    perReplica(({ group }, { raftStore }) => raftStore.leaders.electionCount(group)),
+    ({ group }, { raftStore }) => raftStore.leaders.electionCount(group),
   ),
-  rkv_raft_proposals_total: counter(
+  rkv_raft_proposals_total: replicaCounter(
     'Client writes submitted to the replica as leader. Several can share a log entry.',
-    perReplica(({ requests }) => requests.traffic.writes),
+    ({ requests }) => requests.traffic.writes,
   ),
-  rkv_raft_commit_index: gauge(
+  rkv_raft_commit_index: replicaGauge(
     'Highest log index known to be committed.',
-    perReplica((replica) => replica.view().commit),
+    (replica) => replica.view().commit,
   ),
-  rkv_raft_applied_index: gauge(
+  rkv_raft_applied_index: replicaGauge(
     'Highest log index applied by the replica.',
-    perReplica(({ applied }) => applied),
+    ({ applied }) => applied,
   ),
-  rkv_raft_writes_throttled: gauge(
+  rkv_raft_writes_throttled: replicaGauge(
     '1 while the leader slows writes so that a follower can catch up.',
-    perReplica(({ isLeader, throttle }) => Number(isLeader && throttle !== null)),
+    ({ isLeader, throttle }) => Number(isLeader && throttle !== null),
   ),
   rkv_raft_follower_lag_entries: gauge(
     'Committed entries that a follower has not acknowledged. Reported by the leader.',
@@ -211,9 +207,9 @@ const METRICS_BY_NAME = {
     'Voting replicas on this node or on peers that send it heartbeats.',
     countVoters((node, { raftStore }) => raftStore.heartbeats.isAlive(node)),
   ),
-  rkv_shard_reads_total: counter(
+  rkv_shard_reads_total: replicaCounter(
     'Reads submitted to the replica.',
-    perReplica(({ requests }) => requests.traffic.reads),
+    ({ requests }) => requests.traffic.reads,
   ),
   rkv_txn_commits_total: counter(
     'Write commands and transactions that this node received and committed.',
@@ -223,33 +219,30 @@ const METRICS_BY_NAME = {
     'Cross-shard attempts that met a conflict. The server retries them.',
     ({ metrics }) => metrics.transactions.conflicts,
   ),
-  rkv_txn_lock_waits_total: counter(
+  rkv_txn_lock_waits_total: replicaCounter(
     "Requests that waited at the replica for a transaction's lock.",
-    perReplica(({ lockWaits }) => lockWaits),
+    ({ lockWaits }) => lockWaits,
   ),
   rkv_txn_recoveries_total: counter(
     'Abandoned transactions that this node completed, or whose locks it released.',
     perProperty('outcome', ({ metrics }) => metrics.transactions.recoveries),
   ),
-  rkv_shard_keys: gauge(
+  rkv_shard_keys: replicaGauge(
     'Keys in the replica.',
-    perReplica(({ stateMachine }) => stateMachine?.state.counts().keys ?? null),
+    ({ stateMachine }) => stateMachine?.state.counts().keys ?? null,
   ),
-  rkv_shard_bytes: gauge(
+  rkv_shard_bytes: replicaGauge(
     'Size of the data in the replica, before compression.',
-    perReplica(({ stateMachine }) => stateMachine?.state.counts().bytes ?? null),
+    ({ stateMachine }) => stateMachine?.state.counts().bytes ?? null,
   ),
-  rkv_shard_quarantined: gauge(
+  rkv_shard_quarantined: replicaGauge(
     '1 if the replica is corrupt and waiting to be rebuilt.',
-    perReplica((replica) =>
+    (replica) =>
       Number(replica.quarantined && !replica.awaitingInitialSnapshot && !replica.applyFailure),
-    ),
   ),
-  rkv_shard_halted_index: gauge(
+  rkv_shard_halted_index: replicaGauge(
     'The log entry that the replica cannot apply, or 0.',
-    perReplica(({ group, applyFailure }) =>
-      applyFailure?.shard === group ? applyFailure.index : 0,
-    ),
+    ({ group, applyFailure }) => (applyFailure?.shard === group ? applyFailure.index : 0),
   ),
 
   rkv_long_commands: gauge(
@@ -287,13 +280,13 @@ const METRICS_BY_NAME = {
     'Watchers canceled for falling behind the retained history.',
     ({ metrics }) => metrics.watch.lagged,
   ),
-  rkv_watch_registrations: gauge(
+  rkv_watch_registrations: replicaGauge(
     'Keys and prefixes whose changes the replica records.',
-    perReplica(({ stateMachine }) => stateMachine?.watches.selectorCount ?? null),
+    ({ stateMachine }) => stateMachine?.watches.selectorCount ?? null,
   ),
-  rkv_watch_history_bytes: gauge(
+  rkv_watch_history_bytes: replicaGauge(
     'Size of the changes that the replica retains for watchers.',
-    perReplica(({ stateMachine }) => stateMachine?.watches.bytes ?? null),
+    ({ stateMachine }) => stateMachine?.watches.bytes ?? null,
   ),
 
   rkv_wal_fsync_duration_seconds: histogram(
@@ -360,7 +353,7 @@ const METRICS_BY_NAME = {
 
   rkv_tls_certificate_expiry_time_seconds: gauge(
     "Unix time at which the node's certificate or one of its issuers expires. +Inf without TLS.",
-    ({ certificates }) => seconds(certificates?.expiresAt ?? Infinity),
+    ({ certificates }) => seconds(certificates?.current.expiresAt ?? Infinity),
   ),
   rkv_tls_reload_failed: gauge(
     '1 while the TLS files are invalid and the previous certificate remains in use.',

@@ -166,7 +166,7 @@ export class TlsAcceptor {
 
   #createHandshaker(protocol: Protocol, onVerified: (socket: Socket) => void) {
     const { certificates, requires } = this.#options;
-    let { contextOptions } = certificates;
+    let { contextOptions } = certificates.current;
     const server = createServer({
       ...contextOptions,
       ALPNProtocols: protocol.alpn,
@@ -193,8 +193,8 @@ export class TlsAcceptor {
       socket.destroy();
     });
     return (raw: Socket): void => {
-      if (contextOptions !== certificates.contextOptions) {
-        contextOptions = certificates.contextOptions;
+      if (contextOptions !== certificates.current.contextOptions) {
+        contextOptions = certificates.current.contextOptions;
         server.setSecureContext(contextOptions);
       }
       server.emit('connection', raw);

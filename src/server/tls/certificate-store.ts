@@ -145,14 +145,15 @@ export class CertificateStore implements TlsDialOptions {
   readonly peerNames: readonly string[];
   /** Why the files on disk are not in use, or null if they are. */
   reloadError: string | null = null;
-  #current: LoadedCertificate;
+  /** Replaced by a new object on each reload. */
+  current: LoadedCertificate;
   #poller: PeriodicTask | undefined;
   readonly #options: Options;
   readonly #logger: Logger;
 
   private constructor(current: LoadedCertificate, options: Options, logger: Logger) {
     this.peerNames = parsePeerNames(options);
-    this.#current = current;
+    this.current = current;
     this.#options = options;
     this.#logger = logger;
   }
@@ -166,17 +167,8 @@ export class CertificateStore implements TlsDialOptions {
     return store;
   }
 
-  /** A new object after each reload. */
-  get contextOptions(): SecureContextOptions {
-    return this.#current.contextOptions;
-  }
-
   get secureContext(): SecureContext {
-    return this.#current.secureContext;
-  }
-
-  get expiresAt(): number {
-    return this.#current.expiresAt;
+    return this.current.secureContext;
   }
 
   /** Ignores the dialed host, so that nodes can change addresses (ADR 24). */
@@ -188,8 +180,8 @@ export class CertificateStore implements TlsDialOptions {
   async reload(): Promise<void> {
     try {
       const files = await readFiles(this.#options);
-      if (!isDeepStrictEqual(files, this.contextOptions)) {
-        this.#current = await validate(files, this.#options);
+      if (!isDeepStrictEqual(files, this.current.contextOptions)) {
+        this.current = await validate(files, this.#options);
         await this.#reportLoaded();
       }
       this.reloadError = null;
@@ -207,7 +199,7 @@ export class CertificateStore implements TlsDialOptions {
   }
 
   async #reportLoaded(): Promise<void> {
-    const expires = new Date(this.expiresAt).toISOString();
+    const expires = new Date(this.current.expiresAt).toISOString();
     this.#logger.info({ file: this.#options.tlsCertFile, expires }, 'loaded the TLS certificate');
     const file = must(this.#options.tlsKeyFile, 'tlsKeyFile');
     const stats = await stat(file).catch(() => null);

@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { connect as connectClient } from '../../../src/client/connect.js';
 import { splitAddress } from '../../../src/common/address.js';
-import { ANONYMOUS_BYTES } from '../../../src/server/http/connections.js';
+import { ANONYMOUS_BYTES } from '../../../src/server/http/flow-control.js';
 import { waitFor } from '../support.js';
 import { send, useNode } from './support.js';
 

@@ -53,14 +53,14 @@ it.each([
   await store.reload();
   await store.reload();
   expect(store.reloadError).toContain(cause);
-  expect(store.expiresAt).toBe(expiryOf('node'));
+  expect(store.current.expiresAt).toBe(expiryOf('node'));
   expect(warn).toHaveBeenCalledOnce();
 
   await install('renewed');
   await store.reload();
   expect(store.reloadError).toBeNull();
   // The CA expires before the renewed certificate.
-  expect(store.expiresAt).toBe(expiryOf('ca'));
+  expect(store.current.expiresAt).toBe(expiryOf('ca'));
 });
 
 it('moves to a new CA by way of a bundle', async () => {
