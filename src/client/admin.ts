@@ -67,9 +67,6 @@ export interface UserAdmin {
   import(records: readonly UserRecord[]): Promise<void>;
 }
 
-/** @internal */
-export type BackupClient = AdminClient['backup'];
-
 /** Added to the client's deadline so that the server times out first and can report why. */
 const MARGIN_MS = 200;
 

@@ -19,7 +19,7 @@ import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { PendingRequest } from './pending-request.js';
 import { ConnectionPool } from './pool.js';
-import { RoutingTable } from './routing-table.js';
+import { RoutingTable, routingBucket } from './routing-table.js';
 import { loginInterceptors, resolveTls } from './security.js';
 import { ClientSession } from './session.js';
 import { DeadlineTimer, RetryQueue, setIoTimeout } from './timers.js';
@@ -177,6 +177,7 @@ export class Dispatcher implements ConnectionOwner {
     const pending = new PendingRequest({
       command,
       read,
+      bucket: routingBucket(command),
       sequence: KNOWN_READS.has(command.name) ? 0 : this.session.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
       callTimeoutMs: timeoutMs,

@@ -8,14 +8,20 @@ import { type Command, type ReadMode, requestBytes } from '../api/request.js';
 import type { EpochMs } from '../common/time.js';
 import type { WireRequest } from '../rpc/codec/client/request.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
-import { routingBucket } from './routing-table.js';
 
 /** Approximate size of a request without its arguments. */
 const REQUEST_OVERHEAD_BYTES = 64;
 
 type Call = Pick<
   PendingRequest,
-  'command' | 'read' | 'sequence' | 'deadline' | 'callTimeoutMs' | 'hasOwnTimeout' | 'done'
+  | 'command'
+  | 'read'
+  | 'bucket'
+  | 'sequence'
+  | 'deadline'
+  | 'callTimeoutMs'
+  | 'hasOwnTimeout'
+  | 'done'
 >;
 
 export class PendingRequest implements WireRequest {
@@ -56,7 +62,7 @@ export class PendingRequest implements WireRequest {
   constructor(fields: Call) {
     this.command = fields.command;
     this.read = fields.read;
-    this.bucket = routingBucket(fields.command);
+    this.bucket = fields.bucket;
     this.bytes = REQUEST_OVERHEAD_BYTES + requestBytes(fields.command);
     this.sequence = fields.sequence;
     this.deadline = fields.deadline;

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { type BackupManifest, revisionAfterRollback } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
 import { PROBE_DATABASE } from '../../api/limits.js';
-import type { BackupClient } from '../../client/admin.js';
+import type { AdminClient } from '../../client/admin.js';
 import {
   BackupReader,
   retry,
@@ -33,7 +33,7 @@ const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024;
  * @throws {RkvError} `CONFLICT` if the file exists; `NOT_READY` if a shard is unavailable.
  */
 export async function createBackup(
-  cluster: BackupClient,
+  cluster: AdminClient['backup'],
   output: string | ((bytes: Buffer) => Promise<void>),
   options: TransferOptions & { readonly overwrite?: boolean; readonly compress?: boolean },
 ): Promise<BackupFile & { readonly pausedMs: number }> {
@@ -131,7 +131,7 @@ async function loadChunks(
  * @throws {RkvError} `CONFLICT` if the cluster has keys or is restoring another backup.
  */
 export function restoreBackup(
-  cluster: BackupClient,
+  cluster: AdminClient['backup'],
   backup: { readonly path: string; readonly manifest?: BackupManifest },
   { timeoutMs, onProgress, bumpRevision }: TransferOptions & { readonly bumpRevision: number },
 ): Promise<BackupFile> {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
-import type { BackupClient } from '../../../src/client/admin.js';
+import type { AdminClient } from '../../../src/client/admin.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
 
@@ -28,12 +28,15 @@ beforeEach(async () => {
 
 const fakeCluster = (chunks = 2) => ({
   open: async () => ({ manifest, nodes: [1], pausedMs: 0 }),
-  read: vi.fn<BackupClient['read']>(async ({ index }) =>
+  read: vi.fn<AdminClient['backup']['read']>(async ({ index }) =>
     index < chunks ? encodeChunk({ bucket: 0, sequence: index, keys: [] }) : null,
   ),
   release: vi.fn(async () => undefined),
-  startRestore: vi.fn<BackupClient['startRestore']>(async () => ({ id: 1, isLoaded: false })),
-  restoreChunk: vi.fn<BackupClient['restoreChunk']>(),
+  startRestore: vi.fn<AdminClient['backup']['startRestore']>(async () => ({
+    id: 1,
+    isLoaded: false,
+  })),
+  restoreChunk: vi.fn<AdminClient['backup']['restoreChunk']>(),
   finishRestore: vi.fn(),
   abortRestore: vi.fn(),
   record: vi.fn(),
