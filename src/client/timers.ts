@@ -76,11 +76,12 @@ export class RetryQueue {
 
   /** Retries the matching requests immediately. */
   release(matches: (pending: PendingRequest, at: number) => boolean): void {
-    const ready = [...this.#delayed].filter(
-      ([pending, at]) => pending.completed || matches(pending, at),
-    );
-    for (const [pending] of ready) this.#delayed.delete(pending);
-    for (const [pending] of ready) if (!pending.completed) this.#retry(pending);
+    const ready: PendingRequest[] = [];
+    this.#delayed.forEach((at, pending) => {
+      if (pending.completed || matches(pending, at)) ready.push(pending);
+    });
+    for (const pending of ready) this.#delayed.delete(pending);
+    for (const pending of ready) if (!pending.completed) this.#retry(pending);
   }
 
   close(): void {
