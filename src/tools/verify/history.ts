@@ -3,6 +3,7 @@
  * the simulator, and read by `rkv verify`. Parsing is strict: an invalid line is rejected with its
  * number and the reason. Strings are latin1, one character per byte.
  */
+import { INT64_MAX, INT64_MIN } from '../../common/decimal.js';
 
 /** `refused`: the operation certainly had no effect. `unknown`: it may have taken effect. */
 export type HistoryResult = 'ok' | 'refused' | 'unknown';
@@ -220,8 +221,6 @@ export function formatHistoryLine(op: HistoryOp): string {
 }
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
-export const INT64_MIN = -(2n ** 63n);
-export const INT64_MAX = 2n ** 63n - 1n;
 
 /** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
 export function parseCounter(text: string | null): bigint | null {

@@ -8,7 +8,6 @@
  *   VLDB 2020. Anomaly names are from Adya 1999.
  */
 import { must } from '../../common/assert.js';
-import { components, type Edge, type Graph, shortestPath } from './graph.js';
 import type { HistoryResult } from './history.js';
 
 export type ListStep =
@@ -28,11 +27,16 @@ export interface ListTransaction {
 type DependencyKind = 'ww' | 'wr' | 'rw' | 'rt';
 
 /** An edge between the indexes of two transactions. */
-interface Dependency extends Edge {
+interface Dependency {
+  readonly from: number;
+  readonly to: number;
   readonly kind: DependencyKind;
   /** Human-readable evidence for the dependency. */
   readonly reason: string;
 }
+
+/** The outgoing edges of each transaction. */
+type Graph = readonly (readonly Dependency[])[];
 
 /** The cycles, most severe first. Each starts with a `first` edge, followed by `rest` edges. */
 const CYCLES = [
@@ -252,7 +256,7 @@ class ListAppendCheck {
   }
 }
 
-function worstCycle(graph: Graph<Dependency>, component: ReadonlySet<number>) {
+function worstCycle(graph: Graph, component: ReadonlySet<number>) {
   const edges = [...component]
     .flatMap((node) => graph[node] ?? [])
     .filter(({ to }) => component.has(to));
@@ -273,4 +277,63 @@ function worstCycle(graph: Graph<Dependency>, component: ReadonlySet<number>) {
   const [node = 0] = component;
   const cycle = shortestPath(graph, node, node, ({ to }) => component.has(to));
   return { name: 'G2' as const, cycle: must(cycle, 'a cycle in a strongly connected component') };
+}
+
+/**
+ * Returns the strongly connected components with more than one node (Tarjan 1972). Iterative,
+ * because a long history would overflow the call stack.
+ */
+function components(graph: Graph): number[][] {
+  const found: number[][] = [];
+  const stack: number[] = [];
+  /** A node's position on the stack: undefined before its visit, and infinite once it has left. */
+  const positions = Array<number | undefined>(graph.length).fill(undefined);
+  const visit = (node: number) => {
+    const low = stack.push(node) - 1;
+    positions[node] = low;
+    return { node, low, nextEdge: 0 };
+  };
+  for (const root of graph.keys()) {
+    const calls = positions[root] === undefined ? [visit(root)] : [];
+    for (let call = calls.at(-1); call !== undefined; call = calls.at(-1)) {
+      const edge = graph[call.node]?.[call.nextEdge++];
+      if (edge !== undefined) {
+        const position = positions[edge.to];
+        if (position === undefined) calls.push(visit(edge.to));
+        else call.low = Math.min(call.low, position);
+        continue;
+      }
+      calls.pop();
+      const caller = calls.at(-1);
+      if (caller !== undefined) caller.low = Math.min(caller.low, call.low);
+      if (call.low !== positions[call.node]) continue;
+      const component = stack.splice(call.low);
+      for (const node of component) positions[node] = Infinity;
+      if (component.length > 1) found.push(component);
+    }
+  }
+  return found;
+}
+
+/** Returns the shortest path that uses only allowed edges, or null. `from` may equal `to`. */
+function shortestPath(
+  graph: Graph,
+  from: number,
+  to: number,
+  isAllowed: (edge: Dependency) => boolean,
+): Dependency[] | null {
+  const parentEdges = new Map<number, Dependency>();
+  const queue = [from];
+  for (const node of queue) {
+    for (const edge of graph[node] ?? []) {
+      if (!isAllowed(edge) || parentEdges.has(edge.to)) continue;
+      parentEdges.set(edge.to, edge);
+      queue.push(edge.to);
+      if (edge.to !== to) continue;
+      const path = [edge];
+      while (path.at(-1)!.from !== from) path.push(parentEdges.get(path.at(-1)!.from)!);
+      return path.reverse();
+    }
+  }
+  return null;
 }

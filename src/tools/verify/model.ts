@@ -2,7 +2,8 @@
  * The sequential model of one key. Each history line is compiled into a state transition for the
  * search to evaluate. Transitions must match the semantics of rkv's string commands exactly.
  */
-import { type HistoryOp, INT64_MAX, INT64_MIN, parseCounter } from './history.js';
+import { INT64_MAX, INT64_MIN } from '../../common/decimal.js';
+import { type HistoryOp, parseCounter } from './history.js';
 
 /** The value of a key, or null if absent. */
 export type State = string | null;

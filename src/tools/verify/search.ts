@@ -12,22 +12,21 @@
  * 3. Equivalent optional transitions form a counted class. A configuration that failed with fewer
  *   of them used also fails with more.
  * 4. A branch is pruned when a candidate needs a value that can no longer be written
- *   (reachability.ts).
+ *   (see `Reachability`).
  * 5. Chains of optional transitions use iterative deepening. Only a round that never hit its limit
  *   reports a violation.
  */
 import { AssertionError } from '../../common/assert.js';
+import { parseCounter } from './history.js';
 import {
   ANY,
   applyEffect,
+  type Effect,
   expectedValue,
   type SearchState,
   type State,
   type Transition,
 } from './model.js';
-import { commute, groupIntoClasses, type OptionalClass, rankOptional } from './optional.js';
-import { Reachability } from './reachability.js';
-import { maskUnobserved, searchPriorities } from './values.js';
 
 export type SearchResult =
   | { readonly kind: 'linearizable' }
@@ -353,5 +352,285 @@ export class KeySearch {
     const failures = this.#failed.get(key);
     if (failures === undefined) this.#failed.set(key, [this.#used.slice()]);
     else failures.push(this.#used.slice());
+  }
+}
+
+/** Optional transitions with the same effect, which are interchangeable once called. `calls` is sorted. */
+interface OptionalClass {
+  readonly transition: Transition;
+  readonly calls: readonly number[];
+}
+
+function groupIntoClasses(optional: readonly Transition[]): OptionalClass[] {
+  const byKey = new Map<string, { transition: Transition; calls: number[] }>();
+  for (const transition of optional) {
+    const key = JSON.stringify(transition.effect, (_, v) => (typeof v === 'bigint' ? `${v}` : v));
+    const found = byKey.get(key) ?? { transition, calls: [] };
+    found.calls.push(transition.source.call);
+    byKey.set(key, found);
+  }
+  return [...byKey.values()];
+}
+
+const abs = (value: bigint): bigint => (value < 0n ? -value : value);
+
+/**
+ * Whether both are increments that commute in this state, because neither order overflows. Trying only
+ * one order cuts the search steps for a recorded chaos run to less than a third.
+ */
+function commute(a: Transition, b: Transition, state: SearchState): boolean {
+  if (a.effect.kind !== 'incr' || b.effect.kind !== 'incr' || state === ANY) return false;
+  const value = parseCounter(state);
+  return value !== null && abs(value) + abs(a.effect.by) + abs(b.effect.by) < 2n ** 63n;
+}
+
+/** Whether appending to `value` could produce a state that this transition needs. */
+function acceptsLonger(transition: Transition, value: string): boolean {
+  const { effect } = transition;
+  switch (effect.kind) {
+    case 'get':
+    case 'swap': {
+      if (effect.kind === 'swap' && effect.applied === false) return true;
+      const target = expectedValue(transition);
+      return typeof target === 'string' && target.length > value.length && target.startsWith(value);
+    }
+    case 'append':
+      return effect.length === undefined || value.length + effect.tail.length < effect.length;
+    case 'set':
+      return effect.previous !== undefined;
+    case 'exists':
+    case 'del':
+      // These only observe presence, which appending to an existing value does not change.
+      return false;
+    case 'incr':
+    case 'incr-fails':
+      return true;
+  }
+}
+
+/** Whether positive increments could produce a state that this transition needs. */
+function acceptsLarger({ effect }: Transition, current: bigint): boolean {
+  if (effect.kind === 'get') {
+    if (typeof effect.value !== 'string') return effect.value === undefined;
+    const seen = parseCounter(effect.value);
+    return seen !== null && seen > current;
+  }
+  if (effect.kind === 'exists' || effect.kind === 'del') return false;
+  if (effect.kind !== 'incr' || typeof effect.value !== 'string') return true;
+  const result = parseCounter(effect.value);
+  return result === null || result - effect.by > current;
+}
+
+/** Whether further optional transitions could turn `value` into one that an observer needs. */
+function canLeadToObserved(
+  value: SearchState,
+  observers: readonly Transition[],
+  chainable: readonly Transition[],
+): boolean {
+  if (chainable.length === 0) return false;
+  if (value === ANY) return true;
+  const increments = chainable.filter(({ effect }) => effect.kind === 'incr');
+  const appends = chainable.filter(({ effect }) => effect.kind === 'append');
+  const swaps = chainable.filter(({ effect }) => effect.kind === 'swap');
+  const current = parseCounter(value);
+  if (increments.length > 0 && current !== null) {
+    const adding = increments.every(({ effect }) => effect.kind === 'incr' && effect.by > 0n);
+    if (!adding || increments.length < chainable.length) return true;
+    if (observers.some((transition) => acceptsLarger(transition, current))) return true;
+  }
+  if (appends.length > 0) {
+    // Any append creates an absent key, even an empty one.
+    if (value === null) return true;
+    if (observers.some((transition) => acceptsLonger(transition, value))) return true;
+    if (swaps.some((transition) => acceptsLonger(transition, value))) return true;
+  }
+  if (swaps.some((transition) => expectedValue(transition) === value)) return true;
+  // Conditional writes are rare, so assume that any value may suit them.
+  return increments.length + appends.length + swaps.length < chainable.length;
+}
+
+/**
+ * Prunes and ranks optional transitions (operations with an unknown outcome). One matters only if a
+ * required transition observes its result, directly or through further non-blind optional
+ * transitions. The others can be skipped safely.
+ *
+ * Ranks how likely an optional transition is to have taken effect here. If 15 % of the outcomes are
+ * unknown, trying them in this order halves the search steps.
+ *
+ * @param observers - Required, non-blind candidates.
+ * @param chainable - Available optional, non-blind transitions.
+ * @param upcomingReads - Values returned by later reads.
+ * @returns 0 for the most likely, or null if the transition makes no difference.
+ */
+function rankOptional(
+  { effect }: Transition,
+  [before, value]: readonly [SearchState, SearchState],
+  observers: readonly Transition[],
+  chainable: readonly Transition[],
+  upcomingReads: readonly State[],
+): number | null {
+  let seen = false;
+  for (const transition of observers) {
+    const result = applyEffect(transition.effect, value);
+    if (result === undefined || result === applyEffect(transition.effect, before)) continue;
+    if (expectedValue(transition) === value || transition.effect.kind === 'incr') return 0;
+    seen = true;
+  }
+  if (!seen && !canLeadToObserved(value, observers, chainable)) return null;
+  const text = typeof value === 'string' ? value : null;
+  const readSoon = upcomingReads.some(
+    (next) => next === value || (text !== null && next?.startsWith(text)),
+  );
+  if (readSoon) return seen ? 1 : 3;
+  // A value that is read elsewhere is probably needed there, so try it last here.
+  return (seen ? 2 : 4) + (wasSeen(effect) ? 3 : 0);
+}
+
+/**
+ * Placeholder for a byte that was never observed. Outside latin1, so it cannot occur in a history.
+ */
+const UNSEEN = '\uffff';
+/** Separates observed values. Also outside latin1. */
+const SEPARATOR = '\u0100';
+/** Masking is skipped if it would scan more characters than this. */
+const MAX_SCANNED_CHARS = 2_000_000_000;
+
+/** The value an operation writes or appends. */
+function writtenBy(effect: Effect): string | null {
+  if (effect.kind === 'append') return effect.tail;
+  return effect.kind === 'set' || effect.kind === 'swap' ? effect.value : null;
+}
+
+function withWritten(transition: Transition, bytes: string): Transition {
+  const { effect } = transition;
+  if (effect.kind === 'append') return { ...transition, effect: { ...effect, tail: bytes } };
+  return { ...transition, effect: { ...effect, value: bytes } as Effect };
+}
+
+function seenBy(effect: Effect): (State | undefined)[] {
+  if (effect.kind === 'get') return [effect.value];
+  if (effect.kind === 'swap') return [effect.old];
+  return effect.kind === 'set' ? [effect.previous] : [];
+}
+
+/**
+ * Replaces written bytes that appear in no reply or condition with placeholders of the same length.
+ * Indistinguishable states, and the optional transitions that write them, then collapse into one.
+ * Numbers are preserved if the key is ever incremented.
+ */
+function maskUnobserved(transitions: readonly Transition[]): readonly Transition[] {
+  const seen = new Set<string>();
+  let hasAppends = false;
+  let hasIncrements = false;
+  let writes = 0;
+  for (const { effect } of transitions) {
+    hasAppends ||= effect.kind === 'append';
+    hasIncrements ||= effect.kind === 'incr' || effect.kind === 'incr-fails';
+    if (writtenBy(effect) !== null) writes += 1;
+    for (const value of seenBy(effect)) if (typeof value === 'string') seen.add(value);
+  }
+  let joinedSeen = '';
+  if (hasAppends) {
+    let length = 0;
+    for (const value of seen) length += value.length + 1;
+    if (length * writes > MAX_SCANNED_CHARS) return transitions;
+    joinedSeen = [...seen].join(SEPARATOR);
+  }
+  const isSeen = (bytes: string): boolean =>
+    hasAppends ? joinedSeen.includes(bytes) : seen.has(bytes);
+  return transitions.map((transition) => {
+    const bytes = writtenBy(transition.effect);
+    if (bytes === null || bytes === '' || (hasIncrements && !/[^\d-]/.test(bytes)))
+      return transition;
+    return isSeen(bytes) ? transition : withWritten(transition, UNSEEN.repeat(bytes.length));
+  });
+}
+
+/** Whether the effect writes bytes that `maskUnobserved` left intact. */
+function wasSeen(effect: Effect): boolean {
+  const bytes = writtenBy(effect);
+  return bytes !== null && !bytes.startsWith(UNSEEN);
+}
+
+/**
+ * Returns a sort key per transition: the last time its value was read. Trying writes in this order
+ * usually finds the linearization on the first attempt.
+ */
+function searchPriorities(transitions: readonly Transition[]): number[] {
+  const readAt = new Map<State, number>();
+  for (const transition of transitions) {
+    const { source } = transition;
+    const value = expectedValue(transition);
+    if (value === undefined) continue;
+    readAt.set(value, Math.max(readAt.get(value) ?? source.call, source.call));
+  }
+  return transitions.map(({ effect, source }) => {
+    const value = effect.kind === 'set' || effect.kind === 'swap' ? effect.value : undefined;
+    return Math.max(source.call, (value === undefined ? undefined : readAt.get(value)) ?? 0);
+  });
+}
+
+/** Beyond these limits a value is assumed to be reachable. */
+const MAX_WRITERS = 16;
+const MAX_STEPS_BACK = 64;
+
+/** Whether a transition is not yet linearized, and was called in time to produce the value. */
+type IsRemaining = (id: number) => boolean;
+
+const anyRemaining = (writers: readonly number[] | undefined, isRemaining: IsRemaining): boolean =>
+  writers !== undefined && (writers.length > MAX_WRITERS || writers.some(isRemaining));
+
+function addTo<Key>(map: Map<Key, number[]>, key: Key, id: number): void {
+  const ids = map.get(key) ?? [];
+  ids.push(id);
+  map.set(key, ids);
+}
+
+/**
+ * Decides whether a value can still be produced. Most values are written once, so after that write
+ * has been linearized and overwritten, a branch that still needs the value can be pruned. With 64
+ * clients on four keys, this cuts the search steps to 0.15.
+ */
+class Reachability {
+  /** Transitions known to produce each exact value. */
+  readonly #byValue = new Map<State, number[]>();
+  readonly #byTail = new Map<string, number[]>();
+  readonly #tailLengths = new Set<number>();
+  /** Increments with an unknown result, which may produce any number. */
+  readonly #anyNumber: number[] = [];
+
+  add(id: number, effect: Effect): void {
+    if (effect.kind === 'append') {
+      addTo(this.#byTail, effect.tail, id);
+      this.#tailLengths.add(effect.tail.length);
+    } else if (effect.kind === 'del') addTo(this.#byValue, null, id);
+    else if (effect.kind === 'set' || effect.kind === 'swap' || effect.kind === 'incr') {
+      if (effect.value === undefined) this.#anyNumber.push(id);
+      else addTo(this.#byValue, effect.value, id);
+    }
+  }
+
+  /**
+   * Returns false only if no order of the remaining transitions produces `target`. Strips remaining
+   * appends off it until it equals the current value or one that can still be written.
+   */
+  canBecome(target: State, state: State, isRemaining: IsRemaining): boolean {
+    let value = target;
+    for (let steps = 0; steps < MAX_STEPS_BACK; steps += 1) {
+      if (value === state || anyRemaining(this.#byValue.get(value), isRemaining)) return true;
+      if (value === null) return false;
+      if (anyRemaining(this.#anyNumber, isRemaining)) return true;
+      const text = value;
+      const [length, ...others] = [...this.#tailLengths].filter(
+        (n) =>
+          n <= text.length &&
+          anyRemaining(this.#byTail.get(text.slice(text.length - n)), isRemaining),
+      );
+      if (length === undefined) return false;
+      // Gives up on an ambiguous tail. Appends treat empty and absent alike, so assume both reachable.
+      if (others.length > 0 || length === 0 || length === text.length) return true;
+      value = text.slice(0, -length);
+    }
+    return true;
   }
 }
