@@ -5,9 +5,8 @@ import { MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
 import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
-import { writeNdjson } from './ndjson.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
-import type { KeyRecord, Totals } from './records.js';
+import { type KeyRecord, type Totals, writeNdjson } from './records.js';
 
 export interface ExportOptions {
   /** Default: all databases. */

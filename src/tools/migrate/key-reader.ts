@@ -72,9 +72,6 @@ export function parseScore(reply: Buffer | number): number | 'inf' | '-inf' {
   return text === 'inf' || text === '-inf' ? text : Number(text);
 }
 
-const hasCode = (error: unknown, ...codes: string[]): boolean =>
-  error instanceof RkvError && codes.includes(error.code);
-
 class KeyReader {
   readonly #source: SourceDatabase;
   readonly #info: KeyInfo;
@@ -163,7 +160,8 @@ class KeyReader {
       this.#pageSize = Math.min(itemsPerChunk, 4 * count, CHUNK_ITEMS);
       return { page, count };
     } catch (error) {
-      if (count === 1 || !hasCode(error, 'REPLY_TOO_LARGE', 'TOO_LARGE')) throw error;
+      const code = error instanceof RkvError && error.code;
+      if (count === 1 || (code !== 'REPLY_TOO_LARGE' && code !== 'TOO_LARGE')) throw error;
       this.#pageSize = 1;
       return this.#fetch(request);
     }

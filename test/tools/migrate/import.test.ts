@@ -5,7 +5,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { Command } from '../../../src/api/request.js';
 import { importRecords } from '../../../src/tools/migrate/import.js';
-import { readNdjson } from '../../../src/tools/migrate/ndjson.js';
+import { readNdjson } from '../../../src/tools/migrate/records.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;
