@@ -15,7 +15,7 @@ export default class WalDump extends BaseCommand<typeof WalDump> {
 
   async run(): Promise<void> {
     const { resolveWalDir, walReadError } = await import('../../src/cli/wal.js');
-    const { dumpWal } = await import('../../src/tools/wal-dump.js');
+    const { dumpWal } = await import('../../src/tools/wal.js');
     const dir = await resolveWalDir(this.args.dir);
     try {
       for await (const line of dumpWal(dir)) {

@@ -15,7 +15,7 @@ export default class WalVerify extends BaseCommand<typeof WalVerify> {
 
   async run(): Promise<void> {
     const { resolveWalDir, corruptWalError, walReadError } = await import('../../src/cli/wal.js');
-    const { verifyWal } = await import('../../src/tools/wal-verify.js');
+    const { verifyWal } = await import('../../src/tools/wal.js');
     const dir = await resolveWalDir(this.args.dir);
     const report = await verifyWal(dir).catch((error) => {
       throw walReadError(error, this.args.dir);

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
 import { lockHolder } from '../common/lockfile.js';
-import { containsWal } from '../tools/wal-verify.js';
+import { containsWal } from '../tools/wal.js';
 
 const listDir = (dir: string): Promise<string[]> =>
   readdir(dir).catch((error: NodeJS.ErrnoException) => {

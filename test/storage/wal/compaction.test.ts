@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { segmentName } from '../../../src/storage/wal/format.js';
-import { dumpWal } from '../../../src/tools/wal-dump.js';
+import { dumpWal } from '../../../src/tools/wal.js';
 import { CrashFs } from './support/crash-fs.js';
 import {
   append,

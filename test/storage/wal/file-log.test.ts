@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { segmentName } from '../../../src/storage/wal/format.js';
 import { LogFailure } from '../../../src/storage/wal/log.js';
 import { scanLog } from '../../../src/storage/wal/scan.js';
-import { dumpWal } from '../../../src/tools/wal-dump.js';
+import { dumpWal } from '../../../src/tools/wal.js';
 import { CrashFs, systemError } from './support/crash-fs.js';
 import {
   append,

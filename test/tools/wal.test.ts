@@ -1,8 +1,7 @@
 /** The offline WAL tools report contents and corruption without modifying any file. */
 import { expect, test } from 'vitest';
 import { segmentName } from '../../src/storage/wal/format.js';
-import { dumpWal } from '../../src/tools/wal-dump.js';
-import { verifyWal } from '../../src/tools/wal-verify.js';
+import { dumpWal, verifyWal } from '../../src/tools/wal.js';
 import { CrashFs } from '../storage/wal/support/crash-fs.js';
 import {
   append,

@@ -1,16 +1,94 @@
-/**
- * `rkv wal dump`: lists the records of a stopped node's WAL in write order. User values are shown
- * only as sizes. Read-only; holds one segment in memory at a time.
- */
 import path from 'node:path';
-import { unreachable } from '../common/assert.js';
 import { MalformedRecord } from '../rpc/codec/byte-codec.js';
-import { type FoundFrame, segmentName } from '../storage/wal/format.js';
+import { type FoundFrame, segmentName, segmentNumber } from '../storage/wal/format.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import { LogCorruption } from '../storage/wal/log.js';
 import { type DecodedRecord, decodePayload } from '../storage/wal/records.js';
-import { listSegments, scanLog } from '../storage/wal/scan.js';
-import type { MetaRecord, SegmentRef } from '../storage/wal/state.js';
+import {
+  describeGap,
+  listSegments,
+  Replayer,
+  type ScannedSegment,
+  scanLog,
+} from '../storage/wal/scan.js';
+import { LogState, type MetaRecord, type SegmentRef } from '../storage/wal/state.js';
+
+/** Whether a directory listing contains WAL segments. */
+export const containsWal = (names: readonly string[]): boolean =>
+  names.some((name) => segmentNumber(name) !== null);
+
+/**
+ * Scans the WAL in `dir` as startup does. Corruption is reported in `problems`; rejects on I/O
+ * errors or a newer format.
+ */
+export async function verifyWal(dir: string, files: LogFs = nodeLogFs) {
+  const state = new LogState();
+  const replayer = new Replayer(state);
+  const problems: string[] = [];
+  let frames = 0;
+  let segments: readonly ScannedSegment[] = [];
+  let tornTail: { readonly segment: string; readonly offset: number } | null = null;
+  try {
+    const numbers = await listSegments(files, dir);
+    const segmentPath = (number: number) => path.join(dir, segmentName(number));
+    const scan = await scanLog(files, numbers, segmentPath, null, (segment, found, again) => {
+      const { offset, sequence, payload } = found;
+      const frame = { segment, offset, length: payload.length, sequence, payload: null };
+      replayer.frame(frame, payload, again);
+      frames += 1;
+    });
+    segments = scan.segments;
+    tornTail = scan.torn;
+    for (const log of state.groups.values()) {
+      const missing = log.firstMissingIndex();
+      if (missing !== null) problems.push(`${dir}: ${describeGap(log, missing)}`);
+    }
+  } catch (thrown) {
+    if (!(thrown instanceof LogCorruption)) throw thrown;
+    problems.push(thrown.message);
+  }
+  const first = segments[0]?.header;
+  return {
+    clusterId: first?.clusterId ?? null,
+    nodeId: first?.nodeId ?? null,
+    segments: segments.map(({ ref, frames, size, end }) => ({
+      file: segmentName(ref.number),
+      frames,
+      bytes: size,
+      usedBytes: end,
+    })),
+    frames,
+    groups: reportGroups(state),
+    tombstones: [...state.tombstones].map(([group, ref]) => ({
+      group,
+      replica: ref.record.replica,
+    })),
+    /** Harmless: it was never acknowledged, and the next startup truncates it. */
+    tornTail,
+    /** Corruption that would prevent startup, with file and offset. */
+    problems,
+  };
+}
+
+function reportGroups(state: LogState) {
+  const groups = [...state.groups.values()].sort((a, b) => a.group - b.group);
+  return groups.map((log) => {
+    const hardState = log.hardState?.record;
+    const snapshot = log.snapshotRef?.record;
+    return {
+      group: log.group,
+      replica: log.replica,
+      term: hardState?.kind === 'hard-state' ? hardState.state.term : 0,
+      commit: hardState?.kind === 'hard-state' ? hardState.state.commit : 0,
+      /** Index up to which the log has been compacted. */
+      floor: log.lastCompacted.index,
+      last: log.last,
+      bytes: log.bytes,
+      /** Index of a snapshot record whose installation was not finished. */
+      unfinishedSnapshot: snapshot?.kind === 'snapshot' ? snapshot.index : null,
+    };
+  });
+}
 
 export interface WalLine {
   readonly segment: string;
@@ -26,8 +104,9 @@ export interface WalLine {
 }
 
 /**
- * Yields the WAL records in `dir`, up to a torn tail. On corruption that would prevent startup,
- * yields the preceding records and then throws.
+ * Yields the WAL records in `dir` in write order, up to a torn tail, holding one segment in memory
+ * at a time. User values are shown only as sizes. On corruption that would prevent startup, yields
+ * the preceding records and then throws.
  */
 export async function* dumpWal(dir: string, files: LogFs = nodeLogFs): AsyncGenerator<WalLine> {
   const segmentPath = (number: number) => path.join(dir, segmentName(number));
@@ -85,8 +164,6 @@ function describe(decoded: DecodedRecord): RecordDescription {
     }
     case 'seal':
       return { kind: 'seal', group: null, replica: null, text: '' };
-    default:
-      return unreachable(decoded);
   }
 }
 
@@ -123,7 +200,5 @@ function describeMeta(record: MetaRecord): string {
       return `up to index ${record.index}`;
     case 'tombstone':
       return `replica IDs up to ${record.replica} are removed`;
-    default:
-      return unreachable(record);
   }
 }
