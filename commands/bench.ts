@@ -1,9 +1,8 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { runUntilSignal } from '../src/cli/exit.js';
-import { formatBenchReport } from '../src/tools/bench/report.js';
-import type { BenchReport } from '../src/tools/bench/run.js';
-import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/workload.js';
+import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/load.js';
+import { type BenchReport, formatBenchReport, runBench } from '../src/tools/bench/run.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
 const FRACTION_PATTERN = /^(0(\.\d+)?|1(\.0+)?)$/;
@@ -87,7 +86,6 @@ export default class Bench extends ClientCommand<typeof Bench> {
     const { flags } = this;
     if (!FRACTION_PATTERN.test(flags.reads))
       this.error(`--reads must be between 0 and 1, got '${flags.reads}'`);
-    const { runBench } = await import('../src/tools/bench/run.js');
     const options = {
       callers: flags.clients,
       inFlight: flags['in-flight'],

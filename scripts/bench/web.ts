@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createHistogram } from 'node:perf_hooks';
-import { recordLatency } from '../../src/tools/bench/latency.js';
+import { recordLatency } from '../../src/tools/bench/load.js';
 import { cpuTimeMs } from '../lib/process.js';
 import { redisBenchmark } from './redis-benchmark.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';

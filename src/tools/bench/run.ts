@@ -1,20 +1,30 @@
 /**
- * Runs a benchmark: check the configuration, prefill keys, generate load, verify acknowledged
- * writes and clean up.
+ * Runs a benchmark and formats its report: check the configuration, prefill keys, generate load,
+ * verify acknowledged writes and clean up.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import type { Reply } from '../../api/reply.js';
 import type { ReadMode } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
+import type { ClusterStatus } from '../../api/status.js';
 import type { Client } from '../../client/client.js';
 import { HistoryRecorder, nowUs } from '../history-recorder.js';
-import { type Configuration, deviations, readConfiguration } from './configuration.js';
-import { historyLine } from './history.js';
-import { Ledger, type Loss } from './ledger.js';
-import { type LoadOptions, type LoadResult, type Operation, runLoad, type Target } from './load.js';
-import { createValueGenerator, keyBytes, newRunId, VALUE_HEADER_BYTES } from './workload.js';
+import { historyLine, Ledger, type Loss } from './history.js';
+import {
+  createValueGenerator,
+  keyBytes,
+  type LatencySummary,
+  type LoadOptions,
+  type LoadResult,
+  newRunId,
+  type Operation,
+  runLoad,
+  type Target,
+  VALUE_HEADER_BYTES,
+} from './load.js';
 
 const BULK_IN_FLIGHT = 512;
 const BULK_RETRY_MS = 100;
@@ -197,4 +207,122 @@ export async function runBench(
   const limits = { inFlight: DELETIONS_IN_FLIGHT, timeoutMs };
   const deletion = runBulk(batchesOf(touched), limits, (batch) => send('del', batch));
   return { ...report, undeleted: await failureOf(deletion) };
+}
+
+const ms = (us: number): string => (us / 1000).toFixed(us < 100_000 ? 2 : 0).padStart(9);
+
+function latencyLine(name: string, summary: LatencySummary): string {
+  const { count, p50Us, p90Us, p99Us, p999Us, maxUs } = summary;
+  const columns = [p50Us, p90Us, p99Us, p999Us, maxUs].map(ms).join(' ');
+  return `${name.padEnd(8)}${String(count).padStart(10)} ${columns}`;
+}
+
+function loadLine(options: BenchOptions): string {
+  const { callers, inFlight, rate, valueBytes, reads, keys, distribution } = options;
+  const loop = rate === null ? 'closed loop' : `open loop, ${rate}/s`;
+  const mix = `${Math.round(reads * 100)} % ${options.read.kind} reads`;
+  return `load     ${callers} clients × ${inFlight} in flight, ${loop}, ${mix}, values of ${valueBytes} bytes, ${keys} ${distribution} keys`;
+}
+
+export function formatBenchReport(options: BenchOptions, report: BenchReport): string {
+  const { configuration, deviations, result, verified, unverified, losses } = report;
+  const { nodes, shards, votersPerShard, engines, sync } = configuration;
+  const errors = Object.entries(result.errors).map(([code, count]) => `${code} ${count}`);
+  const lines = [
+    `cluster  ${nodes} nodes, ${shards} shards of ${votersPerShard.join(' or ')} voters, engine ${engines.join(', ')}, sync ${sync ? 'on' : 'OFF'}`,
+    ...deviations.map((deviation) => `         not the default: ${deviation}`),
+    loadLine(options),
+    `result   ${result.perSecond} ops/s over ${result.elapsedMs / 1000} s, longest stall ` +
+      `${result.longestStallMs} ms${report.interrupted ? ', interrupted' : ''}`,
+    `errors   ${errors.length === 0 ? 'none' : errors.join(', ')}`,
+    ...(result.unsent === 0
+      ? []
+      : [`unsent   ${result.unsent} scheduled requests (all clients were busy)`]),
+    '',
+    'ms           count       p50       p90       p99     p99.9       max',
+  ];
+  if (result.writes.count > 0) lines.push(latencyLine('writes', result.writes));
+  if (result.reads.count > 0) lines.push(latencyLine('reads', result.reads));
+  if (unverified !== null) {
+    const lost = losses.length === 0 ? '' : `; ${losses.length} LOST`;
+    lines.push('', `not verified: ${unverified}${lost}`);
+  }
+  if (verified !== null) {
+    const outcome = losses.length === 0 ? 'none lost' : `${losses.length} LOST`;
+    lines.push('', `verified ${verified.acknowledged} writes on ${verified.keys} keys: ${outcome}`);
+  }
+  for (const { key, why } of losses.slice(0, 20)) lines.push(`         key ${key}: ${why}`);
+  return lines.join('\n');
+}
+
+type NodeOptionValues = Readonly<Record<string, string | number | boolean | null>>;
+
+export type Configuration = ReturnType<typeof toConfiguration>;
+
+const DEFAULT_NODES = 3;
+const DEFAULT_SHARDS = 1;
+/** How long to wait for a freshly started cluster to become healthy. */
+const STARTUP_TIMEOUT_MS = 10_000;
+const STARTUP_POLL_MS = 200;
+
+function toConfiguration(status: ClusterStatus, options: NodeOptionValues) {
+  const { nodes, shards } = status;
+  const voters = shards.map(
+    ({ members }) => members.filter((member) => member.role === 'voter').length,
+  );
+  return {
+    nodes: nodes.length,
+    shards: shards.length,
+    votersPerShard: [...new Set(voters)],
+    leadersPerNode: nodes.map(({ leaders }) => leaders),
+    engines: [...new Set(nodes.map(({ engine }) => engine ?? 'unknown'))],
+    /** Whether WAL writes are synced to disk. */
+    sync: nodes.every(({ sync }) => sync === true),
+    leaseReads: options.leaseReads === true,
+    health: status.cluster.health,
+    /** Effective options of the queried node. */
+    options,
+  };
+}
+
+/** Lists the differences from a plain `cluster up -n 3`. */
+export function deviations(configuration: Configuration): string[] {
+  const { nodes, shards, votersPerShard, engines, sync, leaseReads, health } = configuration;
+  const found: string[] = [];
+  if (nodes !== DEFAULT_NODES) found.push(`${nodes} nodes instead of ${DEFAULT_NODES}`);
+  if (shards !== DEFAULT_SHARDS) found.push(`${shards} shards instead of ${DEFAULT_SHARDS}`);
+  if (votersPerShard.some((voters) => voters !== 3))
+    found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
+  if (engines.some((engine) => engine !== 'level')) found.push(`engine ${engines.join(', ')}`);
+  if (!sync) found.push('sync is off');
+  if (leaseReads) found.push('lease reads are on');
+  if (health !== 'ok') found.push(`health is ${health}`);
+  return found;
+}
+
+/**
+ * Reads the benchmarked configuration from the nodes and compares it with that of `cluster up -n
+ * 3`, so that results from other configurations are not mistaken for the default.
+ *
+ * @throws {RkvError} `CONFLICT` for a non-default configuration, unless `any` allows it.
+ */
+async function readConfiguration(
+  { admin }: Client,
+  any: boolean,
+  signal: AbortSignal,
+): Promise<Configuration> {
+  for (const deadline = performance.now() + STARTUP_TIMEOUT_MS; ; await sleep(STARTUP_POLL_MS)) {
+    const configuration = toConfiguration(await admin.status(), await admin.options());
+    const found = deviations(configuration);
+    if (any || found.length === 0) return configuration;
+    const isStarting = found.length === 1 && configuration.health !== 'ok';
+    if (isStarting && !signal.aborted && performance.now() < deadline) continue;
+    throw new RkvError(
+      'CONFLICT',
+      `The cluster is not in the default configuration: ${found.join(', ')}`,
+      {
+        hint: 'Pass --any to benchmark it anyway.',
+      },
+    );
+  }
 }

@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { Reply } from '../../../src/api/reply.js';
-import { historyLine } from '../../../src/tools/bench/history.js';
-import { Ledger } from '../../../src/tools/bench/ledger.js';
-import type { Operation } from '../../../src/tools/bench/load.js';
-import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/workload.js';
+import { historyLine, Ledger } from '../../../src/tools/bench/history.js';
+import {
+  createValueGenerator,
+  newRunId,
+  type Operation,
+  parseWriteId,
+} from '../../../src/tools/bench/load.js';
 
 const written: Reply = 'OK';
 const value = createValueGenerator(32, 1, 'test');

@@ -1,14 +1,14 @@
 /** Tests the load generator against an asynchronous in-memory target. */
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
-import { Ledger } from '../../../src/tools/bench/ledger.js';
+import { Ledger } from '../../../src/tools/bench/history.js';
 import {
+  keyName,
   type LoadOptions,
   type LoadResult,
   type Operation,
   runLoad,
 } from '../../../src/tools/bench/load.js';
-import { keyName } from '../../../src/tools/bench/workload.js';
 import { MemoryTarget } from './memory-target.js';
 
 const OPTIONS: LoadOptions = {

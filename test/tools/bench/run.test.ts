@@ -6,8 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import type { Client } from '../../../src/client/client.js';
-import { formatBenchReport } from '../../../src/tools/bench/report.js';
-import { type BenchOptions, runBench } from '../../../src/tools/bench/run.js';
+import { type BenchOptions, formatBenchReport, runBench } from '../../../src/tools/bench/run.js';
 import { RECORDING_END } from '../../../src/tools/verify/history.js';
 import { MemoryTarget } from './memory-target.js';
 
