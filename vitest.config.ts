@@ -31,7 +31,7 @@ const SIMULATION = ['test/sim/*.test.ts', 'test/sim/scenarios/**/*.test.ts'];
 const INTEGRATION = [
   'test/integration/**/*.test.ts',
   // These spawn many processes.
-  'test/launcher/{processes,supervisor,readiness,data-checks,fault-injector,membership}.test.ts',
+  'test/launcher/{processes,supervisor,readiness,data-dirs,fault-injector,membership}.test.ts',
   'test/cli/process.test.ts',
   'test/tools/recover/apply.test.ts',
   // These compare replies with a real redis-server.

@@ -15,14 +15,14 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   };
 
   async run(): Promise<void> {
-    const { clusterStatus } = await import('../../src/launcher/operations.js');
-    const { logSources, printLogs } = await import('../../src/launcher/logs.js');
+    const { clusterStatus, logSources, printLogs } = await import(
+      '../../src/launcher/operations.js'
+    );
     const sources = logSources(await clusterStatus(this.cluster), this.args.node);
     // A label would make the line invalid JSON, and JSON lines already identify their node.
     const omitLabel = sources.length === 1 || this.structured;
     const write = (label: string, line: string): Promise<void> =>
       writeStdout(omitLabel ? `${line}\n` : `${label} | ${line}\n`);
-    if (!this.flags.follow) return printLogs(sources, write);
-    await printLogs(sources, write, new AbortController().signal);
+    await printLogs(sources, write, this.flags.follow === true);
   }
 }

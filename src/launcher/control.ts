@@ -11,7 +11,7 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
 import { type ErrorReport, fromErrorReport, toErrorReport } from '../config/launcher-ipc.js';
-import type { Fault, FaultOutcome } from './fault-types.js';
+import type { Fault, FaultOutcome } from './fault-injector.js';
 import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
 import type { ClusterRecord } from './record.js';
 import type { Login } from './security.js';
@@ -177,23 +177,18 @@ function readLine(socket: Socket, maxChars: number, onLine: (line: string) => vo
   socket.on('data', onData);
 }
 
-export interface ControlOptions {
-  /** Resolve only after the supervisor has exited. */
-  readonly waitForExit?: boolean;
-  /** Defaults to the request's own timeout plus a margin. */
-  readonly timeoutMs?: number;
-}
-
 /**
  * Sends a request to a cluster's supervisor.
  *
+ * @param options.waitForExit - Resolve only after the supervisor has exited.
+ * @param options.timeoutMs - Defaults to the request's own timeout plus a margin.
  * @throws {RkvError} The supervisor's error, `NO_CLUSTER` if it is unreachable, or `NOT_READY` on
  *   timeout.
  */
 export async function sendControlRequest<Request extends ControlRequest>(
   { name, control }: Pick<ClusterRecord, 'name' | 'control'>,
   request: Request,
-  options: ControlOptions = {},
+  { waitForExit = false, timeoutMs = requestTimeoutMs(request) } = {},
 ): Promise<ControlResult<Request>> {
   // Give the supervisor time to restore a deleted socket.
   const hasSocket = () => control === null || existsSync(control);
@@ -202,16 +197,11 @@ export async function sendControlRequest<Request extends ControlRequest>(
     // Without --name, the suggested command would stop a different cluster.
     const nameFlag = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;
     const hint = `rkv cluster down${nameFlag}, then up${nameFlag}`;
-    const unreachableError = (): RkvError =>
-      new RkvError('NO_CLUSTER', 'cannot reach the supervisor of the local cluster', { hint });
-    const timeoutError = (): RkvError =>
-      new RkvError('NOT_READY', 'timed out waiting for the supervisor of the local cluster', {
-        hint: `fg if it was suspended with Ctrl-Z; otherwise ${hint}`,
-      });
+    const subject = 'the supervisor of the local cluster';
     let result: ControlResponse | null = null;
     const finish = (): void => {
       socket.destroy();
-      if (result === null) reject(unreachableError());
+      if (result === null) reject(new RkvError('NO_CLUSTER', `cannot reach ${subject}`, { hint }));
       else if ('ok' in result) resolve(result.ok as ControlResult<Request>);
       else reject(fromErrorReport(result.error));
     };
@@ -220,13 +210,14 @@ export async function sendControlRequest<Request extends ControlRequest>(
     );
     socket.once('error', finish);
     socket.once('close', finish);
-    socket.setTimeout(options.timeoutMs ?? requestTimeoutMs(request), () => {
-      reject(timeoutError());
+    socket.setTimeout(timeoutMs, () => {
+      const timeoutHint = `fg if it was suspended with Ctrl-Z; otherwise ${hint}`;
+      reject(new RkvError('NOT_READY', `timed out waiting for ${subject}`, { hint: timeoutHint }));
       finish();
     });
     readLine(socket, Infinity, (line) => {
       result = JSON.parse(line) as ControlResponse;
-      if (options.waitForExit !== true || !('ok' in result)) finish();
+      if (!waitForExit || !('ok' in result)) finish();
     });
   });
 }

@@ -6,21 +6,46 @@
 
 import { RkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
-import { type DiskFault, type FaultHits, NO_FAULTS } from '../config/launcher-ipc.js';
+import { type FaultHits, NO_FAULTS, type NodeFaults } from '../config/launcher-ipc.js';
 import type { Child } from './child.js';
-import { type Fault, type FaultOutcome, MAX_FAULT_MS } from './fault-types.js';
-import type { Direction, Proxies } from './proxies.js';
-import { type LinkMode, PASS } from './proxy-pipe.js';
+import { type Direction, type LinkMode, PASS, type Proxies } from './proxies.js';
 import type { SupervisedNode } from './supervised-node.js';
+
+export const FAULT_KINDS = ['kill', 'pause', 'partition', 'delay', 'slow-disk', 'clock'] as const;
+export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** Every fault expires after `forMs`, even if the client that requested it has exited. */
+export type Fault = { readonly forMs: number } & (
+  | { readonly kind: 'kill'; readonly node: number }
+  | { readonly kind: 'pause'; readonly node: number }
+  /**
+   * With `clog`, traffic is held until the fault ends. Otherwise it is dropped, breaking
+   * connections.
+   */
+  | { readonly kind: 'partition'; readonly links: readonly Direction[]; readonly clog: boolean }
+  | { readonly kind: 'delay'; readonly links: readonly Direction[]; readonly delayMs: number }
+  /** A null `delayMs` blocks all writes and syncs until the fault ends. */
+  | { readonly kind: 'slow-disk'; readonly node: number; readonly delayMs: number | null }
+  /** Fails the next write or sync, which makes the node exit. */
+  | { readonly kind: 'disk-error'; readonly node: number }
+  | { readonly kind: 'clock'; readonly node: number; readonly offsetMs: number }
+);
+
+export interface FaultOutcome {
+  /**
+   * Number of processes, network chunks, disk operations or clock reads affected. Zero means the
+   * fault had no effect.
+   */
+  readonly hits: number;
+}
+
+const MAX_FAULT_MS = 10 * 60_000;
 
 /** How long a kill fault waits for the node to come back up. */
 const RESTART_TIMEOUT_MS = 20_000;
-const SEVERITY: Readonly<Record<LinkMode['kind'], number>> = {
-  pass: 0,
-  delay: 1,
-  stall: 2,
-  drop: 3,
-};
+/** The link modes, from the least severe to the most. */
+const BY_SEVERITY: readonly LinkMode['kind'][] = ['pass', 'delay', 'stall', 'drop'];
+const severity = ({ kind }: LinkMode): number => BY_SEVERITY.indexOf(kind);
 
 type LinkFault = Extract<Fault, { readonly kind: 'partition' | 'delay' }>;
 type NodeFault = Extract<Fault, { readonly kind: 'slow-disk' | 'disk-error' | 'clock' }>;
@@ -36,8 +61,8 @@ export class FaultInjector {
   readonly #cluster: FaultableCluster;
   /** The active faults, oldest first, each with a function that ends it. */
   readonly #active = new Map<Fault, () => void>();
-  /** Number of active pause faults per process. */
-  readonly #pauseCounts = new Map<Child, number>();
+  /** The process of each active pause fault. */
+  readonly #paused = new Map<Fault, Child>();
 
   constructor(cluster: FaultableCluster) {
     this.#cluster = cluster;
@@ -104,16 +129,12 @@ export class FaultInjector {
     const { state } = this.#cluster.getNode(fault.node);
     if (state.kind !== 'up') return 0;
     const { child } = state;
-    this.#pauseCounts.set(child, (this.#pauseCounts.get(child) ?? 0) + 1);
+    this.#paused.set(fault, child);
     child.signal('SIGSTOP');
     await this.#activate(fault);
-    // Count per process, not per node: the node may have been restarted and paused again.
-    const remaining = (this.#pauseCounts.get(child) ?? 1) - 1;
-    if (remaining > 0) this.#pauseCounts.set(child, remaining);
-    else {
-      this.#pauseCounts.delete(child);
-      child.signal('SIGCONT');
-    }
+    this.#paused.delete(fault);
+    // Compare processes, not nodes: the node may have been restarted and paused again.
+    if (![...this.#paused.values()].includes(child)) child.signal('SIGCONT');
     return 1;
   }
 
@@ -138,7 +159,7 @@ export class FaultInjector {
     for (const fault of this.#active.keys()) {
       if (fault.kind !== 'partition' && fault.kind !== 'delay') continue;
       const mode = toLinkMode(fault);
-      if (fault.links.some(affected) && SEVERITY[mode.kind] > SEVERITY[worst.kind]) worst = mode;
+      if (fault.links.some(affected) && severity(mode) > severity(worst)) worst = mode;
     }
     proxies.setMode(direction, worst);
   }
@@ -161,7 +182,7 @@ export class FaultInjector {
   }
 
   /** Combines a node's active disk and clock faults; the newest of each wins. */
-  #activeNodeFaults(id: number): { disk: DiskFault; clockOffsetMs: number } {
+  #activeNodeFaults(id: number): NodeFaults {
     let { disk, clockOffsetMs } = NO_FAULTS;
     for (const fault of this.#active.keys()) {
       if (!('node' in fault) || fault.node !== id) continue;

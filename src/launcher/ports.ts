@@ -15,7 +15,7 @@ export const listenerPorts = (ports: NodePorts): number[] => PORT_NAMES.map((nam
 
 export const DEFAULT_BASE = 7400;
 export const FIRST_BASE = 7500;
-export const LAST_BASE = 9400;
+const LAST_BASE = 9400;
 export const BASE_STEP = 100;
 /** base + 10 · id must stay below the next base. */
 export const MAX_NODES_PER_BASE = 9;
@@ -59,3 +59,31 @@ export async function ephemeralPorts(nodes: number): Promise<NodePorts[]> {
 
 /** The inverse of `portsForNode`. Meaningless for ephemeral ports. */
 export const inferBasePort = (id: number, ports: NodePorts): number => ports.grpc - 10 * id;
+
+type NodeWithPorts = { readonly id: number; readonly ports: NodePorts | null };
+
+const basePorts = (nodes: readonly NodeWithPorts[]) =>
+  new Set(nodes.map(({ id, ports }) => ports && inferBasePort(id, ports)));
+
+/** Lists the bases for named clusters, except those of `nodes`, which may be stopped and need them later. */
+export function unreservedBases(nodes: readonly NodeWithPorts[]): number[] {
+  const reserved = basePorts(nodes);
+  const bases: number[] = [];
+  for (let base = FIRST_BASE; base <= LAST_BASE; base += BASE_STEP) {
+    if (!reserved.has(base)) bases.push(base);
+  }
+  return bases;
+}
+
+/**
+ * Uses base + 10 * id if the other nodes share a base and the ports are free, else ephemeral ports.
+ */
+export async function allocatePorts(nodes: readonly NodeWithPorts[], id: number) {
+  const [base = null, ...otherBases] = basePorts(nodes);
+  if (base !== null && otherBases.length === 0 && id <= MAX_NODES_PER_BASE) {
+    const fromBase = portsForNode(base, id);
+    if ((await portsInUse(listenerPorts(fromBase))).length === 0) return fromBase;
+  }
+  const [ephemeral] = await ephemeralPorts(1);
+  return ephemeral as NodePorts;
+}

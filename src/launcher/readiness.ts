@@ -109,35 +109,28 @@ export async function waitForNodes(
   });
 }
 
-export interface ReadinessCheck {
-  /** Cluster name, for error messages. */
-  readonly name: string;
-  readonly nodes: readonly SupervisedNode[];
-  /** Nodes whose failure fails the check. Other nodes are skipped once they fail. */
-  readonly required: readonly SupervisedNode[];
-  /** A `performance.now()` time. */
-  readonly deadline: number;
-  readonly probe: Probe;
-}
-
 /**
  * Waits until the probe succeeds through every node that is up. Rejects if a required node fails,
  * or at the deadline with the most specific cause available.
+ *
+ * @param name - The cluster's name, for error messages.
+ * @param required - Nodes whose failure fails the check. Other nodes are skipped once they fail.
  */
-export async function waitUntilServing({
-  name,
-  nodes,
-  required,
-  deadline,
-  probe,
-}: ReadinessCheck): Promise<void> {
+export async function waitUntilServing(
+  name: string,
+  nodes: readonly SupervisedNode[],
+  required: readonly SupervisedNode[],
+  deadline: number,
+  probe: Probe,
+): Promise<void> {
   for (;;) {
     const endpoints = liveEndpoints(nodes);
     if (endpoints.length === 0) {
       throw explainNotReady(name, nodes, new RkvError('NOT_READY', 'no node is up'));
     }
     const served = Promise.all(endpoints.map((endpoint) => probeUntil(endpoint, deadline, probe)));
-    const failed = await raceNodeFailure(nodes, served).catch((thrown: unknown) => {
+    const failures = nodes.map((node) => node.nextFailure.then((error) => ({ node, error })));
+    const failed = await Promise.race([served.then(() => null), ...failures]).catch((thrown) => {
       const error = toRkvError(thrown);
       throw error.code === 'NOT_READY' ? explainNotReady(name, nodes, error) : error;
     });
@@ -160,27 +153,6 @@ function explainNotReady(
   if (down.length === 0) return error;
   const hint = `rkv cluster restart --name ${name}`;
   return new RkvError(error.code, `${error.message}; down: node ${down.join(', ')}`, { hint });
-}
-
-interface NodeFailure {
-  readonly node: SupervisedNode;
-  readonly error: RkvError;
-}
-
-/** Returns the first node to fail before `work` resolves, or null. Rejects if `work` does. */
-async function raceNodeFailure(
-  nodes: readonly SupervisedNode[],
-  work: Promise<unknown>,
-): Promise<NodeFailure | null> {
-  const unwatch: (() => void)[] = [];
-  const failing = new Promise<NodeFailure>((resolve) => {
-    for (const node of nodes) unwatch.push(node.onFailure((error) => resolve({ node, error })));
-  });
-  try {
-    return await Promise.race([work.then(() => null), failing]);
-  } finally {
-    for (const unsubscribe of unwatch) unsubscribe();
-  }
 }
 
 /** Awaits `work`, rejecting with `NOT_READY` at `deadline` (a `performance.now()` time). */

@@ -12,8 +12,9 @@ export interface ReadyFiles {
 /** Writes the env file first, so that a script can source it as soon as the ready file appears. */
 export async function writeReadyFiles(files: ReadyFiles, view: ClusterView): Promise<void> {
   const lines = Object.entries(clusterEnvironment(view)).map((pair) => `${pair.join('=')}\n`);
-  await writeOutputFile('--env-file', files.envFile, lines.join(''));
-  await writeOutputFile('--ready-file', files.readyFile, `${JSON.stringify(view)}\n`);
+  await withOutputFile('--env-file', files.envFile, (path) => write(path, lines.join('')));
+  const json = `${JSON.stringify(view)}\n`;
+  await withOutputFile('--ready-file', files.readyFile, (path) => write(path, json));
 }
 
 /** Removes the files of a previous run. Keeps an env file that rkv did not write. */
@@ -61,21 +62,13 @@ async function isReplaceable(path: string): Promise<boolean> {
   return stats === null || stats.isFile();
 }
 
-const writeOutputFile = (
-  flag: string,
-  file: string | null | undefined,
-  text: string,
-): Promise<void> =>
-  withOutputFile(flag, file, async (path) => {
-    await mkdir(dirname(path), { recursive: true });
-    if (await isReplaceable(path)) await writeAtomically(path, text);
-    else await writeFile(path, text);
-  });
-
 /** A sibling path: creating the ready file itself, even briefly, would signal readiness. */
 const tempPathFor = (path: string): string => `${path}.${process.pid}`;
 
-async function writeAtomically(path: string, text: string): Promise<void> {
+/** Replaces a regular file atomically. */
+async function write(path: string, text: string): Promise<void> {
+  await mkdir(dirname(path), { recursive: true });
+  if (!(await isReplaceable(path))) return writeFile(path, text);
   const tempPath = tempPathFor(path);
   try {
     await writeFile(tempPath, text);

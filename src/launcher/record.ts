@@ -184,13 +184,16 @@ export function isSameDir(a: string, b: string): boolean {
 }
 
 /** True if the record was written in a different directory that still holds the same cluster. */
-function isCopy({ clusterId }: ClusterRecord, originalDir: string, dir: string): boolean {
-  if (isSameDir(originalDir, dir)) return false;
+const isCopy = ({ clusterId }: ClusterRecord, originalDir: string, dir: string): boolean =>
+  !isSameDir(originalDir, dir) &&
+  readOwner(join(originalDir, 'cluster.json'))?.clusterId === clusterId;
+
+/** Reads the IDs in a cluster.json or node.json. Returns null if it is missing or unreadable. */
+export function readOwner(file: string): { clusterId?: unknown; nodeId?: unknown } | null {
   try {
-    const original = JSON.parse(readFileSync(join(originalDir, 'cluster.json'), 'utf8')) as unknown;
-    return (original as Partial<ClusterRecord> | null)?.clusterId === clusterId;
+    return JSON.parse(readFileSync(file, 'utf8'));
   } catch {
-    return false;
+    return null;
   }
 }
 

@@ -104,11 +104,10 @@ export class SupervisedNode {
   #failedStarts = 0;
   /** True if `kill` or `stop` requested the next exit. */
   #exitExpected = false;
-  readonly #waiters: {
-    resolve: (addresses: Addresses) => void;
-    reject: (error: RkvError) => void;
-  }[] = [];
-  readonly #failureListeners = new Set<(error: RkvError) => void>();
+  readonly #waiters: { resolve: () => void; reject: (error: RkvError) => void }[] = [];
+  #reportFailure!: (error: RkvError) => void;
+  /** Resolves when the node fails, and is then replaced by a new promise. */
+  nextFailure = this.#expectFailure();
 
   constructor(settings: SupervisedNodeOptions) {
     this.id = settings.id;
@@ -150,20 +149,14 @@ export class SupervisedNode {
   }
 
   /** Resolves when the node is up. Rejects if it fails or is stopped first. */
-  whenUp(): Promise<Addresses> {
-    if (this.state.kind === 'up') return Promise.resolve(this.state.addresses);
+  whenUp(): Promise<void> {
+    if (this.state.kind === 'up') return Promise.resolve();
     if (this.state.kind === 'failed') return Promise.reject(this.state.error);
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
-  /** Subscribes to future failures. Returns a function that unsubscribes. */
-  onFailure(listener: (error: RkvError) => void): () => void {
-    this.#failureListeners.add(listener);
-    return () => void this.#failureListeners.delete(listener);
-  }
-
   /** Stops the process gracefully and waits for it to exit. */
-  async stop(graceMs = STOP_GRACE_MS): Promise<void> {
+  async stop(): Promise<void> {
     if (this.state.kind === 'restarting') {
       clearTimeout(this.state.timer);
       this.#setState({ kind: 'down' });
@@ -175,7 +168,7 @@ export class SupervisedNode {
     child.signal('SIGTERM');
     // A suspended process cannot handle SIGTERM until it is resumed.
     child.signal('SIGCONT');
-    const timer = setTimeout(() => child.signal('SIGKILL'), graceMs);
+    const timer = setTimeout(() => child.signal('SIGKILL'), STOP_GRACE_MS);
     await child.exit;
     clearTimeout(timer);
   }
@@ -234,16 +227,23 @@ export class SupervisedNode {
     }
   }
 
+  #expectFailure(): Promise<RkvError> {
+    return new Promise((resolve) => {
+      this.#reportFailure = resolve;
+    });
+  }
+
   #fail(error: RkvError): void {
     this.#setState({ kind: 'failed', error });
-    for (const listener of this.#failureListeners) listener(error);
+    this.#reportFailure(error);
+    this.nextFailure = this.#expectFailure();
   }
 
   #setState(state: NodeState): void {
     this.state = state;
     if (state.kind === 'up' || state.kind === 'failed' || state.kind === 'down') {
       for (const { resolve, reject } of this.#waiters.splice(0)) {
-        if (state.kind === 'up') resolve(state.addresses);
+        if (state.kind === 'up') resolve();
         else if (state.kind === 'failed') reject(state.error);
         else reject(new RkvError('NOT_READY', `node ${this.id} was stopped`));
       }

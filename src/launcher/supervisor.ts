@@ -6,24 +6,18 @@
 
 import { randomUUID } from 'node:crypto';
 import { closeSync, fstatSync, openSync, statSync, writeSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import { must } from '../common/assert.js';
 import { type FileLock, identifyProcess } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
-import { archiveDataDir, cleanUpPreviousRun, lockToRun, removeDataDirs } from './cleanup.js';
 import { type ControlRequest, type ControlServer, startControlServer } from './control.js';
-import { checkNodeData } from './data-checks.js';
+import { archiveDataDir, checkNodeData, hasPersistentData, removeDataDirs } from './data-dirs.js';
 import { FaultInjector } from './fault-injector.js';
 import { clusterDir } from './home.js';
-import {
-  addNodeProxies,
-  markReplaced,
-  membershipFlag,
-  memoryRestartError,
-  planNewNode,
-  updateNodeRecord,
-} from './membership.js';
+import { cleanUpOrphans, lockToRun } from './operations.js';
 import { type ClusterPlan, portLayouts } from './plan.js';
+import { allocatePorts } from './ports.js';
 import { Proxies } from './proxies.js';
 import {
   clientProbe,
@@ -42,6 +36,8 @@ import { PORT_WAIT_MS, SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
 const POLL_MS = 500;
+/** Record fields of a node that joins an existing cluster with an empty data directory. */
+const JOINING_NODE = { addresses: null, process: null, joined: true, fresh: true } as const;
 
 /** Detects that a running cluster's directory is gone, so that no command can reach the cluster. */
 class DirectoryMonitor {
@@ -150,7 +146,10 @@ export class Supervisor {
     this.#lock = lock;
     try {
       await removeStaleReadyFiles(this.#plan);
-      await cleanUpPreviousRun(this.#plan);
+      // Do the cleanup that a killed supervisor could not do itself.
+      const { previous } = this.#plan;
+      if (previous !== null) await cleanUpOrphans(previous);
+      if (previous !== null && !previous.bootstrapped) await removeDataDirs(previous);
       if (this.#record.secure) await prepareSecureCluster(this.#plan.home, this.#record.name);
       this.#spawn = await loadSpawn();
       this.#controlServer = await startControlServer(
@@ -298,7 +297,12 @@ export class Supervisor {
     if (this.#nodes.length === 0) return;
     const nodes = this.#record.nodes.map((entry) => {
       const node = this.#nodes.find(({ id }) => id === entry.id);
-      return node === undefined ? entry : updateNodeRecord(entry, node);
+      if (node === undefined) return entry;
+      const process = node.child?.identity ?? null;
+      if (node.state.kind !== 'up') return { ...entry, process };
+      // A node that has been up is no longer fresh.
+      const { fresh: _, ...established } = entry;
+      return { ...established, addresses: node.state.addresses, process };
     });
     this.#updateRecord({ nodes }).catch(ignore);
   }
@@ -310,7 +314,7 @@ export class Supervisor {
     this.#settings.onProgress?.('checking reads and writes on every shard');
     const { name } = this.#record;
     const { probe = clientProbe(this.view()) } = this.#settings;
-    const serving = waitUntilServing({ name, nodes: this.#nodes, required, deadline, probe });
+    const serving = waitUntilServing(name, this.#nodes, required, deadline, probe);
     await Promise.race([serving, this.ended.then(() => Promise.reject(stoppingError(name)))]);
   }
 
@@ -362,7 +366,16 @@ export class Supervisor {
    */
   async #restart(id: number | null, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    if (this.#record.options.engine === 'memory') throw memoryRestartError(this.#record.name, id);
+    const { name, options } = this.#record;
+    if (options.engine === 'memory') {
+      const message = 'cannot restart a node that uses the memory engine: it would lose its state';
+      // For a single node, down and up would discard the data that the other nodes still hold.
+      const hint =
+        id === null
+          ? `rkv cluster down --name ${name}, then up --name ${name}`
+          : `rkv node replace ${id} --cluster ${name}`;
+      throw new RkvError('CONFLICT', message, { hint });
+    }
     const nodes = id === null ? this.#nodes : [this.getNode(id)];
     const notUp = nodes.filter(({ state }) => state.kind !== 'up');
     const others = nodes.filter((node) => !notUp.includes(node)).map((node) => [node]);
@@ -395,11 +408,8 @@ export class Supervisor {
     const { nextNode = fetchNextNodeId } = this.#settings;
     const id = await nextNode({ endpoints: liveEndpoints(this.#nodes), timeoutMs, ...security });
     const existing = this.#record.nodes.find((candidate) => candidate.id === id);
-    const plan = (): Promise<NodeRecord> => planNewNode(this.#plan.home, this.#record, id, labels);
-    const entry = existing === undefined ? await plan() : { ...existing, labels };
-    if (existing !== undefined) await this.getNode(id).stop();
-    else if (this.proxies !== null)
-      await addNodeProxies(this.proxies, this.#nodes, entry, deadline);
+    const entry = existing ? { ...existing, labels } : await this.#planNewNode(id, labels);
+    await (existing ? this.getNode(id).stop() : this.#addProxies(entry, deadline));
     await this.#updateRecord({ nodes: [...without(this.#record.nodes, id), entry] });
     const node = this.#supervise(entry);
     this.#nodes = [...without(this.#nodes, id), node];
@@ -411,6 +421,47 @@ export class Supervisor {
       throw error;
     }
     await this.#waitUntilServing(deadline, [node]);
+  }
+
+  async #planNewNode(id: number, labels: NodeRecord['labels']): Promise<NodeRecord> {
+    const { name, nodes } = this.#record;
+    const dir = clusterDir(this.#plan.home, name);
+    const log = join(dir, `node-${id}.log`);
+    // If all data directories are `PARENT/node-ID`, the new one goes next to them.
+    const parent = dirname(nodes[0]?.dataDir ?? log);
+    const isShared = nodes.every((node) => node.dataDir === join(parent, `node-${node.id}`));
+    const dataDir = join(isShared ? parent : dir, `node-${id}`);
+    const ports = await allocatePorts(nodes, id);
+    return { id, labels, dataDir, log, ports, ...JOINING_NODE };
+  }
+
+  /**
+   * Opens proxies between a new node and the existing ones, and sends the existing nodes their
+   * addresses. This must finish before the node joins, or they would dial it directly.
+   */
+  async #addProxies({ id, ports }: NodeRecord, deadline: number): Promise<void> {
+    const { proxies } = this;
+    if (proxies === null) return;
+    const notify = async ({ id: other, child }: SupervisedNode): Promise<void> => {
+      const proxyAddress = proxies.addressesFor(other).get(id);
+      // A starting node accepts requests once ready. A stopped one gets the address on its next
+      // start.
+      if (child === null || proxyAddress === undefined) return;
+      await Promise.race([child.ready, child.exit]);
+      await child.addPeers(new Map([[id, proxyAddress]])).catch(() => undefined);
+    };
+    try {
+      await proxies.add(id, must(ports, 'ports of a new node').peer);
+      const notified = Promise.all(this.#nodes.map(notify));
+      await withDeadline(
+        notified,
+        deadline,
+        () => 'timed out waiting for a node; check whether it is paused',
+      );
+    } catch (error) {
+      proxies.remove(id);
+      throw error;
+    }
   }
 
   /** Stops a node that is not a cluster member and deletes its data directory. */
@@ -432,7 +483,10 @@ export class Supervisor {
     // Do not repeat this for the same job: the cluster admits only one replacement disk.
     if (this.#lastReplaceJob.get(id) === job && previous.isActive) return;
     await previous.stop();
-    await this.#updateRecord({ nodes: markReplaced(this.#record.nodes, id) });
+    const nodes = this.#record.nodes.map((entry) =>
+      entry.id === id ? { ...entry, ...JOINING_NODE } : entry,
+    );
+    await this.#updateRecord({ nodes });
     for (const entry of this.#record.nodes.filter((candidate) => candidate.id === id)) {
       await archiveDataDir(entry.dataDir);
       const node = this.#supervise(entry);
@@ -464,7 +518,13 @@ export class Supervisor {
       'releasing the lock': () => this.#ownsDirectory && this.#lock?.release(),
     };
     // Without the lock, nothing was started and the record belongs to another process.
-    if (this.#lock !== null) await runCleanupSteps(steps);
+    for (const [name, step] of this.#lock === null ? [] : Object.entries(steps)) {
+      try {
+        await step();
+      } catch (thrown) {
+        logSupervisor(`${name} failed: ${toRkvError(thrown).message}`);
+      }
+    }
     this.#directory?.stop();
     this.#resolveEnded();
   }
@@ -507,13 +567,29 @@ export function logSupervisor(message: string): void {
   }
 }
 
-/** Runs all steps in order, logging failures instead of stopping at them. */
-async function runCleanupSteps(steps: Readonly<Record<string, () => unknown>>): Promise<void> {
-  for (const [name, step] of Object.entries(steps)) {
-    try {
-      await step();
-    } catch (thrown) {
-      logSupervisor(`${name} failed: ${toRkvError(thrown).message}`);
-    }
+/**
+ * Returns the `--bootstrap` or `--join` flag for a node, or null for a single node that already has
+ * data.
+ *
+ * All bootstrap nodes get the same list. After the first start, the list only helps a node with
+ * damaged cluster metadata to find its peers. It then includes every node, so that no node can form
+ * a quorum alone.
+ */
+function membershipFlag(
+  record: ClusterRecord,
+  node: NodeRecord,
+  dialPeers: ReadonlyMap<number, string> | null,
+): string | null {
+  const peerAddress = ({ ports }: NodeRecord): string => `127.0.0.1:${ports?.peer}`;
+  const { nodes } = record;
+  const others = nodes.filter(({ id }) => id !== node.id);
+  if (others.length === 0 && (node.joined === true || hasPersistentData(record))) return null;
+  if (node.joined === true) {
+    const addresses = others.map((other) => dialPeers?.get(other.id) ?? peerAddress(other));
+    return `--join=${addresses.join(',')}`;
   }
+  const bootstrapNodes = hasPersistentData(record)
+    ? nodes
+    : nodes.filter(({ joined }) => joined !== true);
+  return `--bootstrap=${bootstrapNodes.map((peer) => `${peer.id}=${peerAddress(peer)}`).join(',')}`;
 }

@@ -9,14 +9,11 @@ import { RkvError, toRkvError } from '../api/errors.js';
 import { splitAddress } from '../common/address.js';
 import { must } from '../common/assert.js';
 import type { Program } from './child.js';
-import { removeDataDirs } from './cleanup.js';
-import { requireUnusedDataDirs } from './data-checks.js';
+import { removeDataDirs, requireUnusedDataDirs } from './data-dirs.js';
 import { clusterDir, type Environment, makeTempDir } from './home.js';
-import type { ClusterRef } from './operations.js';
-import { planCluster } from './plan.js';
+import { loadClusterSpec, planCluster, type SpecFlags } from './plan.js';
 import { tryReadRecord } from './record.js';
 import { type ClientSecurity, readClientFiles } from './security.js';
-import { loadClusterSpec, type SpecFlags } from './spec.js';
 import { Supervisor } from './supervisor.js';
 import { clusterEnvironment } from './view.js';
 
@@ -32,21 +29,8 @@ export interface TemporaryClusterOptions
   readonly signal?: AbortSignal;
 }
 
-export interface TemporaryCluster extends ClusterRef, ClientSecurity {
-  readonly endpoints: string[];
-  readonly httpUrl: string;
-  readonly redisUrl: string;
-  readonly sentinel: { name: string; sentinels: { host: string; port: number }[] };
-  readonly env: Record<string, string>;
-  readonly logDir: string;
-  /** Stops the nodes and deletes their data. Later calls share the result of the first. */
-  stop(options?: { readonly keepLogs?: boolean }): Promise<void>;
-}
-
 /** Starts a cluster on free ports. If a node fails, the error says where the logs were kept. */
-export async function startTemporaryCluster(
-  options: TemporaryClusterOptions,
-): Promise<TemporaryCluster> {
+export async function startTemporaryCluster(options: TemporaryClusterOptions) {
   const { nodes, shards, replicas, engine, file, env, program, waitMs, signal } = options;
   const name = 'temporary';
   const flags = { name, nodes, shards, replicas, engine, ports: 'auto' };
@@ -117,6 +101,7 @@ export async function startTemporaryCluster(
       ...(view.caFile && { RKV_CACERT: view.caFile }),
       ...(password && { RKV_PASSWORD: password }),
     },
+    /** Stops the nodes and deletes their data. Later calls share the result of the first. */
     stop({ keepLogs = false } = {}) {
       stopped ??= cleanUp(keepLogs);
       return stopped;

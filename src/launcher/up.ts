@@ -16,13 +16,18 @@ import {
 } from '../config/launcher-ipc.js';
 import { loadSpawn, type Program, resolveNodeOptions, spawnDetached } from './child.js';
 import { sendControlRequest } from './control.js';
-import { requireClusterData, requireUnusedDataDirs } from './data-checks.js';
+import { requireClusterData, requireUnusedDataDirs } from './data-dirs.js';
 import { clusterLockPath, makeClusterDir } from './home.js';
-import { type ClusterPlan, type PlanSettings, planCluster, requireMatchingSpec } from './plan.js';
+import {
+  type ClusterPlan,
+  type ClusterSpec,
+  type PlanSettings,
+  planCluster,
+  requireMatchingSpec,
+} from './plan.js';
 import type { Probe } from './readiness.js';
 import { checkReadyFilesWritable, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, isSupervised, readRecord } from './record.js';
-import type { ClusterSpec } from './spec.js';
 import { logSupervisor, Supervisor } from './supervisor.js';
 import type { ClusterView } from './view.js';
 
@@ -97,14 +102,12 @@ async function findConcurrentStart({
 
 async function alreadyUp(record: ClusterRecord, request: UpRequest): Promise<UpResult> {
   requireMatchingSpec(record, request.spec);
-  if (request.proxied === true && record.proxied !== true) {
-    throw new RkvError('CONFLICT', `cluster '${record.name}' is already running without proxies`, {
-      hint: `rkv cluster down --name ${record.name}, then up --proxied --name ${record.name}`,
-    });
-  }
-  if (request.secure === true && record.secure !== true) {
-    throw new RkvError('CONFLICT', `cluster '${record.name}' is already running without --secure`, {
-      hint: `rkv cluster down --name ${record.name}, then up --secure --name ${record.name}`,
+  const { name } = record;
+  for (const flag of ['proxied', 'secure'] as const) {
+    if (!request[flag] || record[flag]) continue;
+    const missing = flag === 'proxied' ? 'proxies' : '--secure';
+    throw new RkvError('CONFLICT', `cluster '${name}' is already running without ${missing}`, {
+      hint: `rkv cluster down --name ${name}, then up --${flag} --name ${name}`,
     });
   }
   const { readyFile, waitMs } = request;

@@ -7,19 +7,9 @@ import { clusterDir } from './home.js';
 import { byListener } from './ports.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';
 import { type ClientFiles, clientFiles, nodeOptions } from './security.js';
-import type { LastExit, NodeState, SupervisedNode } from './supervised-node.js';
+import type { NodeState, SupervisedNode } from './supervised-node.js';
 
-export interface NodeView {
-  readonly id: number;
-  readonly pid: number | null;
-  readonly state: NodeState['kind'];
-  readonly restarts: number;
-  readonly lastExit: LastExit | null;
-  readonly addresses: Addresses;
-  readonly log: string;
-  /** The error message, if the node has failed. */
-  readonly reason?: string;
-}
+type NodeView = ReturnType<typeof nodeView>;
 
 export interface ClusterView extends ClientFiles {
   readonly name: string;
@@ -47,12 +37,7 @@ export function buildClusterView(
     ...(record.proxied === true ? { proxied: true } : {}),
     ...clientFiles(home, record),
     sentinelMasterName: defaultOptions(nodeOptions(home, record)).sentinelMasterName,
-    nodes: record.nodes.map((entry) =>
-      nodeView(
-        entry,
-        nodes.find(({ id }) => id === entry.id),
-      ),
-    ),
+    nodes: record.nodes.map((entry) => nodeView(entry, nodes)),
   };
 }
 
@@ -72,14 +57,15 @@ const runningNode = (node: NodeView, identity: ProcessIdentity | null | undefine
   identity && isAlive(identity) ? { ...node, state: 'up', pid: identity.pid } : node;
 
 /** A node that is not supervised is shown as down. */
-function nodeView(entry: NodeRecord, node: SupervisedNode | undefined): NodeView {
-  const { state = { kind: 'down' }, restarts = 0, lastExit = null } = node ?? {};
+function nodeView(entry: NodeRecord, supervised: readonly SupervisedNode[]) {
+  const node = supervised.find(({ id }) => id === entry.id);
+  const state: NodeState = node?.state ?? { kind: 'down' };
   return {
     id: entry.id,
     pid: node?.child?.identity.pid ?? null,
     state: state.kind,
-    restarts,
-    lastExit,
+    restarts: node?.restarts ?? 0,
+    lastExit: node?.lastExit ?? null,
     addresses: state.kind === 'up' ? state.addresses : recordedAddresses(entry),
     log: entry.log,
     ...(state.kind === 'failed' ? { reason: state.error.message } : {}),

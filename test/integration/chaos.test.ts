@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/api/status.js';
 import { connect } from '../../src/client/connect.js';
-import type { Fault } from '../../src/launcher/fault-types.js';
+import type { Fault } from '../../src/launcher/fault-injector.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { isAlive, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, isCaughtUp, startWriters } from './writers.js';

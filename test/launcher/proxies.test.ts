@@ -8,8 +8,7 @@ import {
   type Socket,
 } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Proxies } from '../../src/launcher/proxies.js';
-import type { LinkMode } from '../../src/launcher/proxy-pipe.js';
+import { type LinkMode, Proxies } from '../../src/launcher/proxies.js';
 import { waitUntil } from './support.js';
 
 const cleanups: (() => void)[] = [];

@@ -2,12 +2,14 @@
  * Runs splits, merges, moves and leader transfers one at a time while faults are injected.
  * Rejections and timeouts are expected under faults and do not fail the run.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { toRkvError } from '../../api/errors.js';
 import { isFinished, type JobRequest } from '../../api/jobs.js';
 import type { ClusterStatus, ShardStatus } from '../../api/status.js';
 import type { AdminClient } from '../../client/admin.js';
 import { createPrng, type Prng } from '../../common/prng.js';
+import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 
 export const RESHARD_KINDS = ['split', 'merge', 'move', 'transfer'] as const;
 export type ReshardKind = (typeof RESHARD_KINDS)[number];
@@ -18,8 +20,6 @@ export type Reshard =
 
 /** No more splits are chosen at this shard count. */
 const MAX_SHARDS = 12;
-/** The smallest shard, in slots. */
-const BUCKET_SLOTS = 64;
 
 const pick = <T>(prng: Prng, from: readonly T[]): T | null =>
   from[prng.below(Math.max(1, from.length))] ?? null;
@@ -33,7 +33,7 @@ function candidates(kind: ReshardKind, { nodes, shards }: ClusterStatus): readon
     case 'split':
       if (shards.length >= MAX_SHARDS) return [];
       return shards
-        .filter(({ slots: [first, last] }) => last - first >= BUCKET_SLOTS)
+        .filter(({ slots: [first, last] }) => last - first >= SLOTS_PER_BUCKET)
         .map(({ id }) => ({ kind, shard: id, at: null, into: 2 }));
     case 'merge':
       return shards.flatMap(({ id: target, slots: [first, last] }) =>

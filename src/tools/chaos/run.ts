@@ -10,7 +10,7 @@ import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { repeat, systemClock } from '../../common/clock.js';
 import { createPrng } from '../../common/prng.js';
-import type { Fault, FaultKind } from '../../launcher/fault-types.js';
+import type { Fault, FaultKind } from '../../launcher/fault-injector.js';
 import {
   type ClusterRef,
   callSupervisor,
@@ -31,24 +31,29 @@ import {
   type ReplicaFinding,
   waitForAvailability,
 } from './checks.js';
+import {
+  affectedNodes,
+  describeFault,
+  injectFaults,
+  planFaults,
+  type Rates,
+  resolveRates,
+} from './faults.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
-import { affectedNodes, describeFault, injectFaults } from './injector.js';
 import { OperationGenerator } from './operations.js';
 import { runOrdering } from './ordering.js';
 import { RedisWorkloadClient } from './redis-client.js';
-import type { ChaosReport } from './report.js';
-import { reshardUntil } from './resharder.js';
-import { planFaults, type Rates, resolveRates } from './schedule.js';
-import { TransactionWorkload } from './transactions.js';
 import {
+  type ChaosReport,
   computeVerdict,
   type FaultCounts,
   type HistoryFinding,
   type OperationCounts,
   RECOVERY_MS,
   type Verification,
-} from './verdict.js';
-import { startWatchers } from './watchers.js';
+} from './report.js';
+import { reshardUntil } from './resharder.js';
+import { startWatchers, TransactionWorkload } from './transactions.js';
 import { Workload } from './workload.js';
 import type { Via, WorkloadClient } from './workload-client.js';
 
@@ -180,18 +185,8 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
       opened.push(client);
       return client;
     };
-    const grpcClient = (index: number) =>
-      new GrpcWorkloadClient(connections[index % connections.length] as Client, timeoutMs);
-    const hasOrdering = options.verify && addresses.length > 0;
-    const clients = {
-      connections,
-      workload: times<WorkloadClient>(
-        options.clients + TRANSACTION_CLIENTS,
-        via === 'grpc' ? grpcClient : redisClient,
-      ),
-      ordering: hasOrdering ? times(ORDERING_CLIENTS, redisClient) : null,
-    };
-    const report = await run({ ...options, rates }, view, clients, recorder);
+    const redis = addresses.length > 0 ? redisClient : null;
+    const report = await run({ ...options, rates }, view, connections, redis, recorder);
     return { ...report, unrecorded: (await recorder?.end()) ?? null };
   } finally {
     await Promise.all(opened.map((client) => client.close()));
@@ -202,34 +197,36 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
 const times = <T>(length: number, create: (index: number) => T): T[] =>
   Array.from({ length }, (_, index) => create(index));
 
-interface Clients {
-  /** One per node, each preferring a different endpoint. The gRPC workload clients share them. */
-  readonly connections: readonly Client[];
-  /** The last `TRANSACTION_CLIENTS` run the transactions. */
-  readonly workload: readonly WorkloadClient[];
-  readonly ordering: readonly RedisWorkloadClient[] | null;
-}
-
+/**
+ * @param connections - One per node, each preferring a different endpoint. gRPC workloads share them.
+ * @param redisClient - Null if the nodes have no Redis listener.
+ */
 async function run(
   options: ChaosOptions,
   { nodes }: ClusterView,
-  { connections, ...clients }: Clients,
+  connections: readonly Client[],
+  redisClient: ((index: number) => RedisWorkloadClient) | null,
   recorder: HistoryRecorder | null,
 ): Promise<Omit<ChaosReport, 'unrecorded'>> {
   const { signal, cluster, seed, durationMs, rates, opsPerSecond, verify, via, log } = options;
   const [client] = connections;
   if (client === undefined) throw new RkvError('NOT_READY', 'no node is up');
+  const grpcClient = (index: number): WorkloadClient =>
+    new GrpcWorkloadClient(connections[index % connections.length] as Client, options.timeoutMs);
+  const createClient = via === 'redis' && redisClient ? redisClient : grpcClient;
+  const clients = times(options.clients + TRANSACTION_CLIENTS, createClient);
+  const orderingClients = verify && redisClient ? times(ORDERING_CLIENTS, redisClient) : null;
   const beginUs = nowUs();
   const stats = new RunStats(beginUs, rates.keys());
   const checker = new HistoryChecker();
   const prefix = `chaos:${randomBytes(4).toString('hex')}:`;
   const generator = new OperationGenerator(createPrng(seed), prefix, options.keys);
-  const workload = new Workload(clients.workload.slice(0, options.clients), generator, (op) => {
+  const workload = new Workload(clients.slice(0, options.clients), generator, (op) => {
     if (verify) checker.add(op);
     stats.operation(op);
     recorder?.write(formatHistoryLine(op));
   });
-  const transactionClients = clients.workload.slice(options.clients);
+  const transactionClients = clients.slice(options.clients);
   const transactions = new TransactionWorkload(transactionClients, `${prefix}txn:`, seed);
   const orderingKeys = times(ORDERING_KEYS, (index) => `${prefix}order:${index}`);
   const inject = async (fault: Fault): Promise<void> => {
@@ -252,7 +249,7 @@ async function run(
     pollQuarantines(client, quarantined).then(() => QUARANTINE_POLL_MS),
   );
   const work = Promise.all([
-    clients.ordering && runOrdering(clients.ordering, orderingKeys, load.signal),
+    orderingClients && runOrdering(orderingClients, orderingKeys, load.signal),
     workload.run(opsPerSecond, load.signal),
     transactions.run(TRANSACTION_SHARE * opsPerSecond, load.signal),
   ]);

@@ -2,13 +2,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RkvError } from '../../../src/api/errors.js';
-import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-types.js';
+import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-injector.js';
 import {
   type FaultSpec,
   parseRate,
   planFaults,
   resolveRates,
-} from '../../../src/tools/chaos/schedule.js';
+} from '../../../src/tools/chaos/faults.js';
 
 const ALL: ReadonlyMap<FaultKind, number> = new Map(FAULT_KINDS.map((kind) => [kind, 5]));
 

@@ -4,9 +4,10 @@ import {
   affectedNodes,
   chooseVictim,
   describeFault,
+  type PlannedFault,
   resolveFault,
-} from '../../../src/tools/chaos/injector.js';
-import type { PlannedFault, FaultSpec as TimedSpec } from '../../../src/tools/chaos/schedule.js';
+  type FaultSpec as TimedSpec,
+} from '../../../src/tools/chaos/faults.js';
 
 type Untimed<Spec> = Spec extends unknown ? Omit<Spec, 'forMs'> : never;
 type FaultSpec = Untimed<TimedSpec>;

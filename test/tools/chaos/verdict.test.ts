@@ -1,17 +1,15 @@
 /** Tests the verdict and report of a chaos run. */
 import { describe, expect, it } from 'vitest';
-import type { FaultKind } from '../../../src/launcher/fault-types.js';
+import type { FaultKind } from '../../../src/launcher/fault-injector.js';
 import {
   type ChaosReport,
   chaosReportToJson,
-  formatChaosReport,
-} from '../../../src/tools/chaos/report.js';
-import {
   computeVerdict,
   type FaultCounts,
   type Findings,
+  formatChaosReport,
   type Verification,
-} from '../../../src/tools/chaos/verdict.js';
+} from '../../../src/tools/chaos/report.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 const counts = (effective: number): FaultCounts => ({

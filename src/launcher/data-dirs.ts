@@ -1,28 +1,22 @@
 /**
- * Checks that nodes still have their data before they start. A missing data directory (an unmounted
- * volume or a lost disk) looks like a new node's. If a quorum started that way, it would form an
- * empty cluster and silently lose every acknowledged write.
+ * Checks, archives and deletes the data directories of a local cluster's nodes.
+ *
+ * A missing data directory (an unmounted volume or a lost disk) looks like a new node's. If a quorum
+ * started that way, it would form an empty cluster and silently lose every acknowledged write.
  */
-import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+
+import { readdir, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { findData } from '../common/volume.js';
-import type { ClusterRecord, NodeRecord } from './record.js';
-import { dirsSharedWithCopySource } from './record.js';
+import {
+  type ClusterRecord,
+  dirsSharedWithCopySource,
+  type NodeRecord,
+  readOwner,
+} from './record.js';
 
-interface Owner {
-  readonly clusterId?: unknown;
-  readonly nodeId?: unknown;
-}
-
-/** Reads the cluster and node ID from node.json. Returns null if it is missing or unreadable. */
-export function readDataOwner(dataDir: string): Owner | null {
-  try {
-    return JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8')) as Owner | null;
-  } catch {
-    return null;
-  }
-}
+const readDataOwner = (dataDir: string) => readOwner(join(dataDir, 'node.json'));
 
 /** True if the cluster has data on disk that could be lost. */
 export const hasPersistentData = ({ bootstrapped, options }: ClusterRecord): boolean =>
@@ -39,8 +33,14 @@ export function checkNodeData(record: ClusterRecord, id: number): RkvError | nul
   if (node.fresh === true && record.nodes.length > 1) return null;
   const { dataDir } = node;
   const owner = readDataOwner(dataDir);
-  if (owner === null)
-    return findData(dataDir) === null ? missingDataError(record.name, node) : null;
+  if (owner === null) {
+    if (findData(dataDir) !== null) return null;
+    const message = `node ${id}: no data found in ${dataDir}; mount the volume, or replace the node if its disk is lost`;
+    const hint =
+      `rkv cluster restart ${id} --name ${record.name} once the data is back, or rkv node ` +
+      `replace ${id} --cluster ${record.name}`;
+    return new RkvError('CONFLICT', message, { hint });
+  }
   if (owner.clusterId === record.clusterId && owner.nodeId === id) return null;
   return new RkvError(
     'WRONG_IDENTITY',
@@ -48,18 +48,6 @@ export function checkNodeData(record: ClusterRecord, id: number): RkvError | nul
       `${owner.clusterId}, not to node ${id} of ${record.clusterId}`,
   );
 }
-
-const missingDataError = (cluster: string, { id, dataDir }: NodeRecord): RkvError =>
-  new RkvError(
-    'CONFLICT',
-    `node ${id}: no data found in ${dataDir}; mount the volume, or replace the node if its ` +
-      'disk is lost',
-    {
-      hint:
-        `rkv cluster restart ${id} --name ${cluster} once the data is back, or rkv node ` +
-        `replace ${id} --cluster ${cluster}`,
-    },
-  );
 
 /**
  * Throws `CONFLICT` if a majority of nodes lack their data, or if a copied cluster would use the
@@ -107,4 +95,40 @@ export function requireUnusedDataDirs(nodes: readonly Pick<NodeRecord, 'id' | 'd
       },
     );
   }
+}
+
+/**
+ * Returns the data directories that are safe to delete: those whose node.json has this cluster's
+ * ID, since --data-dir can point anywhere. Excludes those that a copy shares with its original.
+ */
+export async function ownedDataDirs(record: ClusterRecord): Promise<string[]> {
+  const shared = dirsSharedWithCopySource(record);
+  const dataDirs = record.nodes
+    .map(({ dataDir }) => dataDir)
+    .filter((dir) => !shared.includes(dir));
+  const archived = await Promise.all(dataDirs.map(archivedDirs));
+  return [...dataDirs, ...archived.flat()].filter(
+    (dir) => readDataOwner(dir)?.clusterId === record.clusterId,
+  );
+}
+
+export async function removeDataDirs(record: ClusterRecord): Promise<void> {
+  for (const dir of await ownedDataDirs(record)) await rm(dir, { recursive: true, force: true });
+}
+
+/** Renames a data directory to `NAME.lost`, keeping it for inspection. */
+export async function archiveDataDir(dataDir: string): Promise<void> {
+  const existing = await archivedDirs(dataDir);
+  let archived = `${dataDir}.lost`;
+  for (let n = 2; existing.includes(archived); n++) archived = `${dataDir}.lost-${n}`;
+  await rename(dataDir, archived).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+  });
+}
+
+/** Lists the directories that `archiveDataDir` created for this data directory. */
+async function archivedDirs(dataDir: string): Promise<string[]> {
+  const names = await readdir(dirname(dataDir)).catch(() => []);
+  const archived = names.filter((name) => name.startsWith(`${basename(dataDir)}.lost`));
+  return archived.map((name) => join(dirname(dataDir), name));
 }
