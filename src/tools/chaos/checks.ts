@@ -23,14 +23,19 @@ export type ReplicaFinding =
   /** `what` describes each digest mismatch, quarantined replica and failed node. */
   | { readonly kind: 'differ'; readonly what: readonly string[] };
 
+type MonitoredClient = Pick<Client, 'topology' | 'exists'>;
+
 export class LeaderMonitor {
   /** The last known leader of each shard. */
   readonly leaders = new Map<number, number>();
   /** Number of leader changes observed. */
   changes = 0;
+  /** The clients with a read in flight. */
+  readonly #reading = new Set<MonitoredClient>();
 
   /** Each client gets updates from a different node, so the one that knows the most leaders counts. */
-  poll(connections: readonly Pick<Client, 'topology'>[]): void {
+  poll(connections: readonly MonitoredClient[]): void {
+    for (const client of connections) void this.#keepConnected(client);
     const [shards = []] = connections
       .map(({ topology }) => topology?.shards.filter(({ leader }) => leader !== null) ?? [])
       .sort((a, b) => b.length - a.length);
@@ -38,6 +43,14 @@ export class LeaderMonitor {
       if (leader !== (this.leaders.get(id) ?? leader)) this.changes += 1;
       this.leaders.set(id, leader as number);
     }
+  }
+
+  /** A client reconnects only for a request. Idle, it would keep the topology of a killed node. */
+  async #keepConnected(client: MonitoredClient): Promise<void> {
+    if (this.#reading.has(client)) return;
+    this.#reading.add(client);
+    await client.exists('chaos:monitor').catch(() => undefined);
+    this.#reading.delete(client);
   }
 }
 

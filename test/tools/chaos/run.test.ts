@@ -3,7 +3,8 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { ShardStatus, Topology } from '../../../src/api/status.js';
 import { createPrng } from '../../../src/common/prng.js';
@@ -306,20 +307,46 @@ describe('the recorder', () => {
 });
 
 describe('LeaderMonitor', () => {
+  const topology = (leaders: readonly (number | null)[]): Topology => ({
+    clusterId: 'c',
+    version: 1,
+    nodes: [],
+    shards: leaders.map((leader, index) => ({
+      id: index + 1,
+      firstBucket: 0,
+      lastBucket: 0,
+      rangeEpoch: 1,
+      leader,
+    })),
+  });
+
+  it('sees a new leader through a client that only reconnects for a request', async () => {
+    let leader = 1;
+    const idle = {
+      topology: topology([leader]),
+      async exists() {
+        idle.topology = topology([leader]);
+        return 0;
+      },
+    };
+    const monitor = new LeaderMonitor();
+    for (leader of [1, 2, 2]) {
+      monitor.poll([idle]);
+      await sleep(0);
+    }
+    expect(monitor.changes).toBe(1);
+  });
+
+  it('has at most one request in flight per client', () => {
+    const stalled = { topology: null, exists: vi.fn(() => new Promise<number>(() => undefined)) };
+    const monitor = new LeaderMonitor();
+    monitor.poll([stalled]);
+    monitor.poll([stalled]);
+    expect(stalled.exists).toHaveBeenCalledTimes(1);
+  });
+
   it('counts new leaders but ignores leaderless intervals', () => {
-    let leaders: (number | null)[] = [1, 2];
-    const topology = (): Topology => ({
-      clusterId: 'c',
-      version: 1,
-      nodes: [],
-      shards: leaders.map((leader, index) => ({
-        id: index + 1,
-        firstBucket: 0,
-        lastBucket: 0,
-        rangeEpoch: 1,
-        leader,
-      })),
-    });
+    const exists = () => Promise.reject(new RkvError('NO_LEADER', 'no leader'));
     const monitor = new LeaderMonitor();
     for (const next of [
       [1, 2],
@@ -328,8 +355,10 @@ describe('LeaderMonitor', () => {
       [1, null],
       [2, 2],
     ]) {
-      leaders = next;
-      monitor.poll([{ topology: null }, { topology: topology() }]);
+      monitor.poll([
+        { topology: null, exists },
+        { topology: topology(next), exists },
+      ]);
     }
     expect(monitor.changes).toBe(3);
     expect([...monitor.leaders.values()]).toEqual([2, 2]);
