@@ -149,7 +149,7 @@ export class JobService {
     const job = findJob(metadata, id);
     if (job !== undefined) return this.#status(job, metadata);
     const message = `job ${id} exists, but has not been replicated to this node yet`;
-    throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });
+    throw new RkvError('OUTCOME_UNKNOWN', message, { hint: `rkv job watch ${id}` });
   }
 
   async #status(job: JobRecord, metadata: ClusterMetadata): Promise<JobStatus> {

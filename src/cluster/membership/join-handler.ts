@@ -77,7 +77,8 @@ const notReady = (message: string): JoinResponse => refuse('NOT_READY', message)
 
 function toRefusal(thrown: unknown): JoinResponse {
   const { code, message } = toRkvError(thrown);
-  return refuse(code, message);
+  // Joining is idempotent, and the new node repeats its request only after a retryable code.
+  return code === 'OUTCOME_UNKNOWN' ? notReady(message) : refuse(code, message);
 }
 
 async function checkDisk(

@@ -36,7 +36,7 @@ export class MetaClient {
     );
   }
 
-  /** The reply is null if this node is not, or stops being, the leader. */
+  /** The reply is null if this node is not the leader, or cannot confirm the command in time. */
   async #proposeLocally([command, timeoutMs]: Proposal): Promise<Uint8Array | null> {
     const replica = this.#raftStore.replicas.get(META_GROUP);
     if (replica === undefined || !replica.isLeader) return null;
@@ -53,7 +53,8 @@ export class MetaClient {
   /**
    * Retries until a leader replies, which is safe because metadata commands are idempotent.
    *
-   * @throws {RkvError} `NO_LEADER` on timeout.
+   * @throws {RkvError} On timeout: `OUTCOME_UNKNOWN` if a leader was sent the command, and may
+   *   still apply it, and otherwise `NO_LEADER`.
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaReply> {
     const bytes = encodeMetaCommand(command);
@@ -62,22 +63,23 @@ export class MetaClient {
       return { ok: false, code: 'LIMIT', message };
     }
     const deadline = this.#clock.monotonic() + timeoutMs;
+    let wasSent = false;
     for (;;) {
-      const reply = await this.#sendToLeader(bytes, deadline);
-      if (reply !== null) return decodeMetaReply(reply);
-      if (this.#clock.monotonic() + RETRY_MS >= deadline) {
-        throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
+      const leader = this.#raftStore.leaders.get(META_GROUP);
+      if (leader !== null) {
+        wasSent = true;
+        const remainingMs = Math.max(1, Math.ceil(deadline - this.#clock.monotonic()));
+        const isLocal = leader === this.#raftStore.node;
+        const attemptMs = isLocal ? remainingMs : Math.min(remainingMs, REMOTE_TIMEOUT_MS);
+        const reply = await this.#proposeOn(leader, [bytes, attemptMs], attemptMs);
+        if (reply) return decodeMetaReply(reply);
       }
+      if (this.#clock.monotonic() + RETRY_MS >= deadline) break;
       await sleep(this.#clock, RETRY_MS);
     }
-  }
-
-  async #sendToLeader(bytes: Uint8Array, deadline: number): Promise<Uint8Array | null> {
-    const leader = this.#raftStore.leaders.get(META_GROUP);
-    if (leader === null) return null;
-    const remainingMs = Math.max(1, Math.ceil(deadline - this.#clock.monotonic()));
-    const isLocal = leader === this.#raftStore.node;
-    const attemptMs = isLocal ? remainingMs : Math.min(remainingMs, REMOTE_TIMEOUT_MS);
-    return (await this.#proposeOn(leader, [bytes, attemptMs], attemptMs)) ?? null;
+    const details = { shard: META_GROUP };
+    throw wasSent
+      ? new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', details)
+      : new RkvError('NO_LEADER', 'the metadata group has no leader', details);
   }
 }

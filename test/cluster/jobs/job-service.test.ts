@@ -56,6 +56,7 @@ function laggingNode(
       leaders: { get: () => leader },
     },
     meta,
+    metaClient: { propose: async () => ({ ok: true, changed: true, job: 1 }) },
     peers: {
       forward(to: number, _read: unknown, _ms: number, done: PendingRead['done']) {
         events.push(`node ${to} confirms`);
@@ -75,6 +76,14 @@ describe('a lagging node', () => {
     const { jobs, events } = laggingNode(['not-leader', 'reply'], after);
     expect(await jobs.watch(1, 1)).toMatchObject({ id: 1, state: 'running' });
     expect(events).toEqual(['here: not-leader', 'here: reply']);
+  });
+
+  it('does not report a job that has started as refused', async () => {
+    const split = { kind: 'split', shard: 1, at: null, into: 2 } as const;
+    await expect(laggingNode([], after).jobs.start('r', split, 100)).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      details: { hint: 'rkv job watch 1' },
+    });
   });
 
   it('lists every acknowledged job', async () => {

@@ -6,10 +6,11 @@ import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { META_GROUP, nodeId } from '../../../src/shard/ids.js';
 import { manualClock } from '../../support/manual-clock.js';
 
-it.each([
-  ['this node', 1],
-  ['another node', 2],
-])('gives up at its deadline if %s is elected late and then hangs', async (_, leader) => {
+/** A node whose connection breaks during a call. */
+const DISCONNECTING = 3;
+
+/** Proposes for one second to leaders that never reply, and returns the error at the deadline. */
+async function proposeInVain(leaderAt: (nowMs: number) => number | null): Promise<unknown> {
   const clock = manualClock();
   const replica = {
     isLeader: true,
@@ -21,11 +22,11 @@ it.each([
   const raftStore = {
     node: 1,
     replicas: new Map([[META_GROUP, replica]]),
-    leaders: { get: () => (clock.monotonic() < 500 ? null : leader) },
+    leaders: { get: () => leaderAt(clock.monotonic()) },
   } as unknown as RaftStore;
   const messenger = new Messenger(nodeId(1), {
-    call: (_to, _method, _body, timeoutMs) =>
-      sleep(clock, timeoutMs).then(() => Promise.reject(new Error('timed out'))),
+    call: (to, _method, _body, timeoutMs) =>
+      sleep(clock, to === DISCONNECTING ? 50 : timeoutMs).then(() => Promise.reject(new Error())),
   });
   let error: unknown;
   new MetaClient(clock, raftStore, messenger)
@@ -35,6 +36,23 @@ it.each([
     clock.advance(50);
     await new Promise(setImmediate);
   }
-  expect(error).toMatchObject({ code: 'NO_LEADER' });
-  expect(clock.monotonic()).toBe(1000);
+  expect(clock.monotonic()).toBe(leaderAt(1000) === null ? 950 : 1000);
+  return error;
+}
+
+it.each([
+  ['this node', 1],
+  ['another node', 2],
+])('gives up at its deadline if %s is elected late and then hangs', async (_, leader) => {
+  const error = await proposeInVain((nowMs) => (nowMs < 500 ? null : leader));
+  expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+});
+
+it('reports an unknown outcome if the leader is lost after it was sent the command', async () => {
+  const error = await proposeInVain((nowMs) => (nowMs === 0 ? DISCONNECTING : null));
+  expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+});
+
+it('reports a refusal if there never was a leader to send the command to', async () => {
+  expect(await proposeInVain(() => null)).toMatchObject({ code: 'NO_LEADER' });
 });

@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { RkvError } from '../../../src/api/errors.js';
+import { handleJoinRequest } from '../../../src/cluster/membership/join-handler.js';
+import { newMetadata } from '../metadata/support.js';
+
+it('lets a node repeat a join whose proposal has an unknown outcome', async () => {
+  const cluster = {
+    dataDir: { identity: { immutableOptions: {} } },
+    raftStore: { node: 1 },
+    meta: { metadata: newMetadata() },
+    metaClient: { propose: () => Promise.reject(new RkvError('OUTCOME_UNKNOWN', 'no reply')) },
+  };
+  const node = { diskId: 'new', release: '1', labels: {}, versions: { min: 1, max: 1 } };
+  const request = {
+    kind: 'join',
+    clusterId: null,
+    id: null,
+    immutableOptions: {},
+    fresh: true,
+    node,
+  };
+  expect(await handleJoinRequest(cluster as never, request)).toEqual({
+    kind: 'refused',
+    code: 'NOT_READY',
+    message: 'no reply',
+  });
+});
