@@ -25,9 +25,9 @@ import type { DataDir } from './data-dir.js';
 import {
   type DiskRequest,
   type DiskStatus,
-  type JoinRequest,
   type JoinResponse,
   type LogEnd,
+  type MemberRequest,
   parseJoinRequest,
 } from './join-protocol.js';
 
@@ -124,7 +124,7 @@ async function replaceDisk(
 
 async function propose(
   cluster: MemberContext,
-  { id: requestedId, fresh, node }: Extract<JoinRequest, { readonly kind: 'join' }>,
+  { id: requestedId, fresh, node }: MemberRequest,
 ): Promise<JoinResponse> {
   const { clock, raftStore, meta, metaClient } = cluster;
   // A restarting member needs no proposal. After a full restart there may be no quorum without it.
@@ -148,7 +148,8 @@ async function propose(
   const unreported = id === null ? null : await findShardBlockingRejoin(cluster, id);
   if (unreported !== null)
     return notReady(`shard ${unreported} has not reported its current members yet`);
-  const info = { ...node, addresses: NO_ADDRESSES };
+  const { diskId, release, labels, versions } = node;
+  const info = { diskId, release, labels, versions, addresses: NO_ADDRESSES };
   const reply = await metaClient.propose({ op: 'join-node', id, node: info }, PROPOSE_TIMEOUT_MS);
   if (!reply.ok) return refuse(reply.code, reply.message);
   const assignedId = reply.node ?? 0;

@@ -1,155 +1,99 @@
 /** Messages of the join protocol. They are rare, so they use JSON, which each side validates. */
 
-import { type ErrorCode, isErrorCode } from '../../api/errors.js';
+import { type Static, type TSchema, Type } from '@sinclair/typebox';
+import { Check, Clean } from '@sinclair/typebox/value';
+import { ERRORS, type ErrorCode } from '../../api/errors.js';
 import type { ImmutableOptions } from '../../config/options.js';
-import type { ClusterMetadata, NodeInfo } from '../metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+
+const Text = Type.String({ minLength: 1, maxLength: 256 });
+const SafeInteger = (minimum: number) =>
+  Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER });
+const Nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()]);
+/** Options that are identical on all nodes and never change. */
+const Immutables = Type.Unsafe<ImmutableOptions>(Type.Record(Type.String(), Type.Unknown()));
 
 export type LogEnd = readonly [group: number, replica: number, lastIndex: number];
+const LogEnd = Type.Unsafe<LogEnd>(Type.Array(SafeInteger(0), { minItems: 3, maxItems: 3 }));
 
 /** Asks whether a data directory belongs to the node with an ordinal. */
-export interface DiskRequest {
-  readonly kind: 'disk';
-  readonly clusterName: string;
-  readonly ordinal: number;
+const DiskRequest = Type.Object({
+  kind: Type.Literal('disk'),
+  clusterName: Text,
+  ordinal: SafeInteger(1),
   /** Null for an empty directory, whose status is `unknown`. */
-  readonly disk: {
-    readonly clusterId: string;
-    readonly nodeId: number;
-    readonly diskId: string;
-  } | null;
-}
+  disk: Nullable(Type.Object({ clusterId: Text, nodeId: SafeInteger(1), diskId: Text })),
+});
+export type DiskRequest = Static<typeof DiskRequest>;
 
-const DISK_STATUSES = ['member', 'removed', 'unknown'] as const;
-export type DiskStatus = (typeof DISK_STATUSES)[number];
+/** Requests membership. An existing member gets its ID again, with the current metadata. */
+const MemberRequest = Type.Object({
+  kind: Type.Literal('join'),
+  /** Null accepts any cluster. */
+  clusterId: Nullable(Text),
+  /** Set by a node with an ordinal, which a stale DNS record may lead to another cluster. */
+  clusterName: Type.Optional(Type.String()),
+  /** Null allocates the next free node ID. */
+  id: Nullable(Type.Integer({ minimum: 1, maximum: 65_535 })),
+  /** Those that were set explicitly. They must match the cluster's. */
+  immutableOptions: Immutables,
+  /** The data directory is empty, so the node needs to learn its former replica IDs. */
+  fresh: Type.Boolean(),
+  /** Set by a member that asks to discard its damaged store: the logs in its WAL. */
+  rebuild: Type.Optional(Type.Array(LogEnd)),
+  node: Type.Object({
+    diskId: Text,
+    release: Text,
+    labels: Type.Record(Type.String(), Text, { additionalProperties: false }),
+    versions: Type.Object({ min: SafeInteger(1), max: SafeInteger(1) }),
+  }),
+});
+export type MemberRequest = Static<typeof MemberRequest>;
 
-export type JoinRequest =
-  | DiskRequest
-  /** Requests the cluster's ID and name. */
-  | { readonly kind: 'cluster' }
-  /** Requests membership. An existing member gets its ID again, with the current metadata. */
-  | {
-      readonly kind: 'join';
-      /** Null accepts any cluster. */
-      readonly clusterId: string | null;
-      /** Set by a node with an ordinal, which a stale DNS record may lead to another cluster. */
-      readonly clusterName?: string;
-      /** Null allocates the next free node ID. */
-      readonly id: number | null;
-      /** Immutable options that were set explicitly. They must match the cluster's. */
-      readonly immutableOptions: ImmutableOptions;
-      /** The data directory is empty, so the node needs to learn its former replica IDs. */
-      readonly fresh: boolean;
-      /** Set by a member that asks to discard its damaged store: the logs in its WAL. */
-      readonly rebuild?: readonly LogEnd[];
-      readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
-        readonly diskId: string;
-      };
-    };
+/** Requests the cluster's ID and name. */
+const ClusterRequest = Type.Object({ kind: Type.Literal('cluster') });
 
-export interface ClusterIdentity {
-  readonly clusterId: string;
-  readonly clusterName: string;
-}
+const JoinRequest = Type.Union([DiskRequest, MemberRequest, ClusterRequest]);
+export type JoinRequest = Static<typeof JoinRequest>;
+
+const DiskStatus = Type.Union([
+  Type.Literal('member'),
+  Type.Literal('removed'),
+  Type.Literal('unknown'),
+]);
+export type DiskStatus = Static<typeof DiskStatus>;
+
+const CLUSTER_IDENTITY = { clusterId: Text, clusterName: Type.String() };
 
 /** Everything that a new member needs to start. */
-export interface Membership extends ClusterIdentity {
-  readonly node: number;
-  /** Options that are identical on all nodes and never change. */
-  readonly immutableOptions: ImmutableOptions;
-  readonly metadata: ClusterMetadata;
+const Membership = Type.Object({
+  ...CLUSTER_IDENTITY,
+  node: SafeInteger(1),
+  immutableOptions: Immutables,
+  metadata: Type.Unsafe<ClusterMetadata>(
+    Type.Object({ nodes: Type.Array(Type.Any()), shards: Type.Array(Type.Any()) }),
+  ),
   /** The highest metadata group replica ID that the node could have had on an earlier disk. */
-  readonly formerMetaReplica: number;
-}
+  formerMetaReplica: SafeInteger(0),
+});
+export type Membership = Static<typeof Membership>;
 
-export type JoinResponse =
-  | { readonly kind: 'disk'; readonly status: DiskStatus }
-  | { readonly kind: 'cluster'; readonly cluster: ClusterIdentity }
-  | { readonly kind: 'member'; readonly member: Membership }
-  | { readonly kind: 'refused'; readonly code: ErrorCode; readonly message: string };
+const Code = Type.Unsafe<ErrorCode>(
+  Type.Union(Object.keys(ERRORS).map((code) => Type.Literal(code))),
+);
 
-const MAX_TEXT_LENGTH = 256;
+const JoinResponse = Type.Union([
+  Type.Object({ kind: Type.Literal('disk'), status: DiskStatus }),
+  Type.Object({ kind: Type.Literal('cluster'), cluster: Type.Object(CLUSTER_IDENTITY) }),
+  Type.Object({ kind: Type.Literal('member'), member: Membership }),
+  Type.Object({ kind: Type.Literal('refused'), code: Code, message: Type.String() }),
+]);
+export type JoinResponse = Static<typeof JoinResponse>;
 
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-const isText = (value: unknown): value is string =>
-  typeof value === 'string' && value !== '' && value.length <= MAX_TEXT_LENGTH;
-const isPositiveInteger = (value: unknown): value is number =>
-  Number.isSafeInteger(value) && (value as number) > 0;
-
-const isLogEnd = (value: unknown): value is LogEnd =>
-  Array.isArray(value) && value.length === 3 && value.every(Number.isSafeInteger);
-
-function parseDiskRequest(fields: Readonly<Record<string, unknown>>): DiskRequest | null {
-  const { clusterName, ordinal, disk } = fields;
-  if (!isText(clusterName) || !isPositiveInteger(ordinal)) return null;
-  if (!isRecord(disk)) return { kind: 'disk', clusterName, ordinal, disk: null };
-  const { clusterId, nodeId, diskId } = disk;
-  if (!isText(clusterId) || !isPositiveInteger(nodeId) || !isText(diskId)) return null;
-  return { kind: 'disk', clusterName, ordinal, disk: { clusterId, nodeId, diskId } };
-}
-
-/** Returns null if the request is malformed. */
-export function parseJoinRequest(value: unknown): JoinRequest | null {
-  if (!isRecord(value)) return null;
-  if (value.kind === 'cluster') return { kind: 'cluster' };
-  if (value.kind === 'disk') return parseDiskRequest(value);
-  const { kind, clusterId, id, immutableOptions, fresh, node, rebuild } = value;
-  if (rebuild !== undefined && !(Array.isArray(rebuild) && rebuild.every(isLogEnd))) return null;
-  if (kind !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
-    return null;
-  if (clusterId !== null && !isText(clusterId)) return null;
-  if (id !== null && !(isPositiveInteger(id) && id <= 65_535)) return null;
-  const { diskId, release, labels, versions } = node;
-  const { min, max } = versions;
-  const hasValidFields = isText(diskId) && isText(release) && isRecord(labels);
-  if (
-    !hasValidFields ||
-    !Object.values(labels).every(isText) ||
-    !isPositiveInteger(min) ||
-    !isPositiveInteger(max)
-  ) {
-    return null;
-  }
-  const fields = { diskId, release, labels: labels as Record<string, string> };
-  const nodeInfo = { ...fields, versions: { min, max } };
-  const isFresh = fresh === true;
-  return {
-    kind,
-    clusterId,
-    id,
-    immutableOptions: immutableOptions as ImmutableOptions,
-    fresh: isFresh,
-    node: nodeInfo,
-    ...(isText(value.clusterName) ? { clusterName: value.clusterName } : {}),
-    ...(rebuild === undefined ? {} : { rebuild }),
-  };
-}
+/** Returns null if the request is malformed. Drops unknown fields, so that none is replicated. */
+export const parseJoinRequest = (value: unknown): JoinRequest | null =>
+  Check(JoinRequest, value) ? (Clean(JoinRequest, value) as JoinRequest) : null;
 
 /** Returns null if the response is malformed. The metadata is only checked superficially. */
-export function parseJoinResponse(value: unknown): JoinResponse | null {
-  if (!isRecord(value)) return null;
-  if (value.kind === 'disk') {
-    const status = DISK_STATUSES.find((known) => known === value.status);
-    return status === undefined ? null : { kind: 'disk', status };
-  }
-  if (value.kind === 'refused') {
-    const { code, message } = value;
-    if (!isText(code) || !isErrorCode(code) || typeof message !== 'string') return null;
-    return { kind: 'refused', code, message };
-  }
-  const body = value.kind === 'member' ? value.member : value.cluster;
-  if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
-    return null;
-  }
-  const { clusterId, clusterName, node, immutableOptions, metadata, formerMetaReplica } = body;
-  if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
-  if (!isPositiveInteger(node) || !isRecord(immutableOptions) || !isRecord(metadata)) return null;
-  if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
-  if (!Number.isSafeInteger(formerMetaReplica)) return null;
-  const fields = {
-    immutableOptions: immutableOptions as ImmutableOptions,
-    metadata: metadata as unknown as ClusterMetadata,
-    formerMetaReplica: formerMetaReplica as number,
-  };
-  return { kind: 'member', member: { clusterId, clusterName, node, ...fields } };
-}
+export const parseJoinResponse = (value: unknown): JoinResponse | null =>
+  Check(JoinResponse, value) ? value : null;
