@@ -68,10 +68,12 @@ export async function startApiServers(
   const router = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
+  const { tls } = environment;
 
   const { listenGrpc, grpcReflection, listenRedis, listenRedisCluster, listenSentinel } = options;
   const grpc = await environment.startGrpcServer({
     ...api,
+    ...(tls && { terminateTls: tls.clients.terminator('grpc') }),
     listen: listenGrpc,
     reflection:
       grpcReflection === 'loopback' ? isLoopback(listenGrpc) : grpcReflection === 'always',
@@ -92,6 +94,7 @@ export async function startApiServers(
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF || listenSentinel !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
+    ...(tls && { terminateTls: tls.clients.terminator('resp') }),
     listen: listenRedis === OFF ? null : listenRedis,
     listenCluster: listenRedisCluster === OFF ? null : listenRedisCluster,
     listenSentinel: listenSentinel === OFF ? null : listenSentinel,
@@ -113,6 +116,7 @@ export async function startApiServers(
   const history = new MetricsHistory({ ...cluster, metrics, availableBytes }, services.messenger);
   const http = await services.startHttpServer?.({
     ...api,
+    ...(tls && { terminateTls: tls.clients.terminator('http') }),
     listen: options.listenHttp,
     allowedHosts: allowedHosts(options),
     release: RELEASE,
@@ -123,6 +127,7 @@ export async function startApiServers(
     metrics: metrics.api.http,
     metricSources: {
       ...cluster,
+      ...(tls && { certificates: tls.certificates }),
       clientMemory,
       memoryPlan: environment.planMemory(options),
       metrics,
@@ -133,7 +138,12 @@ export async function startApiServers(
       availableBytes,
     },
   });
-  if (http) closers.push(() => http.close());
+  const closeHttp = async (): Promise<void> => {
+    // The HTTP listener waits for all its sockets, including those in a stalled handshake.
+    tls?.clients.closePending();
+    await http?.close();
+  };
+  if (http) closers.push(closeHttp);
 
   context.addresses = {
     grpc: options.advertiseGrpc ?? grpc.address,
@@ -143,7 +153,9 @@ export async function startApiServers(
     redisCluster: advertised(options.advertiseRedisCluster, redis?.clusterAddress),
     sentinel: advertised(options.advertiseSentinel, redis?.sentinelAddress),
   };
-  return [grpc, sentinel, redis, http].filter((server) => server !== undefined);
+  return [grpc, sentinel, redis, http && { close: closeHttp }].filter(
+    (server) => server !== undefined,
+  );
 }
 
 /** The address to advertise for a listener, or null if it is disabled. */

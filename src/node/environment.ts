@@ -10,11 +10,11 @@ import { join } from 'node:path';
 import type { WatchSource } from '../api/watch.js';
 import type { BlockingService } from '../cluster/blocking/blocking-service.js';
 import { type DataDir, type DataDirOptions, openDataDir } from '../cluster/membership/data-dir.js';
-import type { PreJoinTransport } from '../cluster/membership/join-client.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
 import type { CommandWorker } from '../cluster/txn/long/protocol.js';
 import { WorkerThread } from '../cluster/txn/long/worker-thread.js';
 import { type Clock, systemClock } from '../common/clock.js';
+import type { Logger } from '../common/logging/logger.js';
 import { type MemoryPlan, planMemory } from '../config/memory.js';
 import type { Options } from '../config/options.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
@@ -26,11 +26,14 @@ import { startRespServer } from '../redis/server.js';
 import type { RespServer, RespServerOptions } from '../redis/types.js';
 import { openGrpcTransport } from '../rpc/transport/grpc-transport.js';
 import type { GrpcTransportOptions } from '../rpc/transport/options.js';
+import { MAX_PENDING_HANDSHAKES } from '../rpc/transport/pending-handshakes.js';
 import { resolveAddresses, sendPreJoin } from '../rpc/transport/pre-join.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import { startGrpcServer } from '../server/grpc/server.js';
 import type { GrpcServer, GrpcServerOptions } from '../server/grpc/types.js';
 import type { HttpServer, HttpServerOptions } from '../server/http/types.js';
+import { TlsAcceptor } from '../server/tls/acceptor.js';
+import { CertificateStore } from '../server/tls/certificate-store.js';
 import type { GroupId } from '../shard/ids.js';
 import { type DiskSpaceFs, nodeDiskSpaceFs } from '../storage/disk-space.js';
 import { openLevelStore } from '../storage/engine/level-store.js';
@@ -61,6 +64,14 @@ export interface ThreadTime {
   readonly waitMs: number;
 }
 
+/** Network access for a node that has no identity yet. */
+export interface PreJoinTransport {
+  /** Resolves `host:port` to addresses. Returns none if the lookup fails or times out. */
+  resolve(address: string, timeoutMs: number): Promise<readonly string[]>;
+  /** Sends one pre-join RPC to a peer port. */
+  readonly call: typeof sendPreJoin;
+}
+
 export interface Environment {
   /** The process ID shown in the cluster status. */
   readonly pid: number;
@@ -84,6 +95,8 @@ export interface Environment {
   checkPortsAvailable?(options: Options): Promise<void>;
   /** Reaches peer ports before this node is a member. */
   readonly preJoin: PreJoinTransport;
+  /** Secures every connection that the node accepts or dials. Absent without a certificate. */
+  readonly tls?: Awaited<ReturnType<typeof openTls>>;
   startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer>;
   planMemory(options: Options): MemoryPlan;
   /** Absent unless the node has its process to itself. */
@@ -156,3 +169,32 @@ export const systemEnvironment: Environment = {
   loadHttpServer: async () => (await import('../server/http/server.js')).startHttpServer,
   observer: null,
 };
+
+/** Across all client ports. Large enough for thousands of clients that reconnect at once. */
+const MAX_CLIENT_HANDSHAKES = 4096;
+
+/**
+ * Loads the node's certificate. Call `close` after the node has stopped.
+ *
+ * @throws {RkvError} `USAGE` if the certificate cannot be used.
+ */
+export async function openTls(options: Options, clock: Clock, logger: Logger) {
+  const certificates = await CertificateStore.open(options, clock, logger);
+  const shared = { certificates, clock, logger };
+  const peers = new TlsAcceptor({
+    ...shared,
+    requires: 'node',
+    maxPending: MAX_PENDING_HANDSHAKES,
+  });
+  const clients = new TlsAcceptor({
+    ...shared,
+    requires: options.tlsClientAuth ? 'client' : 'none',
+    maxPending: Math.min(MAX_CLIENT_HANDSHAKES, options.maxConnections),
+  });
+  const close = (): void => {
+    certificates.close();
+    clients.closePending();
+    peers.closePending();
+  };
+  return { certificates, peers, clients, close };
+}

@@ -1,32 +1,36 @@
 /**
- * Obtains a joining node's identity and initial metadata from cluster members, found through
- * `--join` or the seed addresses saved when it joined.
+ * The new node's side of a join. It obtains its identity and initial metadata from cluster members,
+ * found through `--join` or the seed addresses saved when it joined.
+ *
+ * A crash at any step is safe: the identity is persisted before use (data-dir.ts), and the same disk
+ * always gets the same node ID.
  */
 
+import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import type { AssignedIdentity, Identity } from '../cluster/membership/data-dir.js';
 import {
-  fetchDiskStatus,
-  type JoinContext,
-  join,
-  verifyClusterId,
-} from '../cluster/membership/join-client.js';
-import type { DiskStatus, LogEnd, Membership } from '../cluster/membership/join-protocol.js';
+  type DiskStatus,
+  type JoinRequest,
+  type JoinResponse,
+  type LogEnd,
+  type MemberRequest,
+  type Membership,
+  parseJoinResponse,
+} from '../cluster/membership/join-protocol.js';
 import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import { commonVersion, formerReplicas } from '../cluster/metadata/nodes.js';
+import { Backoff } from '../common/backoff.js';
+import { sleep } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { RELEASE } from '../config/release.js';
-import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
+import { META_GROUP, nodeId } from '../shard/ids.js';
 import type { Environment } from './environment.js';
 import { JOIN_TIMEOUT_MS, type NodeOptions } from './types.js';
 
-interface JoinIdentity {
-  readonly diskId: string;
-  readonly id: NodeId | null;
-  readonly clusterId: string | null;
-  /** The data directory is empty, so the node needs to learn its former replica IDs. */
-  readonly fresh: boolean;
-  readonly rebuild?: readonly LogEnd[];
-}
+const CALL_TIMEOUT_MS = 3_000;
+const BACKOFF = new Backoff(100, 3_000);
+/** The check only guards against misconfiguration, so it must not delay startup for long. */
+const CLUSTER_CHECK_TIMEOUT_MS = 1_000;
 
 export class Joiner {
   readonly #nodeOptions: NodeOptions;
@@ -42,15 +46,11 @@ export class Joiner {
 
   /** Registers an empty data directory as a new member. */
   async joinAsNewNode(diskId: string): Promise<AssignedIdentity> {
-    const { options, join: joinOptions } = this.#nodeOptions;
-    const id = joinOptions?.nodeId ?? null;
+    const { options, join } = this.#nodeOptions;
+    const id = join?.nodeId ?? null;
     await this.#environment.checkPortsAvailable?.(options);
-    const membership = await this.#requestJoin([], {
-      diskId,
-      id,
-      clusterId: options.clusterId,
-      fresh: true,
-    });
+    const request = { id, clusterId: options.clusterId, fresh: true };
+    const membership = await this.#join([], diskId, request);
     const { clusterId, node, immutableOptions, metadata } = membership;
     const seeds = metadata.nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
@@ -69,15 +69,10 @@ export class Joiner {
    *
    * @param rebuild - The logs in the WAL. If given, the cluster must also approve a store rebuild.
    */
-  async fetchMembership(identity: Identity, rebuild?: readonly LogEnd[]): Promise<Membership> {
+  async fetchMembership(identity: Identity, rebuild?: LogEnd[]): Promise<Membership> {
     const { diskId, nodeId: id, clusterId } = identity;
-    this.#membership ??= await this.#requestJoin(this.knownPeers(identity), {
-      diskId,
-      id,
-      clusterId,
-      fresh: false,
-      ...(rebuild === undefined ? {} : { rebuild }),
-    });
+    const request = { id, clusterId, fresh: false, ...(rebuild && { rebuild }) };
+    this.#membership ??= await this.#join(this.knownPeers(identity), diskId, request);
     return this.#membership;
   }
 
@@ -87,49 +82,133 @@ export class Joiner {
     return [...peerAddresses, ...seeds, ...listed.map(([, address]) => address)];
   }
 
-  /** @throws {RkvError} `WRONG_IDENTITY` if `--join` points to a different cluster. */
+  /**
+   * Checks that `--join` points to the data directory's cluster. Unreachable seeds are ignored,
+   * because the whole cluster may be starting.
+   *
+   * @throws {RkvError} `WRONG_IDENTITY` if every seed that responds is in a different cluster.
+   */
   async verifyCluster({ clusterId }: Identity): Promise<void> {
-    if (this.#nodeOptions.join === null || this.#nodeOptions.ordinal !== undefined) return;
-    await verifyClusterId(this.#joinContext([]), clusterId);
+    const { join, ordinal } = this.#nodeOptions;
+    if (join === null || ordinal !== undefined) return;
+    const deadline = this.#environment.clock.monotonic() + CLUSTER_CHECK_TIMEOUT_MS;
+    const calls = this.#callSeeds(join.addresses, { kind: 'cluster' }, deadline);
+    let mismatch: string | null = null;
+    for await (const { endpoint, response } of calls) {
+      if (typeof response === 'string' || response.kind !== 'cluster') continue;
+      const { cluster } = response;
+      if (cluster.clusterId === clusterId) return;
+      mismatch ??= `${endpoint} belongs to cluster ${cluster.clusterId} ('${cluster.clusterName}')`;
+    }
+    if (mismatch === null) return;
+    const message = `the data directory belongs to cluster ${clusterId}, but ${mismatch}`;
+    throw new RkvError('WRONG_IDENTITY', message, {
+      hint: 'join with a new data directory, or leave out --join',
+    });
   }
 
-  /** The cluster's view of the directory. Null if no member answers, or this node has no ordinal. */
-  async fetchDiskStatus(disk: Identity | null): Promise<DiskStatus | null> {
-    const { ordinal, options } = this.#nodeOptions;
+  /**
+   * Asks all seeds at once for the cluster's view of the directory, and returns the first answer.
+   * Null if no member can tell, or this node has no ordinal.
+   */
+  async fetchDiskStatus(stored: Identity | null): Promise<DiskStatus | null> {
+    const { ordinal, options, join } = this.#nodeOptions;
     if (ordinal === undefined) return null;
-    return fetchDiskStatus(this.#joinContext([]), {
-      kind: 'disk',
-      clusterName: options.clusterName,
-      ordinal,
-      disk: disk && { clusterId: disk.clusterId, nodeId: disk.nodeId, diskId: disk.diskId },
-    });
-  }
-
-  #requestJoin(
-    seeds: readonly string[],
-    { diskId, ...identity }: JoinIdentity,
-  ): Promise<Membership> {
-    const { labels, ordinal, options, join: joinOptions } = this.#nodeOptions;
-    const node = { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS };
-    return join(this.#joinContext(seeds), {
-      kind: 'join',
-      ...identity,
-      ...(ordinal !== undefined && identity.fresh ? { clusterName: options.clusterName } : {}),
-      immutableOptions: joinOptions?.immutableOptions ?? {},
-      node,
-    });
-  }
-
-  #joinContext(seeds: readonly string[]): JoinContext {
-    const { preJoin, clock, random } = this.#environment;
-    const { join: joinOptions } = this.#nodeOptions;
-    return {
-      preJoin,
-      clock,
-      random,
-      logger: this.#logger,
-      addresses: [...new Set([...(joinOptions?.addresses ?? []), ...seeds])],
-      timeoutMs: joinOptions?.timeoutMs ?? JOIN_TIMEOUT_MS,
+    const disk = stored && {
+      clusterId: stored.clusterId,
+      nodeId: stored.nodeId,
+      diskId: stored.diskId,
     };
+    const request = { kind: 'disk', clusterName: options.clusterName, ordinal, disk } as const;
+    const deadline = this.#environment.clock.monotonic() + CALL_TIMEOUT_MS;
+    const answers = [...new Set(join?.addresses)].map(async (address) => {
+      for await (const { response } of this.#callSeeds([address], request, deadline)) {
+        if (typeof response !== 'string' && response.kind === 'disk') return response.status;
+      }
+      throw new RkvError('UNREACHABLE', `${address} did not answer`);
+    });
+    return Promise.any(answers).catch(() => null);
   }
+
+  /**
+   * Tries every seed, with backoff, until one admits the node.
+   *
+   * @throws {RkvError} The cluster's non-retryable rejection, or `NOT_READY` on timeout.
+   */
+  async #join(
+    knownPeers: readonly string[],
+    diskId: string,
+    fields: Pick<MemberRequest, 'id' | 'clusterId' | 'fresh' | 'rebuild'>,
+  ): Promise<Membership> {
+    const { labels, ordinal, options, join } = this.#nodeOptions;
+    const { clock, random } = this.#environment;
+    const request: MemberRequest = {
+      kind: 'join',
+      ...fields,
+      ...(ordinal !== undefined && fields.fresh ? { clusterName: options.clusterName } : {}),
+      immutableOptions: join?.immutableOptions ?? {},
+      node: { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS },
+    };
+    const seeds = [...(join?.addresses ?? []), ...knownPeers];
+    const timeoutMs = join?.timeoutMs ?? JOIN_TIMEOUT_MS;
+    const deadline = clock.monotonic() + timeoutMs;
+    for (let failures = 0; ; failures++) {
+      const reasons: string[] = [];
+      for await (const { endpoint, response } of this.#callSeeds(seeds, request, deadline)) {
+        if (typeof response === 'string') reasons.push(response);
+        else if (response.kind === 'member') return checkVersion(response.member);
+        else if (response.kind === 'refused') {
+          const { code, message } = response;
+          if (ERRORS[code].retryable) reasons.push(`${endpoint}: ${message}`);
+          else throw new RkvError(code, `${endpoint} rejected the join request: ${message}`);
+        }
+      }
+      const pause = BACKOFF.equalJitterMs(failures, { below: random });
+      if (clock.monotonic() + pause >= deadline) {
+        const message = `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`;
+        const hint =
+          '--join takes peer addresses of running nodes: see `peer` in rkv status -o json';
+        throw new RkvError('NOT_READY', message, { hint });
+      }
+      this.#logger.info({ reasons }, 'could not join the cluster yet; retrying');
+      await sleep(clock, pause);
+    }
+  }
+
+  /** Calls each resolved address of each seed, in order. A string response describes a failure. */
+  async *#callSeeds(
+    seeds: readonly string[],
+    request: JoinRequest,
+    deadline: number,
+  ): AsyncGenerator<{ readonly endpoint: string; readonly response: JoinResponse | string }> {
+    const { preJoin, clock, tls } = this.#environment;
+    const remainingMs = (): number => Math.min(CALL_TIMEOUT_MS, deadline - clock.monotonic());
+    for (const address of new Set(seeds)) {
+      if (remainingMs() <= 0) return;
+      const endpoints = await preJoin.resolve(address, remainingMs());
+      if (endpoints.length === 0) yield { endpoint: address, response: `${address}: no such host` };
+      for (const endpoint of endpoints) {
+        if (remainingMs() <= 0) return;
+        const response = await preJoin
+          .call(endpoint, request, remainingMs(), tls?.certificates)
+          .then(
+            (body) => parseJoinResponse(body) ?? `${endpoint} does not use the rkv join protocol`,
+            (thrown: unknown) => toRkvError(thrown).message,
+          );
+        yield { endpoint, response };
+      }
+    }
+  }
+}
+
+/** A cluster admits any newer node, but its members would refuse this one's handshake. */
+function checkVersion(member: Membership): Membership {
+  const { clusterVersion } = member.metadata;
+  const { min } = SUPPORTED_VERSIONS;
+  if (clusterVersion >= min) return member;
+  throw new RkvError(
+    'CONFLICT',
+    `the cluster is at version ${clusterVersion}, but this rkv supports versions from ${min}`,
+    { hint: `join with the cluster's build, and run rkv node remove ${member.node} with it` },
+  );
 }

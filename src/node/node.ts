@@ -51,7 +51,7 @@ import { startApiServers } from './api-servers.js';
 import { bootstrapCluster } from './bootstrap.js';
 import { clockStatus } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
-import { type Environment, systemEnvironment } from './environment.js';
+import { type Environment, openTls, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults.js';
 import { onRaftStoreFatal } from './fence.js';
@@ -66,7 +66,6 @@ import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
 import { startScrubber } from './scrubber.js';
 import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
-import { openTlsEnvironment } from './tls-environment.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
@@ -85,9 +84,9 @@ export async function startNode(
 ): Promise<RunningNode> {
   if (nodeOptions.options.tlsCertFile === null)
     return boot(nodeOptions, logger, baseEnvironment, null);
-  const tls = await openTlsEnvironment(baseEnvironment, nodeOptions.options, logger);
+  const tls = await openTls(nodeOptions.options, baseEnvironment.clock, logger);
   try {
-    const node = await boot(nodeOptions, logger, tls.environment, null);
+    const node = await boot(nodeOptions, logger, { ...baseEnvironment, tls }, null);
     return { ...node, stop: () => node.stop().finally(tls.close) };
   } catch (error) {
     tls.close();

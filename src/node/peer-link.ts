@@ -90,6 +90,7 @@ export async function openPeerLink(
       else void fence(context, { reason: `node ${peer} has seen a later state of its disk` });
     },
   };
+  const { tls } = environment;
   const transport = await environment.openTransport({
     self,
     listen: options.listenPeer,
@@ -107,6 +108,7 @@ export async function openPeerLink(
         return validator.metadataAt;
       },
     },
+    ...(tls && { tls: tls.certificates, terminateTls: tls.peers.terminator('grpc') }),
     checkPeer: validator.check,
     handler,
     onPreJoin: (request) => link.onJoin?.(request) ?? null,

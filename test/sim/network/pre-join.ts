@@ -1,7 +1,7 @@
 /** Simulates pre-join RPCs from a node that is not yet a cluster member. */
 
 import { RkvError } from '../../../src/api/errors.js';
-import type { PreJoinTransport } from '../../../src/cluster/membership/join-client.js';
+import type { PreJoinTransport } from '../../../src/node/environment.js';
 import { type NodeId, nodeId } from '../../../src/shard/ids.js';
 import type { Process } from '../world/process.js';
 import type { Network } from './network.js';

@@ -1,26 +1,19 @@
 /** Which seeds a joining node calls, how it retries, and how it handles the responses. */
 import { describe, expect, it } from 'vitest';
-import { RkvError } from '../../../src/api/errors.js';
-import {
-  type JoinContext,
-  join,
-  verifyClusterId,
-} from '../../../src/cluster/membership/join-client.js';
-import type { JoinRequest, JoinResponse } from '../../../src/cluster/membership/join-protocol.js';
-import type { Clock } from '../../../src/common/clock.js';
-import { silentLogger } from '../../../src/common/logging/logger.js';
-import type { MonoMs } from '../../../src/common/time.js';
+import { RkvError } from '../../src/api/errors.js';
+import type { Identity } from '../../src/cluster/membership/identity-file.js';
+import type { JoinResponse } from '../../src/cluster/membership/join-protocol.js';
+import { MIN_CLUSTER_VERSION } from '../../src/cluster/metadata/cluster-metadata.js';
+import type { Clock } from '../../src/common/clock.js';
+import { silentLogger } from '../../src/common/logging/logger.js';
+import type { MonoMs } from '../../src/common/time.js';
+import { defaultOptions } from '../../src/config/options.js';
+import { type PreJoinTransport, systemEnvironment } from '../../src/node/environment.js';
+import { Joiner } from '../../src/node/joiner.js';
 
-const REQUEST: JoinRequest = {
-  kind: 'join',
-  clusterId: null,
-  id: null,
-  immutableOptions: {},
-  fresh: true,
-  node: { diskId: 'd', labels: {}, release: '1', versions: { min: 1, max: 1 } },
-};
+const IDENTITY = { clusterId: 'mine', nodeId: 4, diskId: 'd' } as Identity;
 
-const member = (clusterId: string, clusterVersion = 1): JoinResponse => ({
+const member = (clusterId: string, clusterVersion = MIN_CLUSTER_VERSION): JoinResponse => ({
   kind: 'member',
   member: {
     clusterId,
@@ -58,53 +51,58 @@ function setup(
   respond: (record: string, callCount: number) => unknown,
 ) {
   const called: string[] = [];
-  const settings: JoinContext = {
-    preJoin: {
-      resolve: async (address) => records[address] ?? [],
-      async call(record) {
-        called.push(record);
-        const response = respond(record, called.length);
-        if (response === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
-        return response;
-      },
+  const preJoin: PreJoinTransport = {
+    resolve: async (address) => records[address] ?? [],
+    async call(record) {
+      called.push(record);
+      const response = respond(record, called.length);
+      if (response === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
+      return response;
     },
-    clock: instantClock(),
-    logger: silentLogger,
-    random: () => 0,
+  };
+  const clock = instantClock();
+  const join = {
     addresses: Object.keys(records),
     timeoutMs: 10_000,
+    nodeId: null,
+    immutableOptions: {},
   };
-  return { settings, called };
+  const joiner = new Joiner(
+    { options: defaultOptions(), bootstrap: null, join, labels: {} },
+    { ...systemEnvironment, preJoin, clock, random: () => 0 },
+    silentLogger,
+  );
+  return { joiner, preJoin, clock, called };
 }
 
 describe('a node that joins', () => {
   it('tries every address of every seed until one admits it', async () => {
     const names = { 'all:1': ['a:1', 'b:1'], 'gone:1': [], 'c:1': ['c:1'] };
-    const { settings, called } = setup(names, (record) =>
+    const { joiner, called } = setup(names, (record) =>
       record === 'c:1' ? member('m') : undefined,
     );
-    expect((await join(settings, REQUEST)).clusterId).toBe('m');
+    expect((await joiner.fetchMembership(IDENTITY)).clusterId).toBe('m');
     expect(called).toEqual(['a:1', 'b:1', 'c:1']);
   });
 
   it('fails if the cluster is older than it supports', async () => {
-    const { settings } = setup({ 'a:1': ['a:1'] }, () => member('m', 0));
-    await expect(join(settings, REQUEST)).rejects.toThrow('is at version 0');
+    const { joiner } = setup({ 'a:1': ['a:1'] }, () => member('m', 0));
+    await expect(joiner.fetchMembership(IDENTITY)).rejects.toThrow('is at version 0');
   });
 
   it('retries while the cluster has no leader', async () => {
     const busy = { kind: 'refused', code: 'NO_LEADER', message: 'no leader' };
-    const { settings, called } = setup({ 'a:1': ['a:1'] }, (_, callCount) =>
+    const { joiner, called } = setup({ 'a:1': ['a:1'] }, (_, callCount) =>
       callCount < 4 ? busy : member('m'),
     );
-    expect((await join(settings, REQUEST)).node).toBe(4);
+    expect((await joiner.fetchMembership(IDENTITY)).node).toBe(4);
     expect(called).toHaveLength(4);
   });
 
   it('fails immediately on a non-retryable rejection', async () => {
     const refused = { kind: 'refused', code: 'WRONG_IDENTITY', message: 'this is cluster m' };
-    const { settings, called } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
-    await expect(join(settings, REQUEST)).rejects.toMatchObject({
+    const { joiner, called } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
+    await expect(joiner.fetchMembership(IDENTITY)).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
       exitCode: 7,
       message: 'a:1 rejected the join request: this is cluster m',
@@ -114,10 +112,10 @@ describe('a node that joins', () => {
 
   it('times out with the last error from each seed', async () => {
     const names = { 'a:1': ['a:1'], 'no:1': [], 'old:1': ['old:1'] };
-    const { settings, called } = setup(names, (record) =>
+    const { joiner, called } = setup(names, (record) =>
       record === 'old:1' ? { kind: 'something else' } : undefined,
     );
-    const error = await join(settings, REQUEST).catch((thrown: unknown) => thrown);
+    const error = await joiner.fetchMembership(IDENTITY).catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'NOT_READY', exitCode: 5 });
     expect((error as Error).message).toBe(
       'could not join a cluster within 10000 ms: a:1 is not there; no:1: no such host; old:1 does not use the rkv join protocol',
@@ -128,18 +126,17 @@ describe('a node that joins', () => {
 
 describe('an unresponsive DNS server', () => {
   it('does not extend the timeout', async () => {
-    const { settings } = setup({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
+    const { joiner, preJoin, clock } = setup({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
     const waits: number[] = [];
-    const resolve = async (_: string, timeoutMs: number) => {
+    preJoin.resolve = async (_: string, timeoutMs: number) => {
       waits.push(timeoutMs);
-      settings.clock.after(timeoutMs, () => undefined);
+      clock.after(timeoutMs, () => undefined);
       return [];
     };
-    const dead = { ...settings, preJoin: { ...settings.preJoin, resolve } };
-    await verifyClusterId(dead, 'mine');
+    await joiner.verifyCluster(IDENTITY);
     expect(waits).toEqual([1_000]);
-    await expect(join(dead, REQUEST)).rejects.toMatchObject({ code: 'NOT_READY' });
-    expect(settings.clock.monotonic()).toBeLessThanOrEqual(1_000 + 10_000);
+    await expect(joiner.fetchMembership(IDENTITY)).rejects.toMatchObject({ code: 'NOT_READY' });
+    expect(clock.monotonic()).toBeLessThanOrEqual(1_000 + 10_000);
   });
 });
 
@@ -149,8 +146,8 @@ describe('verifying the cluster ID', () => {
     ['no seed responds', [undefined, undefined], true],
     ['all responding seeds are in another cluster', [undefined, cluster('other')], false],
   ])('when %s', async (_, responses, passes) => {
-    const { settings } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => responses[n - 1]);
-    const check = verifyClusterId(settings, 'mine');
+    const { joiner } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => responses[n - 1]);
+    const check = joiner.verifyCluster(IDENTITY);
     if (passes) await check;
     else await expect(check).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
   });
