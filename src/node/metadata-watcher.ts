@@ -11,22 +11,25 @@ import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
 import { failAsRemoved, type NodeContext } from './context.js';
-import type { NodeOptions } from './types.js';
+
+/** Long enough for a dial and a handshake. */
+const ROTATION_INTERVAL_MS = 3_000;
 
 export class MetadataWatcher {
   readonly #context: NodeContext;
   readonly #cluster: ClusterContext;
   readonly #transport: Transport;
-  readonly #peerAddresses: PeerAddresses;
   /** The last known disk ID of each node. */
   readonly #diskIds = new Map<NodeId, string | null>();
   readonly #unwatch: () => void;
+  readonly #startedAt: number;
+  #lastRotation = 0;
 
   constructor(context: NodeContext, cluster: ClusterContext, transport: Transport) {
     this.#context = context;
     this.#cluster = cluster;
     this.#transport = transport;
-    this.#peerAddresses = new PeerAddresses(cluster, context.nodeOptions.bootstrap, transport);
+    this.#startedAt = cluster.clock.monotonic();
     this.#unwatch = cluster.meta.watch((metadata) => this.#onMetadata(metadata));
   }
 
@@ -34,10 +37,29 @@ export class MetadataWatcher {
     this.#unwatch();
   }
 
-  /** Periodically switches unreachable peers to their other address; see `PeerAddresses`. */
+  /**
+   * Call periodically. If all nodes change address at once, there is no quorum to update the
+   * metadata, so an unreachable peer is dialed alternately at its registered address and its
+   * `--bootstrap` address.
+   */
   maybeRedial(): void {
+    const rotation = this.#rotation;
+    if (rotation === this.#lastRotation) return;
+    this.#lastRotation = rotation;
     const { metadata } = this.#cluster.meta;
-    if (this.#peerAddresses.needsRedial(metadata.nodes)) this.#onMetadata(metadata);
+    if (metadata.nodes.some((node) => this.#alternativeAddress(node) !== node.addresses.peer))
+      this.#onMetadata(metadata);
+  }
+
+  get #rotation(): number {
+    return Math.floor((this.#cluster.clock.monotonic() - this.#startedAt) / ROTATION_INTERVAL_MS);
+  }
+
+  /** The `--bootstrap` address of a peer that is not connected, or else its registered one. */
+  #alternativeAddress({ id, addresses }: NodeRecord): string | null {
+    const { self, nodeOptions } = this.#context;
+    if (id === self || this.#transport.connected(nodeId(id))) return addresses.peer;
+    return nodeOptions.bootstrap?.get(nodeId(id)) ?? addresses.peer;
   }
 
   #savePeerAddresses({ nodes }: ClusterMetadata): void {
@@ -60,7 +82,9 @@ export class MetadataWatcher {
       const id = nodeId(node.id);
       if (this.#diskIds.get(id) !== node.diskId) raftStore.heartbeats.expectNode(id);
       this.#diskIds.set(id, node.diskId);
-      const address = dialPeers?.get(id) ?? this.#peerAddresses.dialAddress(id, node);
+      const { peer } = node.addresses;
+      const isRotated = peer !== null && this.#rotation % 2 === 1;
+      const address = dialPeers?.get(id) ?? (isRotated ? this.#alternativeAddress(node) : peer);
       if (id !== context.self && address !== null) peers.set(id, address);
     }
     this.#transport.setPeers(peers);
@@ -68,60 +92,6 @@ export class MetadataWatcher {
     const nonQuorum = new Set(nonQuorumNodes(metadata).map(nodeId));
     raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum);
     raftStore.setDesiredState(desiredState(raftStore, metadata));
-  }
-}
-
-/** Long enough for a dial and a handshake. */
-const ROTATION_INTERVAL_MS = 3_000;
-
-/**
- * Chooses the address at which to dial each peer. If all nodes change address at once, there is no
- * quorum to update the metadata, so an unreachable peer is dialed alternately at its registered
- * address and its `--bootstrap` address.
- */
-export class PeerAddresses {
-  readonly #cluster: Pick<ClusterContext, 'node' | 'clock'>;
-  readonly #bootstrap: NodeOptions['bootstrap'];
-  readonly #transport: Pick<Transport, 'connected'>;
-  readonly #startedAt: number;
-  #lastRotation = 0;
-
-  constructor(
-    cluster: Pick<ClusterContext, 'node' | 'clock'>,
-    bootstrap: NodeOptions['bootstrap'],
-    transport: Pick<Transport, 'connected'>,
-  ) {
-    this.#cluster = cluster;
-    this.#bootstrap = bootstrap;
-    this.#transport = transport;
-    this.#startedAt = cluster.clock.monotonic();
-  }
-
-  /** Returns null if the node has not registered an address. */
-  dialAddress(node: NodeId, { addresses: { peer } }: Pick<NodeRecord, 'addresses'>): string | null {
-    const listed = this.#alternative(node);
-    return peer === null || this.#rotation % 2 === 0 ? peer : (listed ?? peer);
-  }
-
-  /** Whether any peer's dial address has rotated since the last call. */
-  needsRedial(nodes: readonly Pick<NodeRecord, 'id' | 'addresses'>[]): boolean {
-    const rotation = this.#rotation;
-    if (rotation === this.#lastRotation) return false;
-    this.#lastRotation = rotation;
-    return nodes.some(({ id, addresses }) => {
-      const listed = this.#alternative(id as NodeId);
-      return listed !== undefined && listed !== addresses.peer;
-    });
-  }
-
-  /** The `--bootstrap` address of a peer that is not connected. */
-  #alternative(node: NodeId): string | undefined {
-    if (node === this.#cluster.node || this.#transport.connected(node)) return undefined;
-    return this.#bootstrap?.get(node);
-  }
-
-  get #rotation(): number {
-    return Math.floor((this.#cluster.clock.monotonic() - this.#startedAt) / ROTATION_INTERVAL_MS);
   }
 }
 

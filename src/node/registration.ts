@@ -1,27 +1,34 @@
 /**
  * Periodically updates the cluster metadata with this node's disk, addresses and labels, and the
- * state of the shards it leads. On the metadata leader, it also reports unreachable nodes and
- * raises the cluster version.
+ * state of the shards it leads, whose requests to commit or abort a merge it forwards. On the
+ * metadata leader, it also reports unreachable nodes and raises the cluster version.
  */
 
 import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import {
   findNode,
+  findShard,
+  type MetaReply,
   type NodeInfo,
   SUPPORTED_VERSIONS,
 } from '../cluster/metadata/cluster-metadata.js';
+import type { MetaCommand } from '../cluster/metadata/commands.js';
 import { commonVersion, isRegistered, nextVersion } from '../cluster/metadata/nodes.js';
-import { REPORT_TIMEOUT_MS, ShardReporter } from '../cluster/metadata/shard-reporter.js';
+import { reflectsReport, toShardReport } from '../cluster/metadata/shards.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import { RELEASE } from '../config/release.js';
+import type { DecisionRequest } from '../raftstore/merge-proposer.js';
+import type { SplitEvent } from '../raftstore/split-manager.js';
 import type { Transport } from '../rpc/transport/transport.js';
+import type { Descriptor } from '../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../shard/ids.js';
 import { createClockCheck } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
 import { MetadataWatcher } from './metadata-watcher.js';
 
 const INTERVAL_MS = 1_000;
+const PROPOSE_TIMEOUT_MS = 2_000;
 /** Longer than a restart takes. Unreachable nodes get no new replicas. */
 const UNREACHABLE_AFTER_MS = 10_000;
 /** Retry quickly until registered, because clients cannot discover the node before that. */
@@ -31,19 +38,29 @@ export class Registration {
   readonly #context: NodeContext;
   readonly #cluster: ClusterContext;
   readonly #watcher: MetadataWatcher;
-  readonly #shardReporter: ShardReporter;
   readonly #checkClocks: () => Promise<void>;
   /** The cluster version recorded in the data directory. */
   #persistedVersion: number;
   #task: PeriodicTask | undefined;
+  #stopped = false;
 
   constructor(context: NodeContext, cluster: ClusterContext, transport: Transport) {
     this.#context = context;
     this.#cluster = cluster;
     this.#watcher = new MetadataWatcher(context, cluster, transport);
-    this.#shardReporter = new ShardReporter(cluster);
     this.#checkClocks = createClockCheck(cluster);
     this.#persistedVersion = context.dataDir.identity.clusterVersion;
+    const { lifecycle, splits, merges, mergeApplier } = cluster.raftStore;
+    lifecycle.onMembershipChange((shard) => {
+      // Report immediately, because the job waits for the metadata to show the change.
+      if (shard.shard !== META_GROUP && !this.#stopped) void this.#reportShard(shard);
+    });
+    splits.onSplit((split) => void this.#onSplit(split));
+    mergeApplier.onMerge(({ target, isLeader }) => {
+      if (isLeader) void this.#reportShard(target);
+    });
+    merges.onMergeStateChange((shard) => void this.#reportShard(shard));
+    merges.setDecider((request) => this.#decideMerge(request));
   }
 
   start(): void {
@@ -53,7 +70,7 @@ export class Registration {
   stop(): void {
     this.#task?.stop();
     this.#watcher.stop();
-    this.#shardReporter.stop();
+    this.#stopped = true;
   }
 
   #nodeInfo(): NodeInfo {
@@ -75,7 +92,7 @@ export class Registration {
     void this.#checkClocks();
     await this.#persistVersion();
     const registered = await this.#register();
-    if (registered) await this.#shardReporter.report();
+    if (registered) await this.#reportShards();
     if (this.#cluster.raftStore.replicas.get(META_GROUP)?.isLeader === true) {
       await this.#reportUnreachable();
       await this.#raiseVersion();
@@ -101,25 +118,21 @@ export class Registration {
 
   /** Returns whether this node's record is up to date. */
   async #register(): Promise<boolean> {
-    const { meta, metaClient } = this.#cluster;
     const info = this.#nodeInfo();
-    if (isRegistered(findNode(meta.metadata, this.#context.self), info)) return true;
-    const command = { op: 'register-node', node: info } as const;
-    const reply = await metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+    if (isRegistered(findNode(this.#cluster.meta.metadata, info.id), info)) return true;
+    const reply = await this.#propose({ op: 'register-node', node: info });
     if (reply?.ok === false) this.#context.failure.report(new RkvError(reply.code, reply.message));
     return reply?.ok === true;
   }
 
   async #reportUnreachable(): Promise<void> {
-    const { raftStore, meta, metaClient } = this.#cluster;
+    const { raftStore, meta } = this.#cluster;
     const { nodes: all, unreachableNodes } = meta.metadata;
     const nodes = all
       .map(({ id }) => id)
       .filter((id) => raftStore.heartbeats.silentMs(nodeId(id)) > UNREACHABLE_AFTER_MS);
     if (nodes.join() === unreachableNodes.join()) return;
-    await metaClient
-      .propose({ op: 'report-unreachable', nodes }, REPORT_TIMEOUT_MS)
-      .catch(() => null);
+    await this.#propose({ op: 'report-unreachable', nodes });
   }
 
   /**
@@ -127,9 +140,45 @@ export class Registration {
    * read.
    */
   async #raiseVersion(): Promise<void> {
-    const { meta, metaClient } = this.#cluster;
-    const version = nextVersion(meta.metadata);
-    if (version === null) return;
-    await metaClient.propose({ op: 'raise-version', version }, REPORT_TIMEOUT_MS).catch(() => null);
+    const version = nextVersion(this.#cluster.meta.metadata);
+    if (version !== null) await this.#propose({ op: 'raise-version', version });
+  }
+
+  /** Reports every shard whose metadata record is out of date. */
+  async #reportShards(): Promise<void> {
+    const { raftStore, meta } = this.#cluster;
+    for (const [group, replica] of raftStore.replicas) {
+      if (group === META_GROUP || !replica.isLeader || replica.stateMachine === null) continue;
+      // Skip shards that have been merged away.
+      const isMerged = meta.metadata.merged.some(({ shard }) => shard === group);
+      const report = toShardReport(replica.descriptor);
+      if (isMerged || reflectsReport(findShard(meta.metadata, group), report)) continue;
+      await this.#reportShard(replica.descriptor);
+    }
+  }
+
+  #decideMerge(request: DecisionRequest): void {
+    const { attempt } = request;
+    void this.#propose(
+      request.kind === 'commit'
+        ? { op: 'commit-merge', attempt, source: toShardReport(request.source) }
+        : { op: 'abort-merge', attempt, reason: request.reason },
+    );
+  }
+
+  #reportShard(descriptor: Descriptor): Promise<unknown> {
+    return this.#propose({ op: 'report-shard', shard: toShardReport(descriptor) });
+  }
+
+  /** Reports both shards for routing. The child goes first, so that every bucket keeps an owner. */
+  async #onSplit({ parent, child, isLeader }: SplitEvent): Promise<void> {
+    if (!isLeader || this.#stopped) return;
+    await this.#reportShard(child);
+    await this.#reportShard(parent);
+  }
+
+  /** Resolves with null on timeout. A command that is still needed is proposed again later. */
+  #propose(command: MetaCommand): Promise<MetaReply | null> {
+    return this.#cluster.metaClient.propose(command, PROPOSE_TIMEOUT_MS).catch(() => null);
   }
 }

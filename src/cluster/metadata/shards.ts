@@ -1,5 +1,5 @@
 /** Applies shard reports to the metadata. Where ranges overlap, the higher range epoch wins. */
-import type { BucketRange, MergeState } from '../../shard/descriptor.js';
+import type { BucketRange, Descriptor, MergeState } from '../../shard/descriptor.js';
 import {
   type ClusterMetadata,
   conflict,
@@ -91,3 +91,20 @@ export function setPreferredLeader(
     return metadata;
   return withShard(metadata, { ...shard, preferredLeader: preference });
 }
+
+/** Converts a local replica's descriptor to the form stored in the cluster metadata. */
+export const toShardReport = (descriptor: Descriptor): ShardReport => ({
+  id: descriptor.shard,
+  range: descriptor.range,
+  rangeEpoch: descriptor.rangeEpoch,
+  membersEpoch: descriptor.membersEpoch,
+  nextReplica: descriptor.nextReplica,
+  members: descriptor.members.map(({ replica, node, role }) => ({
+    replica,
+    node,
+    // Report an outgoing voter of a joint configuration as a learner. Otherwise a desired placement
+    // derived from this report would add it back as an extra voter.
+    role: role ?? 'learner',
+  })),
+  mergeState: descriptor.mergeState,
+});

@@ -8,7 +8,7 @@ import { epoch, type GroupId, nodeId, shardId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import type { ClusterMetadata, ShardReport } from '../metadata/cluster-metadata.js';
-import { toShardReport } from '../metadata/shard-reporter.js';
+import { toShardReport } from '../metadata/shards.js';
 import { forwardToLeaders } from './forwarder.js';
 import type { LocalShard, Routing, ShardRoute } from './types.js';
 

@@ -21,7 +21,7 @@ import {
   mayVote,
 } from '../../cluster/metadata/cluster-metadata.js';
 import { decodeMetadata, MetadataState } from '../../cluster/metadata/metadata-state.js';
-import { toShardReport } from '../../cluster/metadata/shard-reporter.js';
+import { toShardReport } from '../../cluster/metadata/shards.js';
 import { must } from '../../common/assert.js';
 import { epochMs } from '../../common/time.js';
 import { endedMarker, loadedDatabases } from '../../kv/evaluation/restore-operations.js';

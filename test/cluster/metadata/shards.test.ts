@@ -4,7 +4,11 @@ import type {
   ClusterMetadata,
   ShardReport,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { toShardReport } from '../../../src/cluster/metadata/shards.js';
+import type { Member } from '../../../src/shard/descriptor.js';
+import { nodeId, replicaId } from '../../../src/shard/ids.js';
 import { BUCKETS } from '../../../src/shard/slot.js';
+import { descriptorWith } from '../../support/descriptor.js';
 import { applyAll, getShard, newMetadata } from './support.js';
 
 const shardReport = (metadata: ClusterMetadata, id: number): ShardReport => {
@@ -103,4 +107,15 @@ describe('reports in any order, late and repeated', () => {
       { numRuns: 200 },
     );
   });
+});
+
+it('reports only the incoming voters of a joint configuration', () => {
+  const staying = { role: 'voter', outgoing: 'voter', demoted: false } as const;
+  const incoming = { role: 'voter', outgoing: null, demoted: false } as const;
+  const outgoing = { role: null, outgoing: 'voter', demoted: true } as const;
+  const members = [outgoing, staying, staying, incoming].map((roles, i): Member => {
+    return { replica: replicaId(i + 1), node: nodeId(i + 1), ...roles };
+  });
+  const { members: reported } = toShardReport({ ...descriptorWith(), members });
+  expect(reported.map(({ role }) => role)).toEqual(['learner', 'voter', 'voter', 'voter']);
 });
