@@ -10,12 +10,9 @@ import type { Balancer } from '../cluster/balancer/balancer.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { JobService } from '../cluster/jobs/job-service.js';
 import { removeNode } from '../cluster/membership/remove-node.js';
-import {
-  type ClusterMetadata,
-  findShard,
-  type ShardMember,
-} from '../cluster/metadata/cluster-metadata.js';
+import { findNode, findShard, type ShardMember } from '../cluster/metadata/cluster-metadata.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
+import { PEER_TIMEOUT_FRACTION } from '../cluster/peers/fan-out.js';
 import { executeCommand, type Router } from '../cluster/router/types.js';
 import { collectReports } from '../cluster/status/collect-reports.js';
 import { clusterStatus, type NodeReport } from '../cluster/status/reports.js';
@@ -24,15 +21,11 @@ import { sleep } from '../common/clock.js';
 import type { MonoMs } from '../common/time.js';
 import { commandRequest } from '../kv/request.js';
 import type { Admin } from '../server/admin.js';
-import { contains } from '../shard/descriptor.js';
+import { type BucketRange, contains } from '../shard/descriptor.js';
 import { META_GROUP, type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
 
 const POLL_MS = 20;
-/**
- * A node that does not respond within this fraction of the client's timeout is reported as down.
- */
-const STATUS_TIMEOUT_FRACTION = 0.5;
 
 export function createAdmin(
   cluster: ClusterContext,
@@ -59,7 +52,10 @@ export function createAdmin(
   cluster.raftStore.heartbeats.onClockTrusted(onChange);
 
   return {
-    status: (timeoutMs) => status(cluster, timeoutMs),
+    async status(timeoutMs) {
+      const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
+      return clusterStatus(cluster.clusterId, cluster.meta.metadata, metaMembers(reports), reports);
+    },
     topology,
     watchTopology(watcher) {
       watchers.add(watcher);
@@ -110,11 +106,6 @@ function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMe
   return metaReports[0]?.members ?? [];
 }
 
-async function status(cluster: ClusterContext, timeoutMs: number) {
-  const reports = await collectReports(cluster, timeoutMs * STATUS_TIMEOUT_FRACTION);
-  return clusterStatus(cluster.clusterId, cluster.meta.metadata, metaMembers(reports), reports);
-}
-
 async function transfer(
   cluster: ClusterContext,
   id: number,
@@ -123,7 +114,7 @@ async function transfer(
 ): Promise<void> {
   const shard = findShard(cluster.meta.metadata, id);
   if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
-  if (!cluster.meta.metadata.nodes.some((node) => node.id === to)) {
+  if (findNode(cluster.meta.metadata, to) === undefined) {
     throw new RkvError('NOT_FOUND', `there is no node ${to}`);
   }
   const deadline = cluster.clock.monotonic() + timeoutMs;
@@ -152,11 +143,10 @@ async function transfer(
 const PROBE_OPTIONS = ['PX', '60000'].map((token) => Buffer.from(token));
 
 /** Finds a key that is unique to this probe and hashes into the bucket range. */
-function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8Array {
+function probeKey(range: BucketRange, token: string): Uint8Array {
   for (let n = 0; ; n++) {
     const key = Buffer.from(`probe:${token}:${n}`);
-    const bucket = keyBucket(key);
-    if (bucket >= firstBucket && bucket <= lastBucket) return key;
+    if (contains(range, keyBucket(key))) return key;
   }
 }
 
@@ -172,7 +162,7 @@ async function probe(cluster: ClusterContext, router: Router, timeoutMs: number)
     unwrapReply(await executeCommand(router, command, deadline));
   await Promise.all(
     shards.map(async (shard) => {
-      const key = probeKey(shard.range.first, shard.range.last, token);
+      const key = probeKey(shard.range, token);
       const value = Buffer.from(token);
       const args = [key, value, ...PROBE_OPTIONS];
       await run({ name: 'set', database: PROBE_DATABASE, args });
@@ -192,7 +182,8 @@ async function localRead(
   key: Uint8Array,
 ): Promise<Uint8Array | null> {
   const bucket = keyBucket(key);
-  const shard = shardAt(cluster.meta.metadata, bucket);
+  const owner = cluster.meta.metadata.shards.find(({ range }) => contains(range, bucket));
+  const shard = must(owner, `shard of bucket ${bucket}`);
   const replica = cluster.raftStore.replicas.get(shardId(shard.id));
   if (replica === undefined || replica.stateMachine === null || replica.quarantined) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
@@ -209,9 +200,3 @@ async function localRead(
   const reply = replyOf(result);
   return reply instanceof Uint8Array ? reply : null;
 }
-
-const shardAt = (metadata: ClusterMetadata, bucket: number) =>
-  must(
-    metadata.shards.find(({ range }) => contains(range, bucket)),
-    `shard of bucket ${bucket}`,
-  );

@@ -9,7 +9,7 @@ import { initialMetadata } from '../cluster/membership/initial-groups.js';
 import { MetadataState } from '../cluster/metadata/metadata-state.js';
 import { type GroupPlan, initialGroups } from '../shard/bootstrap.js';
 import { META_GROUP } from '../shard/ids.js';
-import { monitorDiskSpace } from '../storage/disk-space.js';
+import { type DiskSpaceOptions, monitorDiskSpace } from '../storage/disk-space.js';
 import type { NodeContext } from './context.js';
 import { fencedError } from './fence.js';
 import { openStorage, type Storage, type StorageOptions } from './storage.js';
@@ -17,7 +17,7 @@ import { setStoreAside } from './store-rebuild.js';
 
 export interface LocalState {
   readonly storage: Storage;
-  readonly diskSpace: NodeDiskSpace;
+  readonly diskSpace: Awaited<ReturnType<typeof monitorNodeDiskSpace>>;
   readonly meta: MetadataState;
   /** The initial groups to create, or null if the node is already bootstrapped. */
   readonly bootstrapPlans: readonly GroupPlan[] | null;
@@ -69,7 +69,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
 }
 
 function storageOptions(context: NodeContext): StorageOptions {
-  const { self, dataDir, nodeOptions, clock, logger, failure, environment } = context;
+  const { dataDir, nodeOptions, logger, failure, environment } = context;
   const { bootstrapped, seeds, peerAddresses } = dataDir.identity;
   return {
     isRebuilding: context.storeDamage !== null,
@@ -77,14 +77,10 @@ function storageOptions(context: NodeContext): StorageOptions {
     expectsWal: bootstrapped && (seeds === undefined || peerAddresses !== undefined),
     syncLatency: context.metrics.walSync,
     isBootstrapping: !bootstrapped,
-    dir: nodeOptions.options.dataDir,
-    clusterId: dataDir.identity.clusterId,
-    nodeId: self,
+    identity: dataDir.identity,
     options: nodeOptions.options,
-    clock,
     environment,
     logger,
-    onFatal: failure.report,
     hooks: {
       onFlushed: (groups) => context.raftStore?.onFlushed(groups),
       onFatal: failure.report,
@@ -94,64 +90,49 @@ function storageOptions(context: NodeContext): StorageOptions {
   };
 }
 
-interface NodeDiskSpace {
-  /** Call when startup is complete. Restores the ballast. */
-  onReady(): void;
-  /** Free bytes above the reserve at the last check, or null for the memory engine. */
-  availableBytes(): number | null;
-  /** Bytes that can be written before space is critical. Work that shrinks data may use more. */
-  spareBytes(shrinksData: boolean): Promise<number>;
-  /** The status field for low disk space. Empty if there is enough. */
-  shortage(): Pick<NodeStatus, 'nearlyFull'>;
-  stop(): void;
-}
-
-const NO_DISK: NodeDiskSpace = {
-  onReady: () => undefined,
-  availableBytes: () => null,
-  spareBytes: async () => Number.POSITIVE_INFINITY,
-  shortage: () => ({}),
-  stop: () => undefined,
-};
-
 /**
  * Monitors free disk space. When it is low the node accepts no new data, and when it is critical
  * the node stops acknowledging appends. A start on a full disk deletes the ballast file to get
  * working space, and restores it once the node is up.
  */
-async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDiskSpace> {
-  const { options } = context.nodeOptions;
+async function monitorNodeDiskSpace(context: NodeContext) {
   const { clock, logger, environment } = context;
-  if (options.engine === 'memory') return NO_DISK;
-  const diskSpace = await monitorDiskSpace({
+  const { options } = context.nodeOptions;
+  const reserveBytes = options.diskReserveBytes;
+  const monitorOptions: DiskSpaceOptions = {
     dir: options.dataDir,
-    reserveBytes: options.diskReserveBytes,
+    reserveBytes,
     ballastBytes: options.ballastBytes,
     clock,
     disk: environment.diskSpace,
     logger: (line) => logger.warn({ part: 'space' }, line),
     onChange(level) {
-      logger.warn({ level, reserve: options.diskReserveBytes }, 'disk space level changed');
+      logger.warn({ level, reserve: reserveBytes }, 'disk space level changed');
       context.raftStore?.health.setDiskSpace(level);
     },
-  });
-  if (diskSpace.level !== 'ok') await diskSpace.dropBallast();
+  };
+  const monitor = options.engine === 'memory' ? null : await monitorDiskSpace(monitorOptions);
+  if (monitor !== null && monitor.level !== 'ok') await monitor.dropBallast();
   return {
-    onReady() {
-      context.raftStore?.health.setDiskSpace(diskSpace.level);
+    /** Call when startup is complete. Restores the ballast. */
+    onReady(): void {
+      if (monitor === null) return;
+      context.raftStore?.health.setDiskSpace(monitor.level);
       // If there is no space now, later checks retry.
-      diskSpace.createBallast().catch((error: unknown) => {
+      monitor.createBallast().catch((error: unknown) => {
         logger.warn({ part: 'space', error: String(error) }, 'could not write the ballast file');
       });
     },
-    availableBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
-    spareBytes: (shrinksData) => diskSpace.headroomBytes(shrinksData),
-    shortage() {
-      const { level, freeBytes } = diskSpace;
-      return level === 'ok'
+    /** Free bytes above the reserve at the last check, or null for the memory engine. */
+    availableBytes: () => monitor && Math.max(0, monitor.freeBytes - reserveBytes),
+    /** Bytes that can be written before space is critical. Work that shrinks data may use more. */
+    spareBytes: (shrinksData: boolean) =>
+      monitor?.headroomBytes(shrinksData) ?? Promise.resolve(Infinity),
+    /** The status field for low disk space. Empty if there is enough. */
+    shortage: (): Pick<NodeStatus, 'nearlyFull'> =>
+      monitor === null || monitor.level === 'ok'
         ? {}
-        : { nearlyFull: { freeBytes, reserveBytes: options.diskReserveBytes } };
-    },
-    stop: () => diskSpace.stop(),
+        : { nearlyFull: { freeBytes: monitor.freeBytes, reserveBytes } },
+    stop: () => monitor?.stop(),
   };
 }

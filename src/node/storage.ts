@@ -1,11 +1,10 @@
 /** Opens a node's WAL and store, checks them against each other, and closes them in order. */
 import { join } from 'node:path';
 import { RkvError } from '../api/errors.js';
-import type { Clock } from '../common/clock.js';
+import type { Identity } from '../cluster/membership/identity-file.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LatencyHistogram } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
-import type { NodeId } from '../shard/ids.js';
 import { type OrderedStore, storeErrorCode } from '../storage/engine/ordered-store.js';
 import { type OpenedNodeState, openNodeState } from '../storage/store/node-state.js';
 import type { NodeState, NodeStateHooks } from '../storage/store/types.js';
@@ -22,11 +21,8 @@ import { LostLogError } from './errors.js';
 const MAX_SEED = 2 ** 48 - 1;
 
 export interface StorageOptions {
-  readonly dir: string;
-  readonly clusterId: string;
-  readonly nodeId: NodeId;
+  readonly identity: Identity;
   readonly options: Options;
-  readonly clock: Clock;
   /** Records the time to write and sync each WAL frame. */
   readonly syncLatency?: LatencyHistogram | undefined;
   readonly environment: Environment;
@@ -36,11 +32,8 @@ export interface StorageOptions {
   readonly isBootstrapping: boolean;
   /** The store was set aside during this start, so it is expected to be empty. */
   readonly isRebuilding: boolean;
-  /** `rkv recover apply` was interrupted, and may have rewritten the store but not yet the WAL. */
-  readonly isRecovering?: boolean;
   /** An earlier start is known to have created the WAL. */
   readonly expectsWal: boolean;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export interface Storage {
@@ -58,12 +51,17 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   // Open the store first. Opening the WAL can truncate it, and only the store's kernel lock
   // excludes processes in other containers.
   const store = await openStore(request);
-  const { dir, clock, options, environment, onFatal: onLost } = request;
-  const { files } = environment;
+  const { options, environment, hooks } = request;
+  const { files, clock } = environment;
   const monitor =
     options.engine === 'memory'
       ? undefined
-      : environment.createFileMonitor?.({ dir, files, clock, onLost });
+      : environment.createFileMonitor?.({
+          dir: options.dataDir,
+          files,
+          clock,
+          onLost: hooks.onFatal,
+        });
   let log: Log | null = null;
   let state: OpenedNodeState | null = null;
   try {
@@ -78,7 +76,7 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
     throw thrown;
   }
   // Delete data that no descriptor references and load the key filter, both in the background.
-  state.sweep().catch(request.onFatal);
+  state.sweep().catch(hooks.onFatal);
   return {
     log,
     state,
@@ -97,8 +95,8 @@ async function closeAll(...components: readonly (Pick<Storage, 'close'> | null)[
   if (failures.length > 0) throw failures[0];
 }
 
-async function openStore(request: StorageOptions): Promise<OrderedStore> {
-  const { dir, options, environment } = request;
+async function openStore({ options, environment }: StorageOptions): Promise<OrderedStore> {
+  const dir = options.dataDir;
   try {
     return await environment.openStore(dir, options).catch(async (error: unknown) => {
       if (!isDiskFull(storeErrorCode(error))) throw error;
@@ -117,11 +115,11 @@ async function openStore(request: StorageOptions): Promise<OrderedStore> {
 }
 
 async function openState(store: OrderedStore, request: StorageOptions): Promise<OpenedNodeState> {
-  const { options, clock, hooks, environment } = request;
+  const { options, hooks, environment } = request;
   const memory = environment.planMemory(options);
   const state = await openNodeState({
     store,
-    clock,
+    clock: environment.clock,
     hooks,
     flushBytes: options.flushBytes,
     flushAgeMs: options.flushAgeMs,
@@ -139,30 +137,32 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
   if (state.damage === null) return state;
   await state.close();
   throw new RkvError('CORRUPT', `${state.damage}, so the node cannot start from this data`, {
-    hint: `if other nodes have its shards: rkv node replace ${request.nodeId}`,
+    hint: `if other nodes have its shards: rkv node replace ${request.identity.nodeId}`,
   });
 }
 
 /** Opens the WAL. The caller must hold the store's lock. */
 export async function openLog(request: StorageOptions, files: LogFs): Promise<Log> {
-  const { dir, clusterId, nodeId, options, clock, logger, onFatal, environment } = request;
+  const { identity, options, logger, environment } = request;
+  const { clock } = environment;
+  const dir = join(options.dataDir, 'wal');
   if (options.engine === 'memory') return openMemoryLog({ clock });
   if (request.expectsWal) {
     // A new WAL would let the node vote again as if it had never promised anything.
-    await files.mkdir(join(dir, 'wal'));
-    if ((await listSegments(files, join(dir, 'wal'))).length === 0) {
-      throw new LostLogError(`${join(dir, 'wal')} has no segments`);
+    await files.mkdir(dir);
+    if ((await listSegments(files, dir)).length === 0) {
+      throw new LostLogError(`${dir} has no segments`);
     }
   }
   return openFileLog({
-    dir: join(dir, 'wal'),
-    clusterId,
-    nodeId,
+    dir,
+    clusterId: identity.clusterId,
+    nodeId: identity.nodeId,
     clock,
     files,
     syncLatency: request.syncLatency,
     randomBytes: environment.randomBytes,
-    onFatal,
+    onFatal: request.hooks.onFatal,
     logger: (line) => logger.warn({ part: 'log' }, line),
     segmentBytes: options.segmentBytes,
     maxFrameBytes: options.frameBytes,
@@ -187,16 +187,10 @@ async function reconcileWalAndStore(
     const replica = state.descriptors.get(group)?.replica;
     if (replica !== undefined && replica <= removedReplica) state.drop(group);
   }
-  for (const [group, restored] of log.restored.groups) {
-    const { snapshot } = restored;
+  for (const [group, { snapshot, replica }] of log.restored.groups) {
     if (snapshot === null) continue;
     await state.install(group, state.decodeDescriptor(snapshot.descriptor));
-    const done = {
-      kind: 'installed',
-      group,
-      replica: restored.replica,
-      index: snapshot.index,
-    } as const;
+    const done = { kind: 'installed', group, replica, index: snapshot.index } as const;
     log.write([done], false, () => undefined);
   }
   // An uninitialized replica has no records, but one whose log starts above index 0 must have some.
@@ -205,13 +199,14 @@ async function reconcileWalAndStore(
   );
   const mayBeEmpty = request.isBootstrapping || request.isRebuilding;
   if (!mayBeEmpty && state.descriptors.size === 0 && hasInitializedLog) {
-    const db = join(request.dir, 'db');
+    const db = join(request.options.dataDir, 'db');
     throw new RkvError(
       'CORRUPT',
       `the store in ${db} is empty, but the WAL holds replicas: the store was lost`,
     );
   }
-  if (request.isRecovering) return;
+  // An interrupted `rkv recover apply` may have rewritten the store but not yet the WAL.
+  if (request.identity.recoveryPlan !== undefined) return;
   for (const [group, descriptor] of state.descriptors) {
     const restored = log.restored.groups.get(group);
     const end =

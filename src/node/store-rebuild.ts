@@ -58,7 +58,8 @@ export async function setStoreAside(
     { damage },
     'the store is damaged; asking the other nodes whether it can be rebuilt',
   );
-  const store = must(await environment.lockDamagedStore?.(storage.dir), 'a store to rebuild');
+  const dir = storage.options.dataDir;
+  const store = must(await environment.lockDamagedStore?.(dir), 'a store to rebuild');
   try {
     // Cleared first, so that after a refusal the node can still start and serve what is readable.
     await dataDir.update({ storeDamage: undefined });

@@ -98,21 +98,16 @@ async function open(
   onFatal: (error: unknown) => void,
 ): Promise<Survivor> {
   const { dataDir, options, environment } = locked;
-  const { clusterId, nodeId, recoveryPlan } = dataDir.identity;
+  const { nodeId } = dataDir.identity;
   const ignore = (): void => undefined;
   const storage = await openStorage({
     isBootstrapping: false,
     isRebuilding: false,
-    isRecovering: recoveryPlan !== undefined,
     expectsWal: false,
-    dir: options.dataDir,
-    clusterId,
-    nodeId,
+    identity: dataDir.identity,
     options,
-    clock: environment.clock,
     environment,
     logger: silentLogger,
-    onFatal,
     hooks: { onFatal, onFlushed: ignore, onDrained: ignore, onCorrupt: ignore },
   });
   return { ...locked, ...storage, dir, node: nodeId, writes: await storage.state.holdWrites() };
