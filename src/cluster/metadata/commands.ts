@@ -3,16 +3,18 @@
  * idempotent, so it is safe to retry.
  */
 
+import { isAdministrator } from '../../api/acl-rules.js';
 import type { RestoreState } from '../../api/backup.js';
+import type { UserRecord } from '../../api/users.js';
 import { unreachable } from '../../common/assert.js';
-import { reconcile } from '../jobs/advance-jobs.js';
 import {
   cancelJob,
   findRequestedJob,
+  reconcile,
   replaceDisk,
   startJob,
   undrainNode,
-} from '../jobs/job-commands.js';
+} from '../jobs/job-lifecycle.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
 import {
   type ClusterMetadata,
@@ -23,6 +25,7 @@ import {
   type LeaderPreference,
   type MetaReply,
   type MetaResult,
+  NO_USERS,
   type NodeInfo,
   reject,
   type SentinelMaster,
@@ -31,7 +34,6 @@ import {
 } from './cluster-metadata.js';
 import { findByDisk, joinNode, registerNode, removeNode, reportUnreachable } from './nodes.js';
 import { reportShard, setPreferredLeader } from './shards.js';
-import { type UserUpdate, updateUsers } from './users.js';
 
 type SettingPairs = readonly (readonly [name: string, value: string | null])[];
 
@@ -218,4 +220,39 @@ function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {
   return conflict(
     `node ${behind.id} does not support cluster version ${version}; upgrade it first`,
   );
+}
+
+/** A compare-and-swap, so that a delayed duplicate cannot bring back revoked permissions. */
+export interface UserUpdate {
+  readonly requestId: string;
+  readonly ifVersion: number;
+  readonly put: readonly UserRecord[];
+  readonly remove: readonly string[];
+}
+
+/** Every metadata change rewrites the users too. This fits about 2,000 typical ones. */
+const MAX_TABLE_BYTES = 512 * 1024;
+
+const canAdminister = (user: UserRecord): boolean =>
+  user.enabled && (user.noPassword || user.passwordHashes.length > 0) && isAdministrator(user);
+
+/** Rejects with `CONDITION_FALSE` if the users have changed since `ifVersion`. */
+export function updateUsers(metadata: ClusterMetadata, update: UserUpdate): MetaResult {
+  const { users = NO_USERS } = metadata;
+  const { requestId, ifVersion, put, remove } = update;
+  if (users.lastRequestId === requestId) return metadata;
+  if (users.version !== ifVersion) return reject('CONDITION_FALSE', 'the users have changed');
+  const byName = new Map([...users.records, ...put].map((user) => [user.name, user]));
+  for (const name of remove) byName.delete(name);
+  const records = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (!records.some(canAdminister)) {
+    const message =
+      users.version === 0
+        ? 'the first user turns on access control, so it must be enabled and have a password and the admin right'
+        : 'at least one enabled user must keep a password and the admin right';
+    return conflict(message);
+  }
+  if (Buffer.byteLength(JSON.stringify(records)) > MAX_TABLE_BYTES)
+    return reject('LIMIT', `the users would exceed ${MAX_TABLE_BYTES} bytes`);
+  return { ...metadata, users: { version: ifVersion + 1, lastRequestId: requestId, records } };
 }

@@ -17,7 +17,7 @@ import {
   type UserRecord,
 } from '../../api/users.js';
 import type { MetaReply, UserTable } from '../../cluster/metadata/cluster-metadata.js';
-import type { UserUpdate } from '../../cluster/metadata/users.js';
+import type { UserUpdate } from '../../cluster/metadata/commands.js';
 import type { Caller } from './caller.js';
 import { isPasswordHash, type PasswordHasher } from './passwords.js';
 

@@ -13,7 +13,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { RestoreState } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
-import { reconcile } from '../../cluster/jobs/advance-jobs.js';
+import { reconcile } from '../../cluster/jobs/job-lifecycle.js';
 import { DESCRIPTOR_FORMAT } from '../../cluster/membership/initial-groups.js';
 import {
   type ClusterMetadata,

@@ -5,7 +5,7 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
+import { advanceJobs } from '../../../src/cluster/jobs/job-lifecycle.js';
 import {
   type ClusterMetadata,
   findNode,

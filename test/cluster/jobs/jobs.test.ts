@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
-import { MAX_OPEN_JOBS } from '../../../src/cluster/jobs/job-commands.js';
+import { MAX_FINISHED_JOBS, MAX_OPEN_JOBS } from '../../../src/cluster/jobs/job-lifecycle.js';
 import type {
   ClusterMetadata,
   JobPlan,

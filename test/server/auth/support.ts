@@ -4,7 +4,7 @@ import {
   isRejection,
   NO_USERS,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { type UserUpdate, updateUsers } from '../../../src/cluster/metadata/users.js';
+import { type UserUpdate, updateUsers } from '../../../src/cluster/metadata/commands.js';
 import { type Clock, systemClock } from '../../../src/common/clock.js';
 import { checkCommandRule } from '../../../src/redis/commands/table.js';
 import { AccessControl } from '../../../src/server/auth/access-control.js';

@@ -1,7 +1,10 @@
 /**
- * Runs after every metadata command. It reacts to nodes that come and go by canceling and starting
- * jobs, and advances every job: once its shards have no pending change, a job sets the next desired
- * state or finishes. This happens during apply, so it must be deterministic.
+ * The life of a job: the metadata commands that start, cancel and fail it, and `reconcile`, which
+ * runs after every metadata command.
+ *
+ * `reconcile` reacts to nodes that come and go by canceling and starting jobs, and advances every
+ * job: once its shards have no pending change, a job sets the next desired state or finishes. This
+ * happens during apply, so it must be deterministic.
  */
 
 import { must } from '../../common/assert.js';
@@ -10,6 +13,7 @@ import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { isAutomaticJob } from '../balancer/cluster-view.js';
 import {
   type ClusterMetadata,
+  conflict,
   findJob,
   findNode,
   findNodeJob,
@@ -19,8 +23,12 @@ import {
   isRejection,
   type JobPlan,
   type JobRecord,
+  type MetaResult,
+  type NodeLifecycle,
+  notFound,
   type PendingSplit,
   type Placement,
+  reject,
   type ShardRecord,
   withJob,
   withLifecycle,
@@ -31,22 +39,15 @@ import {
   currentReplicationFactor,
   establishedShardsOn,
   hasUnreachableTarget,
+  includesNode,
   isPlaced,
+  isPlacementCommitted,
   isReadReplica,
   isTransientLearner,
   pickTargetNode,
   targetNodes,
   voterEligibleNodes,
 } from '../metadata/shard-placement.js';
-import {
-  failJob,
-  failJobsWaitingForNode,
-  lifecycleDuringJob,
-  MAX_OPEN_JOBS,
-  markCanceled,
-  markFailed,
-  startJob,
-} from './job-commands.js';
 import {
   affectedShards,
   checkPlan,
@@ -55,7 +56,173 @@ import {
   planSplitPoints,
   type Step,
 } from './job-kinds.js';
-import { beginMerge, clearFinishedMerges, findMerge } from './merges.js';
+import { abortMerge, beginMerge, clearFinishedMerges, findMerge } from './merges.js';
+
+/** Limit on queued plus running jobs. */
+export const MAX_OPEN_JOBS = 64;
+
+/** Finds the job with this idempotency key, or the node's unfinished job of the same kind. */
+export const findRequestedJob = (
+  metadata: ClusterMetadata,
+  { request, plan }: { readonly request: string; readonly plan: JobPlan },
+): JobRecord | undefined =>
+  metadata.jobs.find((job) => job.request === request) ??
+  (plan.kind === 'drain' || plan.kind === 'replace'
+    ? findNodeJob(metadata, plan.kind, plan.args.node)
+    : undefined);
+
+export function startJob(metadata: ClusterMetadata, request: string, plan: JobPlan): MetaResult {
+  const existing = findRequestedJob(metadata, { request, plan });
+  if (existing !== undefined) return handleDuplicateStart(metadata, existing, request);
+  if (metadata.jobs.filter((job) => !isFinished(job)).length >= MAX_OPEN_JOBS) {
+    const message = `${MAX_OPEN_JOBS} jobs are already queued or running; wait for some to finish or cancel them`;
+    return reject('OVERLOADED', message);
+  }
+  const rejection = checkPlan(metadata, plan);
+  if (rejection !== null) return rejection;
+  const job: JobRecord = {
+    ...plan,
+    id: metadata.nextJob,
+    request,
+    state: 'queued',
+    step: 'waiting',
+    shards: affectedShards(metadata, plan),
+    splitPoints: [],
+    tries: 0,
+    error: null,
+  };
+  const before =
+    plan.kind === 'replace' ? failJobsWaitingForNode(metadata, plan.args.node) : metadata;
+  const jobs = [...before.jobs, job];
+  return { ...before, jobs, nextJob: job.id + 1 };
+}
+
+/** The conditions keep a delayed or repeated command from declaring a healthy disk lost. */
+export function replaceDisk(
+  metadata: ClusterMetadata,
+  id: number,
+  diskId: string | null,
+): MetaResult {
+  const node = findNode(metadata, id);
+  if (node?.diskId !== diskId || !metadata.unreachableNodes.includes(id))
+    return reject('NOT_READY', `node ${id} is no longer down with the same disk`);
+  if (node.lifecycle === 'draining')
+    return reject('NOT_READY', `node ${id} is drained; remove it, or undo the drain`);
+  const plan = { kind: 'replace', args: { node: id } } as const;
+  return startJob(metadata, `replace-${diskId}-${metadata.nextJob}`, plan);
+}
+
+/** Changes nothing, except that a replace job restarts if the replacement disk was lost as well. */
+function handleDuplicateStart(
+  metadata: ClusterMetadata,
+  job: JobRecord,
+  request: string,
+): MetaResult {
+  if (job.request === request || job.kind !== 'replace' || job.state !== 'running') return metadata;
+  const { node } = job.args;
+  if (findNode(metadata, node)?.lifecycle !== 'serving') return metadata;
+  if (!metadata.unreachableNodes.includes(node)) {
+    const reason = `node ${node} has just rejoined with a new disk; if that disk is also lost, retry in 10 s`;
+    return reject('NOT_READY', reason);
+  }
+  const shards = [...new Set([...job.shards, ...affectedShards(metadata, job)])];
+  const lost = withLifecycle(clearDesiredState(metadata, job), node, 'lost');
+  return failJobsWaitingForNode(withJob(lost, { ...job, request, shards }), node);
+}
+
+/** A membership change that the shard has committed cannot be rolled back. */
+const isPastRollback = (shard: ShardRecord): boolean =>
+  shard.desired !== null && isPlacementCommitted(shard, shard.desired);
+
+/** Withdraws a running job's desired placements and pending splits, where still possible. */
+function clearDesiredState(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
+  let next = metadata;
+  for (const shard of findShards(metadata, job.shards)) {
+    if (!isPastRollback(shard))
+      next = withShard(next, { ...shard, desired: null, pendingSplit: null });
+  }
+  return next;
+}
+
+/** Fails the jobs and aborts the merges that need a replica on a node whose disk is lost. */
+function failJobsWaitingForNode(metadata: ClusterMetadata, node: number): ClusterMetadata {
+  const reason = `node ${node} has lost its disk`;
+  let current = metadata;
+  for (const { id, state, shards } of metadata.jobs) {
+    const waits = findShards(metadata, shards).some(({ desired }) => includesNode(desired, node));
+    if (state === 'running' && waits) current = failJob(current, id, reason);
+  }
+  for (const { attempt, target } of metadata.merges) {
+    if (includesNode(findShard(metadata, target)?.members ?? null, node))
+      current = abortMerge(current, attempt, reason);
+  }
+  return current;
+}
+
+/**
+ * Rolls a job back like `cancelJob` and marks it failed. Does nothing if it is too late to cancel.
+ * An automatic job releases its idempotency key, so that it can be started again.
+ */
+function failJob(metadata: ClusterMetadata, id: number, reason: string): ClusterMetadata {
+  const current = cancelJob(metadata, id);
+  if (isRejection(current)) return metadata;
+  const job = must(findJob(current, id), 'the canceled job');
+  const request = isAutomaticJob(job) ? `${job.request}#${id}` : job.request;
+  return markFailed(current, { ...job, request }, reason);
+}
+
+/**
+ * Cancels a job. Completed steps stay and the current step is rolled back, except for a committed
+ * membership change: undoing that would copy all the data again.
+ */
+export function cancelJob(metadata: ClusterMetadata, id: number): MetaResult {
+  const job = findJob(metadata, id);
+  if (job === undefined) return notFound(`job ${id}`);
+  if (job.state === 'cancelled') return metadata;
+  if (isFinished(job))
+    return conflict(`cannot cancel job ${id}: it has already finished (${job.state})`);
+  if (job.state === 'queued') return markCanceled(metadata, job);
+  const tooLate = (reason: string) => conflict(`too late to cancel job ${id}: ${reason}`);
+  const decided = findShards(metadata, job.shards).find(isPastRollback);
+  // A drain can still be canceled: that one move completes and the other shards stay.
+  if (decided !== undefined && job.kind !== 'drain')
+    return tooLate(`shard ${decided.id} has committed its new members`);
+  const merge = metadata.merges.find((candidate) => candidate.job === id);
+  if (merge?.phase === 'commit')
+    return tooLate(`shards ${merge.target} and ${merge.source} are merging`);
+  let next = clearDesiredState(metadata, job);
+  if (merge !== undefined) next = abortMerge(next, merge.attempt, 'the job was canceled');
+  const during = lifecycleDuringJob(job);
+  // After a canceled replace, this lets the node return with its original disk.
+  if (during !== null && findNode(next, during.node)?.lifecycle === during.lifecycle)
+    next = withLifecycle(next, during.node, 'serving');
+  return markCanceled(next, job);
+}
+
+/** Returns a drained node to service. The balancer moves replicas back as needed. */
+export function undrainNode(metadata: ClusterMetadata, id: number): MetaResult {
+  const node = findNode(metadata, id);
+  if (node === undefined) return notFound(`node ${id}`);
+  if (node.lifecycle === 'lost')
+    return conflict(`node ${id} has lost its disk and is being replaced`);
+  const drain = findNodeJob(metadata, 'drain', id);
+  if (drain !== undefined) return cancelJob(metadata, drain.id);
+  return node.lifecycle === 'serving' ? metadata : withLifecycle(metadata, id, 'serving');
+}
+
+const markCanceled = (metadata: ClusterMetadata, job: JobRecord): ClusterMetadata =>
+  withJob(metadata, { ...job, state: 'cancelled', step: 'cancelled' });
+
+const markFailed = (metadata: ClusterMetadata, job: JobRecord, error: string): ClusterMetadata =>
+  withJob(metadata, { ...job, state: 'failed', step: 'failed', error });
+
+/** The lifecycle state that a job puts its node in when it starts, if any. */
+function lifecycleDuringJob(
+  job: JobPlan,
+): { readonly node: number; readonly lifecycle: NodeLifecycle } | null {
+  if (job.kind === 'drain') return { node: job.args.node, lifecycle: 'draining' };
+  return job.kind === 'replace' ? { node: job.args.node, lifecycle: 'lost' } : null;
+}
 
 /** Number of most recently finished jobs kept as history. */
 export const MAX_FINISHED_JOBS = 64;
