@@ -10,7 +10,7 @@ import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
 import { BlockingService } from '../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../cluster/context.js';
-import { formerReplicasByGroup } from '../cluster/membership/identity-file.js';
+import { formerReplicasByGroup } from '../cluster/membership/data-dir.js';
 import { bootstrapClusterId } from '../cluster/membership/initial-groups.js';
 import { handleJoinRequest } from '../cluster/membership/join-handler.js';
 import { MetaClient } from '../cluster/metadata/meta-client.js';

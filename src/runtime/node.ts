@@ -140,7 +140,7 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
 
   async start(options: RaftNodeOptions<Command, Result>, snapshot: Snapshot | null): Promise<void> {
     const { self, members, storage, failure } = this.#deps;
-    const { bootId, identity } = storage.identities;
+    const { bootId, identity } = storage.dataDir;
     const { clusterId, diskId, bootCount, boots } = identity;
     const address = must(members.get(self), 'own address');
     const log = (fields: Record<string, unknown>, message: string) =>
@@ -226,9 +226,7 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
     await sleep(RETRY_DELAY_MS);
     if (this.#stopping) throw new RkvError('CANCELLED', 'the node has stopped');
     if (systemClock.monotonic() < deadline) return;
-    const needed = this.#deps.storage.identities.identity.bootstrapped
-      ? 'a majority of the'
-      : 'all';
+    const needed = this.#deps.storage.dataDir.identity.bootstrapped ? 'a majority of the' : 'all';
     throw new RkvError(
       'NO_LEADER',
       `no leader responded in time; check that ${needed} members are running`,
@@ -252,19 +250,19 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
 
   /** Rejects a peer that has forgotten its votes, because its storage was wiped or rolled back. */
   #checkPeer(hello: PeerHello): RefusalReason | null {
-    const { identities } = this.#deps.storage;
+    const { dataDir } = this.#deps.storage;
     if (!this.#deps.members.has(hello.node)) return 'unknown-node';
-    const lastBoot = identities.peerBoot(hello.node);
-    if (identities.identity.bootstrapped && lastBoot?.diskId !== hello.diskId) return 'wrong-disk';
+    const lastBoot = dataDir.peerBoot(hello.node);
+    if (dataDir.identity.bootstrapped && lastBoot?.diskId !== hello.diskId) return 'wrong-disk';
     return isStaleCopy(hello, lastBoot) ? 'old-boot' : null;
   }
 
   /** Requires all members, since a majority of wiped nodes would look like a new group. */
   #maybeBootstrap(): void {
     const { members, storage, failure } = this.#deps;
-    if (storage.identities.identity.bootstrapped || this.#connected.size < members.size - 1) return;
+    if (storage.dataDir.identity.bootstrapped || this.#connected.size < members.size - 1) return;
     // Files are written in order, so the peers' disk IDs are durable once this resolves.
-    storage.identities.update({ bootstrapped: true }).then(() => {
+    storage.dataDir.update({ bootstrapped: true }).then(() => {
       if (!this.#stopping) this.#replica?.start();
     }, failure.report);
   }
@@ -280,7 +278,7 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
       onHeartbeat() {},
       onPeerUp: (peer, { bootId, bootCount: count, diskId }) => {
         rejections.onPeerUp(peer);
-        storage.identities.recordPeerBoot(peer, { count, bootId, diskId }).catch(failure.report);
+        storage.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(failure.report);
         this.#connected.add(peer);
         this.#maybeBootstrap();
       },
@@ -289,7 +287,7 @@ class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {
         this.#replica?.onPeerDown(peer);
       },
       onRefused: (peer, reason, mutual) => {
-        const { bootstrapped } = storage.identities.identity;
+        const { bootstrapped } = storage.dataDir.identity;
         const local = { nodeCount: members.size, bootstrapped };
         const explanation = rejections.onRejected(peer, reason, mutual, local);
         if (explanation === null) return;

@@ -1,10 +1,8 @@
 /** The runtime's durable state: a data directory, the write-ahead log and the latest snapshot. */
-import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
-import { type DataDir, openDataDir } from '../cluster/membership/data-dir.js';
-import type { Identity, PeerBoot } from '../cluster/membership/identity-file.js';
+import { type DataDir, openDataDir, openMemoryDataDir } from '../cluster/membership/data-dir.js';
 import { bootstrapClusterId } from '../cluster/membership/initial-groups.js';
 import { replaceFile } from '../common/atomic-file.js';
 import { EMPTY_BYTES } from '../common/bytes.js';
@@ -37,17 +35,9 @@ export interface Snapshot extends EntryId {
   readonly data: Uint8Array;
 }
 
-/** The identity of this node, and what it remembers about its peers. */
-export interface IdentityStore
-  extends Pick<DataDir, 'bootId' | 'peerBoot' | 'recordPeerBoot' | 'update'> {
-  readonly identity: Pick<
-    Identity,
-    'clusterId' | 'diskId' | 'bootCount' | 'boots' | 'bootstrapped'
-  >;
-}
-
 export interface RuntimeStorage {
-  readonly identities: IdentityStore;
+  /** The identity of this node, and what it remembers about its peers. */
+  readonly dataDir: DataDir;
   readonly log: Log;
   /** Resolves once this snapshot, or a newer one, is durable. */
   saveSnapshot(snapshot: Snapshot): Promise<void>;
@@ -114,6 +104,13 @@ export function snapshotRecord(replica: ReplicaId, last: EntryId, keepsAbove: bo
   };
 }
 
+const identityOptions = ({ self, members }: StorageOptions) => ({
+  nodeId: self,
+  clusterId: null,
+  freshClusterId: bootstrapClusterId(CLUSTER_NAME, members),
+  immutableOptions: { members: [...members.keys()].join() },
+});
+
 /** Opens storage that lasts only as long as the process. */
 export async function openMemoryStorage(options: StorageOptions): Promise<OpenedStorage> {
   const log = await openMemoryLog({
@@ -121,29 +118,9 @@ export async function openMemoryStorage(options: StorageOptions): Promise<Opened
     maxLogBytesPerGroup: options.retainedLogBytes,
   });
   await alignLog(log, null, options);
-  const bootId = randomUUID();
-  const peerBoots = new Map<NodeId, PeerBoot>();
-  const clusterId = bootstrapClusterId(CLUSTER_NAME, options.members);
-  const identity = {
-    clusterId,
-    diskId: randomUUID(),
-    bootCount: 1,
-    boots: [bootId],
-    bootstrapped: false,
-  };
-  const identities: IdentityStore = {
-    identity,
-    bootId,
-    peerBoot: (peer) => peerBoots.get(peer) ?? null,
-    async recordPeerBoot(peer, boot) {
-      peerBoots.set(peer, boot);
-    },
-    async update(changes) {
-      Object.assign(identity, changes);
-    },
-  };
+  const dataDir = await openMemoryDataDir(identityOptions(options));
   // Saved snapshots are read only after a restart. Followers are sent a fresh one.
-  const storage = { identities, log, saveSnapshot: async () => {}, close: () => log.close() };
+  const storage = { dataDir, log, saveSnapshot: async () => {}, close: () => log.close() };
   return { storage, snapshot: null };
 }
 
@@ -152,16 +129,10 @@ export async function openDiskStorage(
   path: string,
   options: StorageOptions,
 ): Promise<OpenedStorage> {
-  const { self, members, failure } = options;
+  const { self, failure } = options;
   const dir = resolve(path);
   const snapshotPath = join(dir, 'snapshot');
-  const dataDir = await openDataDir({
-    dir,
-    nodeId: self,
-    clusterId: null,
-    freshClusterId: bootstrapClusterId(CLUSTER_NAME, members),
-    immutableOptions: { members: [...members.keys()].join() },
-  });
+  const dataDir = await openDataDir({ dir, ...identityOptions(options) });
   const monitor = new FileMonitor({
     dir,
     hasStore: false,
@@ -210,7 +181,7 @@ export async function openDiskStorage(
       }
       return saving;
     };
-    return { storage: { identities: dataDir, log, saveSnapshot, close }, snapshot };
+    return { storage: { dataDir, log, saveSnapshot, close }, snapshot };
   } catch (error) {
     await close();
     throw error;

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DataDir } from '../../../src/cluster/membership/data-dir.js';
-import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
+import type { DataDir, PeerBoot } from '../../../src/cluster/membership/data-dir.js';
 import { PeerRejections, PeerValidator } from '../../../src/cluster/membership/peer-validator.js';
 import type {
   ClusterMetadata,

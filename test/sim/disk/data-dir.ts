@@ -4,8 +4,8 @@ import type {
   DataDir,
   DataDirOptions,
   Identity,
+  PeerBoot,
 } from '../../../src/cluster/membership/data-dir.js';
-import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
 import { MIN_CLUSTER_VERSION } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { sleep } from '../../../src/common/clock.js';
 import type { NodeId } from '../../../src/shard/ids.js';
