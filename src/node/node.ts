@@ -24,7 +24,7 @@ import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
 import { ScriptCache } from '../cluster/router/script-cache.js';
 import { ClusterSettings } from '../cluster/settings.js';
-import { GroupReporter, type NodeReport, Rates } from '../cluster/status/reports.js';
+import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
 import { defineLockCheck } from '../cluster/txn/long/lock-memory.js';
 import { LongCommandService } from '../cluster/txn/long/long-command-service.js';
 import { LongCommands } from '../cluster/txn/long/long-commands.js';
@@ -401,7 +401,6 @@ function localReport(
 ): () => NodeReport {
   const { self, nodeOptions, clock, environment, metrics } = context;
   const { options, labels, faults } = nodeOptions;
-  const reporter = new GroupReporter(raftStore, clock);
   const rates = new Rates(clock);
   const load = (): NodeReport['load'] => {
     const { cpuMs, waitMs } = environment.mainThreadTime();
@@ -433,7 +432,7 @@ function localReport(
       ...clockStatus(raftStore.clusterClock),
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
-    groups: reporter.groups(),
+    groups: groupReports(raftStore, rates),
     load: load(),
     availableBytes: diskSpace.availableBytes(),
   });

@@ -3,21 +3,24 @@
  * is written in the same batch as the data, so the two are always consistent.
  */
 
-import type { EpochMs } from '../common/time.js';
-import { epochMs } from '../common/time.js';
-import type {
-  Epoch,
-  GroupId,
-  LogIndex,
-  NodeId,
-  ReplicaId,
-  Revision,
-  ShardId,
-  StoragePrefix,
-  Term,
+import { type EpochMs, epochMs } from '../common/time.js';
+import {
+  type Epoch,
+  epoch,
+  type GroupId,
+  type LogIndex,
+  type NodeId,
+  type ReplicaId,
+  type Revision,
+  replicaId,
+  revision,
+  type ShardId,
+  type StoragePrefix,
+  type Term,
+  ZERO_INDEX,
+  ZERO_TERM,
 } from './ids.js';
-import { epoch, replicaId, revision, ZERO_INDEX, ZERO_TERM } from './ids.js';
-import { BUCKETS } from './slot.js';
+import { BUCKETS, SLOTS_PER_BUCKET } from './slot.js';
 
 /** An inclusive range of buckets. */
 export interface BucketRange {
@@ -27,6 +30,12 @@ export interface BucketRange {
 
 export const contains = ({ first, last }: BucketRange, bucket: number): boolean =>
   first <= bucket && bucket <= last;
+
+/** The first and the last hash slot of a range. */
+export const slotRange = ({ first, last }: BucketRange): readonly [number, number] => [
+  first * SLOTS_PER_BUCKET,
+  (last + 1) * SLOTS_PER_BUCKET - 1,
+];
 
 /**
  * A shard's part of a limit that is set for the whole keyspace. It is at least `minShare`, because a

@@ -5,7 +5,7 @@
 
 import { must } from '../../common/assert.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
-import type { BucketRange } from '../../shard/descriptor.js';
+import { type BucketRange, slotRange } from '../../shard/descriptor.js';
 import { areAdjacent } from '../../shard/merge.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import {
@@ -106,8 +106,7 @@ export interface JobHandler<K extends JobKind> {
 }
 
 const firstSlot = (bucket: number): number => bucket * SLOTS_PER_BUCKET;
-const formatSlots = ({ first, last }: ShardRecord['range']): string =>
-  `${firstSlot(first)}-${firstSlot(last + 1) - 1}`;
+const formatSlots = (range: BucketRange): string => slotRange(range).join('-');
 const fail = (reason: string): Step => ({ do: 'fail', reason });
 const missingShardStep = (shard: number): Step => fail(`shard ${shard} no longer exists`);
 

@@ -5,6 +5,7 @@
 
 import type { RestoreState } from '../../api/backup.js';
 import type { ErrorCode } from '../../api/errors.js';
+import type { JobStatus } from '../../api/jobs.js';
 import type { Addresses } from '../../api/status.js';
 import type { UserRecord } from '../../api/users.js';
 import type { BucketRange, MemberRole, MergeState } from '../../shard/descriptor.js';
@@ -258,7 +259,6 @@ export interface JobArgsByKind {
 }
 
 export type JobKind = keyof JobArgsByKind;
-export type JobState = 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
 
 /** The payload of `start-job`: a job kind with its arguments. */
 type PlanForKind<K extends JobKind> = { readonly kind: K; readonly args: JobArgsByKind[K] };
@@ -272,7 +272,7 @@ export type JobRecord = JobPlan & {
   readonly id: number;
   /** Idempotency key chosen by the requester. */
   readonly request: string;
-  readonly state: JobState;
+  readonly state: JobStatus['state'];
   /** Human-readable description of the current step. */
   readonly step: string;
   /** Shards that the job changes or has created. Later jobs on any of them are queued. */

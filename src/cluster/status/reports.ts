@@ -5,15 +5,14 @@
 
 import { isUtf8 } from 'node:buffer';
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
-import type { ApplyFailure } from '../../api/status.js';
-import {
-  type ClusterStatus,
-  type HotKey,
-  type MemberStatus,
-  NO_ADDRESSES,
-  type NodeStatus,
-  type ShardStateName,
-  type ShardStatus,
+import type {
+  ApplyFailure,
+  ClusterStatus,
+  HotKey,
+  MemberStatus,
+  NodeStatus,
+  ShardStateName,
+  ShardStatus,
 } from '../../api/status.js';
 import { fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
@@ -21,10 +20,15 @@ import type { MonoMs } from '../../common/time.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { LoadSampler } from '../../raftstore/replica/load-sampler.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
+import { slotRange } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
-import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { findMerge } from '../jobs/merges.js';
-import type { ClusterMetadata, ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
+import type {
+  ClusterMetadata,
+  NodeRecord,
+  ShardMember,
+  ShardRecord,
+} from '../metadata/cluster-metadata.js';
 import { nextFreeNodeId } from '../metadata/nodes.js';
 
 export interface ProgressReport {
@@ -107,64 +111,49 @@ export class Rates {
   }
 }
 
-export class GroupReporter {
-  readonly #raftStore: RaftStore;
-  readonly #rates: Rates;
+/** Reports on the initialized replicas of this node. */
+export const groupReports = (raftStore: RaftStore, rates: Rates): GroupReport[] =>
+  [...raftStore.replicas.values()]
+    .filter((replica) => replica.stateMachine !== null)
+    .map((replica) => groupReport(raftStore, rates, replica));
 
-  constructor(raftStore: RaftStore, clock: Clock) {
-    this.#raftStore = raftStore;
-    this.#rates = new Rates(clock);
-  }
-
-  groups(): GroupReport[] {
-    return [...this.#raftStore.replicas.values()]
-      .filter((replica) => replica.stateMachine !== null)
-      .map((replica) => this.#group(replica));
-  }
-
-  #group(replica: Replica): GroupReport {
-    const view = replica.view();
-    const { descriptor } = replica;
-    const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
-    const { traffic, loadSampler } = replica.requests;
-    const [reads = 0, writes = 0] = this.#rates.sample(replica, [traffic.reads, traffic.writes]);
-    return {
-      group: replica.group,
-      replica: replica.self,
-      isLeader: replica.isLeader,
-      term: view.term,
-      commit: view.commit,
-      applied: replica.applied,
-      quarantined: replica.quarantined && !replica.awaitingInitialSnapshot,
-      applyFailure: replica.applyFailure,
-      keys: counts.keys,
-      bytes: counts.bytes,
-      readsPerSecond: reads,
-      writesPerSecond: writes,
-      loadSplit: replica.isLeader ? loadSampler.bestSplitPoint(descriptor.range) : null,
-      hottest: localHotKeys(loadSampler, reads + writes),
-      rangeEpoch: descriptor.rangeEpoch,
-      membersEpoch: descriptor.membersEpoch,
-      members: descriptor.members.map((member) => ({
-        replica: member.replica,
-        node: member.node,
-        role: member.role ?? 'voter',
-      })),
-      progress: view.progress.map(({ replica: member, state, match }) => ({
-        replica: member,
-        state,
-        match,
-        digest: this.#raftStore.consistency.digests.latest(replica.group, member),
-        sentBytes: this.#raftStore.snapshots.sentBytes(replica.group, member),
-      })),
-    };
-  }
+function groupReport(raftStore: RaftStore, rates: Rates, replica: Replica): GroupReport {
+  const view = replica.view();
+  const { descriptor } = replica;
+  const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
+  const { traffic, loadSampler } = replica.requests;
+  const [reads = 0, writes = 0] = rates.sample(replica, [traffic.reads, traffic.writes]);
+  return {
+    group: replica.group,
+    replica: replica.self,
+    isLeader: replica.isLeader,
+    term: view.term,
+    commit: view.commit,
+    applied: replica.applied,
+    quarantined: replica.quarantined && !replica.awaitingInitialSnapshot,
+    applyFailure: replica.applyFailure,
+    keys: counts.keys,
+    bytes: counts.bytes,
+    readsPerSecond: reads,
+    writesPerSecond: writes,
+    loadSplit: replica.isLeader ? loadSampler.bestSplitPoint(descriptor.range) : null,
+    hottest: localHotKeys(loadSampler, reads + writes),
+    rangeEpoch: descriptor.rangeEpoch,
+    membersEpoch: descriptor.membersEpoch,
+    members: descriptor.members.map((member) => ({
+      replica: member.replica,
+      node: member.node,
+      role: member.role ?? 'voter',
+    })),
+    progress: view.progress.map(({ replica: member, state, match }) => ({
+      replica: member,
+      state,
+      match,
+      digest: raftStore.consistency.digests.latest(replica.group, member),
+      sentBytes: raftStore.snapshots.sentBytes(replica.group, member),
+    })),
+  };
 }
-
-const slotRange = (first: number, last: number): readonly [number, number] => [
-  first * SLOTS_PER_BUCKET,
-  (last + 1) * SLOTS_PER_BUCKET - 1,
-];
 
 /** The change in progress. The shard keeps serving during all of them except `frozen`. */
 function shardActivity(
@@ -234,28 +223,23 @@ function memberStatus(
   };
 }
 
-function nodeStatus(
-  id: number,
-  metadata: ClusterMetadata,
-  report: NodeReport | undefined,
-): NodeStatus {
-  const known = metadata.nodes.find((node) => node.id === id);
+function nodeStatus(known: NodeRecord, report: NodeReport | undefined): NodeStatus {
   if (report === undefined) {
     return {
-      id,
-      state: known?.lifecycle === 'lost' ? 'joining' : 'down',
-      addresses: known?.addresses ?? NO_ADDRESSES,
-      labels: known?.labels ?? {},
+      id: known.id,
+      state: known.lifecycle === 'lost' ? 'joining' : 'down',
+      addresses: known.addresses,
+      labels: known.labels,
       leaders: 0,
       replicas: 0,
-      version: known?.release ?? null,
+      version: known.release,
       pid: null,
       uptimeMs: null,
     };
   }
   return {
     ...report.node,
-    state: known?.lifecycle === 'draining' ? 'draining' : 'up',
+    state: known.lifecycle === 'draining' ? 'draining' : 'up',
     leaders: report.groups.filter((group) => group.isLeader).length,
     replicas: report.groups.length,
   };
@@ -283,12 +267,10 @@ export function clusterStatus(
 ): ClusterStatus {
   const meta = groupStatus(META_GROUP, [0, 0], metaMembers, 'serving', reports);
   const shards = metadata.shards.map((shard) => {
-    const slots = slotRange(shard.range.first, shard.range.last);
+    const slots = slotRange(shard.range);
     return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
   });
-  const nodes = metadata.nodes.map((node) =>
-    nodeStatus(node.id, metadata, reports.get(node.id as NodeId)),
-  );
+  const nodes = metadata.nodes.map((node) => nodeStatus(node, reports.get(node.id as NodeId)));
   const { restore } = metadata;
   const isRestoring = restore !== undefined && isUnfinished(restore);
   const isClosed = isRestoring && restore.backupId !== IMPORT_BACKUP_ID;

@@ -1,6 +1,6 @@
 /** Node reports and the aggregated cluster status. */
 import { expect, it } from 'vitest';
-import { clusterStatus, GroupReporter } from '../../../src/cluster/status/reports.js';
+import { clusterStatus, groupReports, Rates } from '../../../src/cluster/status/reports.js';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { newMetadata } from '../metadata/support.js';
@@ -25,8 +25,8 @@ it('request rates reset when a shard returns to a node', () => {
   let now = 0;
   const replicas = new Map([[4, replicaWith(0)]]);
   const raftStore = { replicas } as unknown as RaftStore;
-  const reporter = new GroupReporter(raftStore, { monotonic: () => now } as unknown as Clock);
-  const rate = () => reporter.groups()[0]?.readsPerSecond;
+  const rates = new Rates({ monotonic: () => now } as unknown as Clock);
+  const rate = () => groupReports(raftStore, rates)[0]?.readsPerSecond;
   expect(rate()).toBe(0);
   now += 5_000;
   Object.assign(replicas.get(4)?.requests ?? {}, { traffic: { reads: 5_000, writes: 0 } });
