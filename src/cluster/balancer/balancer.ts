@@ -25,8 +25,8 @@ import {
   type ShardStats,
 } from './cluster-view.js';
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
-import { nextLeaderTransfers, nextMerges, nextMoves, planAll, simulateSteps } from './plan.js';
-import { mergeCandidates, mergeDelayMs, SPLIT_REASONS } from './resharding.js';
+import { nextLeaderTransfers, nextMoves, planAll, simulateSteps } from './plan.js';
+import { mergeCandidates, mergeDelayMs, nextMerges, SPLIT_REASONS } from './resharding.js';
 
 const TIMEOUT_MS = 2_000;
 /** Rounds run this many times more often while there is work. */

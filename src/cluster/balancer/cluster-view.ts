@@ -2,11 +2,14 @@
  * The planner's input: cluster metadata plus node and shard statistics. The statistics are not
  * replicated; stale values affect only the quality of the plan.
  */
+
+import type { Options } from '../../config/options.js';
 import {
   type ClusterMetadata,
   isFinished,
   type JobRecord,
   mayVote,
+  type NodeRecord,
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import type { NodeLoadReport } from '../status/reports.js';
@@ -30,22 +33,11 @@ export interface ShardStats {
   readonly leader: { readonly node: number; readonly cpuPercent: number } | null;
 }
 
-export interface BalancePolicy {
-  /** Preferred zone for leaders, or null for no preference. */
-  readonly leaderZone: string | null;
-  /** Shards above this size are split. 0 disables splitting by size. */
-  readonly splitBytes: number;
-  /** Requests per second above which a shard that saturates its leader splits. 0 disables. */
-  readonly splitLoad: number;
-  /** How long a split must have been needless before it is undone. 0 disables merging. */
-  readonly mergeAfterMs: number;
-}
-
 export interface ClusterView {
   readonly metadata: ClusterMetadata;
   readonly nodes: ReadonlyMap<number, NodeView>;
   readonly shards: ReadonlyMap<number, ShardStats>;
-  readonly policy: BalancePolicy;
+  readonly policy: Pick<Options, 'leaderZone' | 'splitBytes' | 'splitLoad' | 'mergeAfterMs'>;
   /** Boundaries that have been merge candidates for long enough. Null waives the wait. */
   readonly mergeableBoundaries: ReadonlySet<number> | null;
 }
@@ -75,12 +67,6 @@ const balancerJobShard = ({ request }: JobRecord): number | null =>
     ? Number.parseInt(request.slice(BALANCER_PREFIX.length), 10)
     : null;
 
-interface IndexedNode extends NodeView {
-  readonly zone: string | null;
-  readonly isServing: boolean;
-  readonly mayVote: boolean;
-}
-
 /** A node without a report has just joined or could not be reached. */
 const UNKNOWN_NODE: NodeView = { state: 'unreachable', availableBytes: null };
 
@@ -88,20 +74,12 @@ const UNKNOWN_NODE: NodeView = { state: 'unreachable', availableBytes: null };
 export class PlannerIndex {
   /** Nodes over which voters are balanced; see `canKeepVoter`. */
   readonly eligibleNodes: readonly number[];
-  readonly #nodes = new Map<number, IndexedNode>();
+  readonly #nodes = new Map<number, NodeRecord & NodeView>();
   readonly #busyShards = new Set<number>();
 
   constructor({ metadata: { nodes, jobs }, nodes: nodeViews }: ClusterView) {
-    for (const node of nodes) {
-      const { id, labels, lifecycle } = node;
-
-      const info = {
-        zone: labels.zone ?? null,
-        isServing: lifecycle === 'serving',
-        mayVote: mayVote(node),
-      };
-      this.#nodes.set(id, { ...(nodeViews.get(id) ?? UNKNOWN_NODE), ...info });
-    }
+    for (const node of nodes)
+      this.#nodes.set(node.id, { ...node, ...(nodeViews.get(node.id) ?? UNKNOWN_NODE) });
     this.eligibleNodes = nodes.map(({ id }) => id).filter((id) => this.canKeepVoter(id));
     for (const job of jobs) {
       if (!isFinished(job)) for (const shard of job.shards) this.#busyShards.add(shard);
@@ -111,7 +89,7 @@ export class PlannerIndex {
   }
 
   zone(node: number): string | null {
-    return this.#nodes.get(node)?.zone ?? null;
+    return this.#nodes.get(node)?.labels.zone ?? null;
   }
 
   isUp(node: number): boolean {
@@ -119,19 +97,20 @@ export class PlannerIndex {
   }
 
   mayVote(node: number): boolean {
-    return this.#nodes.get(node)?.mayVote === true;
+    const info = this.#nodes.get(node);
+    return info !== undefined && mayVote(info);
   }
 
   /** Whether the node may vote and is neither draining nor lost. */
   canKeepVoter(node: number): boolean {
     const info = this.#nodes.get(node);
-    return info?.isServing === true && info.mayVote && info.state !== 'lost';
+    return info?.lifecycle === 'serving' && mayVote(info) && info.state !== 'lost';
   }
 
   /** Whether the node is up, serving, and has more than twice `bytes` available. */
   hasCapacity(node: number, bytes: number): boolean {
     const info = this.#nodes.get(node);
-    if (info?.isServing !== true || info.state !== 'up') return false;
+    if (info?.lifecycle !== 'serving' || info.state !== 'up') return false;
     return info.availableBytes === null || info.availableBytes > 2 * bytes;
   }
 

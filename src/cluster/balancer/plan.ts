@@ -16,7 +16,7 @@ import { inheritedPreference } from '../metadata/shards.js';
 import { type ClusterView, shardStats } from './cluster-view.js';
 import { LeaderPlanner, toPreference } from './leaders.js';
 import { nextReadReplica, spreadReplicas } from './placement.js';
-import { MERGE_REASON, nextMerge, nextSplit } from './resharding.js';
+import { nextMerges, nextSplit } from './resharding.js';
 
 /** Returns the next split, set of related moves or new read replica, in that order of priority. */
 export function nextMoves(view: ClusterView): readonly BalanceStep[] {
@@ -31,15 +31,7 @@ export function nextLeaderTransfers(view: ClusterView): readonly BalanceStep[] {
   return step === null ? [] : [step];
 }
 
-/** Merges are never urgent, so they have the lowest priority. */
-export function nextMerges(view: ClusterView): readonly BalanceStep[] {
-  const merge = nextMerge(view);
-  if (merge === null) return [];
-  const { source, target } = merge;
-  return [{ do: 'merge', shard: source.id, into: target.id, why: MERGE_REASON }];
-}
-
-/** Returns the next steps of any kind, or none if the cluster is balanced. */
+/** Returns the next steps, or none if the cluster is balanced. Merges are never urgent. */
 export function nextSteps(view: ClusterView): readonly BalanceStep[] {
   for (const next of [nextMoves, nextLeaderTransfers, nextMerges]) {
     const steps = next(view);

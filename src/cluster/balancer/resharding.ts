@@ -23,7 +23,7 @@ export const SPLIT_REASONS = {
   load: 'its leader is saturated, another node has room, and the clients would follow',
 } as const;
 
-export const MERGE_REASON = 'no longer needed to use every node, for size or for load';
+const MERGE_REASON = 'no longer needed to use every node, for size or for load';
 
 /** A shard is overloaded at this multiple of the mean load per node. */
 const OVERLOAD_FACTOR = 1.25;
@@ -147,8 +147,8 @@ function fitsOneShard(view: ClusterView, left: ShardRecord, right: ShardRecord):
 }
 
 /** Picks one merge, and only when no job is queued or running. */
-export function nextMerge(view: ClusterView): Merge | null {
-  if (!view.metadata.jobs.every(isFinished)) return null;
+export function nextMerges(view: ClusterView): readonly BalanceStep[] {
+  if (!view.metadata.jobs.every(isFinished)) return [];
   const index = new PlannerIndex(view);
   // Each attempt briefly blocks writes, so do not repeat a merge that keeps aborting.
   const hasExhaustedAttempts = ({ target, source }: Merge): boolean =>
@@ -176,7 +176,9 @@ export function nextMerge(view: ClusterView): Merge | null {
   const colocated = available.find(({ target, source }) =>
     isPlaced(source, currentPlacement(target)),
   );
-  return colocated ?? available.find((merge) => canColocate(view, index, merge)) ?? null;
+  const best = colocated ?? available.find((merge) => canColocate(view, index, merge));
+  if (best === undefined) return [];
+  return [{ do: 'merge', shard: best.source.id, into: best.target.id, why: MERGE_REASON }];
 }
 
 /** Whether the target's nodes have capacity for the source's replicas. */

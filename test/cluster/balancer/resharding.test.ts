@@ -6,7 +6,7 @@ import {
   type ShardStats,
 } from '../../../src/cluster/balancer/cluster-view.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
-import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/resharding.js';
+import { mergeCandidates, nextMerges } from '../../../src/cluster/balancer/resharding.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
@@ -204,12 +204,12 @@ describe('a merge', () => {
       const nodes = new Map(
         [1, 2, 3, 4].map((id) => [id, { state: 'up', availableBytes }] as const),
       );
-      const next = nextMerge({
+      const [next] = nextMerges({
         ...view,
         nodes,
         metadata: { ...view.metadata, autoSplitBoundaries },
       });
-      return next === null ? null : [next.source.id, next.target.id];
+      return next?.do === 'merge' ? [next.shard, next.into] : null;
     };
     expect(nextMergeWith(ranges)).toEqual([4, 3]);
     expect(nextMergeWith(ranges.slice(0, 2))).toEqual([2, 1]);
