@@ -9,21 +9,30 @@
 import { assert } from '../common/assert.js';
 import { epochMs } from '../common/time.js';
 import type { BucketRange, Descriptor, MergeState, Span } from './descriptor.js';
-import type { Epoch, LogIndex, ShardId, Term } from './ids.js';
-import { epoch, nodeId, replicaId, revision, shardId } from './ids.js';
+import {
+  type Epoch,
+  epoch,
+  type LogIndex,
+  nodeId,
+  replicaId,
+  revision,
+  type ShardId,
+  shardId,
+  type Term,
+} from './ids.js';
 import type { ReplicaLocation } from './members.js';
 import { isJoint } from './split.js';
 
+interface MergePreparation {
+  /** `hold` for the target, `freeze` for the source. */
+  readonly step: 'hold' | 'freeze';
+  readonly attempt: number;
+  readonly partner: ShardId;
+}
+
 export type MergeStepRequest =
-  | {
-      /** `hold` for the target, `freeze` for the source. */
-      readonly step: 'hold' | 'freeze';
-      readonly attempt: number;
-      readonly partner: ShardId;
-      /** Epochs at proposal time. The request is a no-op if either has changed. */
-      readonly rangeEpoch: Epoch;
-      readonly membersEpoch: Epoch;
-    }
+  /** With the epochs at proposal time. The request is a no-op if either has changed. */
+  | (MergePreparation & Pick<Descriptor, 'rangeEpoch' | 'membersEpoch'>)
   /** Rolls back the attempt on either shard. Later entries of that attempt are no-ops. */
   | { readonly step: 'release'; readonly attempt: number };
 
@@ -49,12 +58,6 @@ export interface FrozenSource {
   readonly mergeState: MergeState;
 }
 
-/** The target's descriptor fields after the merge. */
-export type MergePlan = Pick<
-  Descriptor,
-  'range' | 'spans' | 'rangeEpoch' | 'revision' | 'clusterTime' | 'sessionHorizon' | 'mergeState'
->;
-
 /** The result of applying a commit-merge entry on one node. */
 export interface AppliedMerge {
   readonly request: CommitMergeRequest;
@@ -74,16 +77,7 @@ export const areAdjacent = (a: BucketRange, b: BucketRange): boolean =>
  */
 export function createPrepareMergeRequest(
   shard: Descriptor,
-  {
-    step,
-    attempt,
-    partner,
-  }: {
-    /** `hold` prepares the target of the merge, and `freeze` the source. */
-    readonly step: 'hold' | 'freeze';
-    readonly attempt: number;
-    readonly partner: ShardId;
-  },
+  { step, attempt, partner }: MergePreparation,
 ): MergeStepRequest | null {
   const { rangeEpoch, membersEpoch } = shard;
   return canPrepareMerge(shard, attempt)
@@ -153,15 +147,11 @@ export const canCommitMerge = (
   areAdjacent(range, request.range);
 
 /**
- * Computes the merged descriptor, or null if the request is a no-op. `source` must have applied its
+ * Computes the target's new fields, or null if the request is a no-op. `source` must have applied its
  * freeze entry. Revision, log time and session horizon take the maximum of both shards, so that
  * revisions never decrease and completed requests never run again.
  */
-export function planMerge(
-  target: Descriptor,
-  source: Descriptor,
-  request: CommitMergeRequest,
-): MergePlan | null {
+export function planMerge(target: Descriptor, source: Descriptor, request: CommitMergeRequest) {
   if (!canCommitMerge(target, request)) return null;
   const { mergeState } = source;
   assert(source.shard === request.source, 'the source shard must match the request');
@@ -180,7 +170,7 @@ export function planMerge(
     clusterTime: epochMs(Math.max(target.clusterTime, source.clusterTime)),
     sessionHorizon: epochMs(Math.max(target.sessionHorizon, source.sessionHorizon)),
     mergeState: { kind: 'none', attempt: request.attempt },
-  };
+  } satisfies Partial<Descriptor>;
 }
 
 /**

@@ -7,14 +7,13 @@
 import { createHash } from 'node:crypto';
 import { NO_ADDRESSES } from '../../api/status.js';
 import { must } from '../../common/assert.js';
-import type { EpochMs } from '../../common/time.js';
 import {
   FIRST_EPOCH,
   type GroupPlan,
   INITIAL_LOG_INDEX,
   INITIAL_LOG_TERM,
 } from '../../shard/bootstrap.js';
-import { type Descriptor, NOT_MERGING } from '../../shard/descriptor.js';
+import { type Descriptor, emptyDescriptor, NOT_MERGING } from '../../shard/descriptor.js';
 import {
   logIndex,
   META_GROUP,
@@ -97,22 +96,16 @@ export function initialMetadata(
 
 function initialDescriptor(plan: GroupPlan, replica: ReplicaId, state: NodeState): Descriptor {
   return {
+    ...emptyDescriptor(plan.group, replica),
     formatVersion: DESCRIPTOR_FORMAT,
-    shard: plan.group,
-    replica,
     nextReplica: replicaId(plan.members.length + 1),
     range: plan.range,
     spans: [{ range: plan.range, storagePrefix: storagePrefix(state.allocatePrefix()) }],
     rangeEpoch: FIRST_EPOCH,
     membersEpoch: FIRST_EPOCH,
     members: plan.members,
-    autoLeave: false,
     applied: { ...START },
-    revision: 0 as Descriptor['revision'],
-    clusterTime: 0 as EpochMs,
-    sessionHorizon: 0 as EpochMs,
     state: 'live',
-    mergeState: NOT_MERGING,
   };
 }
 
