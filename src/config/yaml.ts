@@ -30,10 +30,6 @@ export async function readYaml(path: string): Promise<YamlMap> {
   if (text.length > MAX_FILE_BYTES) {
     throw new RkvError('USAGE', `${path} is larger than ${MAX_FILE_BYTES} bytes`);
   }
-  return parseYaml(text, path);
-}
-
-export async function parseYaml(text: string, path: string): Promise<YamlMap> {
   const yaml = await import('yaml');
   const lines = new yaml.LineCounter();
   const document = yaml.parseDocument(text, { lineCounter: lines, prettyErrors: false });

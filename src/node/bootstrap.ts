@@ -9,13 +9,20 @@
  */
 
 import { RkvError } from '../api/errors.js';
-import { createInitialGroups } from '../cluster/membership/initial-groups.js';
+import { readIdentity, retireDataDir } from '../cluster/membership/data-dir.js';
+import { bootstrapClusterId, createInitialGroups } from '../cluster/membership/initial-groups.js';
+import { must } from '../common/assert.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import type { Logger } from '../common/logging/logger.js';
+import { inheritStoredOptions } from '../config/options.js';
 import type { GroupPlan } from '../shard/bootstrap.js';
-import type { NodeId } from '../shard/ids.js';
+import { type NodeId, nodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';
+import type { Environment } from './environment.js';
+import { Joiner } from './joiner.js';
 import type { LocalState } from './local-state.js';
 import type { PeerLink } from './peer-link.js';
+import type { NodeOptions } from './types.js';
 
 /** Nodes that are started together normally connect within this time. */
 const WAIT_LOG_DELAY_MS = 2_000;
@@ -72,4 +79,53 @@ function failIfClusterExists({ clock, joiner, dataDir, failure }: NodeContext): 
     return CLUSTER_POLL_MS;
   };
   return repeat(clock, poll, CLUSTER_POLL_MS);
+}
+
+/**
+ * Implements `rkv serve --ordinal`, which chooses between restarting, joining and bootstrapping.
+ * Returns the options for this start. A directory that can never serve again is moved away first.
+ *
+ * Safety does not depend on reaching a member. A node that wrongly chooses to bootstrap waits
+ * forever, because that needs the consent of every listed node.
+ *
+ * @throws {RkvError} `WRONG_IDENTITY` if the directory has data that the cluster does not know.
+ * @see docs/adr/0043-ordinals.md
+ */
+export async function resolveOrdinal(
+  requested: NodeOptions,
+  environment: Environment,
+  logger: Logger,
+): Promise<NodeOptions> {
+  const { options } = requested;
+  const { dataDir, clusterName, shards, replicas } = options;
+  const ordinal = nodeId(must(requested.ordinal, 'the ordinal'));
+  const list = must(requested.bootstrap, 'the bootstrap list');
+  const join = must(requested.join, 'the join options');
+  // Nodes that would create different initial groups must not connect.
+  const clusterId = bootstrapClusterId(JSON.stringify([clusterName, shards, replicas]), list);
+  const founding = { ...requested, options: { ...options, nodeId: ordinal, clusterId } };
+  const identity = await readIdentity(dataDir);
+  const status = await new Joiner(requested, environment, logger).fetchDiskStatus(identity);
+  const isRemoved = identity?.removed === true || status === 'removed';
+
+  if (identity?.bootstrapped && !isRemoved) {
+    if (status === 'unknown') {
+      const message = `${dataDir} is not the disk of ordinal ${ordinal} in cluster '${clusterName}'`;
+      throw new RkvError('WRONG_IDENTITY', message, {
+        hint: 'it was replaced, or is left from an earlier cluster; start with an empty directory',
+      });
+    }
+    return {
+      ...requested,
+      options: inheritStoredOptions(options, (name) => name in join.immutableOptions, identity),
+      bootstrap: null,
+    };
+  }
+  // Other nodes may have finished the bootstrap, and count on this disk.
+  if (identity?.clusterId === clusterId && !isRemoved && status !== 'unknown') return founding;
+  if (identity !== null) {
+    const keptAt = await retireDataDir(dataDir, identity);
+    if (keptAt !== null) logger.warn({ keptAt }, 'moved the directory of a removed node aside');
+  }
+  return status === null && list.has(ordinal) ? founding : { ...requested, bootstrap: null };
 }

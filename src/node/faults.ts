@@ -9,7 +9,6 @@ import type { EpochMs } from '../common/time.js';
 import {
   type ChildReport,
   type ChildRequest,
-  type FaultHits,
   NO_FAULTS,
   type NodeFaults,
   reportToParent,
@@ -21,38 +20,30 @@ import type { LogFs } from '../storage/wal/fs.js';
 import type { Environment } from './environment.js';
 
 export class FaultInjector {
-  #faults = NO_FAULTS;
-  #diskHits = 0;
-  #clockHits = 0;
+  /** Change with `set`. */
+  faults = NO_FAULTS;
+  /** Number of operations affected by any fault so far. */
+  readonly hits = { disk: 0, clock: 0 };
   /** Operations that hang until the disk fault changes. */
   readonly #blocked: (() => void)[] = [];
 
-  get faults(): NodeFaults {
-    return this.#faults;
-  }
-
-  /** Number of operations affected by any fault so far. */
-  get hits(): FaultHits {
-    return { disk: this.#diskHits, clock: this.#clockHits };
-  }
-
   set(faults: NodeFaults): void {
-    this.#faults = faults;
+    this.faults = faults;
     for (const resume of this.#blocked.splice(0)) resume();
   }
 
   /** Milliseconds to add to the wall clock. */
   clockOffset(): number {
-    const { clockOffsetMs } = this.#faults;
-    if (clockOffsetMs !== 0) this.#clockHits += 1;
+    const { clockOffsetMs } = this.faults;
+    if (clockOffsetMs !== 0) this.hits.clock += 1;
     return clockOffsetMs;
   }
 
   /** Resolves when a write or sync may proceed, or rejects as a failing disk would. */
   async beforeDiskWrite(syscall: string): Promise<void> {
-    const { disk } = this.#faults;
+    const { disk } = this.faults;
     if (disk.kind === 'none') return;
-    this.#diskHits += 1;
+    this.hits.disk += 1;
     switch (disk.kind) {
       case 'slow':
         return sleep(disk.delayMs);

@@ -5,16 +5,6 @@ import { shortBudget } from '../kv/handler/budget.js';
 import type { RaftStoreLimits } from '../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../rpc/transport/options.js';
 
-/** Uncommitted entries per group. The next batch accumulates while they replicate. */
-const ENTRIES_IN_FLIGHT = 2;
-/** Concurrent ReadIndex rounds: one is being confirmed while the next collects reads. */
-const READ_ROUNDS = 2;
-/** Apply yields after this much work, so that one shard cannot starve the others. */
-const APPLY_SLICE_COMMANDS = 256;
-/** Commands in one Raft entry. */
-const MAX_BATCH_COMMANDS = 256;
-/** Queued requests per shard. Further ones are rejected as overloaded. */
-const MAX_WAITING_REQUESTS = 65_536;
 /** The approximate memory that the WAL's index takes for an entry with a frame of its own. */
 const INDEX_BYTES_PER_ENTRY = 250;
 
@@ -36,16 +26,21 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     snapshotLogBytes: options.snapshotLogBytes,
     maxHeldEntries: memoryBytes / 5 / INDEX_BYTES_PER_ENTRY,
     jobBytesPerSecond: options.jobBytesPerSecond,
-    maxBatchCommands: MAX_BATCH_COMMANDS,
+    // Commands in one Raft entry.
+    maxBatchCommands: 256,
     maxBatchBytes: options.maxBatchBytes,
-    maxWaitingRequests: MAX_WAITING_REQUESTS,
+    // Queued requests per shard. Further ones are rejected as overloaded.
+    maxWaitingRequests: 65_536,
     // A shard gets at least half of this, which fits a maximum-size value from each of three nodes.
     maxWaitingBytes: 8 * options.maxInflightBytes,
-    maxEntriesInFlight: ENTRIES_IN_FLIGHT,
-    maxReadRounds: READ_ROUNDS,
+    // Uncommitted entries per group. The next batch accumulates while they replicate.
+    maxEntriesInFlight: 2,
+    // One ReadIndex round is being confirmed while the next collects reads.
+    maxReadRounds: 2,
     // One full replication window can await commit while another is being applied.
     maxUnappliedBytes: 2 * options.maxInflightBytes,
-    runCommands: APPLY_SLICE_COMMANDS,
+    // Apply yields after this much work, so that one shard cannot starve the others.
+    runCommands: 256,
     budget: shortBudget(options.shortCommandSteps),
     runMs: SLICE_MS.replica,
   };

@@ -16,13 +16,6 @@ import type { Options } from '../config/options.js';
 const RETRY_INTERVAL_MS = 100;
 const DNS_RETRY_INTERVAL_MS = 500;
 
-export interface PortWaitOptions {
-  readonly options: Options;
-  /** Maximum time to wait. 0 disables waiting. */
-  readonly waitMs: number;
-  readonly logger: Logger;
-}
-
 const enabledListeners = (options: Options) =>
   [
     { name: 'peers', address: options.listenPeer },
@@ -39,11 +32,7 @@ const enabledListeners = (options: Options) =>
  *
  * @throws {RkvError} `USAGE` if a name still cannot be bound when the wait is over.
  */
-export async function waitForListenHosts({
-  options,
-  waitMs,
-  logger,
-}: PortWaitOptions): Promise<void> {
+export async function waitForListenHosts(options: Options, waitMs: number, logger: Logger) {
   const deadline = systemClock.monotonic() + waitMs;
   for (const { name, address } of enabledListeners(options)) {
     const { host } = splitAddress(address);
@@ -62,12 +51,13 @@ export async function waitForListenHosts({
   }
 }
 
-/** Calls `start`, retrying on `PORT_TAKEN` until the wait is over. `start` must be repeatable. */
+/** Calls `start`, retrying on `PORT_TAKEN` for up to `waitMs`. `start` must be repeatable. */
 export async function startWhenPortsFree<T>(
   start: () => Promise<T>,
-  wait: PortWaitOptions,
+  options: Options,
+  waitMs: number,
+  logger: Logger,
 ): Promise<T> {
-  const { options, waitMs, logger } = wait;
   if (waitMs === 0) return start();
   const isTaken = ({ code, message }: RkvError, failures: number): boolean => {
     if (code !== 'PORT_TAKEN') return false;

@@ -75,24 +75,18 @@ export async function serve(request: ServeRequest): Promise<number> {
     handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
   return runNodeProcess(async () => {
-    await waitForListenHosts({ options, waitMs: LISTEN_HOST_TIMEOUT_MS, logger: log.logger });
+    await waitForListenHosts(options, LISTEN_HOST_TIMEOUT_MS, log.logger);
     const { startNode } = await import('./node.js');
     const { systemEnvironment } = await import('./environment.js');
     const environment = { ...systemEnvironment, monitorMemory };
     const capped = await capConnectionsToFileLimit(options, log.logger);
     const start = () => startNode({ ...nodeOptions, ...capped }, log.logger, environment);
-    const waitMs = request.portTimeoutMs ?? 0;
-    return startWhenPortsFree(start, { options, waitMs, logger: log.logger });
+    return startWhenPortsFree(start, options, request.portTimeoutMs ?? 0, log.logger);
   }, log);
 }
 
-export interface ResolvedServe {
-  readonly nodeOptions: NodeOptions;
-  /** Logs warnings, mostly about settings that have no effect. */
-  readonly warn: (logger: Logger) => void;
-}
-
-export async function resolveServe(request: ServeRequest): Promise<ResolvedServe> {
+/** Returns the options, and a function that logs warnings about settings that have no effect. */
+export async function resolveServe(request: ServeRequest) {
   const loaded = await loadOptions({
     file: request.file,
     extraKeys: SERVER_FILE_KEYS,

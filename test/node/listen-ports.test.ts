@@ -34,13 +34,13 @@ function restart(listener: (typeof listeners)[number], waitMs: number, failures:
     if (failures.length > 0) throw failures.shift();
     return 'up';
   };
-  const outcome = startWhenPortsFree(start, { options, waitMs, logger: { ...silentLogger, warn } });
+  const outcome = startWhenPortsFree(start, options, waitMs, { ...silentLogger, warn });
   return { seen, outcome };
 }
 
 it('gives up on a listen host that never resolves', async () => {
   const options = defaultOptions({ listenHttp: 'no.such.host.invalid:7412' });
-  await expect(waitForListenHosts({ options, waitMs: 1, logger: silentLogger })).rejects.toThrow(
+  await expect(waitForListenHosts(options, 1, silentLogger)).rejects.toThrow(
     'Cannot listen on no.such.host.invalid:7412 (HTTP)',
   );
 });
