@@ -16,11 +16,21 @@ const rate = integer('bytes/s');
 const parameter = (redisName: string, value: number, max = Number.MAX_SAFE_INTEGER) =>
   ({ ...count(value, { min: 0, max }), dynamic: true, redisName }) as const;
 
-const advertised = (listener: string) =>
+const flag = (help: string) => ({ type: 'bool', default: false, help }) as const;
+const text = <Default extends string | null>(defaultValue: Default, help: string) =>
+  ({ type: 'text', default: defaultValue, help }) as const;
+const path = <Default extends string | null>(defaultValue: Default, help: string) =>
+  ({ type: 'path', default: defaultValue, help }) as const;
+
+const listener = (port: number, help: string) =>
+  ({ type: 'address', default: `127.0.0.1:${port}`, help }) as const;
+const optionalListener = (port: number, help: string) =>
+  ({ ...listener(port, help), mayBeOff: true }) as const;
+const advertised = (name: string) =>
   ({
     type: 'address',
     default: null,
-    help: `Advertised ${listener} address. Defaults to the listen address.`,
+    help: `Advertised ${name} address. Defaults to the listen address.`,
   }) as const;
 
 export const OPTION_SPECS = {
@@ -29,17 +39,12 @@ export const OPTION_SPECS = {
     ...count(1, { min: 1, max: 65_535 }),
     help: 'Unique ID of this node. Do not reuse it with a different data directory.',
   },
-  clusterName: {
-    type: 'text',
-    default: 'default',
-    help: 'Name of the cluster. A node with --ordinal joins only a cluster of this name.',
-  },
-  clusterId: {
-    type: 'text',
-    default: null,
-    help: 'Cluster ID. Defaults to the one in the data directory, or a new one.',
-  },
-  dataDir: { type: 'path', default: './data', help: 'Data directory, created with mode 0700.' },
+  clusterName: text(
+    'default',
+    'Name of the cluster. A node with --ordinal joins only a cluster of this name.',
+  ),
+  clusterId: text(null, 'Cluster ID. Defaults to the one in the data directory, or a new one.'),
+  dataDir: path('./data', 'Data directory, created with mode 0700.'),
   engine: {
     type: 'enum',
     values: ['level', 'memory'],
@@ -48,61 +53,37 @@ export const OPTION_SPECS = {
       'Storage engine. With `memory`, a restarted node is empty and must rejoin as a new ' +
       'member.',
   },
-  holdClusterVersion: {
-    type: 'bool',
-    default: false,
-    help: 'Keep the cluster version from rising, so that an upgrade can still be rolled back.',
-  },
-  listenGrpc: {
-    type: 'address',
-    default: '127.0.0.1:7410',
-    help: 'Listen address for gRPC (the CLI and the TypeScript client). Port 0 picks a free port.',
-  },
-  listenRedis: {
-    type: 'address',
-    default: '127.0.0.1:7411',
-    mayBeOff: true,
-    help: 'Listen address for Redis clients, or `off`. Serves every key without redirects.',
-  },
-  listenHttp: {
-    type: 'address',
-    default: '127.0.0.1:7412',
-    mayBeOff: true,
-    help: 'Listen address for HTTP, or `off`.',
-  },
-  listenPeer: {
-    type: 'address',
-    default: '127.0.0.1:7413',
-    help: 'Listen address for other nodes, as used in --bootstrap and --join.',
-  },
-  listenRedisCluster: {
-    type: 'address',
-    default: '127.0.0.1:7414',
-    mayBeOff: true,
-    help: 'Listen address for Redis Cluster clients, or `off`. Redirects to the leader with MOVED.',
-  },
-  listenSentinel: {
-    type: 'address',
-    default: '127.0.0.1:7415',
-    mayBeOff: true,
-    help: 'Listen address for Redis Sentinel discovery, or `off`.',
-  },
-  advertiseHost: {
-    type: 'text',
-    default: null,
-    help: 'Host name or IP address to advertise for every listener, each with its own port.',
-  },
+  holdClusterVersion: flag(
+    'Keep the cluster version from rising, so that an upgrade can still be rolled back.',
+  ),
+  listenGrpc: listener(
+    7410,
+    'Listen address for gRPC (the CLI and the TypeScript client). Port 0 picks a free port.',
+  ),
+  listenRedis: optionalListener(
+    7411,
+    'Listen address for Redis clients, or `off`. Serves every key without redirects.',
+  ),
+  listenHttp: optionalListener(7412, 'Listen address for HTTP, or `off`.'),
+  listenPeer: listener(7413, 'Listen address for other nodes, as used in --bootstrap and --join.'),
+  listenRedisCluster: optionalListener(
+    7414,
+    'Listen address for Redis Cluster clients, or `off`. Redirects to the leader with MOVED.',
+  ),
+  listenSentinel: optionalListener(7415, 'Listen address for Redis Sentinel discovery, or `off`.'),
+  advertiseHost: text(
+    null,
+    'Host name or IP address to advertise for every listener, each with its own port.',
+  ),
   advertiseGrpc: advertised('gRPC'),
   advertiseRedis: advertised('Redis'),
   advertiseHttp: advertised('HTTP'),
   advertisePeer: advertised('peer'),
   advertiseRedisCluster: advertised('Redis Cluster'),
   advertiseSentinel: advertised('Sentinel'),
-  insecureListen: {
-    type: 'bool',
-    default: false,
-    help: 'Allow non-loopback listen addresses without TLS or without authentication.',
-  },
+  insecureListen: flag(
+    'Allow non-loopback listen addresses without TLS or without authentication.',
+  ),
   logLevel: {
     type: 'enum',
     values: ['trace', 'debug', 'info', 'warn', 'error', 'silent'],
@@ -119,27 +100,19 @@ export const OPTION_SPECS = {
   },
 
   // TLS.
-  tlsCertFile: {
-    type: 'path',
-    default: null,
-    help: 'PEM certificate chain of this node. Enables TLS on every port. Reloaded on change.',
-  },
-  tlsKeyFile: { type: 'path', default: null, help: 'Unencrypted PEM private key of this node.' },
-  tlsCaFile: {
-    type: 'path',
-    default: null,
-    help: 'PEM certificates of the CAs that sign node and client certificates.',
-  },
-  tlsPeerNames: {
-    type: 'text',
-    default: DEFAULT_PEER_NAME,
-    help: "Comma-separated names. A node's certificate must have one as a DNS name or common name.",
-  },
-  tlsClientAuth: {
-    type: 'bool',
-    default: false,
-    help: 'Require a certificate signed by the CA from Redis, HTTP and gRPC clients too.',
-  },
+  tlsCertFile: path(
+    null,
+    'PEM certificate chain of this node. Enables TLS on every port. Reloaded on change.',
+  ),
+  tlsKeyFile: path(null, 'Unencrypted PEM private key of this node.'),
+  tlsCaFile: path(null, 'PEM certificates of the CAs that sign node and client certificates.'),
+  tlsPeerNames: text(
+    DEFAULT_PEER_NAME,
+    "Comma-separated names. A node's certificate must have one as a DNS name or common name.",
+  ),
+  tlsClientAuth: flag(
+    'Require a certificate signed by the CA from Redis, HTTP and gRPC clients too.',
+  ),
 
   // Shards, Raft and the peer transport.
   shards: {
@@ -280,23 +253,19 @@ export const OPTION_SPECS = {
     default: 'loopback',
     help: 'When to serve gRPC reflection. `loopback` requires a loopback listen address.',
   },
-  httpAllowedHosts: {
-    type: 'text',
-    default: null,
-    help: 'Extra host names that HTTP clients may use, comma-separated, or `*` for any.',
-  },
+  httpAllowedHosts: text(
+    null,
+    'Extra host names that HTTP clients may use, comma-separated, or `*` for any.',
+  ),
 
   // Access control. The users themselves are stored in the cluster.
-  adminPasswordFile: {
-    type: 'path',
-    default: null,
-    help: 'Require a login. If the cluster has no users, create `admin` with the password in this file.',
-  },
-  resetAdminPassword: {
-    type: 'bool',
-    default: false,
-    help: 'At startup, give `admin` all rights and the password in adminPasswordFile.',
-  },
+  adminPasswordFile: path(
+    null,
+    'Require a login. If the cluster has no users, create `admin` with the password in this file.',
+  ),
+  resetAdminPassword: flag(
+    'At startup, give `admin` all rights and the password in adminPasswordFile.',
+  ),
 
   // The Redis protocol server.
   redisStaleReadMs: {
@@ -304,11 +273,10 @@ export const OPTION_SPECS = {
     dynamic: true,
     help: 'Maximum staleness of reads on a Redis connection in READONLY mode.',
   },
-  sentinelMasterName: {
-    type: 'text',
-    default: 'mymaster',
-    help: 'The master name that Redis Sentinel clients ask for. Use the same value on every node.',
-  },
+  sentinelMasterName: text(
+    'mymaster',
+    'The master name that Redis Sentinel clients ask for. Use the same value on every node.',
+  ),
   notifyKeyspaceEvents: {
     type: 'text',
     default: null,
@@ -342,11 +310,7 @@ export const OPTION_SPECS = {
     ...parameter('tracking-table-max-keys', 1_000_000),
     help: 'Keys that each node tracks for client-side caching. With 0, only memory limits them.',
   },
-  enableDebugCommand: {
-    type: 'bool',
-    default: false,
-    help: 'Enable the Redis DEBUG command. For testing only.',
-  },
+  enableDebugCommand: flag('Enable the Redis DEBUG command. For testing only.'),
 
   // Automatic balancing, splitting and merging.
   balanceMs: {
@@ -381,8 +345,8 @@ export type OptionName = keyof typeof OPTION_SPECS;
 
 export const OPTION_NAMES = Object.keys(OPTION_SPECS) as OptionName[];
 
-export function isOptionName(text: string): text is OptionName {
-  return Object.hasOwn(OPTION_SPECS, text);
+export function isOptionName(name: string): name is OptionName {
+  return Object.hasOwn(OPTION_SPECS, name);
 }
 
 export const optionSpec = (name: OptionName): OptionSpec => OPTION_SPECS[name];
