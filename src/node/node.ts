@@ -57,14 +57,18 @@ import { faultyEnvironment } from './faults.js';
 import { onRaftStoreFatal } from './fence.js';
 import { Joiner } from './joiner.js';
 import { raftStoreLimits } from './limits.js';
-import { type LocalState, openLocalState } from './local-state.js';
+import {
+  type LocalState,
+  openLocalState,
+  scheduleRebuild,
+  shouldRebuildStore,
+} from './local-state.js';
 import { startMemoryAccounting } from './memory.js';
 import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
 import { startScrubber } from './scrubber.js';
-import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */

@@ -267,26 +267,20 @@ async function runNodeProcess(start: () => Promise<RunningNode>, log: Log): Prom
   return exitCodeFor(reason);
 }
 
-async function shutDown(node: RunningNode, reason: ExitReason, log: Log): Promise<void> {
-  if (reason instanceof RkvError) {
-    log.logger.error({ code: reason.code, exitCode: reason.exitCode }, reason.message);
-    await reportToLauncher({ kind: 'failed', ...toErrorReport(reason) });
-  } else if (reason === 'orphaned') {
-    log.logger.warn({}, 'the launcher has exited; stopping');
-    await stopWithin(node, ORPHAN_STOP_TIMEOUT_MS, log);
-  } else {
-    log.logger.info({ signal: reason }, 'stopping');
-    await stopWithin(node, STOP_TIMEOUT_MS, log);
-  }
-}
-
 /** A failed or hanging shutdown must not keep the process alive. */
-async function stopWithin(node: RunningNode, limitMs: number, log: Log): Promise<void> {
+async function shutDown(node: RunningNode, reason: ExitReason, { logger }: Log): Promise<void> {
+  if (reason instanceof RkvError) {
+    logger.error({ code: reason.code, exitCode: reason.exitCode }, reason.message);
+    return reportToLauncher({ kind: 'failed', ...toErrorReport(reason) });
+  }
+  if (reason === 'orphaned') logger.warn({}, 'the launcher has exited; stopping');
+  else logger.info({ signal: reason }, 'stopping');
+  const limitMs = reason === 'orphaned' ? ORPHAN_STOP_TIMEOUT_MS : STOP_TIMEOUT_MS;
   const stopped = node.stop().then(() => 'stopped', toRkvError);
   const outcome = await raceTimeout(stopped, limitMs, () => 'timeout');
-  if (outcome === 'timeout') log.logger.warn({ limitMs }, 'the node did not stop in time');
+  if (outcome === 'timeout') logger.warn({ limitMs }, 'the node did not stop in time');
   if (outcome instanceof RkvError) {
-    log.logger.error({ code: outcome.code }, `stopping failed: ${outcome.message}`);
+    logger.error({ code: outcome.code }, `stopping failed: ${outcome.message}`);
   }
 }
 

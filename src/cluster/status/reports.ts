@@ -262,10 +262,9 @@ function clusterHealth(
 export function clusterStatus(
   clusterId: string,
   metadata: ClusterMetadata,
-  metaMembers: readonly ShardMember[],
   reports: ReadonlyMap<NodeId, NodeReport>,
 ): ClusterStatus {
-  const meta = groupStatus(META_GROUP, [0, 0], metaMembers, 'serving', reports);
+  const meta = groupStatus(META_GROUP, [0, 0], metaMembers(reports), 'serving', reports);
   const shards = metadata.shards.map((shard) => {
     const slots = slotRange(shard.range);
     return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
@@ -315,4 +314,13 @@ function mergeHotKeys(perNode: readonly (readonly HotKey[])[]): Pick<ShardStatus
   }
   const hottest = [...keys.values()].sort((a, b) => b.requestsPerSecond - a.requestsPerSecond);
   return hottest.length === 0 ? {} : { hottest: hottest.slice(0, MAX_HOT_KEYS) };
+}
+
+/** Members of the metadata group, from the report with the highest membership epoch. */
+function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMember[] {
+  const metaReports = [...reports.values()].flatMap(({ groups }) =>
+    groups.filter((report) => report.group === META_GROUP),
+  );
+  metaReports.sort((a, b) => b.membersEpoch - a.membersEpoch);
+  return metaReports[0]?.members ?? [];
 }

@@ -1,10 +1,10 @@
 /** Preconditions for removing a node. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterContext } from '../../../src/cluster/context.js';
-import { removeNode } from '../../../src/cluster/membership/remove-node.js';
-import type { PeerClient } from '../../../src/cluster/peers/peer-rpc.js';
-import type { MonoMs } from '../../../src/common/time.js';
-import { META_GROUP } from '../../../src/shard/ids.js';
+import type { ClusterContext } from '../../src/cluster/context.js';
+import type { PeerClient } from '../../src/cluster/peers/peer-rpc.js';
+import type { MonoMs } from '../../src/common/time.js';
+import { removeNode } from '../../src/node/admin.js';
+import { META_GROUP } from '../../src/shard/ids.js';
 
 type Lifecycle = 'serving' | 'draining';
 
