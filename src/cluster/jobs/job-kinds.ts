@@ -306,7 +306,7 @@ const drain: JobHandler<'drain'> = {
 };
 
 /** Excludes the drained node, since starting it would not provide a target. */
-const otherUnreachableNodes = (metadata: ClusterMetadata, node: number): readonly number[] =>
+export const otherUnreachableNodes = (metadata: ClusterMetadata, node: number): readonly number[] =>
   metadata.unreachableNodes.filter((id) => id !== node);
 
 /** A read replica can be dropped without a replacement. */

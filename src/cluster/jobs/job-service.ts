@@ -34,6 +34,7 @@ import {
 } from '../metadata/shard-placement.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { GroupReport, NodeReport } from '../status/reports.js';
+import { otherUnreachableNodes } from './job-kinds.js';
 
 /** Progress is reported without the nodes that take longer. */
 const REPORT_TIMEOUT_MS = 500;
@@ -213,10 +214,9 @@ function shardCopyProgress(shard: ShardRecord, leader: GroupReport | undefined):
   return { done, total };
 }
 
-function leaderReport(
-  reports: ReadonlyMap<NodeId, NodeReport>,
-  shard: number,
-): GroupReport | undefined {
+type Reports = ReadonlyMap<NodeId, NodeReport>;
+
+function leaderReport(reports: Reports, shard: number): GroupReport | undefined {
   return [...reports.values()]
     .flatMap((report) => report.groups.filter((group) => group.group === shard && group.isLeader))
     .sort((a, b) => b.term - a.term)[0];
@@ -226,7 +226,7 @@ function leaderReport(
 export function jobCopyProgress(
   metadata: ClusterMetadata,
   job: JobRecord,
-  reports: ReadonlyMap<NodeId, NodeReport>,
+  reports: Reports,
 ): CopyProgress {
   if (job.state !== 'running') return NO_PROGRESS;
   const shard = findShards(metadata, job.shards).find(({ desired }) => desired !== null);
@@ -234,11 +234,7 @@ export function jobCopyProgress(
 }
 
 /** Bytes in the shards that a drain or replace job has yet to start copying. */
-export function queuedBytes(
-  metadata: ClusterMetadata,
-  job: JobRecord,
-  reports: ReadonlyMap<NodeId, NodeReport>,
-): number {
+export function queuedBytes(metadata: ClusterMetadata, job: JobRecord, reports: Reports): number {
   if (job.kind !== 'drain' && job.kind !== 'replace') return 0;
   return findShards(metadata, job.shards)
     .filter(({ desired }) => desired === null)
@@ -270,7 +266,7 @@ function unreachableDrainTargets(metadata: ClusterMetadata, job: JobRecord): rea
   const { node } = job.args;
   const [nextShard] = establishedShardsOn(metadata, node);
   if (nextShard === undefined || pickTargetNode(metadata, nextShard, node) !== null) return [];
-  return metadata.unreachableNodes.filter((id) => id !== node);
+  return otherUnreachableNodes(metadata, node);
 }
 
 export function jobStatus(

@@ -6,8 +6,7 @@ import type { ChannelMessage } from '../../api/reply.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { NameMap } from '../../common/map-key.js';
 import type { Steps } from '../../common/steps.js';
-import type { MemoryBudget } from '../../memory/budget.js';
-import { UserQuota } from '../../memory/quota.js';
+import { type MemoryBudget, UserQuota } from '../../memory/budget.js';
 
 /** Channels and shard channels are separate namespaces. Patterns match only the former. */
 export type SubscriptionKind = ChannelMessage[0] | 'pattern';
