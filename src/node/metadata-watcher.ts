@@ -6,7 +6,7 @@
 import type { ClusterContext } from '../cluster/context.js';
 import type { ClusterMetadata, NodeRecord } from '../cluster/metadata/cluster-metadata.js';
 import { desiredState } from '../cluster/metadata/desired-state.js';
-import { nonQuorumNodes } from '../cluster/metadata/shard-placement.js';
+import { nonQuorumNodes } from '../cluster/metadata/shards.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';

@@ -14,7 +14,7 @@ import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import { findShard, isFinished } from '../metadata/cluster-metadata.js';
 import type { MetaCommand } from '../metadata/commands.js';
-import { currentPlacement, replaceNode } from '../metadata/shard-placement.js';
+import { currentPlacement, replaceNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { NodeReport } from '../status/reports.js';
 import {

@@ -10,7 +10,7 @@ import type { BalanceStep, NodeLeadership } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';
 import { preferredLeader } from '../../shard/preferred-leader.js';
 import type { LeaderPreference, ShardRecord } from '../metadata/cluster-metadata.js';
-import { hasVoterOn } from '../metadata/shard-placement.js';
+import { hasVoterOn } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 
 /** A main thread that runs for this percentage of the time is saturated. */

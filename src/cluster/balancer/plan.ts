@@ -15,8 +15,7 @@ import {
   upsertById,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { includesNode, isReadReplica } from '../metadata/shard-placement.js';
-import { inheritedPreference } from '../metadata/shards.js';
+import { includesNode, inheritedPreference, isReadReplica } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { nextMerges, nextSplit } from './resharding.js';

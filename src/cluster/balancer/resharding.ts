@@ -13,7 +13,7 @@ import { shardsNeeded } from '../../shard/bootstrap.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
-import { currentPlacement, includesNode, isPlaced } from '../metadata/shard-placement.js';
+import { currentPlacement, includesNode, isPlaced } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner } from './leaders.js';
 

@@ -41,7 +41,7 @@ import {
   shardsOnOrMovingTo,
   targetNodes,
   withDesiredMembers,
-} from '../metadata/shard-placement.js';
+} from '../metadata/shards.js';
 
 // Validation shared by several job kinds. Each check returns a rejection, or null if it passes.
 

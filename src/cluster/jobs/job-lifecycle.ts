@@ -47,14 +47,13 @@ import {
   pickTargetNode,
   targetNodes,
   voterEligibleNodes,
-} from '../metadata/shard-placement.js';
+} from '../metadata/shards.js';
 import {
   affectedShards,
   checkPlan,
   isKeyspaceSplit,
   nextStep,
   planSplitPoints,
-  type Step,
 } from './job-kinds.js';
 import { abortMerge, beginMerge, clearFinishedMerges, findMerge } from './merges.js';
 
@@ -384,26 +383,14 @@ function advanceJob(metadata: ClusterMetadata, record: JobRecord): ClusterMetada
     : record;
   if (findBusyShard(metadata, job.shards) !== undefined) return metadata;
   const step = nextStep(metadata, job);
-  switch (step.do) {
-    case 'finish': {
-      const done = withJob(metadata, { ...job, state: 'done', step: 'done' });
-      const isManualMerge = job.kind === 'merge' && !isAutomaticJob(job);
-      return isManualMerge ? { ...done, manuallyShardedNodes: done.nodes.length } : done;
-    }
-    case 'fail':
-      return markFailed(metadata, job, step.reason);
-    case 'wait':
-      return job.step === step.reason ? metadata : withJob(metadata, { ...job, step: step.reason });
-    default:
-      return applyStep(metadata, job, step);
+  if (step.do === 'finish') {
+    const done = withJob(metadata, { ...job, state: 'done', step: 'done' });
+    const isManualMerge = job.kind === 'merge' && !isAutomaticJob(job);
+    return isManualMerge ? { ...done, manuallyShardedNodes: done.nodes.length } : done;
   }
-}
-
-function applyStep(
-  metadata: ClusterMetadata,
-  job: JobRecord,
-  step: Extract<Step, { readonly do: 'split' | 'place' | 'merge' }>,
-): ClusterMetadata {
+  if (step.do === 'fail') return markFailed(metadata, job, step.reason);
+  if (step.do === 'wait')
+    return job.step === step.reason ? metadata : withJob(metadata, { ...job, step: step.reason });
   if (step.do === 'merge') {
     const text = `merging shard ${step.source} into shard ${step.target}`;
     return withJob(beginMerge(metadata, job, step), { ...job, step: text });

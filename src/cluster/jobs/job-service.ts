@@ -31,7 +31,7 @@ import {
   isPlacementCommitted,
   pickTargetNode,
   shardsOn,
-} from '../metadata/shard-placement.js';
+} from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { GroupReport, NodeReport } from '../status/reports.js';
 import { otherUnreachableNodes } from './job-kinds.js';

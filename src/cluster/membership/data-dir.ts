@@ -294,7 +294,14 @@ async function bootIdentity(
     const boots = [randomUUID(), ...stored.boots].slice(0, MAX_BOOT_HISTORY);
     return { identity: { ...stored, bootCount: stored.bootCount + 1, boots }, fresh: false };
   }
-  checkHasNoData(dir);
+  const dataFolder = findData(dir);
+  if (dataFolder !== null) {
+    throw new RkvError(
+      'CORRUPT',
+      `${dir} holds data in ${dataFolder}/ but has lost ${IDENTITY_FILE}, so its identity is ` +
+        'unknown; replace the node with `rkv node replace`',
+    );
+  }
   const pendingJoinPath = join(dir, PENDING_JOIN_FILE);
   const diskId =
     request.join === undefined ? randomUUID() : await loadOrCreateDiskId(pendingJoinPath);
@@ -330,16 +337,6 @@ async function newIdentity(request: DataDirOptions, diskId: string): Promise<Ide
     bootstrapped: false,
     immutableOptions: request.immutableOptions,
   };
-}
-
-function checkHasNoData(dir: string): void {
-  const folder = findData(dir);
-  if (folder === null) return;
-  throw new RkvError(
-    'CORRUPT',
-    `${dir} holds data in ${folder}/ but has lost ${IDENTITY_FILE}, so its identity is ` +
-      'unknown; replace the node with `rkv node replace`',
-  );
 }
 
 function checkIdentityMatches(stored: Identity, request: DataDirOptions): void {

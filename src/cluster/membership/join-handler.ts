@@ -18,8 +18,7 @@ import {
 } from '../metadata/cluster-metadata.js';
 import { findUpToDateNode, readLatestMetadata } from '../metadata/linearizable-read.js';
 import { findByDisk, findByOrdinal } from '../metadata/nodes.js';
-import { includesNode } from '../metadata/shard-placement.js';
-import { hasEpochsAtLeast } from '../metadata/shards.js';
+import { hasEpochsAtLeast, includesNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { DataDir } from './data-dir.js';
 import {

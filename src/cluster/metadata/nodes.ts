@@ -12,7 +12,7 @@ import {
   reject,
   upsertById,
 } from './cluster-metadata.js';
-import { ownsAllBuckets, shardsOnOrMovingTo } from './shard-placement.js';
+import { ownsAllBuckets, shardsOnOrMovingTo } from './shards.js';
 
 const MAX_NODE_ID = 65_535;
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nonQuorumNodes, pickTargetNode } from '../../../src/cluster/metadata/shard-placement.js';
+import { nonQuorumNodes, pickTargetNode } from '../../../src/cluster/metadata/shards.js';
 import { applyAll, getShard, newMetadata, nodeInfo } from './support.js';
 
 const registered = (id: number) => ({ op: 'register-node', node: nodeInfo(id, `d${id}`) }) as const;

@@ -38,7 +38,7 @@ it('request rates reset when a shard returns to a node', () => {
 
 it('the reported next node ID is valid', () => {
   const reportedNextNode = (nextNode: number): number =>
-    clusterStatus('c', { ...newMetadata(), nextNode }, [], new Map()).cluster.nextNode;
+    clusterStatus('c', { ...newMetadata(), nextNode }, new Map()).cluster.nextNode;
   expect([reportedNextNode(4), reportedNextNode(65_536)]).toEqual([4, 4]);
   expect(reportedNextNode(9)).toBe(9);
 });
@@ -49,8 +49,8 @@ it('a nearly full node makes the cluster degraded', () => {
   const healthWith = (more: object) => {
     const reports = new Map(
       metadata.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),
-    ) as unknown as Parameters<typeof clusterStatus>[3];
-    return clusterStatus('c', { ...metadata, shards: [] }, [], reports).cluster.health;
+    ) as unknown as Parameters<typeof clusterStatus>[2];
+    return clusterStatus('c', { ...metadata, shards: [] }, reports).cluster.health;
   };
   expect(healthWith({})).toBe('ok');
   expect(healthWith({ nearlyFull: { freeBytes: 1, reserveBytes: 2 } })).toBe('degraded');
