@@ -27,6 +27,7 @@ import {
   openMemoryStorage,
   type RuntimeStorage,
   type Snapshot,
+  type StorageOptions,
 } from './storage.js';
 import type { RaftNode, RaftNodeOptions, RaftNodeStatus, RequestOptions } from './types.js';
 
@@ -50,15 +51,15 @@ export async function startRaftNode<Command, Result>(
   options: RaftNodeOptions<Command, Result>,
 ): Promise<RaftNode<Command, Result>> {
   const members = validateOptions(options);
-  const context = { self: nodeId(options.id), members, failure: new FailureSignal() };
+  const failure = new FailureSignal();
   const retainedLogBytes = options.retainedLogBytes ?? DEFAULT_RETAINED_LOG_BYTES;
-  const storageOptions = { ...context, retainedLogBytes };
+  const storageOptions = { self: nodeId(options.id), members, failure, retainedLogBytes };
   let node: RuntimeNode<Command, Result> | undefined;
   try {
     const { storage, snapshot } = await (options.storage === 'memory'
       ? openMemoryStorage(storageOptions)
       : openDiskStorage(options.storage.dir, storageOptions));
-    node = new RuntimeNode({ ...context, storage });
+    node = new RuntimeNode({ ...storageOptions, storage });
     await node.start(options, snapshot);
     return node;
   } catch (error) {
@@ -115,11 +116,8 @@ function encodeCommand(command: unknown): Buffer {
   );
 }
 
-interface NodeDeps {
-  readonly self: NodeId;
-  readonly members: ReadonlyMap<NodeId, string>;
+interface NodeDeps extends StorageOptions {
   readonly storage: RuntimeStorage;
-  readonly failure: FailureSignal;
 }
 
 class RuntimeNode<Command, Result> implements RaftNode<Command, Result> {

@@ -1,8 +1,12 @@
 /** The runtime's durable state: a data directory, the write-ahead log and the latest snapshot. */
-import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
-import { type DataDir, openDataDir, openMemoryDataDir } from '../cluster/membership/data-dir.js';
+import {
+  type DataDir,
+  openDataDir,
+  openMemoryDataDir,
+  readIfExists,
+} from '../cluster/membership/data-dir.js';
 import { bootstrapClusterId } from '../cluster/membership/initial-groups.js';
 import { replaceFile } from '../common/atomic-file.js';
 import { EMPTY_BYTES } from '../common/bytes.js';
@@ -44,7 +48,7 @@ export interface RuntimeStorage {
   close(): Promise<void>;
 }
 
-interface StorageOptions {
+export interface StorageOptions {
   readonly self: NodeId;
   readonly members: ReadonlyMap<NodeId, string>;
   readonly retainedLogBytes: number;
@@ -151,7 +155,8 @@ export async function openDiskStorage(
     await dataDir.release();
   };
   try {
-    const snapshot = await readSnapshot(snapshotPath);
+    const saved = await readIfExists(snapshotPath);
+    const snapshot = saved && decodeSnapshot(saved, snapshotPath);
     log = await openFileLog({
       dir: join(dir, 'wal'),
       clusterId: dataDir.identity.clusterId,
@@ -184,15 +189,6 @@ export async function openDiskStorage(
     return { storage: { dataDir, log, saveSnapshot, close }, snapshot };
   } catch (error) {
     await close();
-    throw error;
-  }
-}
-
-async function readSnapshot(path: string): Promise<Snapshot | null> {
-  try {
-    return decodeSnapshot(await readFile(path), path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw error;
   }
 }

@@ -201,8 +201,8 @@ async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
 
 /** Reads the stored identity without locking or changing anything. Null if there is none. */
 export async function readIdentity(dir: string): Promise<Identity | null> {
-  const text = await readIfExists(join(dir, IDENTITY_FILE));
-  return text === null ? null : decodeIdentity(text, join(dir, IDENTITY_FILE));
+  const bytes = await readIfExists(join(dir, IDENTITY_FILE));
+  return bytes === null ? null : decodeIdentity(bytes, join(dir, IDENTITY_FILE));
 }
 
 /**
@@ -316,8 +316,8 @@ async function bootIdentity(
 
 /** Persists the disk ID before a join, so that a retry after a crash gets the same node ID. */
 async function loadOrCreateDiskId(path: string): Promise<string> {
-  const text = await readIfExists(path);
-  if (text !== null) return String(decodeWithCrc(text, path).diskId);
+  const bytes = await readIfExists(path);
+  if (bytes !== null) return String(decodeWithCrc(bytes, path).diskId);
   const diskId = randomUUID();
   await replaceFile(path, encodeWithCrc({ diskId }));
   return diskId;
@@ -360,9 +360,9 @@ function checkIdentityMatches(stored: Identity, request: DataDirOptions): void {
 /** Returns the last boot of each peer that this node has seen. */
 export async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>> {
   const path = join(dir, PEERS_FILE);
-  const text = await readIfExists(path);
-  if (text === null) return new Map();
-  const boots = decodeWithCrc(text, path).boots as [number, number, string, string, number?][];
+  const bytes = await readIfExists(path);
+  if (bytes === null) return new Map();
+  const boots = decodeWithCrc(bytes, path).boots as [number, number, string, string, number?][];
   return new Map(
     boots.map(([id, count, bootId, diskId, frame = 0]) => [
       nodeId(id),
@@ -376,8 +376,8 @@ function encodePeerBoots(boots: ReadonlyMap<NodeId, PeerBoot>): string {
   return encodeWithCrc({ boots: entries });
 }
 
-function readIfExists(path: string): Promise<string | null> {
-  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+export function readIfExists(path: string): Promise<Buffer | null> {
+  return readFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
     throw error;
   });
@@ -472,10 +472,10 @@ function encodeWithCrc(contents: object): string {
   return `${JSON.stringify({ ...fields, crc }, null, 2)}\n`;
 }
 
-function decodeWithCrc(text: string, path: string): Fields {
+function decodeWithCrc(bytes: Buffer, path: string): Fields {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(text);
+    parsed = JSON.parse(bytes.toString());
   } catch {
     throw new RkvError('CORRUPT', `${path} is corrupt: it is not valid JSON`);
   }
@@ -518,8 +518,8 @@ export const encodeIdentity = (identity: Identity): string => encodeWithCrc(iden
 /**
  * @throws {RkvError} `CORRUPT`, or `WRONG_IDENTITY` for an unsupported format or cluster version.
  */
-function decodeIdentity(text: string, path: string): Identity {
-  const { format: _, ...fields } = decodeWithCrc(text, path);
+function decodeIdentity(bytes: Buffer, path: string): Identity {
+  const { format: _, ...fields } = decodeWithCrc(bytes, path);
   checkClusterVersion(fields.clusterVersion, path);
   const { clusterId, diskId, bootCount, boots, bootstrapped, immutableOptions } = fields;
   const isComplete =
