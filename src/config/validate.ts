@@ -79,14 +79,8 @@ export function isAddress(text: string): boolean {
   return parseAddress(text) !== null;
 }
 
-export interface Constraint {
-  readonly name: string;
-  readonly holds: boolean;
-  /** Why the constraint is needed. Shown to the user when it is violated. */
-  readonly reason: string;
-}
-
-export function evaluateConstraints(options: Options): readonly Constraint[] {
+/** Each constraint's `reason` says why it is needed, and is shown when it is violated. */
+export function evaluateConstraints(options: Options) {
   return [
     {
       name: 'replicas is odd',

@@ -5,7 +5,7 @@ import type { ClusterContext } from '../cluster/context.js';
 import { NO_USERS } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
-import { sleep } from '../common/clock.js';
+import { repeat } from '../common/clock.js';
 import type { Options } from '../config/options.js';
 import { readPasswordFile } from '../config/password-file.js';
 import { checkCommandRule } from '../redis/commands/table.js';
@@ -34,7 +34,6 @@ export function startAccessControl(
     dataDir.identity.hasUsers === true ||
     meta.metadata.users !== undefined;
   let marked = Promise.resolve();
-  let isClosed = false;
   const auth = new AccessControl({
     clock,
     logger: auditLogger,
@@ -62,25 +61,23 @@ export function startAccessControl(
       .catch((error) => failure.report(toNodeError(error)));
   });
 
-  async function loadUsers(): Promise<void> {
-    while (!isClosed) {
-      try {
-        if (adminPassword === null) await auth.users.records();
-        else await auth.users.bootstrapAdmin(adminPassword, resetAdminPassword);
-        return;
-      } catch (error) {
-        logger.debug({ error: String(error) }, 'cannot load the users yet');
-        await sleep(clock, RETRY_MS);
-      }
+  async function loadUsers(): Promise<number | null> {
+    try {
+      if (adminPassword === null) await auth.users.records();
+      else await auth.users.bootstrapAdmin(adminPassword, resetAdminPassword);
+      return null;
+    } catch (error) {
+      logger.debug({ error: String(error) }, 'cannot load the users yet');
+      return RETRY_MS;
     }
   }
   if (resetAdminPassword)
     logger.warn({}, 'every start resets the admin password until resetAdminPassword is removed');
-  if (expectsUsers) void loadUsers();
+  const loader = expectsUsers ? repeat(clock, loadUsers) : null;
   return {
     auth,
     async close() {
-      isClosed = true;
+      loader?.stop();
       unwatch();
       await Promise.all([marked, auth.close()]);
     },

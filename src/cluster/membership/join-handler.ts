@@ -147,7 +147,8 @@ async function propose(
   const unreported = id === null ? null : await findShardBlockingRejoin(cluster, id);
   if (unreported !== null)
     return notReady(`shard ${unreported} has not reported its current members yet`);
-  const { diskId, release, labels, versions } = node;
+  const { diskId, release, labels } = node;
+  const versions = { min: node.versions.min, max: node.versions.max };
   const info = { diskId, release, labels, versions, addresses: NO_ADDRESSES };
   const reply = await metaClient.propose({ op: 'join-node', id, node: info }, PROPOSE_TIMEOUT_MS);
   if (!reply.ok) return refuse(reply.code, reply.message);

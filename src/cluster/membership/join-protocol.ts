@@ -90,7 +90,7 @@ const JoinResponse = Type.Union([
 ]);
 export type JoinResponse = Static<typeof JoinResponse>;
 
-/** Returns null if the request is malformed. Drops unknown fields, so that none is replicated. */
+/** Returns null if the request is malformed. Drops unknown fields. */
 export const parseJoinRequest = (value: unknown): JoinRequest | null =>
   Check(JoinRequest, value) ? (Clean(JoinRequest, value) as JoinRequest) : null;
 

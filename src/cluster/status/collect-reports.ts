@@ -1,6 +1,7 @@
 /** Collects status reports from all nodes, omitting those that do not respond in time. */
-import { type NodeId, nodeId } from '../../shard/ids.js';
+import type { NodeId } from '../../shard/ids.js';
 import type { ClusterContext } from '../context.js';
+import { allNodes } from '../peers/fan-out.js';
 import type { NodeReport } from './reports.js';
 
 /** Returns null if the node is down or does not respond in time. */
@@ -18,12 +19,9 @@ export async function collectReports(
   cluster: ClusterContext,
   timeoutMs: number,
 ): Promise<ReadonlyMap<NodeId, NodeReport>> {
-  const reports = new Map<NodeId, NodeReport>([[cluster.node, cluster.localReport()]]);
-  const others = cluster.meta.metadata.nodes
-    .map((node) => nodeId(node.id))
-    .filter((id) => id !== cluster.node);
+  const reports = new Map<NodeId, NodeReport>();
   await Promise.all(
-    others.map(async (id) => {
+    allNodes(cluster).map(async (id) => {
       const report = await fetchReport(cluster, id, timeoutMs);
       if (report !== null) reports.set(id, report);
     }),
