@@ -39,6 +39,7 @@ import { immutableOptions, inheritStoredOptions } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../config/validate.js';
 import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
+import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';
 import { Diagnostics } from '../redis/diagnostics.js';
 import type { Transport } from '../rpc/transport/transport.js';
@@ -49,7 +50,6 @@ import { readAdminPassword, startAccessControl } from './access-control.js';
 import { createAdmin } from './admin.js';
 import { startApiServers } from './api-servers.js';
 import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
-import { clockStatus } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
@@ -439,4 +439,12 @@ function localReport(
     load: load(),
     availableBytes: diskSpace.availableBytes(),
   });
+}
+
+/** The clock fields of a node's status. Empty if the clocks are in order. */
+function clockStatus({ localSkewMs, wallOffsetMs }: ClusterClock) {
+  return {
+    ...(Math.abs(localSkewMs) > CLOCK_TOLERANCE_MS ? { clockSkewMs: localSkewMs } : {}),
+    ...(wallOffsetMs === 0 ? {} : { wallOffsetMs }),
+  };
 }

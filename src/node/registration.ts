@@ -1,7 +1,7 @@
 /**
- * Periodically updates the cluster metadata with this node's disk, addresses and labels, and the
- * state of the shards it leads, whose requests to commit or abort a merge it forwards. On the
- * metadata leader, it also reports unreachable nodes and raises the cluster version.
+ * Periodically updates the cluster metadata with this node's disk, addresses and labels, jumps of
+ * the wall clocks, and the state and merge requests of the shards it leads. On the metadata leader,
+ * it also reports unreachable nodes and raises the cluster version.
  */
 
 import { RkvError } from '../api/errors.js';
@@ -18,12 +18,12 @@ import { commonVersion, isRegistered, nextVersion } from '../cluster/metadata/no
 import { reflectsReport, toShardReport } from '../cluster/metadata/shards.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import { RELEASE } from '../config/release.js';
+import { CLOCK_TOLERANCE_MS } from '../raftstore/cluster-clock.js';
 import type { DecisionRequest } from '../raftstore/merge-proposer.js';
 import type { SplitEvent } from '../raftstore/split-manager.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { Descriptor } from '../shard/descriptor.js';
 import { META_GROUP, nodeId } from '../shard/ids.js';
-import { createClockCheck } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
 import { MetadataWatcher } from './metadata-watcher.js';
 
@@ -38,17 +38,18 @@ export class Registration {
   readonly #context: NodeContext;
   readonly #cluster: ClusterContext;
   readonly #watcher: MetadataWatcher;
-  readonly #checkClocks: () => Promise<void>;
   /** The cluster version recorded in the data directory. */
   #persistedVersion: number;
   #task: PeriodicTask | undefined;
   #stopped = false;
+  #wasSkewed = false;
+  #loggedOffsetMs: number;
 
   constructor(context: NodeContext, cluster: ClusterContext, transport: Transport) {
     this.#context = context;
     this.#cluster = cluster;
     this.#watcher = new MetadataWatcher(context, cluster, transport);
-    this.#checkClocks = createClockCheck(cluster);
+    this.#loggedOffsetMs = cluster.raftStore.clusterClock.wallOffsetMs;
     this.#persistedVersion = context.dataDir.identity.clusterVersion;
     const { lifecycle, splits, merges, mergeApplier } = cluster.raftStore;
     lifecycle.onMembershipChange((shard) => {
@@ -89,7 +90,7 @@ export class Registration {
 
   async #round(): Promise<number> {
     this.#watcher.maybeRedial();
-    void this.#checkClocks();
+    this.#checkClocks();
     await this.#persistVersion();
     const registered = await this.#register();
     if (registered) await this.#reportShards();
@@ -144,6 +145,34 @@ export class Registration {
     if (version !== null) await this.#propose({ op: 'raise-version', version });
   }
 
+  /** Logs clock skew, and replicates a new wall-clock offset after the wall clocks have jumped. */
+  #checkClocks(): void {
+    const { raftStore, logger } = this.#cluster;
+    const {
+      wallOffsetMs: fromMs,
+      proposedWallOffsetMs: toMs,
+      localSkewMs,
+    } = raftStore.clusterClock;
+    if (fromMs !== this.#loggedOffsetMs) {
+      logger.warn(
+        { jumpMs: fromMs - this.#loggedOffsetMs, wallOffsetMs: fromMs },
+        'the wall clocks jumped: absolute times now follow them, and keys keep their TTLs',
+      );
+      this.#loggedOffsetMs = fromMs;
+    }
+    // Hysteresis keeps a skew near the tolerance from flooding the log.
+    const isSkewed = Math.abs(localSkewMs) > CLOCK_TOLERANCE_MS / (this.#wasSkewed ? 2 : 1);
+    if (isSkewed && !this.#wasSkewed) {
+      logger.warn(
+        { skewMs: localSkewMs },
+        "clock skew: this node's clock differs from the cluster's",
+      );
+    } else if (this.#wasSkewed && !isSkewed) logger.info({}, 'clock skew resolved');
+    this.#wasSkewed = isSkewed;
+    if (toMs === null || !isSkewed) return;
+    void this.#propose({ op: 'set-wall-offset', fromMs, toMs }, INTERVAL_MS);
+  }
+
   /** Reports every shard whose metadata record is out of date. */
   async #reportShards(): Promise<void> {
     const { raftStore, meta } = this.#cluster;
@@ -178,7 +207,7 @@ export class Registration {
   }
 
   /** Resolves with null on timeout. A command that is still needed is proposed again later. */
-  #propose(command: MetaCommand): Promise<MetaReply | null> {
-    return this.#cluster.metaClient.propose(command, PROPOSE_TIMEOUT_MS).catch(() => null);
+  #propose(command: MetaCommand, timeoutMs = PROPOSE_TIMEOUT_MS): Promise<MetaReply | null> {
+    return this.#cluster.metaClient.propose(command, timeoutMs).catch(() => null);
   }
 }

@@ -40,11 +40,10 @@ export const LEADER_REASONS = {
 export const preferredLeaderNode = ({ members, preferredLeader: chosen }: ShardRecord) =>
   preferredLeader(members, chosen?.node ?? null);
 
+type Transfer = BalanceStep & { readonly do: 'lead' };
+
 /** The preference that the metadata records for a planned transfer. */
-export const toPreference = ({
-  to,
-  why,
-}: BalanceStep & { readonly do: 'lead' }): LeaderPreference => ({
+export const toPreference = ({ to, why }: Transfer): LeaderPreference => ({
   node: to,
   by: 'balancer',
   ...(why === LEADER_REASONS.spread && { isSpread: true }),
@@ -111,7 +110,7 @@ export class LeaderPlanner {
   }
 
   /** Returns the most urgent transfer, or null if every leader is where it should be. */
-  nextTransfer(): (BalanceStep & { readonly do: 'lead' }) | null {
+  nextTransfer(): Transfer | null {
     const shards = this.#view.metadata.shards
       .filter((shard) => !this.#index.isBusy(shard))
       .sort((a, b) => this.#leaderCpuPercent(b) - this.#leaderCpuPercent(a));
