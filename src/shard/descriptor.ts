@@ -3,23 +3,20 @@
  * is written in the same batch as the data, so the two are always consistent.
  */
 
-import { type EpochMs, epochMs } from '../common/time.js';
-import {
-  type Epoch,
-  epoch,
-  type GroupId,
-  type LogIndex,
-  type NodeId,
-  type ReplicaId,
-  type Revision,
-  replicaId,
-  revision,
-  type ShardId,
-  type StoragePrefix,
-  type Term,
-  ZERO_INDEX,
-  ZERO_TERM,
+import type { EpochMs } from '../common/time.js';
+import { epochMs } from '../common/time.js';
+import type {
+  Epoch,
+  GroupId,
+  LogIndex,
+  NodeId,
+  ReplicaId,
+  Revision,
+  ShardId,
+  StoragePrefix,
+  Term,
 } from './ids.js';
+import { epoch, replicaId, revision, ZERO_INDEX, ZERO_TERM } from './ids.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from './slot.js';
 
 /** An inclusive range of buckets. */

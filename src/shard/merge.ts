@@ -9,17 +9,8 @@
 import { assert } from '../common/assert.js';
 import { epochMs } from '../common/time.js';
 import type { BucketRange, Descriptor, MergeState, Span } from './descriptor.js';
-import {
-  type Epoch,
-  epoch,
-  type LogIndex,
-  nodeId,
-  replicaId,
-  revision,
-  type ShardId,
-  shardId,
-  type Term,
-} from './ids.js';
+import type { Epoch, LogIndex, ShardId, Term } from './ids.js';
+import { epoch, nodeId, replicaId, revision, shardId } from './ids.js';
 import type { ReplicaLocation } from './members.js';
 import { isJoint } from './split.js';
 
