@@ -232,7 +232,6 @@ function createNodeView(
       return route === null ? null : routing.leader(route.group);
     },
     hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
-    status: (timeoutMs) => admin.status(timeoutMs),
     longCommands: admin.longCommands,
     memoryStatus,
     isIsolated: () => !raftStore.heartbeats.majoritySeenRecently,
@@ -248,7 +247,6 @@ function createNodeView(
           expires: DATABASES.map(
             (database) => replica.stateMachine?.state.expiringKeyCount(database) ?? 0,
           ),
-          members: replica.descriptor.members.length,
         })),
       expiredKeys: expiry.keys,
       forwarded: peers.forwardedCommands,

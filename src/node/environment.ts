@@ -21,7 +21,6 @@ import type { StateMachine } from '../kv/state-machine-types.js';
 import type { monitorMemory } from '../memory/gc.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
-import type { RespState } from '../redis/diagnostics.js';
 import { startRespServer } from '../redis/server.js';
 import type { RespServer, RespServerOptions } from '../redis/types.js';
 import { openGrpcTransport } from '../rpc/transport/grpc-transport.js';
@@ -108,7 +107,7 @@ export interface Environment {
   /** See `NodeStateOptions.syncReadBudgetMs`. */
   readonly syncReadBudgetMs?: number;
   /** Absent if the environment does not support Redis clients. */
-  startRespServer?(options: RespServerOptions): Promise<RespServer & RespState>;
+  startRespServer?(options: RespServerOptions): Promise<RespServer>;
   /** Absent if the environment does not support HTTP clients. */
   loadHttpServer?(): Promise<(options: HttpServerOptions) => Promise<HttpServer>>;
   readonly observer: NodeObserver | null;

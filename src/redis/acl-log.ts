@@ -1,7 +1,7 @@
 /** The recent denials and failed logins of this node's Redis clients, for ACL LOG and INFO. */
 import type { Clock } from '../common/clock.js';
 import type { Options } from '../config/options.js';
-import type { Client } from './client.js';
+import { type Client, formatClientLine } from './client.js';
 
 interface Refusal {
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
@@ -30,14 +30,11 @@ export class AclLog {
   readonly counts = new Map<Refusal['reason'], number>();
   readonly #clock: Clock;
   readonly #options: Options;
-  readonly #describe: (client: Client, now: number) => string;
   #nextId = 0;
 
-  /** @param describe - Formats a line of CLIENT LIST. */
-  constructor(clock: Clock, options: Options, describe: (client: Client, now: number) => string) {
+  constructor(clock: Clock, options: Options) {
     this.#clock = clock;
     this.#options = options;
-    this.#describe = describe;
   }
 
   add(client: Client, user: string, { reason, object }: Refusal): void {
@@ -63,7 +60,7 @@ export class AclLog {
       user,
       context,
       count: (old?.count ?? 0) + 1,
-      clientInfo: this.#describe(client, this.#clock.monotonic()),
+      clientInfo: formatClientLine(client, this.#clock.monotonic()),
       createdAt: old?.createdAt ?? now,
       updatedAt: now,
     });

@@ -10,21 +10,23 @@
  */
 
 import type { Socket } from 'node:net';
+import type { RkvError } from '../api/errors.js';
 import { asBuffer } from '../common/bytes.js';
 import type { Timer } from '../common/clock.js';
+import type { Steps } from '../common/steps.js';
+import type { Request } from '../kv/request.js';
 import type { Caller } from '../server/auth/caller.js';
 import { ClientSlot } from '../server/client-pool.js';
+import { prepareInSteps } from '../server/validator.js';
 import { mayKeepListening } from './authorize.js';
 import { Client, type ClientControl, type Mode } from './client.js';
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
 import { WORK_PER_TURN } from './input-quota.js';
-import { isLargeRequest, LargeRequest } from './large-request.js';
 import { MemoryGate } from './memory-gate.js';
-import { Pipeline } from './pipeline.js';
-import type { RespContext } from './registry.js';
-import { resolveCommand } from './resolve.js';
+import { Pipeline, type PipelineListener } from './pipeline.js';
+import { type RespContext, resolveCommand } from './registry.js';
 import { MIN_SHARED_BYTES, type PushItem } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
@@ -51,6 +53,21 @@ const CHARGE_UNIT_BYTES = 4096;
 const unpackedBytes = ({ bytes, argc }: Command): number =>
   bytes.length + argc * ARGUMENT_OVERHEAD_BYTES;
 
+/** A request with fewer arguments takes at most about 20 ms to start, and needs no time slicing. */
+const LARGE_REQUEST_ARGUMENTS = 16 * 1024;
+export const LARGE_REQUEST_LIMITS = { permits: 4, maxWaiters: Number.POSITIVE_INFINITY };
+
+/**
+ * Whether unpacking and checking a request must be time-sliced. Such a request runs alone on its
+ * connection. Unpacked arguments take many times their size on the wire, so it also needs one of the
+ * node's few permits, which it keeps even if the client disconnects.
+ */
+const isLargeRequest = (parsed: Command, { transaction }: Client): boolean =>
+  parsed.argc > LARGE_REQUEST_ARGUMENTS ||
+  (transaction !== null &&
+    transaction.argumentCount > LARGE_REQUEST_ARGUMENTS &&
+    parsed.name(0) === 'exec');
+
 /** Bounds the parsing that only serves to count dropped writes, to a few thousand commands. */
 const MAX_COUNTING_WORK = 64 * WORK_PER_TURN;
 
@@ -68,7 +85,7 @@ const LIMITS_BEFORE_LOGIN = {
   unsentBytes: 64 * 1024,
 };
 
-export class Connection implements ClientControl {
+export class Connection implements ClientControl, PipelineListener {
   readonly client: Client;
   readonly slot: ClientSlot;
   readonly #context: RespContext;
@@ -79,8 +96,10 @@ export class Connection implements ClientControl {
   #limits: RespLimits;
   #loginTimer: Timer | null = null;
   #unwatchCaller: (() => void) | null = null;
-  /** The large request in progress. No later request is parsed until it completes. */
-  #largeRequest: LargeRequest | null = null;
+  /** The phase of the large request in progress. No later request is parsed until it completes. */
+  #largeRequest: 'waiting' | 'preparing' | 'started' | null = null;
+  /** Set while a started large request holds its permit. */
+  #releasePermit: (() => void) | null = null;
   /** Created for the first request that is larger than `MAX_UNREAD_BYTES`. */
   #inputGate: MemoryGate | null = null;
   /** Created for the first large reply that arrives while memory is short. */
@@ -130,12 +149,7 @@ export class Connection implements ClientControl {
     this.#parser = new RequestParser(context.limits);
     const { clients, clock } = context;
     this.client = new Client(clients.takeId(), mode, socket, this, clock.monotonic());
-    this.#pipeline = new Pipeline(context, this.client, this.#out, {
-      onProgress: () => this.#onProgress(),
-      unsentBytes: () => this.unsentBytes,
-      admitReply: (bytes) => this.#admitReply(bytes),
-      awaitsMemory: () => this.#replyGate?.isWaiting === true,
-    });
+    this.#pipeline = new Pipeline(context, this.client, this.#out, this);
     this.#limits = context.limits;
     this.slot = new ClientSlot(context.pool, this.client.address, (reason) => this.#evict(reason));
     this.setCaller(context.auth.anonymous());
@@ -147,6 +161,10 @@ export class Connection implements ClientControl {
 
   get unsentBytes(): number {
     return this.#flushedBytes + this.#out.pendingBytes + this.#pipeline.bufferedBytes;
+  }
+
+  get awaitsMemory(): boolean {
+    return this.#replyGate?.isWaiting === true;
   }
 
   get #flushedBytes(): number {
@@ -367,9 +385,10 @@ export class Connection implements ClientControl {
     const { slot, unsentBytes } = this;
     slot.unshare(unsentBytes);
     if (unsentBytes === this.#pipeline.bufferedBytes) this.#replyGate?.onIdle();
+    const isPreparing = this.#largeRequest === 'waiting' || this.#largeRequest === 'preparing';
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
-      (this.#largeRequest?.isStarted === false ? unpackedBytes(parser.command) : 0) +
+      (isPreparing ? unpackedBytes(parser.command) : 0) +
       inFlightBytes +
       inFlight * COMMAND_OVERHEAD_BYTES +
       (inFlightArguments + (transaction?.argumentCount ?? 0)) * ARGUMENT_OVERHEAD_BYTES +
@@ -381,7 +400,7 @@ export class Connection implements ClientControl {
     if (change !== 0) slot.charge(change);
   }
 
-  #onProgress(): void {
+  onProgress(): void {
     this.#enforceOutputLimit(this.#context.limits.outputBytes);
     this.#scheduleFlush();
     if (!this.#pumping) this.#pump();
@@ -397,15 +416,17 @@ export class Connection implements ClientControl {
     const { inputQuota } = this.#context;
     const parser = this.#parser;
     this.#pumping = true;
-    if (this.#largeRequest?.advance()) this.#largeRequest = null;
+    if (this.#largeRequest !== null) this.#advanceLargeRequest();
     parser.work = 0;
     let more = true;
     while (more && this.#mayStartCommand) {
       more = parser.next(hasTurn ? WORK_PER_TURN : inputQuota.remaining);
       if (!more) break;
       this.#inputGate?.onBuffered();
-      if (isLargeRequest(parser.command, this.client)) this.#startLargeRequest();
-      else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
+      if (isLargeRequest(parser.command, this.client)) {
+        this.#largeRequest = 'waiting';
+        this.#advanceLargeRequest();
+      } else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
     }
     this.#pipeline.dispatch();
     if (!hasTurn) inputQuota.spend(parser.work);
@@ -451,23 +472,62 @@ export class Connection implements ClientControl {
     });
   }
 
-  #startLargeRequest(): void {
+  /** A large request waits for the earlier commands, and has completed once the pipeline is idle again. */
+  #advanceLargeRequest(): void {
+    if (!this.#pipeline.idle) return;
+    if (this.#largeRequest === 'started') {
+      this.#releasePermit?.();
+      this.#largeRequest = null;
+    } else if (this.#largeRequest === 'waiting') {
+      this.#largeRequest = 'preparing';
+      const { largeRequests } = this.#context;
+      const onAcquired = (): void => void this.#runLargeRequest();
+      largeRequests.acquire({ deadline: null, onAcquired, onRejected: () => undefined });
+    }
+  }
+
+  async #runLargeRequest(): Promise<void> {
+    const { client } = this;
+    const { scheduler, largeRequests, registry, clock, limits, logger } = this.#context;
     const parsed = this.#parser.command;
-    this.#largeRequest = new LargeRequest({
-      context: this.#context,
-      client: this.client,
-      pipeline: this.#pipeline,
-      parsed,
-      isCanceled: () => this.#isStopped || this.#draining,
-      start: (request) => {
+    const isCanceled = (): boolean => this.#isStopped || this.#draining;
+    let request: Request | RkvError | undefined;
+    let isStarted = false;
+    function* prepare(): Steps {
+      const entry = resolveCommand(registry, parsed);
+      if (typeof entry === 'string') return;
+      const args = yield* parsed.unpack(entry.nameTokens);
+      if (entry.spec.kind !== 'data') return;
+      const { database } = client.transaction ?? client;
+      request = yield* prepareInSteps(client.caller, { name: entry.fullName, database, args });
+    }
+    try {
+      // A step that ran at once would reenter `#pump`.
+      await scheduler.nextSlice();
+      const steps = prepare();
+      while (await scheduler.runTimed(() => !isCanceled() && !steps.next().done));
+      await scheduler.runTimed(() => {
+        if (isCanceled()) return;
+        // Frees the permit of a request that outlasts the timeout: it is blocked, or has lost its connection.
+        const timer = clock.after(limits.timeoutMs, () => this.#releasePermit?.());
+        this.#releasePermit = () => {
+          this.#releasePermit = null;
+          timer.cancel();
+          largeRequests.release();
+        };
+        isStarted = true;
+        this.#largeRequest = 'started';
         // As in `#pump`, a command that completes at once must not advance the parser under itself.
         this.#pumping = true;
         this.#pipeline.onCommand(parsed, this.#arrivedAt, request);
         this.#pumping = false;
         this.#pump();
-      },
-    });
-    this.#largeRequest.advance();
+      });
+    } catch (thrown) {
+      logger.error({ client: client.address, error: String(thrown) }, 'redis command failed');
+      this.destroy();
+    }
+    if (!isStarted) largeRequests.release();
   }
 
   #applyBackPressure(hasBacklog: boolean): void {
@@ -499,7 +559,7 @@ export class Connection implements ClientControl {
     this.#inputGate = this.#replyGate = null;
   }
 
-  #admitReply(bytes: number): boolean {
+  admitReply(bytes: number): boolean {
     const { user } = this.slot;
     if (bytes <= LOW_MEMORY_WINDOW_BYTES || user === null) return true;
     this.#replyGate ??= new MemoryGate(this.#context, `replies:${user}`, () =>

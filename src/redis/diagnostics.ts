@@ -26,15 +26,9 @@ import type { Logger } from '../common/logging/logger.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../server/admin.js';
 import type { NodeId } from '../shard/ids.js';
-import { type Client, IDS_PER_NODE } from './client.js';
-import { clientFlags } from './commands/client-list.js';
-import type { SlowCommand, Slowlog } from './slowlog.js';
-
-export interface RespState {
-  readonly slowlog: Pick<Slowlog, 'entries' | 'reset'>;
-  /** The connections of the data ports and the Sentinel port. */
-  clients(): Client[];
-}
+import { type Client, clientFlags, IDS_PER_NODE } from './client.js';
+import type { SlowCommand } from './slowlog.js';
+import type { RespServer } from './types.js';
 
 /** Divided among the nodes, so that the cost of merging does not grow with the cluster. */
 const MAX_LISTING_BYTES = 8 * 1024 * 1024;
@@ -56,7 +50,7 @@ const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b
 
 export class Diagnostics implements RedisDiagnostics {
   /** Set once the RESP server has started. A node may have none. */
-  redis: RespState | undefined;
+  redis: RespServer | undefined;
   readonly #cluster: ClusterContext;
   readonly #getSlowlog: RemoteCall<PageRequest, Page<SlowlogEntry>>;
   readonly #resetSlowlog: RemoteCall<null, number>;

@@ -5,16 +5,15 @@ import { NameSet } from '../common/map-key.js';
 import { SLOTS_PER_BUCKET } from '../shard/slot.js';
 import type { Client } from './client.js';
 import type { LocalCall, RegisteredCommand, RespContext } from './registry.js';
-import { connectedReplicas, currentSlotMap, isInShare, redisNodeId } from './topology.js';
+import { currentSlotMap, isInShare } from './slot-maps.js';
+import { connectedReplicas, redisNodeId } from './topology.js';
 import { type LocalStats, REDIS_VERSION } from './types.js';
 
-type Fields = readonly (readonly [string, string | number])[];
+export type Fields = readonly (readonly [string, string | number])[];
 
 interface InfoRequest extends LocalCall {
   readonly localStats: LocalStats;
 }
-
-type Section = (request: InfoRequest) => Fields;
 
 function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
@@ -69,26 +68,17 @@ function countWatchedKeys(all: readonly Client[]): number {
 
 function clients({ context }: InfoRequest): Fields {
   const all = context.clients.all();
+  const largest = (buffer: 'unreadBytes' | 'unsentBytes'): number =>
+    Math.max(0, ...all.slice(0, 1000).map(({ control }) => control[buffer]));
   return [
     ['connected_clients', all.length],
     ['cluster_connections', 0],
     ['maxclients', context.limits.connections],
-    [
-      'client_recent_max_input_buffer',
-      Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unreadBytes)),
-    ],
-    [
-      'client_recent_max_output_buffer',
-      Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unsentBytes)),
-    ],
+    ['client_recent_max_input_buffer', largest('unreadBytes')],
+    ['client_recent_max_output_buffer', largest('unsentBytes')],
     ['blocked_clients', all.filter(({ waiter }) => waiter?.isBlocked).length],
     ['tracking_clients', context.tracking.trackers.size],
-    [
-      'pubsub_clients',
-      all.filter(({ subscriber }) =>
-        Object.values(subscriber?.names ?? {}).some(({ size }) => size > 0),
-      ).length,
-    ],
+    ['pubsub_clients', all.filter(({ isSubscribed }) => isSubscribed).length],
     ['watching_clients', all.filter((client) => client.watched !== null).length],
     ['total_watched_keys', countWatchedKeys(all)],
   ];
@@ -251,13 +241,6 @@ function percentile(histogram: Float64Array, percent: number): number {
   return 2 ** (i - 1) * (1 + rank / (histogram[i] as number));
 }
 
-const errorstats = ({ context }: InfoRequest): Fields =>
-  [...context.stats.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]);
-
-const cluster = ({ client }: InfoRequest): Fields => [
-  ['cluster_enabled', client.mode === 'cluster' ? 1 : 0],
-];
-
 /** Counts the local replicas. Cluster clients add up the masters, so they get only this node's share. */
 function keyspace({ localStats, client, context: { node } }: InfoRequest): Fields {
   let { shards } = localStats;
@@ -278,49 +261,46 @@ function keyspace({ localStats, client, context: { node } }: InfoRequest): Field
   return fields;
 }
 
-interface SectionSpec {
-  readonly title: string;
-  readonly fields: Section;
-  /** Shown only if requested by name or with `all`. */
-  readonly extra?: true;
-}
+/** By title. */
+type Sections = Readonly<Record<string, (request: InfoRequest) => Fields>>;
 
-const SECTIONS: readonly SectionSpec[] = [
-  { title: 'Server', fields: server },
-  { title: 'Clients', fields: clients },
-  { title: 'Memory', fields: memory },
-  { title: 'Persistence', fields: persistence },
-  { title: 'Stats', fields: stats },
-  { title: 'Replication', fields: replication },
-  { title: 'CPU', fields: cpu },
-  { title: 'Modules', fields: () => [] },
-  { title: 'Commandstats', fields: commandstats, extra: true },
-  { title: 'Errorstats', fields: errorstats },
-  { title: 'Latencystats', fields: latencystats, extra: true },
-  { title: 'Cluster', fields: cluster },
-  { title: 'Keyspace', fields: keyspace },
-];
+const SECTIONS: Sections = {
+  Server: server,
+  Clients: clients,
+  Memory: memory,
+  Persistence: persistence,
+  Stats: stats,
+  Replication: replication,
+  CPU: cpu,
+  Modules: () => [],
+  Commandstats: commandstats,
+  Errorstats: ({ context: { stats } }) =>
+    [...stats.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]),
+  Latencystats: latencystats,
+  Cluster: ({ client }) => [['cluster_enabled', client.mode === 'cluster' ? 1 : 0]],
+  Keyspace: keyspace,
+};
 
-/** The sections of the Sentinel port. */
-export const sentinelSections = (fields: Fields): SectionSpec[] => [
-  ...SECTIONS.filter(({ title }) => ['Server', 'Clients', 'Stats', 'CPU'].includes(title)),
-  { title: 'Sentinel', fields: () => fields },
-];
+/** Shown only if requested by name or with `all`. */
+const EXTRA_SECTIONS = ['Commandstats', 'Latencystats'];
+
+/** The sections that the Sentinel port has before its own. */
+export const SENTINEL_SECTIONS = { Server: server, Clients: clients, Stats: stats, CPU: cpu };
 
 export const formatFields = (fields: Fields): string =>
   fields.map(([name, value]) => `${name}:${value}\r\n`).join('');
 
 /** Replies with the sections that the arguments name, or with the default sections. */
-export function writeInfo(call: LocalCall, specs = SECTIONS): void {
+export function writeInfo(call: LocalCall, available = SECTIONS): void {
   const request = { ...call, localStats: call.context.node.localStats() };
   const names = new Set(call.args.map((arg) => toByteKey(arg).toLowerCase()));
   const includesAllSections = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');
   const sections: string[] = [];
-  for (const { title, fields, extra } of specs) {
+  for (const [title, fields] of Object.entries(available)) {
     const requested = names.has(title.toLowerCase());
-    if (!requested && !includesAllSections && !(defaults && extra !== true)) continue;
-    sections.push(`# ${title}\r\n${formatFields(fields(request))}`);
+    if (requested || includesAllSections || (defaults && !EXTRA_SECTIONS.includes(title)))
+      sections.push(`# ${title}\r\n${formatFields(fields(request))}`);
   }
   call.out.verbatim(sections.join('\r\n'));
 }

@@ -7,8 +7,10 @@
  * orders the commands on a key and keeps every group within one shard.
  */
 
+import type { RoutedResponse } from '../cluster/router/types.js';
 import { ITEMS_PER_STEP } from '../common/steps.js';
 import { planWait } from '../kv/commands/blocking.js';
+import type { Args } from '../kv/commands/spec.js';
 import {
   isImportBatch,
   isPublishRequest,
@@ -17,9 +19,74 @@ import {
   type Request,
 } from '../kv/request.js';
 import { keyBucket } from '../shard/slot.js';
-import type { Mode } from './client.js';
-import type { PendingCommand } from './pending-command.js';
-import type { Ordering, RegisteredCommand } from './registry.js';
+import type { Mode, QueuedCommand, TrackedCommand } from './client.js';
+import { type Ordering, type RegisteredCommand, register } from './registry.js';
+
+const PLACEHOLDER_ENTRY = register({
+  kind: 'local',
+  name: '',
+  arity: 1,
+  flags: [],
+  group: 'connection',
+  since: '',
+  complexity: '',
+  summary: '',
+  handle: () => undefined,
+});
+
+/** A command in a connection's reply queue and, if it is a data command, in a lane. */
+export class PendingCommand {
+  readonly entry: RegisteredCommand;
+  readonly args: Args;
+  /** Null for a local command. */
+  request: Request | null = null;
+  next: PendingCommand | null = null;
+  nextInLane: PendingCommand | null = null;
+  /** Keeps the command out of groups, and has its permissions checked again when it is routed. */
+  runsAlone = false;
+  wasRouted = false;
+  /** For an EXEC that is pipelined like a data command, the commands of its transaction. */
+  queued: readonly QueuedCommand[] | null = null;
+  /** Set for a request of a client that has CLIENT TRACKING on. */
+  tracked: TrackedCommand | null = null;
+  completed = false;
+  /** The result of a data command, once it has one. Null is a valid reply. */
+  result: RoutedResponse | undefined = undefined;
+  /** The encoded reply of a local command. */
+  bytes: readonly Buffer[] | null = null;
+  /** The reply is suppressed, by CLIENT REPLY or because the client can no longer receive it. */
+  silent = false;
+  /** Request size in bytes, counted against the in-flight limit. */
+  readonly size: number;
+  /** Memory held by `result` or `bytes` until earlier replies have been written. */
+  resultBytes = 0;
+  /** Monotonic milliseconds. */
+  arrivedAt: number;
+
+  constructor(entry: RegisteredCommand, args: Args, size: number, arrivedAt: number) {
+    this.entry = entry;
+    this.args = args;
+    this.size = size;
+    this.arrivedAt = arrivedAt;
+  }
+
+  get argumentCount(): number {
+    return this.request?.argumentCount ?? this.args.length;
+  }
+
+  setEncodedReply(bytes: readonly Buffer[]): void {
+    this.bytes = bytes;
+    this.resultBytes = bytes.reduce((sum, chunk) => sum + chunk.length, 0);
+  }
+
+  /** Wraps an immediate reply, such as an error, that must wait for earlier replies. */
+  static fromEncodedReply(bytes: readonly Buffer[]): PendingCommand {
+    const pending = new PendingCommand(PLACEHOLDER_ENTRY, [], 0, 0);
+    pending.setEncodedReply(bytes);
+    pending.completed = true;
+    return pending;
+  }
+}
 
 /** Returns how a data command or a transaction is ordered on its connection. */
 export function orderingOf(

@@ -3,12 +3,12 @@
 import type { Clock, Timer } from '../common/clock.js';
 import { isPublish } from '../kv/commands/publish.js';
 import type { Client } from './client.js';
-import type { CommandInfo } from './commands/spec.js';
+import type { CommandInfo } from './stats.js';
 
 export class ClientPause {
   readonly #clock: Clock;
   #timer: Timer | null = null;
-  #until = 0;
+  #until = -Infinity;
   #pausesReads = false;
   /** One resume callback per client, since a blocked command stalls its whole connection. */
   #blocked = new Map<Client, () => void>();
@@ -19,29 +19,20 @@ export class ClientPause {
 
   /** Starts a pause. An active pause can only be extended or made stricter. */
   begin(ms: number, pausesReads: boolean): void {
-    const until = this.#clock.monotonic() + ms;
-    if (this.#timer !== null) {
-      this.#timer.cancel();
-      this.#until = Math.max(this.#until, until);
-      this.#pausesReads ||= pausesReads;
-    } else {
-      this.#until = until;
-      this.#pausesReads = pausesReads;
-    }
+    this.#timer?.cancel();
+    this.#until = Math.max(this.#until, this.#clock.monotonic() + ms);
+    this.#pausesReads ||= pausesReads;
     this.#timer = this.#clock.after(this.#until - this.#clock.monotonic(), () => this.end());
   }
 
   end(): void {
     this.#timer?.cancel();
     this.#timer = null;
+    this.#until = -Infinity;
     this.#pausesReads = false;
     const blocked = this.#blocked;
     this.#blocked = new Map();
     for (const resume of blocked.values()) resume();
-  }
-
-  get active(): boolean {
-    return this.#timer !== null;
   }
 
   /**
@@ -49,7 +40,7 @@ export class ClientPause {
    *
    * @param isMuted - Whether replies are discarded. Pausing a read would only hold a connection slot.
    */
-  blocks({ writes, fullName, spec }: CommandInfo, isMuted = false): boolean {
+  blocks({ writes, fullName, spec }: CommandInfo, isMuted: boolean): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
     if (this.#pausesReads && (!isMuted || spec.flags.includes('admin'))) return true;
     return writes || fullName === 'exec' || isPublish(fullName);

@@ -34,18 +34,22 @@ import { USER_CHANGED } from '../server/auth/caller.js';
 import { parseRequest } from '../server/validator.js';
 import { audit, authorize } from './authorize.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
+import { checkCrossDatabase, checkRedirect } from './cluster-rules.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
-import { checkCrossDatabase } from './database.js';
-import { errorText } from './errors.js';
-import { Lane, orderingOf } from './lane.js';
+import { enqueue, flagTransactionError, takeSimpleTransaction } from './commands/transactions.js';
+import { Lane, orderingOf, PendingCommand } from './lane.js';
 import { feedMonitors } from './monitor.js';
-import { enqueue, flagTransactionError, takeSimpleTransaction } from './multi.js';
-import { PendingCommand } from './pending-command.js';
-import { checkRedirect } from './redirect.js';
-import type { LocalSpec, Ordering, RegisteredCommand, RespContext } from './registry.js';
-import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
 import {
+  type LocalSpec,
+  type Ordering,
+  type RegisteredCommand,
+  type RespContext,
+  resolveCommand,
+  restrictToSubscriberMode,
+} from './registry.js';
+import {
+  errorText,
   isLargeResult,
   reportHandlerError,
   resultBytes,
@@ -92,9 +96,9 @@ export interface PipelineListener {
   onProgress(): void;
   /** Returns false if a read's reply does not fit. The read reruns once `awaitsMemory` is false. */
   admitReply(bytes: number): boolean;
-  awaitsMemory(): boolean;
+  readonly awaitsMemory: boolean;
   /** Size of the replies that the client has not received, including `bufferedBytes`. */
-  unsentBytes(): number;
+  readonly unsentBytes: number;
 }
 
 export class Pipeline {
@@ -202,8 +206,9 @@ export class Pipeline {
   mute(): void {
     this.#isMuted = true;
     this.onInputEnd();
-    if (!this.#paused || (this.#barrier && this.#mustPause(this.#barrier.entry))) return;
-    this.#context.pause.removeClient(this.#client);
+    const { pause } = this.#context;
+    if (!this.#paused || (this.#barrier && pause.blocks(this.#barrier.entry, true))) return;
+    pause.removeClient(this.#client);
     this.#paused = false;
     this.#maybeRunBarrier();
   }
@@ -276,7 +281,7 @@ export class Pipeline {
     const reenablesReplies =
       entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
     pending.silent = this.#isMuted || (silent && !reenablesReplies);
-    if (this.#context.pause.active && this.#mustPause(entry)) this.#waitForUnpause();
+    if (this.#context.pause.blocks(entry, this.#isMuted)) this.#waitForUnpause();
     if (request !== null) this.#startData(pending, request);
     else if (spec.kind === 'local') this.#startLocal(pending, spec);
   }
@@ -326,10 +331,6 @@ export class Pipeline {
     const request = waiter && this.#barrier?.request;
     const denial = request && caller.checkRequest(request);
     if (denial) waiter?.cancel(errorReply(denial.code, errorText(denial)));
-  }
-
-  #mustPause(entry: RegisteredCommand): boolean {
-    return this.#context.pause.blocks(entry, this.#isMuted);
   }
 
   #waitForUnpause(): void {
@@ -438,8 +439,8 @@ export class Pipeline {
   }
 
   #maySend(lane: Lane): boolean {
-    if (this.#isEncoding || this.#listener.awaitsMemory()) return false;
-    const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes();
+    if (this.#isEncoding || this.#listener.awaitsMemory) return false;
+    const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes;
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
     if (lane.head === this.#head) return room + this.bufferedBytes > 0;
     return room > 0 && !lane.isThrottled && !this.#spools?.size;
@@ -493,7 +494,7 @@ export class Pipeline {
     if (lane.head === this.#head || lane.bucket === null) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
-    const bytes = this.#listener.unsentBytes() + resultBytes(response);
+    const bytes = this.#listener.unsentBytes + resultBytes(response);
     return bytes > this.#context.limits.outputBytes / 2;
   }
 
@@ -501,11 +502,9 @@ export class Pipeline {
   #execute(pending: PendingCommand): void {
     const read = selectReadMode(this.#client, this.#context.limits);
     const isCluster = this.#client.mode !== 'standalone';
-    this.#route(pending.request as Request, read, [pending], (result) =>
-      this.#onResult(
-        pending,
-        isCluster ? acceptRepeatedChange(pending.entry.fullName, result) : result,
-      ),
+    const { entry, request } = pending;
+    this.#route(request as Request, read, [pending], (result) =>
+      this.#onResult(pending, isCluster ? acceptRepeatedChange(entry.fullName, result) : result),
     );
   }
 
@@ -680,15 +679,10 @@ export class Pipeline {
       return;
     }
     if (this.#rejectIfRevoked(barrier)) return;
-    if (spec.flags.includes('blocking')) this.#executeBlocking(barrier);
-    else this.#execute(barrier);
-  }
-
-  #executeBlocking(pending: PendingCommand): void {
-    const plan = planWait(pending.request as CommandRequest);
-    if (plan === null || this.#hasFailed) this.#execute(pending);
-    else if (this.#mayBlock) void this.#wait(pending, plan);
-    else this.#abandon(pending);
+    const plan = spec.flags.includes('blocking') && planWait(barrier.request as CommandRequest);
+    if (!plan || this.#hasFailed) this.#execute(barrier);
+    else if (this.#mayBlock) void this.#wait(barrier, plan);
+    else this.#abandon(barrier);
   }
 
   async #wait(pending: PendingCommand, plan: WaitPlan): Promise<void> {

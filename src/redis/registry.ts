@@ -15,21 +15,23 @@ import type { Semaphore } from '../common/semaphore.js';
 import { toAclCommand } from '../kv/access/categories.js';
 import {
   type Args,
+  allowsArgc,
   type BaseSpec,
   type CommandSpec,
   fixedKeyIndexes,
 } from '../kv/commands/spec.js';
+import { wrongArityText } from '../kv/handler/errors.js';
 import type { Request } from '../kv/request.js';
 import type { ClientPool } from '../server/client-pool.js';
 import type { AclLog } from './acl-log.js';
 import type { Client, Clients } from './client.js';
+import type { Command as Parsed } from './codec/command.js';
 import type { ReplyWriter } from './codec/reply-writer.js';
-import { type CommandStats, type DataSpec, newCommandStats } from './commands/spec.js';
 import type { InputQuota } from './input-quota.js';
 import type { ClientPause } from './pause.js';
 import type { Settings } from './settings.js';
 import type { Slowlog } from './slowlog.js';
-import type { RespStats } from './stats.js';
+import { type CommandInfo, newCommandStats, type RespStats } from './stats.js';
 import type { Tracking } from './tracking.js';
 import type { RespLimits, RespServerOptions } from './types.js';
 
@@ -42,15 +44,11 @@ import type { RespLimits, RespServerOptions } from './types.js';
  */
 export type Ordering = 'sequential' | 'by-bucket' | 'barrier';
 
-export interface RegisteredCommand {
+export interface RegisteredCommand extends CommandInfo {
   readonly spec: RespSpec;
-  /** For example, `get` or `client|kill`. */
-  readonly fullName: string;
   readonly acl: AclCommand;
   /** Number of tokens before the arguments: 2 for a subcommand. */
   readonly nameTokens: 1 | 2;
-  /** Whether the command has the `write` flag. */
-  readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
   readonly ordering: Ordering;
   /** Argument index of the key of a single-key command; otherwise -1. */
@@ -60,7 +58,6 @@ export interface RegisteredCommand {
   readonly subentries: readonly RegisteredCommand[];
   /** Runs when a container command is called without a subcommand. */
   readonly bare: RegisteredCommand | null;
-  readonly stats: CommandStats;
 }
 
 function orderingOf(spec: RespSpec): Ordering {
@@ -136,6 +133,58 @@ export class CommandRegistry {
   }
 }
 
+/** Local commands process their arguments without yielding. This also limits the keys per WATCH. */
+const MAX_LOCAL_ARGUMENTS = 64 * 1024;
+
+/** Enough to fill the argument preview of an unknown-command error. */
+const MAX_PREVIEW_ARGUMENTS = 64;
+const PREVIEW_CHARACTERS = 128;
+
+/** Formats the error with the same argument preview as Redis. */
+function unknownCommand(name: string, args: readonly Uint8Array[]): string {
+  let preview = '';
+  for (const arg of args) {
+    const capacity = PREVIEW_CHARACTERS - preview.length;
+    if (capacity <= 0) break;
+    preview += `'${Buffer.from(arg).toString('latin1', 0, capacity)}' `;
+  }
+  const short = name.slice(0, PREVIEW_CHARACTERS);
+  return `ERR unknown command '${short}', with args beginning with: ${preview}`;
+}
+
+function checkArity(entry: RegisteredCommand, argc: number): RegisteredCommand | string {
+  if (!allowsArgc(entry.spec.arity, argc)) return wrongArityText(entry.fullName);
+  const isWithinLimit = entry.spec.kind === 'data' || argc <= MAX_LOCAL_ARGUMENTS;
+  return isWithinLimit ? entry : `ERR too many arguments for '${entry.fullName}' command`;
+}
+
+const SUBSCRIBER_COMMANDS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
+
+/** Turns a command that a RESP2 subscriber may not run into Redis's error. */
+export function restrictToSubscriberMode(
+  entry: RegisteredCommand | string,
+): RegisteredCommand | string {
+  if (typeof entry === 'string' || SUBSCRIBER_COMMANDS.test(entry.fullName)) return entry;
+  return `ERR Can't execute '${entry.fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+}
+
+/** Resolves a parsed request to a registered command, or to Redis's name or arity error. */
+export function resolveCommand(
+  registry: CommandRegistry,
+  parsed: Parsed,
+): RegisteredCommand | string {
+  const entry = registry.byName.get(parsed.name(0));
+  if (entry === undefined)
+    return unknownCommand(parsed.latin1(0), parsed.args(1, MAX_PREVIEW_ARGUMENTS));
+  const { argc } = parsed;
+  if (entry.subcommands === null) return checkArity(entry, argc);
+  if (argc === 1) return entry.bare ?? wrongArityText(entry.fullName);
+  const sub = entry.subcommands.get(parsed.name(1));
+  if (sub !== undefined) return checkArity(sub, argc);
+  const token = parsed.latin1(1).slice(0, PREVIEW_CHARACTERS);
+  return `ERR unknown subcommand '${token}'. Try ${entry.fullName.toUpperCase()} HELP.`;
+}
+
 /**
  * Returns the argument indexes of the keys, or null if invalid. The arity must have been checked.
  */
@@ -191,6 +240,11 @@ export interface LocalCall {
 // biome-ignore lint/suspicious/noConfusingVoidType: with `undefined`, such handlers would need a `return`.
 export type LocalReply = Reply | void;
 
+/** An entry of the command table, routed to its shard. A subcommand's name excludes its container here. */
+export interface DataSpec extends CommandSpec {
+  readonly kind: 'data';
+}
+
 /**
  * A command handled by this node, possibly using several shard requests. It blocks later commands
  * on its connection until it completes.
@@ -211,6 +265,7 @@ export interface LocalSpec extends BaseSpec {
   readonly hasPublicChannels?: true;
 }
 
+/** Groups subcommands, as CLIENT and CONFIG do. */
 export interface ContainerSpec extends BaseSpec {
   readonly kind: 'container';
   readonly subcommands: readonly RunnableSpec[];
@@ -219,4 +274,5 @@ export interface ContainerSpec extends BaseSpec {
 }
 
 export type RunnableSpec = DataSpec | LocalSpec;
+/** Drives dispatch, ordering, redirects, COMMAND and the generated reference. */
 export type RespSpec = RunnableSpec | ContainerSpec;

@@ -1,6 +1,6 @@
-/** Converts router results and handler exceptions to RESP replies. */
+/** Converts router results, rkv errors and handler exceptions to RESP replies. */
 
-import { RkvError } from '../api/errors.js';
+import { type ErrorCode, RkvError } from '../api/errors.js';
 import {
   type AggregateReply,
   ITEM_OVERHEAD_BYTES,
@@ -14,10 +14,11 @@ import {
 } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
 import { forEachInSteps, type Steps } from '../common/steps.js';
+import { denialText } from '../kv/access/permissions.js';
 import { CommandError } from '../kv/handler/errors.js';
+import { isPermissionError } from '../server/auth/caller.js';
 import type { QueuedCommand } from './client.js';
 import type { ReplyWriter } from './codec/reply-writer.js';
-import { errorText } from './errors.js';
 import type {
   LocalCall,
   LocalReply,
@@ -25,6 +26,44 @@ import type {
   RegisteredCommand,
   RespContext,
 } from './registry.js';
+
+export const UNKNOWN_OUTCOME = 'UNKNOWNOUTCOME';
+
+/**
+ * Cluster clients retry on TRYAGAIN, CLUSTERDOWN and LOADING, so those prefixes are used only if the
+ * command was definitely not applied. A write with an unknown outcome has its own prefix, which no
+ * client retries.
+ */
+const PREFIX: Partial<Record<ErrorCode, string>> = {
+  NO_LEADER: 'CLUSTERDOWN',
+  NOT_READY: 'TRYAGAIN',
+  OVERLOADED: 'TRYAGAIN',
+  TIMEOUT: 'TRYAGAIN',
+  MOVED: 'TRYAGAIN',
+  STALE: 'TRYAGAIN',
+  QUARANTINED: 'TRYAGAIN',
+  FULL: 'OOM',
+  WRONG_TYPE: 'WRONGTYPE',
+  NOT_ALLOWED: 'NOPERM',
+  OUTCOME_UNKNOWN: UNKNOWN_OUTCOME,
+};
+
+/** Formats an error reply, without the leading `-`. */
+export function errorText(error: RkvError): string {
+  if (error.code === 'UNAUTHENTICATED') return 'NOAUTH Authentication required.';
+  if (isPermissionError(error)) return `NOPERM ${denialText(error.user, error.denial)}`;
+  const prefix = PREFIX[error.code] ?? 'ERR';
+  const shard = error.details.shard === undefined ? '' : ` (shard ${error.details.shard})`;
+  switch (error.kind) {
+    case 'unknown':
+      return `${prefix} the write may or may not be applied${shard}: ${error.message}`;
+    case 'refused':
+      return `${prefix} ${error.message}${shard}; nothing was changed`;
+    case 'fatal':
+    case 'usage':
+      return `${prefix} ${error.message}`;
+  }
+}
 
 /** Encoding an item takes about as long as copying this many bytes. */
 const ITEM_COST_BYTES = 512;

@@ -16,13 +16,10 @@ import { Semaphore } from '../common/semaphore.js';
 import { ClientPool } from '../server/client-pool.js';
 import { AclLog } from './acl-log.js';
 import { Clients, MAX_CLIENTS_ERROR, type Mode } from './client.js';
-import { formatClientLine } from './commands/client-list.js';
 import { notifySentinelClients } from './commands/sentinel.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from './commands/table.js';
-import { Connection } from './connection.js';
-import type { RespState } from './diagnostics.js';
+import { Connection, LARGE_REQUEST_LIMITS } from './connection.js';
 import { InputQuota } from './input-quota.js';
-import { LARGE_REQUEST_LIMITS } from './large-request.js';
 import { ClientPause } from './pause.js';
 import { CommandRegistry, type RespContext } from './registry.js';
 import { Settings } from './settings.js';
@@ -118,7 +115,7 @@ function sweepIdleClients({ clock, clients, node }: RespContext): () => void {
   return () => timer?.cancel();
 }
 
-export async function startRespServer(options: RespServerOptions): Promise<RespServer & RespState> {
+export async function startRespServer(options: RespServerOptions): Promise<RespServer> {
   const { clock, terminateTls = plaintext } = options;
   const dataContext = createContext(options);
   const sentinelContext = createSentinelContext(options, dataContext);
@@ -240,7 +237,7 @@ export function createContext(
     tracking,
     settings: new Settings(limits, node.settings),
     slowlog: new Slowlog(clock, liveOptions, metrics),
-    aclLog: new AclLog(clock, liveOptions.values, formatClientLine),
+    aclLog: new AclLog(clock, liveOptions.values),
     pause: new ClientPause(clock),
     inputQuota: new InputQuota(atIterationEnd),
     largeRequests: new Semaphore(() => clock.monotonic(), LARGE_REQUEST_LIMITS),

@@ -18,6 +18,8 @@ interface Setting {
   readonly option?: OptionName;
 }
 
+type Entry = [name: string, setting: Setting];
+
 const immutable = (value: string | number): Setting => ({ value: String(value) });
 
 const NO_EVICTION =
@@ -114,8 +116,8 @@ const byteSize = (value: number): Setting => ({
 });
 
 /** Redis's encoding thresholds and their defaults. Tools set them, but rkv has one encoding per type. */
-function encodingThresholds(): [string, Setting][] {
-  const aliased: [string, Setting][] = [
+function encodingThresholds(): Entry[] {
+  const aliased: Entry[] = [
     ['hash-max-listpack-entries', number(512, 0)],
     ['hash-max-listpack-value', byteSize(64)],
     ['list-max-listpack-size', number(-2, -(2 ** 31))],
@@ -124,10 +126,7 @@ function encodingThresholds(): [string, Setting][] {
   ];
   return [
     ...aliased,
-    ...aliased.map(([name, setting]): [string, Setting] => [
-      name.replace('listpack', 'ziplist'),
-      setting,
-    ]),
+    ...aliased.map(([name, setting]): Entry => [name.replace('listpack', 'ziplist'), setting]),
     ['list-compress-depth', number(0, 0)],
     ['set-max-intset-entries', number(512, 0)],
     ['set-max-listpack-entries', number(128, 0)],

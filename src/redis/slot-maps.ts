@@ -10,14 +10,8 @@ import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import type { Clock } from '../common/clock.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { nodeId } from '../shard/ids.js';
-import { BUCKETS } from '../shard/slot.js';
-import {
-  currentSlotMap,
-  isInShare,
-  mergeAdjacent,
-  type SlotMap,
-  type Topology,
-} from './topology.js';
+import { BUCKETS, SLOTS_PER_BUCKET } from '../shard/slot.js';
+import { masterOf, mergeAdjacent, slotRanges, type Topology } from './topology.js';
 
 /** How long clients may keep using an outdated map. */
 export const MAP_RETENTION_MS = 10 * 60_000;
@@ -28,6 +22,28 @@ const REPORT_TIMEOUT_MS = 1000;
 /** With several shards, a missing report can make a count wrong, so a slow peer gets more time. */
 const SHARDED_COUNT_TIMEOUT_MS = 3000;
 const SCAN_NOTICE_INTERVAL_MS = 1000;
+
+/** The roles that CLUSTER SLOTS assigns, as node IDs. */
+interface SlotMap {
+  /** The master of each bucket. */
+  readonly masters: readonly number[];
+  readonly replicas: readonly number[];
+}
+
+/** A bucket with no advertised node goes to a neighbor's master, so that some node lists its keys. */
+export function currentSlotMap(node: Topology): SlotMap {
+  // The address affects only the endpoints' hosts.
+  const ranges = slotRanges(node, { localAddress: 'localhost:1' });
+  const masters = new Array<number>(BUCKETS).fill(node.nodeId);
+  for (const [i, { shard, endpoints: members }] of ranges.entries())
+    masters.fill(members[0]!.node, i === 0 ? 0 : shard.firstSlot / SLOTS_PER_BUCKET);
+  const replicas = node.nodes().flatMap(({ id }) => (masterOf(ranges, id) ? [id] : []));
+  return { masters, replicas };
+}
+
+/** Whether a node of a Redis Cluster with this map would hold the bucket's keys. */
+export const isInShare = ({ masters, replicas }: SlotMap, node: number, bucket: number): boolean =>
+  masters[bucket] === node || replicas.includes(node);
 
 /** Times are in monotonic milliseconds. */
 interface KnownMap {

@@ -9,7 +9,7 @@ import type { LiveOptions } from '../config/live-options.js';
 import type { Options } from '../config/options.js';
 import type { Args } from '../kv/commands/spec.js';
 import type { Client } from './client.js';
-import type { CommandInfo } from './commands/spec.js';
+import type { CommandInfo } from './stats.js';
 
 export interface SlowCommand {
   readonly id: number;
@@ -23,10 +23,10 @@ export interface SlowCommand {
   readonly user: string;
 }
 
-export interface LatencySample {
+interface LatencySample {
   /** Unix time in seconds. */
   readonly timestamp: number;
-  readonly ms: number;
+  ms: number;
 }
 
 interface CompletedCommand {
@@ -41,7 +41,7 @@ const MAX_TOKEN_LENGTH = 128;
 const MAX_SAMPLES = 160;
 
 function truncateCommand(entry: CommandInfo, args: readonly Uint8Array[]): string[] {
-  const tokens = entry.fullName.includes('|') ? entry.fullName.split('|') : [entry.fullName];
+  const tokens = entry.fullName.split('|');
   const capacity = MAX_TOKENS - tokens.length;
   const shown = args.length > capacity ? capacity - 1 : args.length;
   for (let i = 0; i < shown; i++) {
@@ -61,7 +61,8 @@ export class Slowlog {
   /** Oldest first. Grows to twice the configured length to amortize trimming. */
   #entries: SlowCommand[] = [];
   #nextId = 0;
-  #samples: LatencySample[] = [];
+  /** At most one per second, oldest first. */
+  samples: LatencySample[] = [];
   /** The maximum since LATENCY RESET. */
   maxLatencyMs = 0;
 
@@ -95,10 +96,6 @@ export class Slowlog {
     return [...this.#entries].reverse();
   }
 
-  get samples(): readonly LatencySample[] {
-    return this.#samples;
-  }
-
   #log({ address, name, caller }: Client, tokens: string[], microseconds: number): void {
     this.#entries.push({
       id: this.#nextId++,
@@ -114,13 +111,10 @@ export class Slowlog {
 
   #sample(timestamp: number, ms: number): void {
     this.maxLatencyMs = Math.max(this.maxLatencyMs, ms);
-    const last = this.#samples.at(-1);
-    if (last?.timestamp === timestamp) {
-      if (ms > last.ms) this.#samples[this.#samples.length - 1] = { timestamp, ms };
-      return;
-    }
-    this.#samples.push({ timestamp, ms });
-    if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
+    const last = this.samples.at(-1);
+    if (last?.timestamp === timestamp) last.ms = Math.max(last.ms, ms);
+    else this.samples.push({ timestamp, ms });
+    if (this.samples.length > MAX_SAMPLES) this.samples.shift();
   }
 
   #trim(): void {
@@ -133,8 +127,8 @@ export class Slowlog {
   }
 
   resetLatency(): number {
-    const events = this.#samples.length > 0 ? 1 : 0;
-    this.#samples = [];
+    const events = this.samples.length > 0 ? 1 : 0;
+    this.samples = [];
     this.maxLatencyMs = 0;
     return events;
   }

@@ -2,7 +2,35 @@ import { randomBytes } from 'node:crypto';
 import { isArrayReply, type Reply } from '../api/reply.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import { isPublish } from '../kv/commands/publish.js';
-import type { CommandInfo } from './commands/spec.js';
+import type { BaseSpec } from '../kv/commands/spec.js';
+
+/** A registered command without its handler, as needed by the slow log and CLIENT PAUSE. */
+export interface CommandInfo {
+  readonly spec: BaseSpec;
+  /** For example, `get` or `client|kill`. */
+  readonly fullName: string;
+  /** Whether the command has the `write` flag. */
+  readonly writes: boolean;
+  readonly stats: CommandStats;
+}
+
+/** Counters for INFO commandstats. Time is measured from arrival to completion. */
+export interface CommandStats {
+  calls: number;
+  microseconds: number;
+  rejected: number;
+  failed: number;
+  /** Item `i` counts the calls that took less than 2^i microseconds, and at least half of that. */
+  readonly histogram: Float64Array;
+}
+
+export const newCommandStats = (): CommandStats => ({
+  calls: 0,
+  microseconds: 0,
+  rejected: 0,
+  failed: 0,
+  histogram: new Float64Array(33),
+});
 
 const NO_TRAFFIC = { commands: 0, inputBytes: 0, outputBytes: 0 };
 /** Scripts choose their own error prefixes. Further ones are counted as `OTHER`. */

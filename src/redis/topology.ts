@@ -4,7 +4,6 @@
  * host or the address that the client connected to.
  */
 import { isWildcard, splitAddress } from '../common/address.js';
-import { BUCKETS, SLOTS_PER_BUCKET } from '../shard/slot.js';
 
 /** One node's view of the shards and nodes. */
 export interface Topology {
@@ -52,7 +51,8 @@ export interface Endpoint {
   readonly alive: boolean;
 }
 
-export interface SlotRange {
+/** A shard's slots, and the nodes that serve them. */
+export interface SlotRange extends SlotRun {
   readonly shard: RespShardInfo;
   /** The leader first; at least one. */
   readonly endpoints: readonly Endpoint[];
@@ -148,7 +148,8 @@ export function slotRanges(node: Topology, client: ClientSocket): SlotRange[] {
     const members = [...new Set([...(shard.leader === null ? [] : [shard.leader]), ...shard.nodes])]
       .sort((a, b) => rank(a) - rank(b) || a - b)
       .flatMap((id) => byNode.get(id) ?? []);
-    if (members.length > 0) ranges.push({ shard, endpoints: members });
+    const { firstSlot: first, lastSlot: last } = shard;
+    if (members.length > 0) ranges.push({ first, last, shard, endpoints: members });
   }
   return ranges;
 }
@@ -174,25 +175,3 @@ export function masterOf(ranges: readonly SlotRange[], node: number): Endpoint |
   const isVoter = ranges.some(({ shard }) => shard.nodes.includes(node));
   return isVoter && master?.node !== node ? master : undefined;
 }
-
-/** The roles that CLUSTER SLOTS assigns, as node IDs. */
-export interface SlotMap {
-  /** The master of each bucket. */
-  readonly masters: readonly number[];
-  readonly replicas: readonly number[];
-}
-
-/** A bucket with no advertised node goes to a neighbor's master, so that some node lists its keys. */
-export function currentSlotMap(node: Topology): SlotMap {
-  // The address affects only the endpoints' hosts.
-  const ranges = slotRanges(node, { localAddress: 'localhost:1' });
-  const masters = new Array<number>(BUCKETS).fill(node.nodeId);
-  for (const [i, { shard, endpoints: members }] of ranges.entries())
-    masters.fill(members[0]!.node, i === 0 ? 0 : shard.firstSlot / SLOTS_PER_BUCKET);
-  const replicas = node.nodes().flatMap(({ id }) => (masterOf(ranges, id) ? [id] : []));
-  return { masters, replicas };
-}
-
-/** Whether a node of a Redis Cluster with this map would hold the bucket's keys. */
-export const isInShare = ({ masters, replicas }: SlotMap, node: number, bucket: number): boolean =>
-  masters[bucket] === node || replicas.includes(node);

@@ -7,21 +7,16 @@
 
 import { LRUCache } from 'lru-cache';
 import { bulk } from '../api/reply.js';
-import type {
-  KeyChange,
-  KeyChangeFeed,
-  KeyChangeListener,
-} from '../cluster/watch/key-change-feed.js';
+import type { KeyChange, KeyChangeListener } from '../cluster/watch/key-change-feed.js';
 import { partitionPoint } from '../common/binary-search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../common/bytes.js';
-import type { Clock, Timer } from '../common/clock.js';
+import type { Timer } from '../common/clock.js';
 import { mapKey, NameMap, NameSet } from '../common/map-key.js';
 import {
   forEachInSteps,
   ITEMS_PER_STEP,
   mapInSteps,
   runToEnd,
-  type StepRunner,
   type Steps,
 } from '../common/steps.js';
 import type { Options } from '../config/options.js';
@@ -29,8 +24,14 @@ import { commandsOf } from '../kv/request.js';
 import { SelectorIndex } from '../kv/watch/selector.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
-import type { Client, Clients } from './client.js';
-import { type TrackedCommand, Tracker, type TrackingOptions } from './tracker.js';
+import {
+  type Client,
+  type Clients,
+  type TrackedCommand,
+  Tracker,
+  type TrackingOptions,
+} from './client.js';
+import type { RespServerOptions } from './types.js';
 
 const TICK_MS = 1000;
 /** The feed outlives the last tracker, so that short connections do not keep restarting it. */
@@ -109,12 +110,9 @@ interface RecentRead {
   readonly spansFlush: boolean;
 }
 
-interface TrackingDeps {
-  readonly keyChanges: Pick<KeyChangeFeed, 'follow' | 'unfollow'>;
+interface TrackingDeps extends Pick<RespServerOptions, 'keyChanges' | 'scheduler' | 'clock'> {
   readonly clients: Clients;
   readonly options: Options;
-  readonly scheduler: StepRunner;
-  readonly clock: Clock;
   readonly memory: MemoryBudget;
 }
 
@@ -354,12 +352,8 @@ export class Tracking implements KeyChangeListener {
     });
     if (tracker.isBroadcast) return;
     const repliedAt = this.#deps.clock.monotonic();
-    this.#recentReads[0].push({
-      tracker,
-      keys,
-      repliedAt,
-      spansFlush: this.#lastFlushSeq > sequence,
-    });
+    const spansFlush = this.#lastFlushSeq > sequence;
+    this.#recentReads[0].push({ tracker, keys, repliedAt, spansFlush });
     yield* this.#evict(keys.length + ITEMS_PER_STEP);
   }
 

@@ -1,6 +1,6 @@
 /** Options, limits and dependencies of the RESP server. */
 
-import type { ClusterStatus, MemoryStatus } from '../api/status.js';
+import type { MemoryStatus } from '../api/status.js';
 import type { BlockingService } from '../cluster/blocking/blocking-service.js';
 import type { PubSub } from '../cluster/pubsub/pubsub.js';
 import type { Router } from '../cluster/router/types.js';
@@ -9,14 +9,17 @@ import type { LongCommandService } from '../cluster/txn/long/long-command-servic
 import type { KeyChangeFeed } from '../cluster/watch/key-change-feed.js';
 import type { Clock } from '../common/clock.js';
 import type { TlsTerminator } from '../common/listener.js';
+import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
 import type { AccessControl } from '../server/auth/access-control.js';
 import type { ClientMemory } from '../server/client-pool.js';
 import type { RequestScheduler } from '../server/scheduler.js';
+import type { Client } from './client.js';
 import type { RequestLimits } from './codec/request-parser.js';
 import type { Sentinel } from './sentinel.js';
 import type { SlotMaps } from './slot-maps.js';
+import type { Slowlog } from './slowlog.js';
 import type { Topology } from './topology.js';
 
 export interface RespLimits extends RequestLimits {
@@ -89,7 +92,6 @@ export interface RespNodeView extends Topology {
   readonly settings: Pick<ClusterSettings, 'liveOptions' | 'ensure'>;
   readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
   readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;
-  status(timeoutMs: number): Promise<ClusterStatus>;
   readonly longCommands: Pick<LongCommandService, 'killScripts' | 'list'>;
   /** Whether this node has not heard from a majority of the nodes for an election timeout. */
   isIsolated(): boolean;
@@ -108,7 +110,6 @@ export interface LocalStats {
     readonly expires: readonly number[];
     readonly bytes: number;
     readonly applied: number;
-    readonly members: number;
   }[];
   /** Expired keys that the local replicas have removed since the node started. */
   readonly expiredKeys: number;
@@ -124,12 +125,6 @@ export interface SpoolSpace {
   /** Free bytes above the disk's reserve, or null without a disk. */
   availableBytes(): number | null;
   usedBytes: number;
-}
-
-export interface RespLogger {
-  info(fields: Readonly<Record<string, unknown>>, message: string): void;
-  warn(fields: Readonly<Record<string, unknown>>, message: string): void;
-  error(fields: Readonly<Record<string, unknown>>, message: string): void;
 }
 
 export interface RespServerOptions {
@@ -150,7 +145,7 @@ export interface RespServerOptions {
   readonly scheduler: RequestScheduler;
   readonly clock: Clock;
   readonly metrics?: ApiMetrics;
-  readonly logger: RespLogger;
+  readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly node: RespNodeView;
   readonly slotMaps: SlotMaps;
   /** If absent, large replies must fit in memory. */
@@ -166,6 +161,9 @@ export interface RespServer {
   readonly address: string | null;
   readonly clusterAddress: string | null;
   readonly sentinelAddress: string | null;
+  readonly slowlog: Pick<Slowlog, 'entries' | 'reset'>;
+  /** The connections of the data ports and the Sentinel port. */
+  clients(): Client[];
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */
   close(graceMs?: number): Promise<void>;
 }

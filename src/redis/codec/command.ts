@@ -2,7 +2,7 @@
  * A parsed request. Arguments are stored as offsets and materialized on demand, so a request with
  * very many of them takes little memory until it is admitted.
  *
- * The parser reuses one instance, which is valid until its next call. Use `clone` to retain it.
+ * The parser reuses one instance, which is valid until its next call. See `retainedArgs`.
  */
 
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
@@ -13,7 +13,7 @@ const MAX_RETAINED_ARGUMENTS = 1024;
 const INITIAL_ARGUMENTS = 8;
 const MAX_NAME_BYTES = 64;
 /** Far more than a socket read, so a larger buffer holds a single request. */
-const MAX_CLONED_BYTES = 8 * 1024 * 1024;
+const MAX_COPIED_BYTES = 8 * 1024 * 1024;
 
 export class Command {
   /**
@@ -37,11 +37,6 @@ export class Command {
     return this.#origin + this.#offsets[2 * i + 1]!;
   }
 
-  /** Length of argument `i` in bytes. */
-  length(i: number): number {
-    return this.#offsets[2 * i + 1]! - this.#offsets[2 * i]!;
-  }
-
   /**
    * Returns a view of argument `i`. It pins all of `bytes` (up to a 64 KiB socket slab), so copy it
    * if it must outlive the request.
@@ -57,7 +52,7 @@ export class Command {
 
   /** Returns argument `i` in lowercase, or an empty string if it is too long to name a command. */
   name(i: number): string {
-    return this.length(i) > MAX_NAME_BYTES ? '' : this.latin1(i).toLowerCase();
+    return this.end(i) - this.start(i) > MAX_NAME_BYTES ? '' : this.latin1(i).toLowerCase();
   }
 
   /** Returns views of up to `limit` arguments, starting at `from`. */
@@ -81,18 +76,14 @@ export class Command {
 
   /** Like `args`, for arguments that outlive the request and so must not pin a socket buffer. */
   retainedArgs(from: number): Buffer[] {
-    const hasOwnBuffer = this.#unpacked !== null || this.bytes.length > MAX_CLONED_BYTES;
-    return (hasOwnBuffer ? this : this.clone()).args(from);
-  }
-
-  /** A copy that outlives the parser's next call and pins nothing but its own bytes. */
-  clone(): Command {
-    const copy = new Command();
-    const origin = this.argc === 0 ? 0 : this.start(0);
-    const stop = this.argc === 0 ? 0 : this.end(this.argc - 1);
-    for (let i = 0; i < this.argc; i++) copy.add(this.start(i) - origin, this.end(i) - origin);
-    copy.finish(Buffer.from(this.bytes.subarray(origin, stop)), 0);
-    return copy;
+    const hasOwnBuffer = this.#unpacked !== null || this.bytes.length > MAX_COPIED_BYTES;
+    if (hasOwnBuffer) return this.args(from);
+    const origin = this.start(0);
+    const copy = Buffer.from(this.bytes.subarray(origin, this.end(this.argc - 1)));
+    const views: Buffer[] = [];
+    for (let i = from; i < this.argc; i++)
+      views.push(copy.subarray(this.start(i) - origin, this.end(i) - origin));
+    return views;
   }
 
   get offsetBytes(): number {

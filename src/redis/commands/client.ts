@@ -1,16 +1,224 @@
-/** The CLIENT subcommands. */
+/** The CLIENT subcommands, for this node's connections. ../tracking.ts sends the invalidations. */
 
-import { bulk, errorReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
-import { toByteKey } from '../../common/bytes.js';
+import { MAX_REPLY_BYTES } from '../../api/limits.js';
+import { bulk, errorReply, NULL_ARRAY, OK, type Reply, setReply } from '../../api/reply.js';
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
-import { arg, optionToken } from '../../kv/commands/args.js';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { scanPrefix } from '../../kv/access/access.js';
+import { arg, integerArg, optionToken } from '../../kv/commands/args.js';
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { type Client, formatClientLine, type Tracker } from '../client.js';
 import type { LocalCall, LocalReply } from '../registry.js';
-import { kill, list, writeClients } from './client-list.js';
-import { caching, PREFIX_LIMIT, tracking, trackingInfo } from './client-tracking.js';
 import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';
-import { failure, wrongArgumentsText } from './replies.js';
+import { failure, fieldsReply, text, wrongArgumentsText } from './replies.js';
 import { container } from './spec-builders.js';
+
+const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
+
+function writeClients({ context, out }: LocalCall, clients: readonly Client[]): LocalReply {
+  const now = context.clock.monotonic();
+  const listing = clients.map((client) => `${formatClientLine(client, now)}\n`).join('');
+  if (listing.length <= MAX_REPLY_BYTES) return out.verbatim(listing, 'latin1');
+  return failure('ERR the client list exceeds 16 MiB; use CLIENT LIST ID');
+}
+
+function list(call: LocalCall): LocalReply {
+  const { args, context } = call;
+  let clients: readonly Client[] = context.clients.all();
+  const token = optionToken(args[0]);
+  if (token === 'TYPE' && args.length === 2) {
+    const filter = parseFilter(call, token, arg(args, 1));
+    if (typeof filter === 'string') return failure(filter);
+    clients = clients.filter(filter);
+  } else if (token === 'ID' && args.length > 1) {
+    const ids = args.slice(1).map((id) => parseInteger(id));
+    if (ids.includes(null)) return failure('ERR Invalid client ID');
+    clients = [...new Set(ids)].flatMap((id) => context.clients.get(Number(id)) ?? []);
+  } else if (args.length > 0) return SYNTAX_ERROR.reply;
+  return writeClients(call, clients);
+}
+
+type Filter = (client: Client) => boolean;
+
+/** Parses one filter of CLIENT KILL or CLIENT LIST, or returns an error. */
+function parseFilter(call: LocalCall, token: string, bytes: Uint8Array): Filter | string {
+  const { auth, clock } = call.context;
+  const value = toByteKey(bytes);
+  const keyword = value.toLowerCase();
+  const number = Number(parseInteger(bytes) ?? 0);
+  switch (token) {
+    case 'ID':
+      return number > 0 ? ({ id }) => id === number : 'ERR client-id should be greater than 0';
+    case 'ADDR':
+      return ({ address }) => address === value;
+    case 'LADDR':
+      return ({ localAddress }) => localAddress === value;
+    case 'TYPE':
+      if (!TYPES.includes(keyword)) return `ERR Unknown client type '${value}'`;
+      return (client) => keyword === (client.isSubscribed ? 'pubsub' : 'normal');
+    case 'USER':
+      if (!auth.hasUser(value)) return `ERR No such user '${value}'`;
+      return ({ caller }) => caller.user === value;
+    case 'MAXAGE': {
+      if (number <= 0) return 'ERR maxage is not an integer or out of range';
+      const cutoff = clock.monotonic() - number * 1000;
+      return ({ connectedAt }) => connectedAt <= cutoff;
+    }
+    case 'SKIPME':
+      if (keyword !== 'yes' && keyword !== 'no') return SYNTAX_ERROR.message;
+      return (client) => keyword === 'no' || client !== call.client;
+    default:
+      return SYNTAX_ERROR.message;
+  }
+}
+
+function disconnect(victim: Client, requester: Client): void {
+  if (victim === requester) victim.control.endWhenSent();
+  else victim.control.destroy();
+}
+
+function kill(call: LocalCall): Reply {
+  const { args, client, context } = call;
+  let victims = context.clients.all();
+  if (args.length === 1) {
+    const address = toByteKey(arg(args, 0));
+    const victim = victims.find((candidate) => candidate.address === address);
+    if (victim === undefined) return failure('ERR No such client');
+    disconnect(victim, client);
+    return OK;
+  }
+  // As in Redis, a repeated filter replaces the earlier one, which also bounds their number.
+  const filters = new Map<string, Filter>([['SKIPME', (candidate) => candidate !== client]]);
+  for (let i = 0; i < args.length; i += 2) {
+    if (i + 1 === args.length) return SYNTAX_ERROR.reply;
+    const token = optionToken(args[i]);
+    const filter = parseFilter(call, token, arg(args, i + 1));
+    if (typeof filter === 'string') return failure(filter);
+    filters.set(token, filter);
+  }
+  for (const filter of filters.values()) victims = victims.filter(filter);
+  for (const victim of victims) disconnect(victim, client);
+  return victims.length;
+}
+
+/** Per connection. */
+const MAX_PREFIXES = 1024;
+const MAX_PREFIX_BYTES = 1024;
+const PREFIX_LIMIT = `can track at most ${MAX_PREFIXES} prefixes of ${MAX_PREFIX_BYTES} bytes`;
+
+const TRACKING_FLAGS = ['BCAST', 'OPTIN', 'OPTOUT', 'NOLOOP'];
+
+const cannotSwitch = (what: string): string =>
+  `ERR You can't switch ${what} before disabling tracking for this client, and then re-enabling it with a different mode.`;
+
+function parseOptions({ args, client, context }: LocalCall) {
+  const flags = new Set<string>();
+  const prefixes: ByteKey[] = [];
+  let redirect = 0;
+  for (let i = 1; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    const value = TRACKING_FLAGS.includes(token) ? null : args[++i];
+    if (value === null) flags.add(token);
+    else if (value !== undefined && token === 'PREFIX') prefixes.push(toByteKey(value));
+    else if (value === undefined || token !== 'REDIRECT') throw SYNTAX_ERROR;
+    else {
+      if (redirect !== 0)
+        throw new CommandError('ERR A client can only redirect to a single other client');
+      redirect = integerArg(args, i);
+      if (context.tracking.findTarget(client, redirect) === undefined)
+        throw new CommandError('ERR The client ID you want redirect to does not exist');
+    }
+  }
+  return { flags, prefixes, redirect };
+}
+
+function checkMode(flags: ReadonlySet<string>, tracker: Tracker | null): string | null {
+  const [isOptIn, isOptOut] = [flags.has('OPTIN'), flags.has('OPTOUT')];
+  if (tracker !== null && tracker.isBroadcast !== flags.has('BCAST'))
+    return cannotSwitch('BCAST mode on/off');
+  if (flags.has('BCAST') && (isOptIn || isOptOut))
+    return 'ERR OPTIN and OPTOUT are not compatible with BCAST';
+  if (isOptIn && isOptOut) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
+  const mode = tracker?.options.mode;
+  const isOpposite = (isOptIn && mode === 'optout') || (isOptOut && mode === 'optin');
+  return isOpposite ? cannotSwitch('OPTIN/OPTOUT mode') : null;
+}
+
+function checkPrefixes(added: readonly ByteKey[], existing: readonly ByteKey[]): string | null {
+  const isTooLong = added.some(({ length }) => length > MAX_PREFIX_BYTES);
+  if (isTooLong || added.length + existing.length > MAX_PREFIXES)
+    return `ERR a connection ${PREFIX_LIMIT}`;
+  // In sorted order, the prefixes that extend another one directly follow it.
+  const overlapping = new Set<ByteKey>();
+  let shortest: ByteKey | undefined;
+  for (const prefix of [...existing, ...added].sort()) {
+    if (shortest !== undefined && prefix.startsWith(shortest))
+      overlapping.add(shortest).add(prefix);
+    else shortest = prefix;
+  }
+  const index = added.findIndex((prefix) => overlapping.has(prefix));
+  const prefix = added[index];
+  if (prefix === undefined) return null;
+  const overlaps = (other: ByteKey) => other.startsWith(prefix) || prefix.startsWith(other);
+  const old = existing.find(overlaps);
+  const other = old ?? added.slice(index + 1).find(overlaps);
+  return `ERR Prefix '${prefix}' overlaps with ${old === undefined ? 'another provided' : 'an existing'} prefix '${other}'. Prefixes for a single client must not overlap.`;
+}
+
+async function tracking(call: LocalCall): Promise<Reply> {
+  const { args, client, context } = call;
+  const { flags, prefixes, redirect } = parseOptions(call);
+  const state = optionToken(args[0]);
+  if (state === 'OFF') context.tracking.disable(client);
+  else if (state !== 'ON') throw SYNTAX_ERROR;
+  else {
+    const { tracker } = client;
+    const errorMessage =
+      prefixes.length > 0 && !flags.has('BCAST')
+        ? 'ERR PREFIX option requires BCAST mode to be enabled'
+        : (checkMode(flags, tracker) ?? checkPrefixes(prefixes, tracker?.sortedPrefixes ?? []));
+    if (errorMessage !== null) throw new CommandError(errorMessage);
+    if (flags.has('BCAST') && prefixes.length === 0) prefixes.push('');
+    const mode = (['bcast', 'optin', 'optout'] as const).find((each) =>
+      flags.has(each.toUpperCase()),
+    );
+    await context.tracking.start();
+    // A broadcast reveals the names of keys.
+    const denial = client.caller.check(prefixes.map((prefix) => scanPrefix(bulk(prefix))));
+    if (denial !== null) throw denial;
+    context.tracking.enable(client, { mode, redirect, noLoop: flags.has('NOLOOP') }, prefixes);
+  }
+  return OK;
+}
+
+function caching({ args, client: { tracker } }: LocalCall): Reply {
+  const choice = optionToken(args[0]);
+  const mode = choice === 'YES' ? 'OPTIN' : 'OPTOUT';
+  if (tracker === null)
+    return failure(
+      'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
+    );
+  if (choice !== 'YES' && choice !== 'NO') return SYNTAX_ERROR.reply;
+  if (tracker.options.mode !== mode.toLowerCase())
+    return failure(
+      `ERR CLIENT CACHING ${choice} is only valid when tracking is enabled in ${mode} mode.`,
+    );
+  tracker.isCachingSet = true;
+  return OK;
+}
+
+function trackingInfo({ client: { tracker } }: LocalCall): Reply {
+  const { mode, noLoop, redirect = -1 } = tracker?.options ?? {};
+  const flags = [
+    tracker === null ? 'off' : 'on',
+    mode,
+    tracker?.isCachingSet && mode && (mode === 'optin' ? 'caching-yes' : 'caching-no'),
+    noLoop && 'noloop',
+    tracker?.isRedirectBroken && 'broken_redirect',
+  ].filter((flag) => typeof flag === 'string');
+  const prefixes = tracker?.sortedPrefixes.map(bulk) ?? [];
+  return fieldsReply({ flags: setReply(flags.map(text)), redirect, prefixes });
+}
 
 const UNBLOCKED = errorReply('NOT_ALLOWED', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
 

@@ -3,15 +3,13 @@
  * listener redirects.
  */
 
-import { mapReply, OK, type Reply, unwrapReply, type WalkReply } from '../../api/reply.js';
+import { mapReply, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
-import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { parseInteger } from '../../common/decimal.js';
 import { arg } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
-import { decodePosition, encodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
-import { type BucketRange, contains } from '../../shard/descriptor.js';
-import { keySlot, SLOTS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
-import { formatFields } from '../info.js';
+import { keySlot, SLOTS } from '../../shard/slot.js';
+import { type Fields, formatFields } from '../info.js';
 import type { LocalCall } from '../registry.js';
 import {
   type Endpoint,
@@ -19,46 +17,15 @@ import {
   masterOf,
   mergeAdjacent,
   redisNodeId,
+  type SlotRange,
   slotRanges,
   soleMaster,
 } from '../topology.js';
-import { countedBuckets, listedBuckets } from './keyspace.js';
+import { countedBuckets, listedBuckets, scanSlot } from './keyspace.js';
 import { failure, fieldsReply, text } from './replies.js';
 import { type Command, container, localCommands, type Subcommand } from './spec-builders.js';
 
-const LIMIT = Buffer.from('LIMIT');
-const SLOT = Buffer.from('SLOT');
-const PAGE_SIZE = 1000;
-
 const isSlot = (number: bigint): boolean => number >= 0n && number < SLOTS;
-
-/** Returns up to `limit` keys of the slot, if it is in `share`. Uses database 0, as Redis Cluster does. */
-async function scanSlot(
-  call: LocalCall,
-  share: readonly BucketRange[],
-  slot: number,
-  limit: number,
-): Promise<Uint8Array[]> {
-  const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
-  if (!share.some((range) => contains(range, bucket))) return [];
-  const found: Uint8Array[] = [];
-  let from: ScanPosition | null = { bucket, after: null };
-  while (from !== null && from.bucket === bucket && found.length < limit) {
-    const args: Uint8Array[] = [
-      encodePosition(from),
-      LIMIT,
-      formatInteger(PAGE_SIZE),
-      SLOT,
-      formatInteger(slot),
-    ];
-    const [next, keys]: WalkReply = unwrapReply(
-      await call.execute({ name: 'rkv.walk', database: 0, args }),
-    );
-    found.push(...keys);
-    from = next && decodePosition(next);
-  }
-  return found.slice(0, limit);
-}
 
 /** Scans the slot's bucket, since keys are not counted per slot. */
 async function countKeysInSlot(call: LocalCall): Promise<Reply> {
@@ -78,25 +45,16 @@ async function getKeysInSlot(call: LocalCall): Promise<Reply> {
 /** rkv has no cluster bus, but the CLUSTER NODES format requires its port. */
 const BUS_PORT_OFFSET = 10_000;
 
-const nodeIds = (members: readonly Endpoint[]): number[] => members.map(({ node }) => node);
-
 function slots({ context, client }: LocalCall): Reply {
   context.slotMaps.onAdvertised();
-  const shardRanges = slotRanges(context.node, client);
-  const hasReplicas = soleMaster(shardRanges) !== undefined;
-  const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
-    first: shard.firstSlot,
-    last: shard.lastSlot,
-    members: hasReplicas ? members : members.slice(0, 1),
-  }));
-  const runs = mergeAdjacent(
-    ranges,
-    (a, b) => String(nodeIds(a.members)) === String(nodeIds(b.members)),
-  );
-  return runs.map(({ first, last, members }) => [
-    first,
-    last,
-    ...members.map(({ host, port, id }) => [text(host), port, text(id), mapReply([])]),
+  const ranges = slotRanges(context.node, client);
+  const hasReplicas = soleMaster(ranges) !== undefined;
+  const listed = (range: SlotRange) => range.endpoints.slice(0, hasReplicas ? undefined : 1);
+  const nodeIds = (range: SlotRange) => String(listed(range).map(({ node }) => node));
+  return mergeAdjacent(ranges, (a, b) => nodeIds(a) === nodeIds(b)).map((run) => [
+    run.first,
+    run.last,
+    ...listed(run).map(({ host, port, id }) => [text(host), port, text(id), mapReply([])]),
   ]);
 }
 
@@ -122,19 +80,15 @@ function shards({ context, client }: LocalCall): Reply {
 function nodeLines({ context, client }: LocalCall): (readonly (string | number)[])[] {
   context.slotMaps.onAdvertised();
   const shardRanges = slotRanges(context.node, client);
-  const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
-    first: shard.firstSlot,
-    last: shard.lastSlot,
-    owner: (members[0] as Endpoint).node,
-  }));
-  const leaderRanges = mergeAdjacent(ranges, (a, b) => a.owner === b.owner);
+  const owner = ({ endpoints: [leader] }: SlotRange) => leader?.node;
+  const leaderRanges = mergeAdjacent(shardRanges, (a, b) => owner(a) === owner(b));
   return [...endpoints(context.node, client).values()].map((endpoint) => {
     const master = masterOf(shardRanges, endpoint.node);
     const flags = `${endpoint.node === context.node.nodeId ? 'myself,' : ''}${master ? 'slave' : 'master'}${endpoint.alive ? '' : ',fail'}`;
     const epoch = (master ?? endpoint).node;
     const link = endpoint.alive ? 'connected' : 'disconnected';
     const owned = leaderRanges
-      .filter(({ owner }) => owner === endpoint.node)
+      .filter((range) => owner(range) === endpoint.node)
       .map(({ first, last }) => `${first}-${last}`);
     const address = `${endpoint.host}:${endpoint.port}@${endpoint.port + BUS_PORT_OFFSET}`;
     return [endpoint.id, address, flags, master?.id ?? '-', 0, 0, epoch, link, ...owned];
@@ -153,7 +107,7 @@ function info({ context, out }: LocalCall): void {
   const countSlots = (list: typeof all): number =>
     list.reduce((sum, shard) => sum + shard.lastSlot - shard.firstSlot + 1, 0);
   const epoch = Math.max(0, ...all.map((shard) => shard.rangeEpoch));
-  const fields: readonly (readonly [string, string | number])[] = [
+  const fields: Fields = [
     ['cluster_state', served.length === all.length && all.length > 0 ? 'ok' : 'fail'],
     ['cluster_slots_assigned', countSlots(all)],
     ['cluster_slots_ok', countSlots(served)],

@@ -1,5 +1,6 @@
 /** Connection commands other than CLIENT. */
 
+import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { OK, type Reply } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
@@ -7,8 +8,7 @@ import { parseInteger } from '../../common/decimal.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { CommandError, SYNTAX_ERROR, wrongArity } from '../../kv/handler/errors.js';
 import type { Credentials } from '../../server/auth/access-control.js';
-import { MAX_CLIENTS_ERROR } from '../client.js';
-import { parseDatabase } from '../database.js';
+import { MAX_CLIENTS_ERROR, type Mode } from '../client.js';
 import type { LocalCall, LocalReply } from '../registry.js';
 import { writeReply } from '../results.js';
 import { REDIS_VERSION } from '../types.js';
@@ -38,6 +38,19 @@ export function validateLabel(label: Uint8Array, subject: string): string | null
 }
 
 export const CLIENT_NAMES = 'Client names';
+
+/** Redis stores the database number in a C int. */
+const OUT_OF_INT_RANGE = `ERR value is out of range, value must between ${-(2 ** 31)} and ${2 ** 31 - 1}`;
+
+/** Returns the database number or Redis's error text. */
+export function parseDatabase(arg: Uint8Array, mode: Mode): number | string {
+  const number = parseInteger(arg);
+  if (number === null) return 'ERR value is not an integer or out of range';
+  if (number !== BigInt.asIntN(32, number)) return OUT_OF_INT_RANGE;
+  if (number < 0n || number > BigInt(MAX_USER_DATABASE)) return 'ERR DB index is out of range';
+  if (mode === 'cluster' && number !== 0n) return 'ERR SELECT is not allowed in cluster mode';
+  return Number(number);
+}
 
 /** After a failure, the connection keeps its previous user. */
 async function logIn({ client, context }: LocalCall, credentials: Credentials): Promise<void> {

@@ -6,7 +6,7 @@
 
 import { LRUCache } from 'lru-cache';
 import { glob, literalPrefix } from '../../api/glob.js';
-import { unwrapReply, type WalkReply } from '../../api/reply.js';
+import { bulk, unwrapReply, type WalkReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { must } from '../../common/assert.js';
 import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
@@ -23,7 +23,7 @@ import {
   type ScanPosition,
 } from '../../kv/scan-cursor.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
-import { keyBucket } from '../../shard/slot.js';
+import { keyBucket, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { ALL_BUCKETS } from '../slot-maps.js';
 import { Spool } from '../spool.js';
@@ -55,11 +55,6 @@ function hasCursorCollision(position: ScanPosition): boolean {
   return cached !== null && position.after !== null && !asBuffer(position.after).equals(cached);
 }
 
-const LIMIT = Buffer.from('LIMIT');
-const TYPE = Buffer.from('TYPE');
-const PREFIX = Buffer.from('PREFIX');
-const HASH = Buffer.from('HASH');
-
 const PAGE_SIZE = 1000;
 
 const tooManyKeys = (limitBytes: number): string =>
@@ -72,9 +67,14 @@ interface KeyPage {
   readonly next: ScanPosition | null;
 }
 
-/** `buckets` is fixed when the command starts, so that a leader change cannot skip a range. */
-interface ScanCall extends LocalCall {
+/** One SCAN or KEYS command. */
+interface Scan extends LocalCall {
+  /** Fixed when the command starts, so that a leader change cannot skip a range. */
   readonly buckets: readonly BucketRange[];
+  readonly pattern: Uint8Array | null;
+  readonly type: Uint8Array | null;
+  /** Collects the matching keys, since their number precedes them in the reply. */
+  readonly spool: Spool;
 }
 
 /** Returns the buckets whose keys this node lists for the client. */
@@ -84,11 +84,6 @@ export const listedBuckets = async ({ client, context }: LocalCall, command: 'sc
 /** Returns the buckets whose keys this node counts for the client. No other master counts them. */
 export const countedBuckets = async ({ client, context }: LocalCall) =>
   client.mode === 'cluster' ? context.slotMaps.bucketsToCount() : ALL_BUCKETS;
-
-interface KeyFilter {
-  readonly type: Uint8Array | null;
-  readonly prefix: Uint8Array;
-}
 
 interface ScanStart {
   readonly position: ScanPosition;
@@ -125,55 +120,76 @@ function isInBuckets(buckets: readonly BucketRange[], key: Uint8Array): boolean 
   return buckets.some((range) => contains(range, bucket));
 }
 
-async function readPage(
-  { client, execute, buckets }: ScanCall,
-  from: ScanStart,
-  count: number,
-  { type, prefix }: KeyFilter,
+/** Reads one page from the shard of `from`. Options that are null are left out. */
+async function walk(
+  { execute }: LocalCall,
+  database: number,
+  from: ScanPosition,
+  options: Readonly<Record<string, Uint8Array | number | null>>,
 ): Promise<KeyPage> {
-  const args: Uint8Array[] = [encodePosition(from.position), LIMIT, formatInteger(count)];
-  if (type !== null) args.push(TYPE, type);
-  if (prefix.length > 0) args.push(PREFIX, prefix);
-  if (from.hash !== 0) args.push(HASH, formatInteger(from.hash));
-  const command: Command = { name: 'rkv.walk', database: client.database, args };
-  const [position, scanned, examined] = unwrapReply<WalkReply>(await execute(command));
-  const next = position && decodePosition(position);
-  // The shard may have gained buckets since the command started.
-  const keys = scanned.filter((key) => isInBuckets(buckets, key));
-  return { keys, examined, next: next && clampToBuckets(buckets, next) };
+  const args: Uint8Array[] = [encodePosition(from)];
+  for (const [name, value] of Object.entries(options)) {
+    if (value === null) continue;
+    args.push(bulk(name), typeof value === 'number' ? formatInteger(value) : value);
+  }
+  const [next, keys, examined] = unwrapReply<WalkReply>(
+    await execute({ name: 'rkv.walk', database, args }),
+  );
+  return { keys, examined, next: next && decodePosition(next) };
 }
 
-/** Collects matching keys. Their number precedes them in the reply, so they are spooled. */
-class KeyCollector {
-  readonly #call: LocalCall;
-  readonly #pattern: Uint8Array | null;
-  readonly #spool: Spool;
-
-  constructor(call: LocalCall, spool: Spool, pattern: Uint8Array | null) {
-    this.#call = call;
-    this.#pattern = pattern;
-    this.#spool = spool;
+/** Returns up to `limit` keys of the slot, if it is in `share`. Uses database 0, as Redis Cluster does. */
+export async function scanSlot(
+  call: LocalCall,
+  share: readonly BucketRange[],
+  slot: number,
+  limit: number,
+): Promise<Uint8Array[]> {
+  const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
+  if (!share.some((range) => contains(range, bucket))) return [];
+  const found: Uint8Array[] = [];
+  let from: ScanPosition | null = { bucket, after: null };
+  while (from !== null && from.bucket === bucket && found.length < limit) {
+    const page: KeyPage = await walk(call, 0, from, { LIMIT: PAGE_SIZE, SLOT: slot });
+    found.push(...page.keys);
+    from = page.next;
   }
+  return found.slice(0, limit);
+}
 
-  get isFull(): boolean {
-    return this.#spool.bytes > this.#call.context.limits.keysReplyBytes;
-  }
+async function readPage(
+  scan: Scan,
+  { position, hash }: ScanStart,
+  limit: number,
+): Promise<KeyPage> {
+  const { client, buckets, pattern, type } = scan;
+  const prefix = literalPrefix(pattern ?? EMPTY_BYTES);
+  const options = {
+    LIMIT: limit,
+    TYPE: type,
+    PREFIX: prefix.length > 0 ? prefix : null,
+    HASH: hash || null,
+  };
+  const { keys, examined, next } = await walk(scan, client.database, position, options);
+  // The shard may have gained buckets since the command started.
+  const own = keys.filter((key) => isInBuckets(buckets, key));
+  return { keys: own, examined, next: next && clampToBuckets(buckets, next) };
+}
 
-  async add(keys: readonly Uint8Array[]): Promise<void> {
-    const matches = this.#pattern && glob(this.#pattern);
-    // Matching a page can be slow, so it goes through the scheduler.
-    const found = matches
-      ? await this.#call.context.scheduler.runTimed(() =>
-          keys.filter((key) => matches(toByteKey(key))),
-        )
-      : keys;
-    await this.#spool.write(found);
-  }
+/** Adds the matching keys to the reply. Returns false once it exceeds its limit. */
+async function collect({ context, pattern, spool }: Scan, { keys }: KeyPage): Promise<boolean> {
+  const matches = pattern && glob(pattern);
+  // Matching a page can be slow, so it goes through the scheduler.
+  const found = matches
+    ? await context.scheduler.runTimed(() => keys.filter((key) => matches(toByteKey(key))))
+    : keys;
+  await spool.write(found);
+  return spool.bytes <= context.limits.keysReplyBytes;
+}
 
-  async writeArray(): Promise<void> {
-    const isSuppressed = this.#call.pushOut !== null;
-    if (!isSuppressed) await this.#call.client.control.stream(this.#spool.read());
-  }
+async function writeKeys({ client, pushOut, spool }: Scan): Promise<void> {
+  const isSuppressed = pushOut !== null;
+  if (!isSuppressed) await client.control.stream(spool.read());
 }
 
 const withSpool =
@@ -184,61 +200,51 @@ const withSpool =
     return handle(call, spool).finally(() => spool.close());
   };
 
-async function scan(call: LocalCall, spool: Spool): Promise<void> {
+async function scanKeys(call: LocalCall, spool: Spool): Promise<void> {
   const { args, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
   const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
-  const filter = { type, prefix: literalPrefix(pattern ?? EMPTY_BYTES) };
-  const found = new KeyCollector(call, spool, pattern);
   // A cursor that rkv cannot have issued ends the scan.
   const start = resolveCursor(call, cursor);
-  const scanCall = { ...call, buckets: await listedBuckets(call, 'scan') };
-  let position = start && clampToBuckets(scanCall.buckets, start.position);
+  const scan = { ...call, pattern, type, spool, buckets: await listedBuckets(call, 'scan') };
+  let position = start && clampToBuckets(scan.buckets, start.position);
   let hash = position === start?.position ? start.hash : 0;
   // Two keys in a bucket can hash to the same cursor. Never end a page on the second one.
   const checksRewind = hash !== 0;
   const canEndAt = async (end: ScanPosition): Promise<boolean> =>
-    !hasCursorCollision(end) &&
-    !(checksRewind && (await cursorWouldRewind(scanCall, end, filter.prefix)));
+    !hasCursorCollision(end) && !(checksRewind && (await cursorWouldRewind(scan, end)));
   let remaining = count;
   while (position !== null && (remaining > 0 || !(await canEndAt(position)))) {
     const limit = Math.max(1, Math.min(remaining, PAGE_SIZE));
-    const page: KeyPage = await readPage(scanCall, { position, hash }, limit, filter);
-    await found.add(page.keys);
-    remaining = found.isFull ? 0 : remaining - page.examined;
+    const page: KeyPage = await readPage(scan, { position, hash }, limit);
+    remaining = (await collect(scan, page)) ? remaining - page.examined : 0;
     position = page.next;
     hash = 0;
   }
   out.array(2);
   out.text(String(position === null ? 0 : cacheCursor(position)));
-  await found.writeArray();
+  await writeKeys(scan);
 }
 
 /** Whether a node without this cursor in its cache would resume at an earlier key. */
-async function cursorWouldRewind(
-  scanCall: ScanCall,
-  { bucket, after }: ScanPosition,
-  prefix: Uint8Array,
-): Promise<boolean> {
+async function cursorWouldRewind(scan: Scan, { bucket, after }: ScanPosition): Promise<boolean> {
   if (after === null) return false;
   const start = { position: { bucket, after: null }, hash: keyHash(after) };
-  const { next } = await readPage(scanCall, start, 1, { type: null, prefix });
+  const { next } = await readPage({ ...scan, type: null }, start, 1);
   return next?.bucket === bucket && next.after !== null && Buffer.compare(next.after, after) <= 0;
 }
 
-async function keys(call: LocalCall, spool: Spool): Promise<void> {
+async function listKeys(call: LocalCall, spool: Spool): Promise<void> {
   const { args, context, out } = call;
-  const found = new KeyCollector(call, spool, args[0] as Uint8Array);
-  const scanCall = { ...call, buckets: await listedBuckets(call, 'keys') };
-  const filter = { type: null, prefix: literalPrefix(args[0] as Uint8Array) };
-  let from = clampToBuckets(scanCall.buckets, { bucket: 0, after: null });
+  const buckets = await listedBuckets(call, 'keys');
+  const scan = { ...call, pattern: args[0] as Uint8Array, type: null, spool, buckets };
+  let from = clampToBuckets(buckets, { bucket: 0, after: null });
   while (from !== null) {
-    const page: KeyPage = await readPage(scanCall, { position: from, hash: 0 }, PAGE_SIZE, filter);
-    await found.add(page.keys);
-    if (found.isFull) return out.error(tooManyKeys(context.limits.keysReplyBytes));
+    const page: KeyPage = await readPage(scan, { position: from, hash: 0 }, PAGE_SIZE);
+    if (!(await collect(scan, page))) return out.error(tooManyKeys(context.limits.keysReplyBytes));
     from = page.next;
   }
-  await found.writeArray();
+  await writeKeys(scan);
 }
 
 async function dbsize(call: LocalCall): Promise<void> {
@@ -257,7 +263,7 @@ function localSpec(name: string, handle: LocalSpec['handle']): LocalSpec {
 }
 
 export const KEYSPACE_SPECS: readonly LocalSpec[] = [
-  localSpec('scan', withSpool(scan)),
-  localSpec('keys', withSpool(keys)),
+  localSpec('scan', withSpool(scanKeys)),
+  localSpec('keys', withSpool(listKeys)),
   localSpec('dbsize', dbsize),
 ];

@@ -8,7 +8,7 @@
 import { type ChannelMessage, mapReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
 import type { Timer } from '../../common/clock.js';
 import { CommandError } from '../../kv/handler/errors.js';
-import { sentinelSections, writeInfo } from '../info.js';
+import { SENTINEL_SECTIONS, writeInfo } from '../info.js';
 import type { LocalCall, LocalSpec, RespContext, RespSpec } from '../registry.js';
 import type { SentinelView } from '../sentinel.js';
 import { type Endpoint, endpoints, redisNodeId } from '../topology.js';
@@ -158,7 +158,7 @@ async function info(call: LocalCall): Promise<void> {
       ].join(),
     }),
   });
-  writeInfo(call, sentinelSections(fields));
+  writeInfo(call, { ...SENTINEL_SECTIONS, Sentinel: () => fields });
 }
 
 /**
@@ -234,11 +234,7 @@ function eventMessages(
     if (isUp !== before.serving.includes(it.node))
       events.push([isUp ? '-sdown' : '+sdown', subject]);
   }
-  return events.map(([channel, payload]) => [
-    'channel',
-    Buffer.from(channel),
-    Buffer.from(payload),
-  ]);
+  return events.map(([channel, payload]) => ['channel', text(channel), text(payload)]);
 }
 
 const ADMIN_FLAGS = ['admin', 'noscript'] as const;

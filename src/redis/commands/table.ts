@@ -8,14 +8,11 @@ import { CLUSTER, READ_MODE_SPECS } from './cluster.js';
 import { COMMAND } from './command.js';
 import { CONNECTION_SPECS } from './connection.js';
 import { withDataCommands } from './data.js';
-import { DEBUG_SPEC } from './debug.js';
-import { CONFIG, INFO_SPECS } from './info.js';
+import { CONFIG, INFO_SPECS, LATENCY, MEMORY, SLOWLOG } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
-import { MEMORY } from './memory.js';
 import { PUBSUB_SPECS } from './pubsub.js';
 import { sentinelPortSpecs } from './sentinel.js';
-import { MODULE, REJECTED_SPECS, SERVER_SPECS } from './server.js';
-import { LATENCY, SLOWLOG } from './slowlog.js';
+import { DEBUG_SPEC, MODULE, REJECTED_SPECS, SERVER_SPECS } from './server.js';
 import { TRANSACTION_SPECS } from './transactions.js';
 
 /** The commands of the data ports. */

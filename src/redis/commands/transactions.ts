@@ -1,12 +1,13 @@
 /**
- * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one batch request,
- * which atomically checks the watched revisions and runs them. Simple transactions do not reach
- * this EXEC handler; see `takeSimpleTransaction`.
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH, and the queueing of commands. The queued commands become
+ * one batch request, which atomically checks the watched revisions and runs them. Simple transactions
+ * do not reach the EXEC handler; see `takeSimpleTransaction`.
  */
 
 import { RkvError } from '../../api/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { isArrayReply, isErrorReply, OK, type Reply, unwrapReply } from '../../api/reply.js';
+import { requestBytes } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
 import { NameMap } from '../../common/map-key.js';
 import {
@@ -16,21 +17,32 @@ import {
   SLICE_MS,
   TimeSlice,
 } from '../../common/steps.js';
-import { type BatchMember, batchRequest } from '../../kv/request.js';
+import type { Args } from '../../kv/commands/spec.js';
+import { wrongArityText } from '../../kv/handler/errors.js';
+import {
+  type BatchMember,
+  type BatchRequest,
+  batchRequest,
+  type CommandRequest,
+  MAX_GROUP_BYTES,
+  type Request,
+} from '../../kv/request.js';
 import { checkWatched } from '../../server/validator.js';
 import { audit, authorize } from '../authorize.js';
-import { MultiBlock, type QueuedCommand, type Watched } from '../client.js';
+import { type Client, MultiBlock, type QueuedCommand, type Watched } from '../client.js';
+import { checkCrossDatabase, checkRedirect } from '../cluster-rules.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { errorText } from '../errors.js';
-import { isCommand } from '../multi.js';
-import type { LocalCall, LocalReply, RegisteredCommand } from '../registry.js';
+import { sizeLimitText } from '../codec/request-parser.js';
+import type { LocalCall, LocalReply, RegisteredCommand, RespContext } from '../registry.js';
 import {
+  errorText,
   isLargeResult,
   reportHandlerError,
   runHandler,
   writeResult,
   writeResultInSteps,
 } from '../results.js';
+import { parseDatabase } from './connection.js';
 import { failure } from './replies.js';
 import { localCommands } from './spec-builders.js';
 
@@ -45,6 +57,84 @@ const TOO_LONG =
 
 const NO_MONITOR = "ERR MONITOR isn't allowed for DENY BLOCKING client";
 const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
+
+const KEYSPACE_WIDE_ERROR =
+  'ERR this command touches the keys of every shard and cannot be part of a transaction; run ' +
+  'it outside MULTI';
+
+/** Approximate memory per queued command, excluding its arguments. */
+const QUEUED_OVERHEAD_BYTES = 128;
+
+const EXEC_ARITY_ERROR = wrongArityText('exec');
+const EXEC_DENIED = /^NOPERM .* 'exec' command$/;
+
+/**
+ * Aborts any open transaction after an invalid command, or discards it after an invalid EXEC.
+ * Returns the error to send.
+ */
+export function flagTransactionError(client: Client, errorMessage: string): string {
+  if (errorMessage === EXEC_ARITY_ERROR || EXEC_DENIED.test(errorMessage)) {
+    client.endTransaction();
+    return `EXECABORT Transaction discarded because of: ${errorMessage.replace(/^ERR /, '')}`;
+  }
+  if (client.transaction !== null) client.transaction.aborted = true;
+  return errorMessage;
+}
+
+/**
+ * Queues a command and returns null, or returns an error for `flagTransactionError`.
+ *
+ * @param request - What a data command was parsed into, or null for a local command.
+ */
+export function enqueue(
+  context: RespContext,
+  client: Client,
+  entry: RegisteredCommand,
+  args: Args,
+  request: Request | RkvError | null,
+): string | null {
+  const transaction = client.transaction as MultiBlock;
+  if (entry.spec.flags.includes('no_multi')) return 'ERR Command not allowed inside a transaction';
+  if (entry.isKeyspaceWide) return KEYSPACE_WIDE_ERROR;
+  const moved = checkRedirect(context, client, entry, args);
+  if (moved !== null) return moved;
+  const { limits } = context;
+  const bytes = transaction.bytes + QUEUED_OVERHEAD_BYTES + requestBytes({ args });
+  const argumentCount = transaction.argumentCount + entry.nameTokens + args.length;
+  if (bytes > limits.maxRequestBytes || argumentCount > limits.maxArguments)
+    return `ERR the transaction is too large${sizeLimitText(limits)}`;
+  transaction.bytes = bytes;
+  transaction.argumentCount = argumentCount;
+  if (entry.fullName === 'select') {
+    const chosen = parseDatabase(args[0] as Uint8Array, client.mode);
+    if (typeof chosen === 'number') transaction.database = chosen;
+  }
+  // The cast is safe: commands that parse into other kinds of request cannot be queued.
+  const command =
+    request instanceof RkvError
+      ? errorText(request)
+      : request && (checkCrossDatabase(request, client.mode) ?? (request as CommandRequest));
+  transaction.queued.push({ fullName: entry.fullName, args, command });
+  return null;
+}
+
+const isCommand = (command: QueuedCommand['command']): command is BatchMember =>
+  command !== null && typeof command !== 'string';
+
+/**
+ * If the open transaction is small, unconditional and has only data commands, ends it and returns its
+ * request. Its EXEC can then be pipelined like a data command. Otherwise returns null.
+ */
+export function takeSimpleTransaction(client: Client): BatchRequest | null {
+  const { transaction, watched } = client;
+  if (transaction === null || transaction.aborted || watched !== null) return null;
+  if (transaction.argumentCount > ITEMS_PER_STEP || transaction.bytes > MAX_GROUP_BYTES)
+    return null;
+  const commands = transaction.queued.map(({ command }) => command);
+  if (commands.length === 0 || !commands.every(isCommand)) return null;
+  client.endTransaction();
+  return batchRequest(commands);
+}
 
 /** Records the current revisions of keys in the selected database. */
 async function watch(call: LocalCall): Promise<Reply> {

@@ -134,16 +134,17 @@ describe('the request parser', () => {
     expect(parser.copiedBytes).toBe(0);
   });
 
-  it('clones a command so that it outlives its chunk', () => {
+  it('copies arguments so that they outlive their chunk', () => {
     const parser = new RequestParser();
     const chunk = encodeCommand(['SET', 'key', 'value']);
     parser.push(chunk);
     parser.next();
-    const copy = parser.command.clone();
+    const copy = parser.command.retainedArgs(0);
     chunk.fill(0);
     expect(parser.next()).toBe(false);
-    expect(copy.args().map(String)).toEqual(['SET', 'key', 'value']);
-    expect(copy.bytes.length).toBeLessThanOrEqual(chunk.length);
+    expect(copy.map(String)).toEqual(['SET', 'key', 'value']);
+    // The arguments are views of one copy, which ends with the last of them.
+    expect(copy[2]!.byteOffset - copy[0]!.byteOffset).toBeLessThan(chunk.length);
   });
 
   it('picks up changed limits', () => {

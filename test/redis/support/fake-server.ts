@@ -4,7 +4,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { RkvError } from '../../../src/api/errors.js';
 import { type Reply, replyBytes } from '../../../src/api/reply.js';
 import type { ReadMode } from '../../../src/api/request.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
@@ -144,7 +143,6 @@ function fakeNode(nodeId: number): RespNodeView {
       })),
     leaderOf: (bucket) => findShard(bucket)?.leader ?? null,
     hasVoter: (bucket) => findShard(bucket)?.nodes.includes(nodeId) ?? false,
-    status: () => Promise.reject(new RkvError('NOT_READY', 'no status in this test')),
     isIsolated: () => false,
     longCommands: {
       killScripts: async () => ({ killed: 0, unkillable: 0, unreachable: [] }),
@@ -166,9 +164,7 @@ function fakeNode(nodeId: number): RespNodeView {
     }),
     localStats: () => ({
       wal: { bytes: 0, writable: true },
-      shards: [
-        { id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7, members: 3 },
-      ],
+      shards: [{ id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7 }],
       expiredKeys: 4,
       forwarded: 5,
     }),

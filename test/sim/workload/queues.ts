@@ -1,5 +1,5 @@
 /** Redis clients that pipeline pushes and pops on two queues in different shards. See `Deliveries`. */
-import { UNKNOWN_OUTCOME } from '../../../src/redis/errors.js';
+import { UNKNOWN_OUTCOME } from '../../../src/redis/results.js';
 import type { HistoryResult } from '../../../src/tools/verify/history.js';
 import type { RespValue } from '../../redis/support/resp-value.js';
 import type { Cluster } from '../cluster.js';

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
 import { RESP_SPECS } from '../../src/redis/commands/table.js';
-import { CommandRegistry } from '../../src/redis/registry.js';
-import { resolveCommand } from '../../src/redis/resolve.js';
+import { CommandRegistry, resolveCommand } from '../../src/redis/registry.js';
 import { encodeCommand } from './support/encode-command.js';
 
 const registry = new CommandRegistry(RESP_SPECS);

@@ -1,14 +1,17 @@
-/** MOVED replies on the cluster port. */
+/** The rules of Redis Cluster that the cluster port enforces: MOVED redirects and a single database. */
+
+import { parseInteger } from '../common/decimal.js';
+import { optionToken } from '../kv/commands/args.js';
+import type { Args } from '../kv/commands/spec.js';
+import type { Request } from '../kv/request.js';
+import type { Slot } from '../shard/ids.js';
 import { keySlot, slotToBucket } from '../shard/slot.js';
-import type { Client } from './client.js';
+import type { Client, Mode } from './client.js';
 import { keyIndexes, type RegisteredCommand, type RespContext } from './registry.js';
 import { advertisedEndpoint } from './topology.js';
 
 /** Returns null if the command has no keys or spans several slots. */
-function commonSlot(
-  entry: RegisteredCommand,
-  args: readonly Uint8Array[],
-): ReturnType<typeof keySlot> | null {
+function commonSlot(entry: RegisteredCommand, args: Args): Slot | null {
   if (entry.singleKeyIndex >= 0) return keySlot(args[entry.singleKeyIndex] as Uint8Array);
   const indexes = keyIndexes(entry, args);
   const first = indexes?.[0];
@@ -28,7 +31,7 @@ export function checkRedirect(
   { node, slotMaps }: RespContext,
   client: Client,
   entry: RegisteredCommand,
-  args: readonly Uint8Array[],
+  args: Args,
 ): string | null {
   if (client.mode === 'standalone' || client.watched !== null) return null;
   // Every node serves every shard channel.
@@ -45,4 +48,15 @@ export function checkRedirect(
   if (endpoint === null) return null;
   slotMaps.onAdvertised();
   return `MOVED ${slot} ${endpoint.host}:${endpoint.port}`;
+}
+
+/** Returns an error if a cluster client targets a database other than 0. */
+export function checkCrossDatabase(request: Request, mode: Mode): string | null {
+  if (mode === 'standalone' || request.kind !== 'command') return null;
+  const { name, args } = request;
+  if (name === 'move') return 'ERR MOVE is not allowed in cluster mode';
+  if (name !== 'copy') return null;
+  const database = args.findLast((_, i) => i > 2 && optionToken(args[i - 1]) === 'DB');
+  if (database === undefined || (parseInteger(database) ?? 0n) === 0n) return null;
+  return 'ERR Copying to another database is not allowed in cluster mode';
 }
