@@ -1,11 +1,11 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import type { JobStatus } from '../api/jobs.js';
-import type { ClusterStatus, LongCommandList } from '../api/status.js';
-import type { History } from '../common/metrics.js';
-import { type ApiError, request } from './api.js';
+import type { ClusterStatus } from '../api/status.js';
+import { type ApiError, eventNames, request } from './api.js';
 
 const POLL_MS = 1000;
 const POLL_TIMEOUT_MS = 6000;
+const WATCH_PAUSE_MS = 500;
+const WATCH_RETRY_MS = 5000;
 
 /**
  * Loads a value, and reloads it `intervalMs` after each response while the tab is visible. After an
@@ -68,15 +68,62 @@ async function loadCluster(): Promise<Cluster> {
   return { status, updatedAt: Date.now() };
 }
 
-export const useHistory = () => usePolling(() => request<History>('history'), 2 * POLL_MS);
-
 export const useCluster = () => usePolling(loadCluster, POLL_MS);
 
-export const useJobs = () =>
-  usePolling(async () => (await request<{ jobs: JobStatus[] }>('jobs')).jobs, POLL_MS);
+/** Polls a path of the API. */
+export const useResource = <T>(path: string, intervalMs = POLL_MS) =>
+  usePolling(() => request<T>(path), intervalMs, [path]);
 
-export const useLongCommands = () =>
-  usePolling(() => request<LongCommandList>('commands'), POLL_MS);
+/**
+ * Calls `refresh` when the keys selected by a watch query may have changed. Null watches nothing.
+ *
+ * The stream is closed at the first change and reopened after a pause, so that busy keys cannot
+ * flood the page. Hidden tabs close it too, because browsers allow only six connections per host.
+ */
+export function useWatch(query: string | null, refresh: () => void): void {
+  useEffect(() => {
+    if (query === null) return undefined;
+    let stream: AbortController | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+
+    function close(): void {
+      stream?.abort();
+      clearTimeout(timer);
+    }
+
+    function reopenAfter(delayMs: number): void {
+      close();
+      if (!document.hidden) timer = setTimeout(open, delayMs);
+    }
+
+    async function open(): Promise<void> {
+      stream = new AbortController();
+      const { signal } = stream;
+      let delayMs = WATCH_RETRY_MS;
+      try {
+        for await (const name of eventNames(`watch?${query}`, signal)) {
+          if (name === 'progress' || name === 'error') continue;
+          // On `created`, this covers the changes made while the stream was closed.
+          refresh();
+          if (name === 'created') continue;
+          delayMs = WATCH_PAUSE_MS;
+          break;
+        }
+      } catch {
+        // Polling continues, and reports an unreachable node.
+      }
+      if (!signal.aborted) reopenAfter(delayMs);
+    }
+
+    const reopen = () => reopenAfter(WATCH_PAUSE_MS);
+    reopen();
+    document.addEventListener('visibilitychange', reopen);
+    return () => {
+      close();
+      document.removeEventListener('visibilitychange', reopen);
+    };
+  }, [query, refresh]);
+}
 
 /** Submits a form that disappears on success, so `busy` is cleared only by an error. */
 export function useSubmit(onSubmit: (fields: FormData) => Promise<void>) {

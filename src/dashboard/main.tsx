@@ -1,13 +1,11 @@
 /** The web dashboard: navigation, theme and connection state around the pages. */
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { Icon } from './components/icon.js';
-import { Badge, Banner, EmptyState, Loading } from './components/ui.js';
+import { currentLogin, switchLogin } from './api.js';
+import { Badge, Banner, EmptyState, Icon, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
-import { currentLogin, switchLogin } from './login.js';
-import { CommandsPage } from './pages/commands.js';
+import { CommandsPage, JobsPage } from './pages/activity.js';
 import { ClientsPage, SlowlogPage } from './pages/diagnostics.js';
-import { JobsPage } from './pages/jobs.js';
 import { KeysPage } from './pages/keys.js';
 import { LoginPage } from './pages/login.js';
 import { OverviewPage } from './pages/overview.js';

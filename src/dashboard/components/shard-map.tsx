@@ -56,7 +56,9 @@ export function ShardMap({ status: { nodes, shards } }: { status: ClusterStatus 
             >
               <span class="map-heading">
                 <b>Shard {shard.id}</b>{' '}
-                <small>{shard.state === 'serving' ? shard.slots.join('–') : shard.state}</small>
+                <small class="muted">
+                  {shard.state === 'serving' ? shard.slots.join('–') : shard.state}
+                </small>
               </span>
               {nodes.map(({ id }) => (
                 <ReplicaCell key={id} shard={shard} node={id} />

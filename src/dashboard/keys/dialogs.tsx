@@ -1,6 +1,6 @@
 /** Dialogs that change a key. Every write is conditional, so it cannot overwrite an unseen change. */
 import { type ApiError, request } from '../api.js';
-import { ConfirmDialog } from '../components/ui.js';
+import { ConfirmDialog, Field } from '../components/ui.js';
 import { type Bytes, fromHex, fromText, percentEncode, toDisplay, toHex, toText } from './bytes.js';
 
 export interface KeyRef {
@@ -41,10 +41,7 @@ async function write(
 }
 
 const TtlField = ({ placeholder }: { placeholder: string }) => (
-  <label>
-    Time to live
-    <input name="ttl" autocomplete="off" placeholder={placeholder} />
-  </label>
+  <Field label="Time to live" name="ttl" autocomplete="off" placeholder={placeholder} />
 );
 
 const ttlOf = (fields: FormData): string => `${fields.get('ttl')}`.trim();
@@ -54,11 +51,9 @@ const NO_TTL = 'No expiry. Enter a duration such as 30s or 2h.';
 export function CreateDialog({
   database,
   onCreated,
-  onClose,
 }: {
   database: number;
   onCreated(name: Bytes): void;
-  onClose(): void;
 }) {
   async function create(fields: FormData): Promise<void> {
     const name = fromText(`${fields.get('name')}`);
@@ -67,11 +62,8 @@ export function CreateDialog({
     onCreated(name);
   }
   return (
-    <ConfirmDialog title="New key" action="Create" onConfirm={create} onClose={onClose}>
-      <label>
-        Name
-        <input name="name" class="mono" autocomplete="off" required />
-      </label>
+    <ConfirmDialog title="New key" action="Create" onConfirm={create}>
+      <Field label="Name" name="name" class="mono" autocomplete="off" required />
       <label>
         Value
         <textarea name="value" rows={8} spellcheck={false} />
@@ -81,12 +73,7 @@ export function CreateDialog({
   );
 }
 
-interface ChangeProps {
-  target: KeyVersion;
-  onClose(): void;
-}
-
-export function EditDialog({ target, value, onClose }: ChangeProps & { value: Bytes }) {
+export function EditDialog({ target, value }: { target: KeyVersion; value: Bytes }) {
   const text = toText(value);
   const { expiresAt } = target;
   function save(fields: FormData): Promise<void> {
@@ -95,12 +82,7 @@ export function EditDialog({ target, value, onClose }: ChangeProps & { value: By
     return write(target, target.revision, { method: 'PUT', body }, ttlOf(fields) || remaining);
   }
   return (
-    <ConfirmDialog
-      title={`Edit ${toDisplay(target.name)}`}
-      action="Save"
-      onConfirm={save}
-      onClose={onClose}
-    >
+    <ConfirmDialog title={`Edit ${toDisplay(target.name)}`} action="Save" onConfirm={save}>
       <label>
         {text === null ? 'Value (hexadecimal)' : 'Value'}
         <textarea name="value" rows={12} spellcheck={false} defaultValue={text ?? toHex(value)} />
@@ -114,13 +96,12 @@ export function EditDialog({ target, value, onClose }: ChangeProps & { value: By
   );
 }
 
-export const DeleteDialog = ({ target, onClose }: ChangeProps) => (
+export const DeleteDialog = ({ target }: { target: KeyVersion }) => (
   <ConfirmDialog
     destructive
     title="Delete this key?"
     action="Delete key"
     onConfirm={() => write(target, target.revision, { method: 'DELETE' })}
-    onClose={onClose}
   >
     <p class="muted">
       <code>{toDisplay(target.name)}</code> will be removed from database {target.database}. This

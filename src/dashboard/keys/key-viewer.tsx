@@ -1,16 +1,72 @@
+/** Shows a key, in a way that depends on its data type. The contents come from `KvService.inspect`. */
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { KeyDetails } from '../../api/key-details.js';
+import type { BytesPreview, KeyDetails } from '../../api/key-details.js';
 import { request } from '../api.js';
-import { Button, EmptyState, ErrorBanner, Loading, Pager } from '../components/ui.js';
-import { formatBytes, formatDuration } from '../format.js';
-import { usePolling } from '../hooks.js';
+import {
+  Button,
+  EmptyState,
+  ErrorBanner,
+  Loading,
+  Pager,
+  Table,
+  useDialog,
+} from '../components/ui.js';
+import { formatBytes, formatDuration, plural } from '../format.js';
+import { usePolling, useWatch } from '../hooks.js';
 import { fromBase64, percentEncode, toDisplay } from './bytes.js';
 import { DeleteDialog, EditDialog, type KeyRef, type KeyVersion, keyPath } from './dialogs.js';
-import { useWatch } from './use-watch.js';
-import { VALUE_VIEWS } from './value-views.js';
 
 const REFRESH_MS = 2000;
+
+interface ValueView {
+  describeLength(length: number): string;
+  render(contents: NonNullable<KeyDetails['contents']>): ComponentChildren;
+}
+
+function Preview({ base64, totalBytes }: BytesPreview) {
+  const bytes = fromBase64(base64);
+  const omitted = totalBytes - bytes.length;
+  return (
+    <>
+      {toDisplay(bytes)}
+      {omitted > 0 && <span class="tag">{formatBytes(omitted)} more</span>}
+    </>
+  );
+}
+
+const collectionView = (elementNoun: string, columns: readonly string[]): ValueView => ({
+  describeLength: (length) => plural(length, elementNoun),
+  render: ({ elements }) => (
+    <Table columns={columns}>
+      {elements.map((cells, row) => (
+        <tr key={row}>
+          {cells.map((cell, i) => (
+            <td key={columns[i]} class="mono wrap">
+              <Preview {...cell} />
+            </td>
+          ))}
+        </tr>
+      ))}
+    </Table>
+  ),
+});
+
+export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
+  string: {
+    describeLength: formatBytes,
+    render: ({ elements }) => (
+      <pre class="scroll">
+        <Preview {...elements[0]![0]!} />
+      </pre>
+    ),
+  },
+  hash: collectionView('field', ['Field', 'Value']),
+  list: collectionView('element', ['Index', 'Value']),
+  set: collectionView('member', ['Member']),
+  zset: collectionView('member', ['Member', 'Score']),
+  stream: collectionView('message', ['ID', 'Fields']),
+};
 
 async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDetails & KeyVersion> {
   const details = await request<KeyDetails>(
@@ -27,18 +83,13 @@ async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDet
 /** Shows one key and follows its changes. Remount it to show a different key. */
 export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged(): void }) {
   const [cursors, setCursors] = useState<string[]>([]);
-  const [dialog, setDialog] = useState<ComponentChildren>(null);
+  const [dialog, openDialog] = useDialog(onChanged);
   const { data, error, refresh } = usePolling(
     () => loadKey({ database, name }, cursors.at(-1)),
     REFRESH_MS,
-    [cursors, dialog],
+    [cursors, dialog === null],
   );
   useWatch(`key=${percentEncode(name)}&database=${database}`, refresh);
-
-  function onClose(): void {
-    setDialog(null);
-    onChanged();
-  }
 
   function renderKey(details: KeyDetails & KeyVersion) {
     const { type, revision, storedBytes, ttlMs, contents } = details;
@@ -55,17 +106,11 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
               </a>
             )}
             {value && value.length === contents?.length && (
-              <Button
-                onClick={() =>
-                  setDialog(<EditDialog target={details} value={value} onClose={onClose} />)
-                }
-              >
+              <Button onClick={() => openDialog(<EditDialog target={details} value={value} />)}>
                 Edit
               </Button>
             )}
-            <Button onClick={() => setDialog(<DeleteDialog target={details} onClose={onClose} />)}>
-              Delete
-            </Button>
+            <Button onClick={() => openDialog(<DeleteDialog target={details} />)}>Delete</Button>
           </div>
         </header>
         <dl>

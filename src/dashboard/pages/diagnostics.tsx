@@ -8,11 +8,18 @@ import {
   type Coverage,
   type SlowlogList,
 } from '../../api/diagnostics.js';
-import { post, request } from '../api.js';
-import { Icon } from '../components/icon.js';
-import { Button, ConfirmDialog, EmptyState, NodeListing, Table } from '../components/ui.js';
+import { post } from '../api.js';
+import {
+  Button,
+  ConfirmDialog,
+  EmptyState,
+  Icon,
+  NodeListing,
+  Table,
+  useDialog,
+} from '../components/ui.js';
 import { formatBytes, formatCount, formatDuration, formatLatency } from '../format.js';
-import { usePolling } from '../hooks.js';
+import { useResource } from '../hooks.js';
 
 const REFRESH_MS = 3000;
 /** The nodes filter and sort, so the page stays small however many clients there are. */
@@ -22,7 +29,7 @@ const describeCount = (shown: number, omitted: number): string =>
   `Showing ${shown} of ${formatCount(shown + omitted)}`;
 
 export function SlowlogPage() {
-  const { data, error } = usePolling(() => request<SlowlogList>(`slowlog?${QUERY}`), REFRESH_MS);
+  const { data, error } = useResource<SlowlogList>(`slowlog?${QUERY}`, REFRESH_MS);
   const { entries = [], omitted = 0 } = data ?? {};
   return (
     <NodeListing
@@ -65,13 +72,23 @@ async function disconnect({ node, id, address }: ClientStatus): Promise<void> {
 
 export function ClientsPage() {
   const [filter, setFilter] = useState({ search: '', type: '', sort: '' });
-  const [target, setTarget] = useState<ClientStatus | null>(null);
+  const [dialog, openDialog] = useDialog();
   const query = new URLSearchParams(Object.entries(filter).filter(([, value]) => value !== ''));
-  const load = () => request<ClientList>(`clients?${QUERY}&${query}`);
-  const { data, error, refresh } = usePolling(load, REFRESH_MS, [filter]);
+  const { data, error, refresh } = useResource<ClientList>(`clients?${QUERY}&${query}`, REFRESH_MS);
   const { clients = [], omitted = 0 } = data ?? {};
   const update = (field: keyof typeof filter) => (event: { currentTarget: { value: string } }) =>
     setFilter({ ...filter, [field]: event.currentTarget.value.trim() });
+  const confirm = (client: ClientStatus) =>
+    openDialog(
+      <ConfirmDialog
+        destructive
+        title={`Disconnect ${client.address}?`}
+        action="Disconnect client"
+        onConfirm={() => disconnect(client).then(refresh)}
+      >
+        <p class="muted">Commands that it has sent may still run. Most clients reconnect.</p>
+      </ConfirmDialog>,
+    );
   return (
     <>
       <div class="toolbar">
@@ -127,23 +144,13 @@ export function ClientsPage() {
               <td>{formatDuration(client.idleMs)}</td>
               <td>{formatBytes(client.memoryBytes)}</td>
               <td class="actions">
-                <Button onClick={() => setTarget(client)}>Disconnect</Button>
+                <Button onClick={() => confirm(client)}>Disconnect</Button>
               </td>
             </tr>
           ))}
         </Table>
       </NodeListing>
-      {target && (
-        <ConfirmDialog
-          destructive
-          title={`Disconnect ${target.address}?`}
-          action="Disconnect client"
-          onConfirm={() => disconnect(target).then(refresh)}
-          onClose={() => setTarget(null)}
-        >
-          <p class="muted">Commands that it has sent may still run. Most clients reconnect.</p>
-        </ConfirmDialog>
-      )}
+      {dialog}
     </>
   );
 }

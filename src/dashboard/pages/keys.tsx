@@ -1,15 +1,20 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyList } from '../../api/key-details.js';
 import { request } from '../api.js';
-import { Icon } from '../components/icon.js';
-import { Button, EmptyState, ErrorBanner, Loading, Pager } from '../components/ui.js';
+import {
+  Button,
+  EmptyState,
+  ErrorBanner,
+  Icon,
+  Loading,
+  Pager,
+  useDialog,
+} from '../components/ui.js';
 import { formatBytes } from '../format.js';
-import { usePolling, useShortcuts } from '../hooks.js';
+import { usePolling, useShortcuts, useWatch } from '../hooks.js';
 import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
 import { CreateDialog } from '../keys/dialogs.js';
-import { KeyViewer } from '../keys/key-viewer.js';
-import { useWatch } from '../keys/use-watch.js';
-import { VALUE_VIEWS } from '../keys/value-views.js';
+import { KeyViewer, VALUE_VIEWS } from '../keys/key-viewer.js';
 
 /** An ordered scan touches every shard, so the list refreshes slowly and waits for typing to end. */
 const REFRESH_MS = 4000;
@@ -47,14 +52,13 @@ export function KeysPage() {
   const [search, setSearch] = useState<Search>({ database: 0, prefix: '', cursors: [] });
   const [typedPrefix, setTypedPrefix] = useState('');
   const [selected, setSelected] = useState<Bytes | null>(null);
-  const [creating, setCreating] = useState(false);
+  const [dialog, openDialog] = useDialog();
+  const create = () =>
+    openDialog(<CreateDialog database={search.database} onCreated={setSelected} />);
   const searchField = useRef<HTMLInputElement>(null);
-  const {
-    data: page,
-    error,
-    refresh,
-  } = usePolling(() => loadPage(search), REFRESH_MS, [search, creating]);
-  useShortcuts({ '/': () => searchField.current?.focus(), n: () => setCreating(true) });
+  const load = () => loadPage(search);
+  const { data: page, error, refresh } = usePolling(load, REFRESH_MS, [search, dialog === null]);
+  useShortcuts({ '/': () => searchField.current?.focus(), n: create });
 
   const { database, prefix, cursors } = search;
   // A watch makes the cluster record every matching write, so large ranges are only polled.
@@ -99,7 +103,7 @@ export function KeysPage() {
             <option key={index}>Database {index}</option>
           ))}
         </select>
-        <Button class="primary" onClick={() => setCreating(true)}>
+        <Button class="primary" onClick={create}>
           New key
         </Button>
       </div>
@@ -159,13 +163,7 @@ export function KeysPage() {
           )}
         </section>
       </div>
-      {creating && (
-        <CreateDialog
-          database={database}
-          onCreated={setSelected}
-          onClose={() => setCreating(false)}
-        />
-      )}
+      {dialog}
     </>
   );
 }

@@ -1,7 +1,6 @@
-import { request } from '../api.js';
-import { ErrorBanner } from '../components/ui.js';
+import { createLogin, loginHeaders, request, switchLogin } from '../api.js';
+import { ErrorBanner, Field } from '../components/ui.js';
 import { useSubmit } from '../hooks.js';
-import { createLogin, loginHeaders, switchLogin } from '../login.js';
 
 export function LoginPage() {
   const { busy, error, submit } = useSubmit(async (fields) => {
@@ -17,14 +16,8 @@ export function LoginPage() {
         <h1>Sign in to rkv</h1>
         <p class="muted">{location.host}</p>
       </div>
-      <label>
-        User
-        <input name="user" autocomplete="username" autocapitalize="off" required />
-      </label>
-      <label>
-        Password
-        <input name="password" type="password" autocomplete="current-password" />
-      </label>
+      <Field label="User" name="user" autocomplete="username" autocapitalize="off" required />
+      <Field label="Password" name="password" type="password" autocomplete="current-password" />
       <ErrorBanner error={error} />
       <button type="submit" class="button primary" disabled={busy}>
         Sign in

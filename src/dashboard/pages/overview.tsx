@@ -1,6 +1,6 @@
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import type { ClusterStatus, NodeStatus } from '../../api/status.js';
-import type { NodeResources } from '../../common/metrics.js';
+import type { History, NodeResources } from '../../common/metrics.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
 import { ShardMap } from '../components/shard-map.js';
 import { Badge, Banner, Card, ErrorBanner, Table } from '../components/ui.js';
@@ -14,7 +14,9 @@ import {
   plural,
   sum,
 } from '../format.js';
-import { type Cluster, useHistory } from '../hooks.js';
+import { type Cluster, useResource } from '../hooks.js';
+
+const HISTORY_POLL_MS = 2000;
 
 const THROUGHPUT: ChartSpec = {
   title: 'Throughput',
@@ -91,21 +93,18 @@ function HealthBanner({ cluster, meta, nodes, shards }: ClusterStatus) {
   );
 }
 
-const ResourceCells = ({
-  cpuPercent,
-  residentBytes,
-  limitBytes,
-  availableBytes,
-}: NodeResources) => (
-  <>
-    <td>{cpuPercent === null ? '–' : formatPercent(cpuPercent)}</td>
-    <td>
-      {formatBytes(residentBytes)} <span class="muted">of {formatBytes(limitBytes)}</span>
-      <progress class="meter" aria-label="Memory use" value={residentBytes} max={limitBytes} />
-    </td>
-    <td>{availableBytes === null ? '–' : formatBytes(availableBytes)}</td>
-  </>
-);
+function ResourceCells({ cpuPercent, residentBytes, limitBytes, availableBytes }: NodeResources) {
+  return (
+    <>
+      <td>{cpuPercent === null ? '–' : formatPercent(cpuPercent)}</td>
+      <td>
+        {formatBytes(residentBytes)} <span class="muted">of {formatBytes(limitBytes)}</span>
+        <progress class="meter" aria-label="Memory use" value={residentBytes} max={limitBytes} />
+      </td>
+      <td>{availableBytes === null ? '–' : formatBytes(availableBytes)}</td>
+    </>
+  );
+}
 
 interface NodeRowProps extends Pick<ClusterStatus, 'shards'> {
   node: NodeStatus;
@@ -150,7 +149,7 @@ function NodeRow({ node, shards, resources }: NodeRowProps) {
 
 export function OverviewPage({ status }: Cluster) {
   const { nodes, shards } = status;
-  const { data: history, error } = useHistory();
+  const { data: history, error } = useResource<History>('history', HISTORY_POLL_MS);
   const { points = [], nodes: resources = [] } = history ?? {};
   const traffic = points.at(-1);
   const nodesUp = nodes.filter(({ uptimeMs }) => uptimeMs !== null).length;

@@ -3,7 +3,7 @@ import type { ShardStatus } from '../../api/status.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { post } from '../api.js';
 import { replicaState, ShardMap } from '../components/shard-map.js';
-import { Badge, Button, Card, ConfirmDialog, Table } from '../components/ui.js';
+import { Badge, Button, Card, ConfirmDialog, Field, Table, useDialog } from '../components/ui.js';
 import { formatBytes, formatCount, plural } from '../format.js';
 import { type Cluster, useRoute } from '../hooks.js';
 
@@ -20,18 +20,13 @@ const COLUMNS = [
   '',
 ];
 
-interface ActionProps {
-  shard: ShardStatus;
-  onClose(): void;
-}
-
 const bucketCount = ({ slots: [first, last] }: ShardStatus) =>
   (last - first + 1) / SLOTS_PER_BUCKET;
 
 const transferTargets = (shard: ShardStatus) =>
   shard.members.filter((member) => replicaState(shard, member) === 'follower');
 
-function SplitDialog({ shard, onClose }: ActionProps) {
+function SplitDialog({ shard }: { shard: ShardStatus }) {
   const [first, last] = shard.slots;
   const [splitSlot, setSplitSlot] = useState(
     first + Math.floor(bucketCount(shard) / 2) * SLOTS_PER_BUCKET,
@@ -40,24 +35,21 @@ function SplitDialog({ shard, onClose }: ActionProps) {
     <ConfirmDialog
       title={`Split shard ${shard.id}?`}
       action="Split shard"
-      onClose={onClose}
       onConfirm={() => post(`shards/${shard.id}/split`, { at: splitSlot })}
     >
       <p class="muted">
         Divides {plural(shard.keys, 'key')} between two shards on the same nodes. The shard keeps
         serving requests.
       </p>
-      <label>
-        Split point
-        <input
-          type="range"
-          min={first + SLOTS_PER_BUCKET}
-          max={last}
-          step={SLOTS_PER_BUCKET}
-          value={splitSlot}
-          onInput={(event) => setSplitSlot(event.currentTarget.valueAsNumber)}
-        />
-      </label>
+      <Field
+        label="Split point"
+        type="range"
+        min={first + SLOTS_PER_BUCKET}
+        max={last}
+        step={SLOTS_PER_BUCKET}
+        value={splitSlot}
+        onInput={(event) => setSplitSlot(event.currentTarget.valueAsNumber)}
+      />
       <div class="split-preview">
         <span class="replica follower" style={{ flexGrow: splitSlot - first }}>
           Shard {shard.id}{' '}
@@ -76,29 +68,24 @@ function SplitDialog({ shard, onClose }: ActionProps) {
   );
 }
 
-const DivideDialog = ({ shards, onClose }: { shards: number; onClose(): void }) => (
+const DivideDialog = ({ shards }: { shards: number }) => (
   <ConfirmDialog
     title="Divide the keyspace?"
     action="Divide"
-    onClose={onClose}
     onConfirm={(fields) => post('shards/split', { into: Number(fields.get('into')) })}
   >
     <p class="muted">
       Makes shards of about equal size, which the balancer never merges. More shards can use more
       nodes, but requests that span them cost more.
     </p>
-    <label>
-      Number of shards
-      <input name="into" type="number" min={shards} max={BUCKETS} required />
-    </label>
+    <Field label="Number of shards" name="into" type="number" min={shards} max={BUCKETS} required />
   </ConfirmDialog>
 );
 
-const TransferDialog = ({ shard, onClose }: ActionProps) => (
+const TransferDialog = ({ shard }: { shard: ShardStatus }) => (
   <ConfirmDialog
     title={`Transfer leadership of shard ${shard.id}?`}
     action="Transfer leadership"
-    onClose={onClose}
     onConfirm={(fields) => post(`shards/${shard.id}/transfer`, { to: Number(fields.get('to')) })}
   >
     <p class="muted">
@@ -120,18 +107,13 @@ const TransferDialog = ({ shard, onClose }: ActionProps) => (
 
 export function ShardsPage({ status }: Cluster) {
   const [, selected] = useRoute();
-  const [action, setAction] = useState<{ Dialog: typeof SplitDialog; shard: ShardStatus } | null>(
-    null,
-  );
-  const [isDividing, setDividing] = useState(false);
+  const [dialog, openDialog] = useDialog();
+  const divide = () => openDialog(<DivideDialog shards={status.shards.length} />);
   useEffect(() => document.getElementById(`shard-${selected}`)?.focus(), [selected]);
   return (
     <>
       <ShardMap status={status} />
-      <Card
-        title="Shards"
-        aside={<Button onClick={() => setDividing(true)}>Divide keyspace</Button>}
-      >
+      <Card title="Shards" aside={<Button onClick={divide}>Divide keyspace</Button>}>
         <Table columns={COLUMNS}>
           {status.shards.map((shard) => (
             <tr
@@ -154,13 +136,13 @@ export function ShardsPage({ status }: Cluster) {
               <td class="actions">
                 <Button
                   disabled={shard.state !== 'serving' || bucketCount(shard) < 2}
-                  onClick={() => setAction({ Dialog: SplitDialog, shard })}
+                  onClick={() => openDialog(<SplitDialog shard={shard} />)}
                 >
                   Split
                 </Button>
                 <Button
                   disabled={shard.leader === null || transferTargets(shard).length === 0}
-                  onClick={() => setAction({ Dialog: TransferDialog, shard })}
+                  onClick={() => openDialog(<TransferDialog shard={shard} />)}
                 >
                   Transfer
                 </Button>
@@ -169,10 +151,7 @@ export function ShardsPage({ status }: Cluster) {
           ))}
         </Table>
       </Card>
-      {isDividing && (
-        <DivideDialog shards={status.shards.length} onClose={() => setDividing(false)} />
-      )}
-      {action && <action.Dialog shard={action.shard} onClose={() => setAction(null)} />}
+      {dialog}
     </>
   );
 }
