@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { Command } from '../../src/redis/codec/command.js';
 import { ReplyWriter } from '../../src/redis/codec/reply-writer.js';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
+import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
 import { encodeCommand } from '../../test/redis/support/encode-command.js';
 import { median } from './compare.js';
 import type { Sample } from './scenario.js';
@@ -40,7 +41,7 @@ function parse(
   onCommand?: (command: Command) => void,
   afterChunk?: () => void,
 ): void {
-  const parser = new RequestParser();
+  const parser = new RequestParser(DEFAULT_RESP_LIMITS);
   let parsed = 0;
   for (const chunk of chunks) {
     parser.push(chunk);

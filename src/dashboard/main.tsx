@@ -2,7 +2,8 @@
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { currentLogin, switchLogin } from './api.js';
-import { Badge, Banner, EmptyState, Icon, Loading } from './components/ui.js';
+import { Icon } from './components/icon.js';
+import { Badge, Banner, EmptyState, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
 import { CommandsPage, JobsPage } from './pages/activity.js';
 import { ClientsPage, SlowlogPage } from './pages/diagnostics.js';

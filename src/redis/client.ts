@@ -33,6 +33,12 @@ export interface ClientControl extends PushTarget {
   readonly idle: boolean;
   /** Bytes received but not yet parsed. */
   readonly unreadBytes: number;
+  /** Called when a command completes: there may be output to flush and room for more commands. */
+  onProgress(): void;
+  /** Returns false if a read's reply does not fit. The read reruns once `awaitsMemory` is false. */
+  admitReply(bytes: number): boolean;
+  readonly awaitsMemory: boolean;
+  /** Size of the replies that the client has not received, including those that wait for earlier ones. */
   readonly unsentBytes: number;
   /** Call before writing a reply that may by itself exceed the limit on unsent bytes. */
   exemptFromOutputLimit(bytes: number): void;
@@ -213,10 +219,6 @@ export class Clients {
   /** @param sibling - Shares its sequence of IDs, which keeps them unique across ports. */
   constructor(nodeId: number, sibling?: Clients) {
     this.#ids = sibling ? sibling.#ids : { next: (nodeId - 1) * IDS_PER_NODE + 1 };
-  }
-
-  get size(): number {
-    return this.#byId.size;
   }
 
   takeId(): number {

@@ -11,6 +11,7 @@
 
 import type { Socket } from 'node:net';
 import type { RkvError } from '../api/errors.js';
+import type { Reply } from '../api/reply.js';
 import { asBuffer } from '../common/bytes.js';
 import type { Timer } from '../common/clock.js';
 import type { Steps } from '../common/steps.js';
@@ -25,9 +26,10 @@ import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
 import { WORK_PER_TURN } from './input-quota.js';
 import { MemoryGate } from './memory-gate.js';
-import { Pipeline, type PipelineListener } from './pipeline.js';
+import { Pipeline } from './pipeline.js';
 import { type RespContext, resolveCommand } from './registry.js';
-import { MIN_SHARED_BYTES, type PushItem } from './subscriber.js';
+import { writeReply } from './results.js';
+import { MIN_SHARED_BYTES } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
@@ -85,7 +87,7 @@ const LIMITS_BEFORE_LOGIN = {
   unsentBytes: 64 * 1024,
 };
 
-export class Connection implements ClientControl, PipelineListener {
+export class Connection implements ClientControl {
   readonly client: Client;
   readonly slot: ClientSlot;
   readonly #context: RespContext;
@@ -135,7 +137,6 @@ export class Connection implements ClientControl, PipelineListener {
   #isStopped = false;
   /** Null once the connection has been released. */
   #onReleased: (() => void) | null;
-  readonly #flush = (): void => this.#onIterationEnd();
 
   constructor(
     context: RespContext,
@@ -149,7 +150,7 @@ export class Connection implements ClientControl, PipelineListener {
     this.#parser = new RequestParser(context.limits);
     const { clients, clock } = context;
     this.client = new Client(clients.takeId(), mode, socket, this, clock.monotonic());
-    this.#pipeline = new Pipeline(context, this.client, this.#out, this);
+    this.#pipeline = new Pipeline(context, this.client, this.#out);
     this.#limits = context.limits;
     this.slot = new ClientSlot(context.pool, this.client.address, (reason) => this.#evict(reason));
     this.setCaller(context.auth.anonymous());
@@ -244,16 +245,10 @@ export class Connection implements ClientControl, PipelineListener {
     if (!this.#isStopped) this.#finishPush(line);
   }
 
-  sendPush(items: readonly PushItem[], shared?: Buffer): void {
+  sendPush(items: readonly Reply[], shared?: Buffer): void {
     if (this.#isStopped || this.#draining) return;
     this.#out.push(items.length + (shared === undefined ? 0 : 1));
-    for (const item of items) {
-      if (typeof item === 'number') this.#out.integer(item);
-      else if (Array.isArray(item)) {
-        this.#out.array(item.length);
-        for (const element of item) this.#out.bulk(element);
-      } else this.#out.bulk(item);
-    }
+    for (const item of items) writeReply(item, this.#out);
     this.#finishPush(shared);
   }
 
@@ -286,10 +281,6 @@ export class Connection implements ClientControl, PipelineListener {
 
   onWriteError(): void {
     this.#pipeline.mute();
-  }
-
-  onDrain(): void {
-    this.#resume();
   }
 
   onTimeout(): void {
@@ -583,16 +574,16 @@ export class Connection implements ClientControl, PipelineListener {
     this.#context.atIterationEnd(this.#flush);
   }
 
-  #onIterationEnd(): void {
+  readonly #flush = (): void => {
     this.#flushScheduled = false;
     if (this.#isStopped) return;
     if (!this.#isStreaming) this.#send(this.#out);
-    if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.#resume();
+    if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.resume();
     else if (this.#isSocketClosed) this.#release();
     else if (this.#parser.error !== null && this.client.caller.isAuthenticated) this.#linger();
     // Close both directions, or a client that never disconnects would keep its connection slot.
     else this.#socket.destroySoon();
-  }
+  };
 
   /** Discards the rest of a refused request. Unread input would cause a reset, which loses the error. */
   #linger(): void {
@@ -602,7 +593,8 @@ export class Connection implements ClientControl, PipelineListener {
     this.#socket.end().resume();
   }
 
-  #resume(): void {
+  /** Runs the buffered commands that waited for the client to read. */
+  resume(): void {
     if (this.unreadBytes > 0) this.#context.scheduler.startTiming(this.#context.clock.monotonic());
     this.#pump();
   }

@@ -33,7 +33,7 @@ import { SHED } from '../server/admission.js';
 import { USER_CHANGED } from '../server/auth/caller.js';
 import { parseRequest } from '../server/validator.js';
 import { audit, authorize } from './authorize.js';
-import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
+import { type Client, type ClientControl, RUNS_IN_MULTI, selectReadMode } from './client.js';
 import { checkCrossDatabase, checkRedirect } from './cluster-rules.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
@@ -91,21 +91,11 @@ const withKeyReports = (routed: Routed, commands: readonly PendingCommand[]): Ro
 /** Cancels a blocking command whose connection is closing. This reply is never sent. */
 const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
 
-export interface PipelineListener {
-  /** Called when a command completes: there may be output to flush and room for more commands. */
-  onProgress(): void;
-  /** Returns false if a read's reply does not fit. The read reruns once `awaitsMemory` is false. */
-  admitReply(bytes: number): boolean;
-  readonly awaitsMemory: boolean;
-  /** Size of the replies that the client has not received, including `bufferedBytes`. */
-  readonly unsentBytes: number;
-}
-
 export class Pipeline {
   readonly #context: RespContext;
   readonly #client: Client;
   readonly #out: ReplyWriter;
-  readonly #listener: PipelineListener;
+  readonly #connection: ClientControl;
   readonly #sequentialLane = new Lane(null);
   /** The cluster port's lanes that have commands. */
   readonly #bucketLanes = new Map<number, Lane>();
@@ -147,11 +137,11 @@ export class Pipeline {
   /** Whether the pipeline accepts no command until the scheduler's next time slice. */
   #yielding = false;
 
-  constructor(context: RespContext, client: Client, out: ReplyWriter, listener: PipelineListener) {
+  constructor(context: RespContext, client: Client, out: ReplyWriter) {
     this.#context = context;
     this.#client = client;
     this.#out = out;
-    this.#listener = listener;
+    this.#connection = client.control;
   }
 
   get canAccept(): boolean {
@@ -358,7 +348,7 @@ export class Pipeline {
       this.bufferedBytes += pending.resultBytes;
       this.#append(pending);
     }
-    this.#listener.onProgress();
+    this.#connection.onProgress();
   }
 
   #maybeYield(): void {
@@ -369,7 +359,7 @@ export class Pipeline {
     this.#yielding = true;
     scheduler.run(() => {
       this.#yielding = false;
-      if (!this.#closed) this.#listener.onProgress();
+      if (!this.#closed) this.#connection.onProgress();
     });
   }
 
@@ -439,8 +429,8 @@ export class Pipeline {
   }
 
   #maySend(lane: Lane): boolean {
-    if (this.#isEncoding || this.#listener.awaitsMemory) return false;
-    const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes;
+    if (this.#isEncoding || this.#connection.awaitsMemory) return false;
+    const room = this.#context.limits.unsentBytes - this.#connection.unsentBytes;
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
     if (lane.head === this.#head) return room + this.bufferedBytes > 0;
     return room > 0 && !lane.isThrottled && !this.#spools?.size;
@@ -490,11 +480,11 @@ export class Pipeline {
    */
   #shouldReread(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
     const mayWait = this.#context.pool.memory.isLow && group.every(isPlainRead);
-    if (mayWait && !this.#listener.admitReply(resultBytes(response))) return true;
+    if (mayWait && !this.#connection.admitReply(resultBytes(response))) return true;
     if (lane.head === this.#head || lane.bucket === null) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
-    const bytes = this.#listener.unsentBytes + resultBytes(response);
+    const bytes = this.#connection.unsentBytes + resultBytes(response);
     return bytes > this.#context.limits.outputBytes / 2;
   }
 
@@ -648,7 +638,7 @@ export class Pipeline {
       const { scheduler, slowlog, clock } = this.#context;
       if (!queued && this.#head === null) {
         scheduler.charge(slowlog.onCompleted(this.#client, pending));
-        this.#listener.onProgress();
+        this.#connection.onProgress();
         return;
       }
       scheduler.charge(clock.monotonic());
@@ -667,7 +657,7 @@ export class Pipeline {
     if (barrier === null || this.#barrierRunning || this.#paused || this.#head !== barrier) return;
     if (barrier.request !== null && this.#joinLane(barrier)) {
       this.#barrier = null;
-      this.#listener.onProgress();
+      this.#connection.onProgress();
       return;
     }
     this.#barrierRunning = true;
@@ -713,7 +703,7 @@ export class Pipeline {
       return;
     }
     this.close();
-    this.#client.control.endWhenSent();
+    this.#connection.endWhenSent();
   }
 
   #finish(pending: PendingCommand): void {
@@ -730,7 +720,7 @@ export class Pipeline {
 
   #onProgress(): void {
     this.#maybeRunBarrier();
-    this.#listener.onProgress();
+    this.#connection.onProgress();
   }
 
   /** Writes replies in order, up to the first unfinished command or large reply. */
@@ -778,7 +768,7 @@ export class Pipeline {
   async #writeSpool(pending: PendingCommand, spool: Spool): Promise<void> {
     this.#isEncoding = true;
     pending.result = undefined;
-    await (pending.silent || this.#client.control.stream(spool.read()));
+    await (pending.silent || this.#connection.stream(spool.read()));
     spool.close();
     this.#spools?.delete(spool);
     if (this.#closed) return;
@@ -802,12 +792,12 @@ export class Pipeline {
       while (await context.scheduler.runTimed(() => !this.#closed && !steps.next().done));
     } catch (thrown) {
       reportHandlerError(context, entry, thrown);
-      this.#client.control.destroy();
+      this.#connection.destroy();
       return;
     }
     if (this.#closed) return;
     this.#isEncoding = false;
-    this.#client.control.exemptFromOutputLimit(out.pendingBytes);
+    this.#connection.exemptFromOutputLimit(out.pendingBytes);
     this.#out.append(out);
     this.#writeReplies();
     this.#onProgress();

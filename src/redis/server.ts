@@ -79,7 +79,7 @@ function accept(
     connection.endWhenSent();
   });
   socket.on('data', (chunk: Buffer) => connection.onData(chunk));
-  socket.on('drain', () => connection.onDrain());
+  socket.on('drain', () => connection.resume());
   socket.on('timeout', () => connection.onTimeout());
   socket.on('end', () => connection.onEnd());
   socket.on('close', () => {

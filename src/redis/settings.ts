@@ -32,15 +32,18 @@ const constant = (value: string): Setting => ({
     input.toLowerCase() === value ? { value } : { error: `rkv supports only '${value}'` },
 });
 
+const NOT_A_SIZE = { error: 'argument must be a memory value' };
+const notOneOf = (names: readonly string[]) => ({
+  error: `argument(s) must be one of the following: ${[...new Set(names)].join(', ')}`,
+});
+
 /** `maxmemory` limits the data by evicting keys, which rkv never does, so only 0 is accepted. */
 const noMemoryLimit: Setting = {
   value: '0',
-  validate: (input) =>
-    /^\d+(b|[kmg]b?)?$/i.test(input)
-      ? Number.parseInt(input, 10) === 0
-        ? { value: '0' }
-        : { error: NO_EVICTION }
-      : { error: 'argument must be a memory value' },
+  validate(input) {
+    if (!/^\d+(b|[kmg]b?)?$/i.test(input)) return NOT_A_SIZE;
+    return Number.parseInt(input, 10) === 0 ? { value: '0' } : { error: NO_EVICTION };
+  },
 };
 
 const POLICIES = [
@@ -52,8 +55,7 @@ const noEviction: Setting = {
   value: 'noeviction',
   validate(input) {
     const value = input.toLowerCase();
-    if (!POLICIES.includes(value))
-      return { error: `argument(s) must be one of the following: ${POLICIES.join(', ')}` };
+    if (!POLICIES.includes(value)) return notOneOf(POLICIES);
     return value === 'noeviction' ? { value } : { error: NO_EVICTION };
   },
 };
@@ -96,10 +98,7 @@ const clusterSetting = (option: OptionName, options: Options): Setting => ({
       return { error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." };
     if (option !== 'logLevel') return { value: input };
     const level = Object.entries(LOG_LEVELS).find(([, name]) => name === input.toLowerCase());
-    const names = [...new Set(Object.values(LOG_LEVELS))].join(', ');
-    return level
-      ? { value: level[0] }
-      : { error: `argument(s) must be one of the following: ${names}` };
+    return level ? { value: level[0] } : notOneOf(Object.values(LOG_LEVELS));
   },
 });
 
@@ -109,9 +108,7 @@ const byteSize = (value: number): Setting => ({
   validate(input) {
     const [, digits, unit = '', binary] = /^(\d+)([kmg]?)(b?)$/.exec(input.toLowerCase()) ?? [];
     const bytes = Number(digits) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit);
-    return Number.isSafeInteger(bytes)
-      ? { value: String(bytes) }
-      : { error: 'argument must be a memory value' };
+    return Number.isSafeInteger(bytes) ? { value: String(bytes) } : NOT_A_SIZE;
   },
 });
 

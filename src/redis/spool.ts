@@ -85,12 +85,8 @@ export class Spool implements ReplySink {
       if (typeof chunk !== 'number') yield chunk;
       else {
         const file = await this.#file!;
-        const { buffer, bytesRead } = await file.read(
-          Buffer.allocUnsafe(chunk),
-          0,
-          chunk,
-          position,
-        );
+        const buffer = Buffer.allocUnsafe(chunk);
+        const { bytesRead } = await file.read(buffer, 0, chunk, position);
         if (bytesRead < chunk) throw new Error('the spool file is truncated');
         position += chunk;
         yield buffer;

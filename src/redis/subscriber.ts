@@ -2,8 +2,7 @@
 
 import { compiledGlobBytes } from '../api/glob.js';
 import { MAX_REQUEST_BYTES } from '../api/limits.js';
-import type { ChannelMessage } from '../api/reply.js';
-import { bulk } from '../api/reply.js';
+import { bulk, type ChannelMessage, type Reply } from '../api/reply.js';
 import {
   nameChunks,
   type Subscriber,
@@ -49,20 +48,20 @@ function encodePayload(payload: Uint8Array): Buffer {
 const subscriptionBytes = (kind: SubscriptionKind, name: ByteKey | Uint8Array): number =>
   SUBSCRIPTION_OVERHEAD_BYTES + name.length + (kind === 'pattern' ? compiledGlobBytes(name) : 0);
 
-export type PushItem = Uint8Array | number | Uint8Array[] | null;
-
 export interface PushTarget {
   /**
    * Sends an out-of-band message, or disconnects a client that is too far behind.
    *
    * @param shared - A further item, already RESP-encoded, that other connections may send too.
    */
-  sendPush(items: readonly PushItem[], shared?: Buffer): void;
+  sendPush(items: readonly Reply[], shared?: Buffer): void;
   /** Closes the connection immediately. */
   destroy(): void;
   /** Logs a rate-limited warning about this connection. */
   warn(message: string): void;
 }
+
+type Services = { readonly subscriptions: Subscriptions; readonly scheduler: StepRunner };
 
 export class ClientSubscriber implements Subscriber {
   /** The user whose quota the subscriptions count against. */
@@ -78,12 +77,7 @@ export class ClientSubscriber implements Subscriber {
   readonly #target: PushTarget;
   #bytes = 0;
 
-  constructor(
-    user: string,
-    subscriptions: Subscriptions,
-    scheduler: StepRunner,
-    target: PushTarget,
-  ) {
+  constructor(user: string, { subscriptions, scheduler }: Services, target: PushTarget) {
     this.user = user;
     this.#subscriptions = subscriptions;
     this.#scheduler = scheduler;
@@ -167,7 +161,7 @@ export class ClientSubscriber implements Subscriber {
   }
 
   onMessage([kind, channel, payload]: ChannelMessage, pattern: ByteKey | null): void {
-    const items: PushItem[] =
+    const items: Reply[] =
       pattern === null
         ? [MESSAGE_TYPES[kind], channel]
         : [MESSAGE_TYPES.pattern, bulk(pattern), channel];

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
+import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
 import { HOSTILE } from '../redis/corpus/hostile.js';
 import { ReplyParser } from '../redis/support/reply-parser.js';
 import { type RespValue, toPlain } from '../redis/support/resp-value.js';
@@ -87,7 +88,7 @@ describe.skipIf(!installed)('Redis', () => {
         const sent = lines.map((text) => `eval "return ARGV" 0 ${text}\n`).join('');
         const bytes = Buffer.from(sent, 'latin1');
         const replies = (await exchange(bytes, SENTINEL)).map(toPlain);
-        const ours = new RequestParser();
+        const ours = new RequestParser(DEFAULT_RESP_LIMITS);
         ours.push(Buffer.concat([bytes, SENTINEL]));
         for (const reply of replies.slice(0, -1)) {
           expect(ours.next()).toBe(true);

@@ -2,13 +2,14 @@ import { expect, it } from 'vitest';
 import { RequestParser } from '../../src/redis/codec/request-parser.js';
 import { RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry, resolveCommand } from '../../src/redis/registry.js';
+import { DEFAULT_RESP_LIMITS } from '../../src/redis/types.js';
 import { encodeCommand } from './support/encode-command.js';
 
 const registry = new CommandRegistry(RESP_SPECS);
 
 /** Returns the command's full name, or the error. */
 function resolve(...tokens: string[]): string {
-  const parser = new RequestParser();
+  const parser = new RequestParser(DEFAULT_RESP_LIMITS);
   parser.push(encodeCommand(tokens));
   parser.next();
   const entry = resolveCommand(registry, parser.command);

@@ -23,7 +23,7 @@ const scheduler: StepRunner = {
 
 function connect(subscriptions: Subscriptions, user = 'app') {
   const target = { sendPush: vi.fn(), destroy: vi.fn(), warn: vi.fn() };
-  const subscriber = new ClientSubscriber(user, subscriptions, scheduler, target);
+  const subscriber = new ClientSubscriber(user, { subscriptions, scheduler }, target);
   const subscribe = (kind: SubscriptionKind, names: readonly string[]) =>
     runToEnd(subscriber.subscribe(kind, names.map(bulk), Boolean, Boolean));
   return { subscriber, subscribe, ...target };

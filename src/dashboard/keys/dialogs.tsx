@@ -48,13 +48,9 @@ const ttlOf = (fields: FormData): string => `${fields.get('ttl')}`.trim();
 
 const NO_TTL = 'No expiry. Enter a duration such as 30s or 2h.';
 
-export function CreateDialog({
-  database,
-  onCreated,
-}: {
-  database: number;
-  onCreated(name: Bytes): void;
-}) {
+type CreateProps = { database: number; onCreated(name: Bytes): void };
+
+export function CreateDialog({ database, onCreated }: CreateProps) {
   async function create(fields: FormData): Promise<void> {
     const name = fromText(`${fields.get('name')}`);
     const body = `${fields.get('value')}`;

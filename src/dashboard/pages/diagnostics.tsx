@@ -9,11 +9,11 @@ import {
   type SlowlogList,
 } from '../../api/diagnostics.js';
 import { post } from '../api.js';
+import { Icon } from '../components/icon.js';
 import {
   Button,
   ConfirmDialog,
   EmptyState,
-  Icon,
   NodeListing,
   Table,
   useDialog,

@@ -1,15 +1,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyList } from '../../api/key-details.js';
 import { request } from '../api.js';
-import {
-  Button,
-  EmptyState,
-  ErrorBanner,
-  Icon,
-  Loading,
-  Pager,
-  useDialog,
-} from '../components/ui.js';
+import { Icon } from '../components/icon.js';
+import { Button, EmptyState, ErrorBanner, Loading, Pager, useDialog } from '../components/ui.js';
 import { formatBytes } from '../format.js';
 import { usePolling, useShortcuts, useWatch } from '../hooks.js';
 import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';

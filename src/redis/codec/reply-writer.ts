@@ -49,11 +49,6 @@ export class ReplyWriter {
     return this.#readyBytes + this.#offset - this.#sealedOffset;
   }
 
-  /** Capacity of the current chunk. */
-  get allocatedBytes(): number {
-    return this.#bytes.length;
-  }
-
   /** Returns the output written since the last call, which is not overwritten until `rewind`. */
   take(): Buffer[] {
     this.#seal();

@@ -59,13 +59,6 @@ export const sizeLimitText = (limits: RequestLimits): string =>
     ? ''
     : `; the limit is ${limits.maxRequestBytes} bytes and ${limits.maxArguments} arguments (--${limits.sizeOption})`;
 
-export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
-  maxInlineBytes: 64 * 1024,
-  maxArguments: 1024 * 1024,
-  maxBulkBytes: 64 * 1024 * 1024,
-  maxRequestBytes: 128 * 1024 * 1024,
-};
-
 /** The step in which a request of unknown size is reassembled. It bounds the copying past its end. */
 const READ_AHEAD_BYTES = 1024;
 /** Small queued chunks are joined, or their per-buffer overhead would dwarf `unreadBytes`. */
@@ -99,7 +92,7 @@ export class RequestParser {
   /** The result of `#readNumber`. Exact below 2^53, and larger values exceed every limit anyway. */
   #number = 0;
 
-  constructor(limits: RequestLimits = DEFAULT_REQUEST_LIMITS) {
+  constructor(limits: RequestLimits) {
     assert(limits.maxRequestBytes < 2 ** 30, 'maxRequestBytes must be below 1 GiB');
     this.limits = limits;
   }

@@ -10,6 +10,7 @@ import { COMMAND_TABLE } from '../../kv/commands/table.js';
 import { commandOwner } from '../../server/admin.js';
 import type { ContainerSpec, DataSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import { writeReply } from '../results.js';
+import { fieldsReply } from './replies.js';
 import { container } from './spec-builders.js';
 
 const DATA_SPECS = COMMAND_TABLE.map((spec): DataSpec => ({ ...spec, kind: 'data' }));
@@ -54,16 +55,11 @@ async function stats({ client, context, out, execute }: LocalCall): Promise<void
     execute({ name: FUNCTION_STATS.name, database: 0, args: [] }),
     context.node.longCommands.list(commandOwner(client.caller), context.limits.timeoutMs),
   ]);
-  const oldest = commands.find((command) => scriptKind(command) === 'function');
+  const oldest = commands.find((each) => scriptKind(each) === 'function');
   const name = bulk(oldest?.script?.slice(0, -'()'.length) ?? '');
-  const running =
-    oldest &&
-    mapReply([
-      ...[bulk('name'), name],
-      ...[bulk('command'), [bulk(oldest.name === 'fcall_ro' ? oldest.name : 'fcall'), name]],
-      ...[bulk('duration_ms'), oldest.ageMs],
-    ]);
-  writeReply(mapReply(unwrapReply<AggregateReply>(stored).items.with(1, running ?? null)), out);
+  const command = [bulk(oldest?.name === 'fcall_ro' ? 'fcall_ro' : 'fcall'), name];
+  const running = oldest ? fieldsReply({ name, command, duration_ms: oldest.ageMs }) : null;
+  writeReply(mapReply(unwrapReply<AggregateReply>(stored).items.with(1, running)), out);
 }
 
 const STATS: LocalSpec = {

@@ -38,13 +38,7 @@ function* subscribe(call: LocalCall, kind: SubscriptionKind): Steps {
   // The client may have disconnected while the command waited for EXEC or a time slice.
   if (context.clients.get(client.id) === undefined) return;
   checkNameLengths(args);
-  const { subscriptions, scheduler } = context;
-  client.subscriber ??= new ClientSubscriber(
-    client.caller.user,
-    subscriptions,
-    scheduler,
-    client.control,
-  );
+  client.subscriber ??= new ClientSubscriber(client.caller.user, context, client.control);
   // The user may lose a permission between two steps.
   const reauthorize = (names: Args): void => {
     if (client.mode === 'sentinel') return;

@@ -3,10 +3,9 @@
 import { BACKUP, CATEGORIES, CLUSTER_ADMIN } from '../../api/acl-rules.js';
 import type { RespSpec } from '../registry.js';
 import { ACL } from './acl.js';
-import { CLIENT } from './client.js';
 import { CLUSTER, READ_MODE_SPECS } from './cluster.js';
 import { COMMAND } from './command.js';
-import { CONNECTION_SPECS } from './connection.js';
+import { CLIENT, CONNECTION_SPECS } from './connection.js';
 import { withDataCommands } from './data.js';
 import { CONFIG, INFO_SPECS, LATENCY, MEMORY, SLOWLOG } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';

@@ -1,8 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_REQUEST_LIMITS, RequestParser } from '../../../src/redis/codec/request-parser.js';
+import { RequestParser } from '../../../src/redis/codec/request-parser.js';
 import { HOSTILE } from '../corpus/hostile.js';
 import { encodeCommand } from '../support/encode-command.js';
-import { countReads, parseAll, parseChunks, splitEvery } from './support.js';
+import {
+  countReads,
+  DEFAULT_REQUEST_LIMITS,
+  parseAll,
+  parseChunks,
+  splitEvery,
+} from './support.js';
 
 const MIB = 1024 * 1024;
 
@@ -17,7 +23,7 @@ describe('hostile bytes', () => {
   }
 
   it('stop the parser permanently', () => {
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     parser.push(Buffer.from('*x\r\n'));
     expect(parser.next()).toBe(false);
     parser.push(encodeCommand(['PING']));
@@ -41,7 +47,7 @@ describe('hostile bytes', () => {
 
 describe('memory', () => {
   it('depends on received bytes, not declared lengths', () => {
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     parser.push(Buffer.from('*1048576\r\n$67108864\r\nabc'));
     expect(parser.next()).toBe(false);
     expect(parser.error).toBeNull();
@@ -54,7 +60,7 @@ describe('memory', () => {
       Buffer.from('$67108864\r\n'),
       Buffer.alloc(5000),
     ]);
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     let arrived = 0;
     for (const chunk of splitEvery(sent, 1)) {
       parser.push(chunk);
@@ -67,7 +73,7 @@ describe('memory', () => {
   });
 
   it('is released after a large command', () => {
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     const sent = Buffer.from(`*200000\r\n${'$1\r\nk\r\n'.repeat(200_000)}`);
     for (const chunk of splitEvery(sent, 65_536)) {
       parser.push(chunk);
@@ -82,7 +88,7 @@ describe('memory', () => {
   it('stays close to the size of a 16 MiB value', () => {
     const value = Buffer.alloc(16 * MIB, 'v');
     const sent = encodeCommand(['SET', 'key', value]);
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     let peakBytes = 0;
     let found = false;
     for (let at = 0; at < sent.length; at += 65_536) {
@@ -107,7 +113,7 @@ describe('work', () => {
 
   for (const size of [1, 2, 7, 64, 1000, 16_384, sent.length]) {
     it(`is linear in the bytes for chunks of ${size}`, () => {
-      const parser = new RequestParser();
+      const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
       let reads = 0;
       let commands = 0;
       for (const chunk of splitEvery(sent, size)) {

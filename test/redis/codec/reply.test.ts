@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type Protocol,
   REFERENCE_BYTES,
@@ -200,13 +200,18 @@ describe('replies', () => {
         for (let i = 0; i < 2000; i++) writer.bulk(Buffer.alloc(500));
       },
     ];
-    expect(new ReplyWriter().allocatedBytes).toBe(0);
+    const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow');
+    onTestFinished(() => allocate.mockRestore());
+    new ReplyWriter().take();
+    expect(allocate).not.toHaveBeenCalled();
     for (const write of writes) {
       const writer = new ReplyWriter(3);
       write(writer);
       expect(writer.pendingBytes).toBeGreaterThanOrEqual(long.length);
       expect(Buffer.concat(writer.take()).length).toBeGreaterThanOrEqual(long.length);
-      expect(writer.allocatedBytes).toBeLessThanOrEqual(16 * 1024);
+      // The next reply goes into the chunk that the writer keeps.
+      writer.ok();
+      expect(writer.take()[0]!.buffer.byteLength).toBeLessThanOrEqual(16 * 1024);
     }
   });
 

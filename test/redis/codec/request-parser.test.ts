@@ -1,13 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  DEFAULT_REQUEST_LIMITS,
-  type RequestLimits,
-  RequestParser,
-} from '../../../src/redis/codec/request-parser.js';
+import { type RequestLimits, RequestParser } from '../../../src/redis/codec/request-parser.js';
 import { encodeCommand } from '../support/encode-command.js';
-import { parseAll, parseChunks, splitAt, splitEvery } from './support.js';
+import { DEFAULT_REQUEST_LIMITS, parseAll, parseChunks, splitAt, splitEvery } from './support.js';
 
 const bytes = (max = 40) => fc.uint8Array({ maxLength: max });
 const command = fc.array(bytes(), { minLength: 1, maxLength: 6 });
@@ -101,7 +97,7 @@ describe('the request parser', () => {
 
   it('does not copy a request within one chunk', () => {
     const sent = Buffer.concat([encodeCommand(['GET', 'a']), encodeCommand(['SET', 'b', 'c'])]);
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     parser.push(sent);
     expect(parser.next()).toBe(true);
     expect(parser.command.bytes).toBe(sent);
@@ -113,7 +109,7 @@ describe('the request parser', () => {
 
   it('can be paused and resumed', () => {
     const sent = Buffer.concat(Array.from({ length: 1000 }, (_, i) => encodeCommand(['GET', i])));
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     parser.push(sent.subarray(0, 5000));
     for (let i = 0; i < 10; i++) expect(parser.next()).toBe(true);
     parser.push(sent.subarray(5000));
@@ -126,7 +122,7 @@ describe('the request parser', () => {
   it('reads 300,000 requests of one chunk', () => {
     const item = encodeCommand(['PING']);
     const sent = Buffer.alloc(300_000 * item.length, item);
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     parser.push(sent);
     let seen = 0;
     while (parser.next()) seen += parser.command.argc;
@@ -135,7 +131,7 @@ describe('the request parser', () => {
   });
 
   it('copies arguments so that they outlive their chunk', () => {
-    const parser = new RequestParser();
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
     const chunk = encodeCommand(['SET', 'key', 'value']);
     parser.push(chunk);
     parser.next();

@@ -17,7 +17,10 @@ export function parseAll(parser: RequestParser): string[][] {
   return commands;
 }
 
-export function parseChunks(chunks: readonly Uint8Array[], limits?: RequestLimits): Outcome {
+export function parseChunks(
+  chunks: readonly Uint8Array[],
+  limits = DEFAULT_REQUEST_LIMITS,
+): Outcome {
   const parser = new RequestParser(limits);
   const commands: string[][] = [];
   for (const chunk of chunks) {
@@ -68,3 +71,10 @@ export function countReads(bytes: Buffer, onRead: (count: number) => void): Buff
     },
   });
 }
+
+export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
+  maxInlineBytes: 64 * 1024,
+  maxArguments: 1024 * 1024,
+  maxBulkBytes: 64 * 1024 * 1024,
+  maxRequestBytes: 128 * 1024 * 1024,
+};
