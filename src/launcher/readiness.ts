@@ -115,6 +115,7 @@ export async function waitForNodes(
  *
  * @param name - The cluster's name, for error messages.
  * @param required - Nodes whose failure fails the check. Other nodes are skipped once they fail.
+ * @param deadline - A `performance.now()` time.
  */
 export async function waitUntilServing(
   name: string,

@@ -518,11 +518,13 @@ export class Supervisor {
       'releasing the lock': () => this.#ownsDirectory && this.#lock?.release(),
     };
     // Without the lock, nothing was started and the record belongs to another process.
-    for (const [name, step] of this.#lock === null ? [] : Object.entries(steps)) {
-      try {
-        await step();
-      } catch (thrown) {
-        logSupervisor(`${name} failed: ${toRkvError(thrown).message}`);
+    if (this.#lock !== null) {
+      for (const [name, step] of Object.entries(steps)) {
+        try {
+          await step();
+        } catch (thrown) {
+          logSupervisor(`${name} failed: ${toRkvError(thrown).message}`);
+        }
       }
     }
     this.#directory?.stop();
