@@ -54,7 +54,7 @@ it('shrinks over HTTP', async () => {
   const resize = (body: object) =>
     waitFor('the resize', async () => {
       const response = await nodes.resize(body);
-      return response.status === 503 ? undefined : response;
+      return [503, 504].includes(response.status) ? undefined : response;
     });
   expect(await resize({ count: 3, drainOnly: true })).toEqual({
     status: 200,

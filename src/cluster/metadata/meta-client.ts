@@ -77,7 +77,7 @@ export class MetaClient {
       if (this.#clock.monotonic() + RETRY_MS >= deadline) break;
       await sleep(this.#clock, RETRY_MS);
     }
-    const details = { shard: META_GROUP };
+    const details = { shard: META_GROUP, hint: 'rkv status' };
     throw wasSent
       ? new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', details)
       : new RkvError('NO_LEADER', 'the metadata group has no leader', details);
