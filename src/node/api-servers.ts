@@ -3,7 +3,7 @@
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import type { ClusterContext } from '../cluster/context.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
-import type { Routing } from '../cluster/router/types.js';
+import type { Routing } from '../cluster/router/routing-table.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
 import { isLoopback, splitAddress } from '../common/address.js';
 import type { LiveOptions } from '../config/live-options.js';

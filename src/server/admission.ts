@@ -14,13 +14,8 @@
  */
 
 import { RkvError } from '../api/errors.js';
-import type {
-  Requester,
-  Routed,
-  RoutedResponse,
-  Router,
-  Routing,
-} from '../cluster/router/types.js';
+import type { Routing } from '../cluster/router/routing-table.js';
+import type { Requester, Routed, RoutedResponse, Router } from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
 import type { Timer } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';

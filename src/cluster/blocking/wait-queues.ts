@@ -15,7 +15,8 @@ import type { WriteBatch } from '../../kv/entry/types.js';
 import { commandRequest } from '../../kv/request.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
-import { executeAsync, type RoutedResponse, type Router, type Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
+import { executeAsync, type RoutedResponse, type Router } from '../router/types.js';
 
 /** How often a waiter renews its registrations, which repairs the effects of lost messages. */
 export const RENEW_MS = 3000;

@@ -11,9 +11,10 @@ import { UnknownEntryError } from '../../kv/entry/errors.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import type { FunctionLibrary } from '../../kv/handler/txn.js';
 import type { Completed, ForwardRequest, Replied, RouteResult } from '../../kv/routing.js';
+import type { LeaderCache } from '../../raftstore/leader-cache.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Respond, Transport } from '../../rpc/transport/transport.js';
-import type { NodeId } from '../../shard/ids.js';
+import type { GroupId, NodeId } from '../../shard/ids.js';
 import {
   type DecodedForward,
   decodeForward,
@@ -40,7 +41,7 @@ const UNREACHABLE: RouteResult = { kind: 'unreachable' };
 const OUTCOME_UNKNOWN: RouteResult = { kind: 'outcome-unknown' };
 
 /** The outcome of a forwarded request that was sent but got no response. */
-export const lostResponse = ({ kind }: ForwardRequest): RouteResult =>
+const lostResponse = ({ kind }: ForwardRequest): RouteResult =>
   kind === 'read' ? UNREACHABLE : OUTCOME_UNKNOWN;
 
 /** Returns null if the response is undecodable, which leaves the request's outcome unknown. */
@@ -77,6 +78,45 @@ export function forwardOver(transport: Pick<Transport, 'request'>): Forward {
       // The node may lack a library, so the retry carries its source.
       if (decoded?.kind === 'unreachable' && sentByNode.get(to) === sent) sentByNode.delete(to);
       done(decoded ?? (failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward)));
+    });
+  };
+}
+
+/** After a transfer, the old leader still responds to the requests that it had committed. */
+const OLD_LEADER_GRACE_MS = 200;
+
+interface PendingForward {
+  readonly to: NodeId;
+  readonly forward: ForwardRequest;
+  readonly done: (response: RouteResult) => void;
+}
+
+/**
+ * Tracks forwarded requests and abandons them when a different node becomes leader, so that the
+ * router retries there. The connection to a partitioned leader would take seconds longer to time
+ * out. The retry has the same request ID, so a write that did arrive is not applied twice.
+ */
+export function forwardToLeaders(clock: Clock, leaders: LeaderCache, send: Forward): Forward {
+  const pendingByGroup = new Map<GroupId, Set<PendingForward>>();
+  const abandonStale = (group: GroupId, pending: Set<PendingForward>): void => {
+    const leader = leaders.get(group);
+    for (const request of [...pending]) {
+      if (leader === null || request.to === leader) continue;
+      pending.delete(request);
+      request.done(lostResponse(request.forward));
+    }
+  };
+  leaders.onChange((group) => {
+    const pending = pendingByGroup.get(group);
+    if (leaders.get(group) !== null && pending?.size)
+      clock.after(OLD_LEADER_GRACE_MS, () => abandonStale(group, pending));
+  });
+  return (to, forward, timeoutMs, done) => {
+    const request = { to, forward, done };
+    const pending = pendingByGroup.get(forward.group) ?? new Set();
+    pendingByGroup.set(forward.group, pending.add(request));
+    send(to, forward, timeoutMs, (response) => {
+      if (pending.delete(request)) done(response);
     });
   };
 }

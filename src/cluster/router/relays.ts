@@ -7,7 +7,7 @@
 
 import type { MonoMs } from '../../common/time.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
-import type { Routing, ShardRoute } from './types.js';
+import type { Routing, ShardRoute } from './routing-table.js';
 
 /** Delay before the first probe. Most elections after a leader crash finish within it. */
 const ELECTION_GRACE_MS = 300;

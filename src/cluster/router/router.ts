@@ -54,9 +54,10 @@ import type { LongCommands } from '../txn/long/long-commands.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
+import type { Routing } from './routing-table.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
-import type { Routed, RoutedResponse, Router, Routing } from './types.js';
+import type { Routed, RoutedResponse, Router } from './types.js';
 
 type Done = (response: RoutedResponse) => void;
 type OnResult = (result: Result | RkvError) => void;

@@ -1,16 +1,29 @@
-/** Implements `Routing` from the cluster metadata, the known leaders and the local replicas. */
+/** The router's access to the routing table, the known leaders, the local replicas and other nodes. */
 
 import type { CommitMetrics } from '../../common/metrics.js';
 import { shortBudget } from '../../kv/handler/budget.js';
-import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
-import { epoch, type GroupId, nodeId, shardId } from '../../shard/ids.js';
+import { type Epoch, epoch, type GroupId, type NodeId, nodeId, shardId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import type { ClusterMetadata, ShardReport } from '../metadata/cluster-metadata.js';
 import { toShardReport } from '../metadata/shards.js';
-import { forwardToLeaders } from './forwarder.js';
-import type { LocalShard, Routing, ShardRoute } from './types.js';
+import { forwardToLeaders } from '../peers/forwarding.js';
+
+export interface ShardRoute {
+  readonly group: GroupId;
+  readonly rangeEpoch: Epoch;
+  /** Nodes that host a voter. */
+  readonly nodes: readonly NodeId[];
+}
+
+/** A replica on this node. */
+export type LocalShard = Pick<
+  Replica,
+  'isLeader' | 'quarantined' | 'stopped' | 'write' | 'read' | 'lockNow' | 'readNow' | 'findPage'
+>;
+
+export type Routing = Readonly<ReturnType<typeof createRouting>>;
 
 interface RoutingTable {
   readonly routes: readonly (ShardRoute | null)[];
@@ -35,39 +48,11 @@ function buildTable(shards: readonly ShardReport[]): RoutingTable {
   return { routes, firstBuckets: [...routes.keys()].filter(isFirst) };
 }
 
-/** Adapts a replica to the router's interface. */
-const localShard = (replica: Replica, { health }: RaftStore): LocalShard => ({
-  get isLeader() {
-    return replica.isLeader && !replica.quarantined && !replica.stopped;
-  },
-  get readable() {
-    // Nothing is applied while the disk is stalled.
-    return (
-      !health.diskStalled &&
-      !replica.quarantined &&
-      !replica.stopped &&
-      replica.stateMachine !== null
-    );
-  },
-  write: (pending) => replica.write(pending),
-  read: (pending) => replica.read(pending),
-  lockNow: (lock) => replica.lockNow(lock),
-  readNow: (read) => replica.readNow(read),
-  findPage(tree, page, token) {
-    try {
-      return this.readable ? replica.findPage(tree, page, token) : null;
-    } catch {
-      // The failed read has quarantined the replica, and the shard's leader still has the page.
-      return null;
-    }
-  },
-});
-
 export function createRouting(
   { node, clock, options, raftStore, meta, peers }: ClusterContext,
   metrics: CommitMetrics,
   randomBytes: (count: number) => Buffer,
-): Routing {
+) {
   let table: RoutingTable = { routes: [], firstBuckets: [] };
   const listeners: (() => void)[] = [];
   const notify = (): void => {
@@ -95,37 +80,38 @@ export function createRouting(
     rebuild(meta.metadata);
   });
   raftStore.leaders.onChange(notify);
-  const locals = new WeakMap<Replica, LocalShard>();
-  const local = (group: GroupId): LocalShard | null => {
-    const replica = raftStore.replicas.get(group);
-    if (replica === undefined) return null;
-    let shard = locals.get(replica);
-    if (shard === undefined) {
-      shard = localShard(replica, raftStore);
-      locals.set(replica, shard);
-    }
-    return shard;
-  };
   return {
     node,
     metrics,
     clock,
     pageBytes: options.pageBytes,
+    /** The execution budget of a handler that runs on the event loop. */
     budget: shortBudget(options.shortCommandSteps),
+    /** How long a request may wait for long commands, in addition to its timeout. */
     maxBusyMs: () => options.longCommandTimeoutMs,
     clusterNow: () => raftStore.clusterClock.now(),
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
+    /** The current `notify-keyspace-events` mask. */
     keyspaceEvents: raftStore.keyspaceEvents,
-    // Request IDs contain a timestamp, so requests wait until the cluster time is known.
-    route: (bucket) => (raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null),
+    /** Null until there is a routing table and the cluster time, which request IDs contain, is known. */
+    route: (bucket: number) =>
+      raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null,
+    /** Every shard's first bucket, in order. */
     firstBuckets: () => table.firstBuckets,
-    leader: (group) => raftStore.leaders.get(group),
-    alive: (peer) => raftStore.heartbeats.isAlive(peer),
+    leader: (group: GroupId) => raftStore.leaders.get(group),
+    alive: (peer: NodeId) => raftStore.heartbeats.isAlive(peer),
+    /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
     isIsolated: () => !raftStore.heartbeats.majorityAlive,
+    /** For how long `isIsolated` has been true, in milliseconds. */
     isolatedMs: () => raftStore.heartbeats.isolatedMs,
-    local,
-    forward: forwardToLeaders(clock, raftStore.leaders, peers),
-    onChange: (listener) => void listeners.push(listener),
+    local: (group: GroupId): LocalShard | null => raftStore.replicas.get(group) ?? null,
+    /** Whether a local replica can serve reads. Nothing is applied while the disk is stalled. */
+    isReadable: (group: GroupId) =>
+      !raftStore.health.diskStalled && raftStore.replicas.get(group)?.unavailable === false,
+    forward: forwardToLeaders(clock, raftStore.leaders, peers.forward),
+    /** Subscribes to changes of leaders, routes and node liveness. */
+    onChange: (listener: () => void): void => void listeners.push(listener),
+    /** 16 random bytes as a latin1 string. */
     newSession: () => randomBytes(16).toString('latin1'),
   };
 }

@@ -45,7 +45,8 @@ import {
   LEASE_MS,
 } from './function-cache.js';
 import { asReadIfPossible } from './read-only-scripts.js';
-import type { Routed, RoutedResponse, Router, Routing } from './types.js';
+import type { Routing } from './routing-table.js';
+import type { Routed, RoutedResponse, Router } from './types.js';
 
 interface CachedScript {
   readonly body: Uint8Array;

@@ -20,8 +20,9 @@ import {
 import { SLOT_MS } from '../../kv/sessions/table.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
 import { Relays } from './relays.js';
+import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
 import { type NodeSession, NodeSessions } from './sessions.js';
-import type { LocalShard, Routed, Routing, ShardRoute } from './types.js';
+import type { Routed } from './types.js';
 import { createWriteWindows, type WriteWindow } from './write-window.js';
 
 /** Retry delay when the routing has not changed. */
@@ -274,7 +275,7 @@ export class ShardRequest {
     const requestId = this.#requestId(route.group);
     const waitingSince = this.#waitingSince;
     const local = routing.local(route.group);
-    if (local?.isLeader) {
+    if (local?.isLeader && !local.quarantined && !local.stopped) {
       local.write({ work, requestId, waitingSince, deadline, done: this.#onResponse });
       return;
     }
@@ -366,7 +367,7 @@ export class ShardRequest {
   #pickReadNode(route: ShardRoute, local: LocalShard | null): NodeId | null {
     const { routing } = this.#context;
     const leader = routing.leader(route.group);
-    const localNode = local?.readable ? routing.node : null;
+    const localNode = routing.isReadable(route.group) ? routing.node : null;
     if (this.#readsAtLeader) return leader;
     if (this.#routed.read.kind === 'follower') {
       if (localNode !== null && !local?.isLeader) return localNode;
@@ -487,7 +488,7 @@ export class ShardRequest {
     const { routing } = this.#context;
     const route = routing.route(this.#bucket);
     const isPastLocalTry = this.#access === 'read' && this.#tries > this.#localTry;
-    return isPastLocalTry && route !== null && routing.local(route.group)?.readable === true;
+    return isPastLocalTry && route !== null && routing.isReadable(route.group);
   }
 
   /** Names the node whose disk is full, since the others may have plenty of space. */

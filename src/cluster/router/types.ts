@@ -1,20 +1,12 @@
-/** The router's interface and dependencies. */
+/** The router's interface. */
 
 import type { RkvError } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import type { ErrorReply, KeyReport, Reply, ReplyPart } from '../../api/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
-import type { Clock } from '../../common/clock.js';
-import type { CommitMetrics } from '../../common/metrics.js';
-import type { EpochMs, MonoMs } from '../../common/time.js';
-import type { Budget } from '../../kv/handler/budget.js';
+import type { MonoMs } from '../../common/time.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
-import type { Replica } from '../../raftstore/replica/replica.js';
-import type { Epoch, GroupId, NodeId } from '../../shard/ids.js';
-import type { TreeRef } from '../../storage/store/types.js';
-import type { Page, PageVersion } from '../../storage/tree/page.js';
-import type { Forward } from '../peers/forwarding.js';
 
 /** The permissions with which a request was admitted. */
 export interface Authority {
@@ -101,56 +93,3 @@ export const executeCommand = (
     user,
     authority,
   });
-
-export interface ShardRoute {
-  readonly group: GroupId;
-  readonly rangeEpoch: Epoch;
-  /** Nodes that host a voter. */
-  readonly nodes: readonly NodeId[];
-}
-
-/** A replica on this node. */
-export interface LocalShard
-  extends Pick<Replica, 'isLeader' | 'write' | 'read' | 'lockNow' | 'readNow'> {
-  /** Whether the replica can serve linearizable reads using ReadIndex. */
-  readonly readable: boolean;
-  /**
-   * Returns this version of a page if the replica has it. Does not throw.
-   *
-   * @param token - If this replica issued that grant, its proposed pages count too.
-   */
-  findPage(tree: TreeRef, page: PageVersion, token?: string): Page | null;
-}
-
-/** The router's access to the routing table, local replicas and other nodes. */
-export interface Routing {
-  readonly node: NodeId;
-  readonly metrics: CommitMetrics;
-  readonly clock: Clock;
-  /** The `pageBytes` option. */
-  readonly pageBytes: number;
-  /** How long a request may wait for long commands, in addition to its timeout. */
-  readonly maxBusyMs: () => number;
-  /** The execution budget of a handler that runs on the event loop. */
-  readonly budget: Budget;
-  clusterNow(): EpochMs;
-  wallOffsetMs(): number;
-  /** The current `notify-keyspace-events` mask. */
-  keyspaceEvents(): number;
-  /** The route to the bucket's shard, or null if there is no routing table yet. */
-  route(bucket: number): ShardRoute | null;
-  /** Every shard's first bucket, in order. */
-  firstBuckets(): readonly number[];
-  leader(group: GroupId): NodeId | null;
-  alive(node: NodeId): boolean;
-  /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
-  isIsolated(): boolean;
-  /** For how long `isIsolated` has been true, in milliseconds. */
-  isolatedMs(): number;
-  local(group: GroupId): LocalShard | null;
-  readonly forward: Forward;
-  /** Subscribes to changes of leaders, routes and node liveness. */
-  onChange(listener: () => void): void;
-  /** 16 random bytes as a latin1 string. */
-  newSession(): string;
-}

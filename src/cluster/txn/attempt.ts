@@ -51,8 +51,8 @@ import {
   type OperationClient,
   type SendOptions,
 } from '../router/operation-client.js';
+import type { LocalShard, Routing } from '../router/routing-table.js';
 import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
-import type { LocalShard, Routing } from '../router/types.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
 import type { Access, Fetch, Fetched, RemoteSource, SourceSettings } from './remote-source.js';
@@ -196,7 +196,15 @@ export class Attempt {
    */
   findLocalPage(tree: TreeRef, ref: PageRef): Page | null {
     const token = this.#bucket(tree.bucket).token || undefined;
-    return this.#localShard(tree.bucket)?.findPage(tree, ref, token) ?? null;
+    const { routing } = this.#deps;
+    const group = routing.route(tree.bucket)?.group;
+    if (group === undefined || !routing.isReadable(group)) return null;
+    try {
+      return routing.local(group)?.findPage(tree, ref, token) ?? null;
+    } catch {
+      // The failed read has quarantined the replica, and the shard's leader still has the page.
+      return null;
+    }
   }
 
   /** Extends the lease of the buckets' grants, and updates their log times. */

@@ -20,7 +20,7 @@ import {
   namedKeys,
   type Request,
 } from '../../kv/request.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
 import {
   type Environment,

@@ -12,7 +12,7 @@ import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operat
 import type { ChunkLock, Intent } from '../../kv/participant/intent.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 import { FORGET_DELAY_MS, RESOLVE_TIMEOUT_MS, SWEEP_INTERVAL_MS } from './limits.js';
 
 /** Returns whether the work succeeded. If a shard is unavailable, recovery repeats it later. */

@@ -10,8 +10,9 @@ import { type ErrorReply, errorReply, type Result } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
-import type { Routed, Routing } from '../router/types.js';
+import type { Routed } from '../router/types.js';
 import {
   BUSY_BACKOFF,
   BUSY_POLLS_PER_DOUBLING,

@@ -9,7 +9,7 @@ import type { BucketRange } from '../../shard/descriptor.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 
 /** A leader responds after this long without events. Below the messenger's timeout. */
 const MAX_WAIT_MS = 2000;

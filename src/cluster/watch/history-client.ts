@@ -8,7 +8,7 @@ import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { HistoryPage } from '../../kv/watch/records.js';
 import { type SelectorId, selectorBuckets } from '../../kv/watch/selector.js';
 import type { OperationClient } from '../router/operation-client.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 import type { Cursor } from './token.js';
 
 export interface HistoryClientDeps {

@@ -20,7 +20,7 @@ import type { SelectorId } from '../../kv/watch/selector.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { OperationClient } from '../router/operation-client.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 import { ChangeNotifier, type ChangeNotifierDeps } from './change-notifier.js';
 import { HistoryClient } from './history-client.js';
 import { Watcher, type WatcherDeps } from './watcher.js';

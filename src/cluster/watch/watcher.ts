@@ -24,7 +24,7 @@ import {
 } from '../../kv/watch/selector.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
-import type { Routing } from '../router/types.js';
+import type { Routing } from '../router/routing-table.js';
 import type { HistoryClient } from './history-client.js';
 import { type Cursor, TokenCodec, type WatchState } from './token.js';
 

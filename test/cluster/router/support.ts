@@ -7,7 +7,8 @@ import {
   type RequestId,
 } from '../../../src/api/request.js';
 import { ShardRouter } from '../../../src/cluster/router/router.js';
-import type { RoutedResponse, Routing } from '../../../src/cluster/router/types.js';
+import type { Routing } from '../../../src/cluster/router/routing-table.js';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { LongCommands } from '../../../src/cluster/txn/long/long-commands.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { CommitMetrics } from '../../../src/common/metrics.js';
@@ -99,7 +100,8 @@ export function setup() {
         ? null
         : {
             isLeader: state.localLeads,
-            readable: state.localReadable,
+            quarantined: false,
+            stopped: false,
             findPage: () => null,
             lockNow: () => null,
             readNow: () => null,
@@ -114,6 +116,7 @@ export function setup() {
                 done,
               }),
           },
+    isReadable: (group) => group === 1 && state.localReadable,
     forward: (node, forward, _timeout, done) => void state.forwarded.push({ node, forward, done }),
     onChange: (listener) => {
       state.change = listener;

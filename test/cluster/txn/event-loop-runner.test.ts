@@ -5,7 +5,7 @@ import { replyOf } from '../../../src/api/reply.js';
 import { type Command, LINEARIZABLE } from '../../../src/api/request.js';
 import { decodeForward, encodeForward } from '../../../src/cluster/peers/forward-codec.js';
 import type { OperationClient } from '../../../src/cluster/router/operation-client.js';
-import type { LocalShard, Routing } from '../../../src/cluster/router/types.js';
+import type { LocalShard, Routing } from '../../../src/cluster/router/routing-table.js';
 import type { AttemptDeps } from '../../../src/cluster/txn/attempt.js';
 import { EventLoopRunner } from '../../../src/cluster/txn/event-loop-runner.js';
 import { Transaction } from '../../../src/cluster/txn/transaction.js';
@@ -58,6 +58,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
       wallOffsetMs: () => 0,
       keyspaceEvents: () => 0,
       route: () => ({ group: leader.state.descriptor.shard }),
+      isReadable: () => local !== null,
       local: () => findPage && { findPage },
     } as unknown as Routing,
     operations: { send } as unknown as OperationClient,

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import type { OperationClient } from '../../../src/cluster/router/operation-client.js';
-import type { Routing } from '../../../src/cluster/router/types.js';
+import type { Routing } from '../../../src/cluster/router/routing-table.js';
 import { Resolver } from '../../../src/cluster/txn/resolver.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { environment } from './support.js';
