@@ -142,11 +142,8 @@ function writeRequest(
     const source = request.args[0] as Uint8Array;
     const index = scripts.indexOf(source);
     if (index < 0) scripts.push(source);
-    writeMember(
-      out,
-      index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) },
-      sent,
-    );
+    const call = index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) };
+    writeMember(out, call, sent);
     out.varint(index + 1);
   }
   writeOptions(out, request);

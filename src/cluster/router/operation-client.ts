@@ -111,8 +111,8 @@ export class OperationClient {
 
   /** Allocates an ID for a request whose primary is `bucket`. Call `end` once it has completed. */
   beginRequest(bucket: number, user?: string): { requestId: RequestId; end(): void } {
-    const { routing, sessions } = this.#context;
-    const session = sessions.get(routing.route(bucket)?.group ?? META_GROUP, user);
+    const { routing } = this.#context;
+    const session = this.#context.session(routing.route(bucket)?.group ?? META_GROUP, user);
     const requestId = session.begin(routing.clusterNow());
     return { requestId, end: () => session.end(requestId) };
   }
@@ -168,14 +168,8 @@ export class OperationClient {
         } else if (!isCostly(work.items)) onResult((response as Completed).result);
         else void this.#scheduler.runTimed(() => onResult((response as Completed).result));
       };
-      const request = new ShardRequest(
-        this.#context,
-        routed,
-        buckets[0] ?? 0,
-        buckets,
-        null,
-        onResponse,
-      );
+      const first = buckets[0] ?? 0;
+      const request = new ShardRequest(this.#context, routed, first, buckets, null, onResponse);
       request.run();
     });
   }

@@ -6,6 +6,7 @@
 
 import { ERRORS, RkvError } from '../../api/errors.js';
 import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
+import { DEFAULT_USER } from '../../api/users.js';
 import { unreachable } from '../../common/assert.js';
 import type { Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
@@ -17,11 +18,10 @@ import {
   type Replied,
   type RouteResult,
 } from '../../kv/routing.js';
+import { scopeSession } from '../../kv/sessions/owner.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
-import { Relays } from './relays.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
-import { type NodeSession, NodeSessions } from './sessions.js';
 import type { Routed } from './types.js';
 import { createWriteWindows, type WriteWindow } from './write-window.js';
 
@@ -43,28 +43,136 @@ export const BUSY = new RkvError(
 /** For a read that is validated later. It is routed like a linearizable one, but waits for no quorum. */
 export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 1 };
 
+/**
+ * Allocates request IDs for requests that arrive without one (from Redis clients, for example), so
+ * that retries within the cluster are deduplicated. There is one session per user, shard and node
+ * start, so that a slow request holds back only its own user's ack watermark.
+ */
+class NodeSession {
+  readonly #session: string;
+  readonly #pending = new Set<number>();
+  #nextSequence = 1;
+  #ackWatermark = 1;
+
+  constructor(session: string) {
+    this.#session = session;
+  }
+
+  begin(now: EpochMs): RequestId {
+    const sequence = this.#nextSequence++;
+    this.#pending.add(sequence);
+    return {
+      session: this.#session,
+      sequence,
+      ackWatermark: this.#ackWatermark,
+      firstAttemptAt: now,
+    };
+  }
+
+  /** Marks the request as complete, so that its deduplication record can be dropped. */
+  end({ sequence }: RequestId): void {
+    this.#pending.delete(sequence);
+    while (this.#ackWatermark < this.#nextSequence && !this.#pending.has(this.#ackWatermark))
+      this.#ackWatermark++;
+  }
+}
+
+/** Delay before the first probe. Most elections after a leader crash finish within it. */
+const ELECTION_GRACE_MS = 300;
+/** Delay between a response and the next probe for the same shard. */
+const PROBE_INTERVAL_MS = 100;
+/** The next probe is sent after this long without a response. */
+const PROBE_TIMEOUT_MS = 500;
+
+interface RelaySearch {
+  /** The node that last relayed successfully, or null while searching. */
+  via: NodeId | null;
+  nextProbeAt: MonoMs;
+  probeCount: number;
+}
+
+/**
+ * Finds a relay to a leader that this node cannot reach. In a partial partition the leader stays in
+ * office, and another replica's node can still reach it. One request at a time probes the
+ * candidates. The others wait as they would for an election, and use the relay once a probe
+ * succeeds.
+ */
+class Relays {
+  readonly #routing: Routing;
+  readonly #searches = new Map<GroupId, RelaySearch>();
+
+  constructor(routing: Routing) {
+    this.#routing = routing;
+  }
+
+  /** Ends the search because the leader is known again. */
+  onLeader(group: GroupId): void {
+    if (this.#searches.size > 0) this.#searches.delete(group);
+  }
+
+  /** Returns the node to relay a request through, or null if the request should wait. */
+  next({ group, nodes }: ShardRoute): NodeId | null {
+    const { node: self, clock, alive } = this.#routing;
+    const now = clock.monotonic();
+    const search = this.#searches.get(group);
+    if (search === undefined) {
+      const nextProbeAt = (now + ELECTION_GRACE_MS) as MonoMs;
+      this.#searches.set(group, { via: null, nextProbeAt, probeCount: 0 });
+      return null;
+    }
+    if (search.via !== null) return search.via;
+    if (now < search.nextProbeAt) return null;
+    const others = nodes.filter((node) => node !== self && alive(node));
+    const node = others[search.probeCount % Math.max(1, others.length)];
+    if (node === undefined) return null;
+    search.probeCount += 1;
+    search.nextProbeAt = (now + PROBE_TIMEOUT_MS) as MonoMs;
+    return node;
+  }
+
+  /** Records the outcome of relaying through `node`. */
+  onResponse(group: GroupId, node: NodeId, reachedLeader: boolean): void {
+    const search = this.#searches.get(group);
+    if (search === undefined) return;
+    search.nextProbeAt = (this.#routing.clock.monotonic() + PROBE_INTERVAL_MS) as MonoMs;
+    if (reachedLeader) search.via = node;
+    else if (search.via === node) search.via = null;
+  }
+}
+
 /** What a node's shard requests share. */
 export class RoutingContext {
   readonly routing: Routing;
-  readonly sessions: NodeSessions;
   readonly relays: Relays;
   readonly writeWindow: (commandBytes: number) => WriteWindow | null;
   /** By client session that has a write waiting for its window: its later writes and their timeouts. */
   readonly heldWrites = new Map<string, Map<ShardRequest, Timer>>();
   /** Number of routing changes so far. */
   changeCount = 0;
+  /** By user, then indexed by group. */
+  readonly #sessions = new Map<string, NodeSession[]>();
   #waiting: ShardRequest[] = [];
   #hasRetryTimer = false;
 
   constructor(routing: Routing) {
     this.routing = routing;
-    this.sessions = new NodeSessions(() => routing.newSession());
     this.relays = new Relays(routing);
     this.writeWindow = createWriteWindows(routing.clock);
     routing.onChange(() => {
       this.changeCount++;
       if (this.#waiting.length > 0) routing.clock.defer(this.#runWaiting);
     });
+  }
+
+  session(group: GroupId, user = DEFAULT_USER): NodeSession {
+    let sessions = this.#sessions.get(user);
+    if (sessions === undefined) {
+      sessions = [];
+      this.#sessions.set(user, sessions);
+    }
+    // A user name has no colon, so clients that choose their own IDs never share this owner.
+    sessions[group] ??= new NodeSession(scopeSession(`node:${user}`, this.routing.newSession()));
+    return sessions[group];
   }
 
   /** Schedules a retry: right away if the change count has passed `since`, otherwise after a delay. */
@@ -240,15 +348,9 @@ export class ShardRequest {
     if (!mayBeApplied) this.#releaseRequestId();
     const requestId = this.#nodeRequestId?.requestId ?? this.#givenRequestId;
     const { deadline } = this.#routed;
-    this.#done({
-      kind: 'handover',
-      reason,
-      requestId,
-      mayBeApplied,
-      deadline,
-      waitingSince: this.#waitingSince,
-      end: () => this.#end(),
-    });
+    const waitingSince = this.#waitingSince;
+    const end = () => this.#end();
+    this.#done({ kind: 'handover', reason, requestId, mayBeApplied, deadline, waitingSince, end });
   }
 
   /** Checked on every try, because the shard may have split. */
@@ -295,19 +397,12 @@ export class ShardRequest {
       this.#retry();
       return;
     }
-    routing.forward(
-      node,
-      forward,
-      this.#routed.deadline - routing.clock.monotonic(),
-      (response) => {
-        relays.onResponse(
-          route.group,
-          node,
-          ['reply', 'completed', 'refused'].includes(response.kind),
-        );
-        this.#onResponse(response);
-      },
-    );
+    const timeoutMs = this.#routed.deadline - routing.clock.monotonic();
+    routing.forward(node, forward, timeoutMs, (response) => {
+      const reachedLeader = ['reply', 'completed', 'refused'].includes(response.kind);
+      relays.onResponse(route.group, node, reachedLeader);
+      this.#onResponse(response);
+    });
   }
 
   /** The client's request ID, or one allocated by this node that stays the same across retries. */
@@ -326,7 +421,7 @@ export class ShardRequest {
   }
 
   #session(group: GroupId): NodeSession {
-    return this.#context.sessions.get(group, this.#routed.user);
+    return this.#context.session(group, this.#routed.user);
   }
 
   /** Whether the node's ID is old enough to be evicted. If not, `EXPIRED` means a wrong clock. */
@@ -446,9 +541,8 @@ export class ShardRequest {
       const waitedMs = now - (this.#busyAt ?? now - BUSY_AFTER_MS);
       if (this.#busyAt === null) onLong?.();
       this.#busyAt = now;
-      this.#waitingSince ??= (
-        this.#nodeRequestId?.requestId ?? this.#givenRequestId
-      )?.firstAttemptAt;
+      const requestId = this.#nodeRequestId?.requestId ?? this.#givenRequestId;
+      this.#waitingSince ??= requestId?.firstAttemptAt;
       this.#busyMs += waitedMs;
       this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
       if (!this.#mayBeApplied) this.#releaseRequestId();

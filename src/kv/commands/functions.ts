@@ -1,6 +1,6 @@
 /**
  * FCALL and FUNCTION. The node that receives an FCALL attaches the function's library (see
- * cluster/router/function-cache.ts), so the call opens only its own keys.
+ * cluster/router/script-cache.ts), so the call opens only its own keys.
  */
 
 import { RkvError } from '../../api/errors.js';
