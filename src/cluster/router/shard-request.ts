@@ -211,6 +211,9 @@ export interface Handover {
 
 export type ShardResponse = Replied | Completed | Handover | RkvError;
 
+const isLeading = (local: LocalShard): boolean =>
+  local.isLeader && !local.quarantined && !local.stopped;
+
 export class ShardRequest {
   readonly #context: RoutingContext;
   #routed: Routed<ShardWork>;
@@ -377,7 +380,7 @@ export class ShardRequest {
     const requestId = this.#requestId(route.group);
     const waitingSince = this.#waitingSince;
     const local = routing.local(route.group);
-    if (local?.isLeader && !local.quarantined && !local.stopped) {
+    if (local !== null && isLeading(local)) {
       local.write({ work, requestId, waitingSince, deadline, done: this.#onResponse });
       return;
     }
@@ -443,7 +446,7 @@ export class ShardRequest {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
       // A follower may lag for a long time, so limit the wait and then try the leader.
-      const waitsUntilDeadline = local.isLeader || this.#tries > this.#localTry;
+      const waitsUntilDeadline = isLeading(local) || this.#tries > this.#localTry;
       if (!waitsUntilDeadline)
         this.#waitUntil = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
