@@ -61,8 +61,8 @@ interface Subscription {
 export interface ChangeNotifierDeps {
   readonly clock: Clock;
   readonly messenger: Messenger;
-  readonly raftStore: Pick<RaftStore, 'replicas'>;
-  readonly routing: Pick<Routing, 'route' | 'firstBuckets' | 'leader' | 'onChange' | 'isIsolated'>;
+  readonly raftStore: RaftStore;
+  readonly routing: Routing;
 }
 
 export class ChangeNotifier<Changes> {
@@ -80,9 +80,7 @@ export class ChangeNotifier<Changes> {
   constructor(deps: ChangeNotifierDeps, kind: ChangeKind<Changes>) {
     this.#deps = deps;
     this.#kind = kind;
-    this.#awaitChanges = deps.messenger.define(kind.method, (request: Request) =>
-      this.#serve(request),
-    );
+    this.#awaitChanges = deps.messenger.define(kind.method, (known: Request) => this.#serve(known));
     deps.routing.onChange(() => this.#followRouting());
   }
 
@@ -196,12 +194,7 @@ export class ChangeNotifier<Changes> {
     if (this.#isClosed || routing.isIsolated() || mergeState.kind === 'frozen') return null;
     if (rangeEpoch < known.rangeEpoch || revision < known.revision) return null;
     const from = rangeEpoch === known.rangeEpoch ? known.revision : null;
-    return {
-      group,
-      rangeEpoch,
-      revision,
-      range,
-      ...this.#kind.since(replica.stateMachine, from, known.progress),
-    };
+    const changes = this.#kind.since(replica.stateMachine, from, known.progress);
+    return { group, rangeEpoch, revision, range, ...changes };
   }
 }

@@ -12,7 +12,7 @@ import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import type { Timer } from '../../common/clock.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
-import type { RaftStore } from '../../raftstore/raft-store.js';
+import { overlaps } from '../../kv/watch/selector.js';
 import { type BucketRange, contains, limitShare } from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
@@ -130,10 +130,7 @@ class ChangeLog {
             : batch.keys.filter(isInPart),
         ),
       );
-      hasClear ||= batches.some(
-        (batch) =>
-          batch.hasClear && batch.range.first <= part.last && part.first <= batch.range.last,
-      );
+      hasClear ||= batches.some((batch) => batch.hasClear && overlaps(batch.range, part));
     }
     return { keys, hasClear };
   }
@@ -162,10 +159,6 @@ class ChangeLog {
   }
 }
 
-interface KeyChangeFeedDeps extends ChangeNotifierDeps {
-  readonly raftStore: Pick<RaftStore, 'replicas' | 'splits' | 'mergeApplier'>;
-}
-
 export class KeyChangeFeed {
   readonly #deps: ChangeNotifierDeps;
   readonly #notifier: ChangeNotifier<KeyChanges>;
@@ -178,7 +171,7 @@ export class KeyChangeFeed {
   readonly #revisions = new Float64Array(BUCKETS);
   #onStarted: (() => void) | null = null;
 
-  constructor(deps: KeyChangeFeedDeps) {
+  constructor(deps: ChangeNotifierDeps) {
     this.#deps = deps;
     this.#notifier = new ChangeNotifier<KeyChanges>(deps, {
       method: 'awaitKeyChanges',
