@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import type { KeyReport } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
-import type { Waiter } from '../cluster/blocking/waiter.js';
+import type { Waiter } from '../cluster/blocking/blocking-service.js';
 import type { KeyChange } from '../cluster/watch/key-change-feed.js';
 import type { ByteKey } from '../common/bytes.js';
 import type { NameMap } from '../common/map-key.js';

@@ -14,7 +14,7 @@
 import { RkvError } from '../api/errors.js';
 import { errorReply, isArrayReply, REPLY_LOST, type Reply } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
-import { Waiter } from '../cluster/blocking/waiter.js';
+import { Waiter } from '../cluster/blocking/blocking-service.js';
 import type { Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { Steps } from '../common/steps.js';
 import type { MonoMs } from '../common/time.js';
