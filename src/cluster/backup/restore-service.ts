@@ -26,6 +26,7 @@ import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
+import { accepted } from '../metadata/meta-client.js';
 import type { OperationClient } from '../router/operation-client.js';
 import { executeCommand, type Router } from '../router/types.js';
 
@@ -44,16 +45,13 @@ const isImport = ({ backupId }: BackupRef): boolean => backupId === IMPORT_BACKU
 const kindOf = (restore: BackupRef | null): string =>
   restore && isImport(restore) ? 'import' : 'restore';
 
-const notEmpty = (restore: BackupRef, reason: string): RkvError =>
-  new RkvError(
-    'CONFLICT',
-    `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`,
-    {
-      hint: isImport(restore)
-        ? 'import into a new cluster, or without --follow to keep the keys of this one'
-        : 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL',
-    },
-  );
+function notEmpty(restore: BackupRef, reason: string): RkvError {
+  const message = `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`;
+  const hint = isImport(restore)
+    ? 'import into a new cluster, or without --follow to keep the keys of this one'
+    : 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL';
+  return new RkvError('CONFLICT', message, { hint });
+}
 
 const notRunning = (restore: BackupRef | null): RkvError =>
   new RkvError(
@@ -119,7 +117,7 @@ export class RestoreService {
     validate(request);
     const deadline = this.#deadline(timeoutMs);
     let restore = await this.#readRestore(deadline);
-    if (restore?.phase === 'aborting') restore = await this.#rollBack(restore, deadline);
+    if (restore?.phase === 'aborting') restore = await this.#end(restore, 'aborting', deadline);
     if (restore === null || !isUnfinished(restore)) {
       await this.#checkEmpty(request, deadline);
       restore = await this.#create(restore, request, deadline);
@@ -148,20 +146,13 @@ export class RestoreService {
     if (outcomes.has('ended')) throw notRunning(null);
     if (outcomes.has('out-of-order'))
       throw new RkvError('CONFLICT', `a chunk of bucket ${bucket} is out of order`);
+    const run = (name: string, args: Uint8Array[], user?: string) =>
+      this.#run({ name, database: 0, args }, deadline, user);
     // SCRIPT LOAD keeps the scripts that clients have already loaded into this cluster.
-    await Promise.all(
-      storedScripts(keys.find(isScriptStore)?.elements ?? []).map(({ owner, source }) =>
-        this.#run({ name: 'script|load', database: 0, args: [source] }, deadline, owner),
-      ),
-    );
-    await Promise.all(
-      librarySources(keys.find(isFunctionStore)?.elements ?? []).map((source) =>
-        this.#run(
-          { name: 'function|load', database: 0, args: [bulk('REPLACE'), source] },
-          deadline,
-        ),
-      ),
-    );
+    const scripts = storedScripts(keys.find(isScriptStore)?.elements ?? []);
+    await Promise.all(scripts.map(({ owner, source }) => run('script|load', [source], owner)));
+    const libraries = librarySources(keys.find(isFunctionStore)?.elements ?? []);
+    await Promise.all(libraries.map((source) => run('function|load', [bulk('REPLACE'), source])));
   }
 
   /**
@@ -176,12 +167,7 @@ export class RestoreService {
       throw notRunning(latest);
     if (latest.phase === 'finished') return;
     if (latest.phase === 'loading' && !isImport(latest)) await importUsers();
-    const restore = await this.#update(latest, { ...latest, phase: 'finishing' }, deadline);
-    await this.#send(
-      { kind: 'restore-end', restoreId: id, isAbort: false, items: ALL_BUCKETS },
-      deadline,
-    );
-    await this.#update(restore, { ...restore, phase: 'finished' }, deadline);
+    await this.#end(latest, 'finishing', deadline);
   }
 
   /**
@@ -200,15 +186,12 @@ export class RestoreService {
     if (restore === null || restore.phase === 'finished')
       throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
     if (restore.phase === 'finishing') {
-      throw new RkvError(
-        'CONFLICT',
-        `all keys are ${isImport(restore) ? 'imported' : 'restored'}, and clients may be using them`,
-        {
-          hint: `rerun the ${isImport(restore) ? 'cutover' : 'restore'} to finish it`,
-        },
-      );
+      const [loaded, step] = isImport(restore) ? ['imported', 'cutover'] : ['restored', 'restore'];
+      throw new RkvError('CONFLICT', `all keys are ${loaded}, and clients may be using them`, {
+        hint: `rerun the ${step} to finish it`,
+      });
     }
-    if (restore.phase !== 'aborted') await this.#rollBack(restore, deadline);
+    if (restore.phase !== 'aborted') await this.#end(restore, 'aborting', deadline);
   }
 
   /** Returns the latest restore, or null if there has been none. Linearizable. */
@@ -234,42 +217,33 @@ export class RestoreService {
   ): Promise<RestoreState> {
     const id = (previous?.id ?? 0) + 1;
     const timeShiftMs = wallOffsetMs - this.#deps.raftStore.clusterClock.wallOffsetMs;
-    return this.#update(
-      previous,
-      { id, backupId, streamId, phase: 'loading', revision, timeShiftMs },
-      deadline,
-    );
+    const restore = { id, backupId, streamId, phase: 'loading', revision, timeShiftMs } as const;
+    return this.#update(previous, restore, deadline);
   }
 
   async #closeBuckets(restore: RestoreState, deadline: MonoMs): Promise<void> {
     const { id: restoreId, timeShiftMs } = restore;
     const revision = restore.revision as Revision;
+    const start = { restoreId, revision, timeShiftMs, isImport: isImport(restore) };
     const outcomes = await this.#send(
-      {
-        kind: 'restore-start',
-        restoreId,
-        revision,
-        timeShiftMs,
-        isImport: isImport(restore),
-        items: ALL_BUCKETS,
-      },
+      { kind: 'restore-start', ...start, items: ALL_BUCKETS },
       deadline,
     );
     if (outcomes.has('ended')) throw notRunning(restore);
     if (outcomes.has('not-empty')) {
-      await this.#rollBack(restore, deadline);
+      await this.#end(restore, 'aborting', deadline);
       throw notEmpty(restore, 'a client has just written to it');
     }
     if (outcomes.has('busy')) throw new RkvError('NOT_READY', 'clients are writing to the cluster');
   }
 
-  async #rollBack(latest: RestoreState, deadline: MonoMs): Promise<RestoreState> {
-    const restore = await this.#update(latest, { ...latest, phase: 'aborting' }, deadline);
-    await this.#send(
-      { kind: 'restore-end', restoreId: restore.id, isAbort: true, items: ALL_BUCKETS },
-      deadline,
-    );
-    return this.#update(restore, { ...restore, phase: 'aborted' }, deadline);
+  /** Records how the restore ends, opens every bucket, and records that it has ended. */
+  async #end(latest: RestoreState, phase: 'finishing' | 'aborting', deadline: MonoMs) {
+    const isAbort = phase === 'aborting';
+    const restore = await this.#update(latest, { ...latest, phase }, deadline);
+    const restoreId = restore.id;
+    await this.#send({ kind: 'restore-end', restoreId, isAbort, items: ALL_BUCKETS }, deadline);
+    return this.#update(restore, { ...restore, phase: isAbort ? 'aborted' : 'finished' }, deadline);
   }
 
   async #readRestore(deadline: MonoMs): Promise<RestoreState | null> {
@@ -284,8 +258,7 @@ export class RestoreService {
   ): Promise<RestoreState> {
     const { metaClient, clock } = this.#deps;
     const timeoutMs = deadline - clock.monotonic();
-    const reply = await metaClient.propose({ op: 'set-restore', from, to }, timeoutMs);
-    if (!reply.ok) throw new RkvError(reply.code, reply.message);
+    accepted(await metaClient.propose({ op: 'set-restore', from, to }, timeoutMs));
     return to;
   }
 
