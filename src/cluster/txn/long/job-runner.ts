@@ -7,10 +7,10 @@
 
 import { LRUCache } from 'lru-cache';
 import { MAX_BATCH_BYTES } from '../../../api/limits.js';
-import type { ReplyPart } from '../../../api/reply.js';
 import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
+  type ReplyPart,
   replyBytes,
   type SingleResult,
   toRecorded,
@@ -167,14 +167,8 @@ class RunningJob implements Budget {
     const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
     writeResult(out, result);
     const encoded = out.finish();
-    this.#call({
-      kind: 'output',
-      encoded,
-      bytes,
-      itemCount,
-      isStreamed,
-      hasWrites: mutations.length > 0,
-    });
+    const hasWrites = mutations.length > 0;
+    this.#call({ kind: 'output', encoded, bytes, itemCount, isStreamed, hasWrites });
     const { logsIntent, chunkEdits } = this.#job;
     if (!logsIntent) return;
     let chunks: NewChunk[] = [];

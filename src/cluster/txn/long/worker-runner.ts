@@ -7,11 +7,11 @@
 
 import { RkvError, toRkvError } from '../../../api/errors.js';
 import { MAX_REPLY_BYTES } from '../../../api/limits.js';
-import type { ReplyPart } from '../../../api/reply.js';
 import {
   errorReply,
   isErrorReply,
   isGroupResult,
+  type ReplyPart,
   type Result,
   toRecorded,
 } from '../../../api/reply.js';
@@ -32,8 +32,7 @@ import {
   STAGING_MS,
 } from '../limits.js';
 import type { Outcome, Transaction } from '../transaction.js';
-import { LOCK_BYTES_PER_CHECK } from './lock-memory.js';
-import type { LongCommand, LongCommands } from './long-commands.js';
+import { LOCK_BYTES_PER_CHECK, type LongCommand, type LongCommands } from './long-commands.js';
 import {
   type Answer,
   type Call,
@@ -54,10 +53,8 @@ const REPLY_NOT_STORABLE = errorReply(
 function toOutcome(refusal: RkvError | null): Outcome {
   if (refusal === null) return { kind: 'conflict' };
   if (refusal.retryable) return { kind: 'failed', error: refusal };
-  return {
-    kind: 'stopped',
-    reply: errorReply('TOO_LARGE', `ERR ${refusal.message}; nothing was written`),
-  };
+  const reply = errorReply('TOO_LARGE', `ERR ${refusal.message}; nothing was written`);
+  return { kind: 'stopped', reply };
 }
 
 export class WorkerRunner {
@@ -158,15 +155,8 @@ export class WorkerRunner {
     // A logged reply may be needed again by a retry.
     const streams =
       !logsIntent && this.#member.kind === 'command' && this.#txn.request.openSink !== undefined;
-    const job = {
-      ...attempt.settings,
-      request,
-      logsIntent,
-      streams,
-      seed,
-      chunkEdits,
-      memoryBytes,
-    };
+    const { settings } = attempt;
+    const job = { ...settings, request, logsIntent, streams, seed, chunkEdits, memoryBytes };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
       void worker.terminate();
@@ -186,20 +176,15 @@ export class WorkerRunner {
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
         await inFlight.stage;
-        await this.#chargeLocks(
-          attempt,
-          'staged',
-          call.chunks.flatMap(({ keys }) => keys),
-        );
+        const keys = call.chunks.flatMap((chunk) => chunk.keys);
+        await this.#chargeLocks(attempt, 'staged', keys);
         inFlight.stage = attempt.stage(call.chunks);
       } else {
         this.#listedBytes = 0;
-        if (call.kind === 'acquire' || call.kind === 'start')
-          await this.#chargeLocks(
-            attempt,
-            'acquired',
-            call.items.map(({ key }) => key),
-          );
+        if (call.kind === 'acquire' || call.kind === 'start') {
+          const keys = call.items.map(({ key }) => key);
+          await this.#chargeLocks(attempt, 'acquired', keys);
+        }
         inFlight.fetch = attempt.fetch(call);
         return inFlight.fetch as Promise<Answer>;
       }

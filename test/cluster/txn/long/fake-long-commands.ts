@@ -2,12 +2,9 @@
 
 import { Messenger } from '../../../../src/cluster/peers/messenger.js';
 import { LongCommandService } from '../../../../src/cluster/txn/long/long-command-service.js';
-import {
-  type LongCommandOptions,
-  LongCommands,
-} from '../../../../src/cluster/txn/long/long-commands.js';
+import { LongCommands } from '../../../../src/cluster/txn/long/long-commands.js';
 import type { CommandWorker } from '../../../../src/cluster/txn/long/protocol.js';
-import { defaultOptions } from '../../../../src/config/options.js';
+import { defaultOptions, type Options } from '../../../../src/config/options.js';
 import { commandRequest, type Request } from '../../../../src/kv/request.js';
 import { MemoryBudget } from '../../../../src/memory/budget.js';
 import { nodeId } from '../../../../src/shard/ids.js';
@@ -22,7 +19,7 @@ export const COPY = request('copy', 'from', 'to');
 /** Lets admitted commands start, and stopped ones end. */
 export const settle = () => new Promise(setImmediate);
 
-export function fakeLongCommands(options: Partial<LongCommandOptions> = {}, sharedBytes?: number) {
+export function fakeLongCommands(options: Partial<Options> = {}, sharedBytes?: number) {
   const clock = manualClock();
   /** Nodes that send no heartbeats, and nodes that do but drop calls. */
   const down = new Set<number>();
