@@ -10,7 +10,7 @@ import type { KeyRecord, KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page } from '../../storage/tree/page.js';
 import type { BucketReply, TreeResult, WriteBatch } from '../entry/types.js';
 import { ownerOf } from '../sessions/owner.js';
-import { recordBytes } from '../sessions/session.js';
+import { recordBytes } from '../sessions/table.js';
 import { type SelectorId, SelectorIndex } from '../watch/selector.js';
 
 /** A deleted key has type `NONE`. */

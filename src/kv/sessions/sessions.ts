@@ -26,9 +26,15 @@ import { limitShare } from '../../shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { BucketReply } from '../entry/types.js';
 import { ownerOf } from './owner.js';
-import { copyReply, type Session } from './session.js';
-import { copyWatermarks, finishLoading, loadRecord, storeSessions } from './storage.js';
-import { SessionTable, SLOT_MS, slotOfTime, type TableCounts, timeOfSlot } from './table.js';
+import {
+  copyReply,
+  type Session,
+  SessionTable,
+  SLOT_MS,
+  slotOfTime,
+  type TableCounts,
+  timeOfSlot,
+} from './table.js';
 
 /**
  * Limits on a shard's sessions. `maxRecords` is scaled by `limitShare`. Exceeding a limit evicts the
@@ -103,7 +109,7 @@ export class Sessions {
   static async open(state: ShardState, limits: SessionLimits): Promise<Sessions> {
     const sessions = new Sessions(state, limits);
     for await (const record of state.records('sessions'))
-      loadRecord(sessions.#ensureTable(ownerOf(record.key)), record);
+      sessions.#ensureTable(ownerOf(record.key)).load(record);
     return sessions.#start();
   }
 
@@ -228,7 +234,7 @@ export class Sessions {
   beforeSplit(firstBucket: number): void {
     this.#dropDead();
     this.#store();
-    for (const table of this.#tables.values()) copyWatermarks(this.#state, table, firstBucket);
+    for (const table of this.#tables.values()) table.copyWatermarks(firstBucket);
   }
 
   /** Builds the split child's sessions from memory. Equivalent to calling `open` on the child. */
@@ -312,10 +318,10 @@ export class Sessions {
   }
 
   #finishLoading(): void {
-    for (const table of this.#tables.values()) finishLoading(table, this.#horizonOf(table));
+    for (const table of this.#tables.values()) table.finishLoading(this.#horizonOf(table));
   }
 
   #store(): void {
-    for (const table of this.#tables.values()) storeSessions(this.#state, table);
+    for (const table of this.#tables.values()) table.store();
   }
 }

@@ -1,14 +1,26 @@
 /**
  * One owner's sessions on a shard: deduplication records by session and sequence number, size
- * accounting, and an expiry schedule with one-second slots. The eviction policy is in sessions.ts.
+ * accounting, an expiry schedule with one-second slots, and their stored form. The eviction policy is
+ * in sessions.ts.
  *
  * Each session is scheduled once, no later than its oldest live timestamp, and is rescheduled when
  * that slot expires. Scheduling every second in which it writes would cost 600 unaccounted entries
  * per busy client.
  */
-import type { EpochMs } from '../../common/time.js';
-import type { ShardState } from '../../storage/store/types.js';
-import { type DedupRecord, recordBytes, recordKey, Session } from './session.js';
+
+import TinyQueue from 'tinyqueue';
+import { type RecordedResult, replyBytes } from '../../api/reply.js';
+import { assert } from '../../common/assert.js';
+import type { ByteKey } from '../../common/bytes.js';
+import { decodeUint, encodeUint } from '../../common/integers.js';
+import { type EpochMs, epochMs } from '../../common/time.js';
+import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import { decode, encode, layout, struct, uint } from '../../storage/layout.js';
+import type { ShardState, TableRecord } from '../../storage/store/types.js';
+import { UnknownEntryError } from '../entry/errors.js';
+import { decodeRecorded, encodeReply, readRecorded, writeReply } from '../entry/reply.js';
+import { SESSION_BYTES } from '../entry/request-ids.js';
+import { OWNER_BYTES } from './owner.js';
 
 /** The horizon moves in whole seconds. */
 export const SLOT_MS = 1000;
@@ -22,6 +34,107 @@ export interface TableCounts {
   bytes: number;
 }
 
+/** Approximate memory overhead per record and per reply item. */
+const RECORD_OVERHEAD_BYTES = 128;
+const SEQUENCE_BYTES = 8;
+
+/** The size charged against the session table's byte limit. */
+export const recordBytes = (reply: RecordedResult): number =>
+  RECORD_OVERHEAD_BYTES + replyBytes(reply, RECORD_OVERHEAD_BYTES);
+
+/** Copies a reply, so that it does not keep a log entry or a stored record in memory. */
+export const copyReply = (reply: RecordedResult): RecordedResult =>
+  typeof reply !== 'object' || replyBytes(reply, 0) === 0
+    ? reply
+    : decodeRecorded(encodeReply(reply));
+
+/** One bucket's reply to a request. `next` links the request's records for other buckets. */
+export interface DedupRecord {
+  readonly bucket: number;
+  readonly firstAttemptAt: EpochMs;
+  readonly reply: RecordedResult;
+  /** Whether the record has been handed to the store. */
+  saved: boolean;
+  readonly next: DedupRecord | null;
+}
+
+/** The store key of a deduplication record. Concatenates strings to avoid allocating a buffer. */
+const recordKey = (session: string, sequence: number): ByteKey =>
+  session + encodeUint(sequence, SEQUENCE_BYTES);
+
+/** A client session on one shard: its ack watermark and the replies that may still be retried. */
+export class Session {
+  readonly name: string;
+  /** Ack watermark: the lowest sequence number that the client is still waiting for. */
+  watermark: number;
+  /** First-attempt time of the request that set the watermark. Lower sequences started no later. */
+  watermarkTime: EpochMs;
+  /** Buckets that store a copy of the watermark: normally one, possibly several after a merge. */
+  watermarkBuckets: number[] = [];
+  watermarkSaved = false;
+  /** Records by sequence number. Most are acknowledged before a flush moves them to `stored`. */
+  readonly unsaved = new Map<number, DedupRecord>();
+  readonly stored = new Map<number, DedupRecord>();
+  /**
+   * The records' sequence numbers, and possibly some that have none left. The client chooses both
+   * these and the watermark, so an acknowledgment must not scan either the gap or the records.
+   */
+  sequences = new TinyQueue<number>();
+  /** Whether the session has unsaved changes. */
+  dirty = false;
+  /** The session's one-second slot in the table's expiry schedule, or Infinity if unscheduled. */
+  expirySlot = Infinity;
+
+  constructor(name: string, watermark: number, watermarkTime: EpochMs) {
+    this.name = name;
+    this.watermark = watermark;
+    this.watermarkTime = watermarkTime;
+  }
+
+  get size(): number {
+    return this.unsaved.size + this.stored.size;
+  }
+
+  rebuildSequences(): void {
+    this.sequences = new TinyQueue([...this.stored.keys(), ...this.unsaved.keys()]);
+  }
+
+  get(sequence: number): DedupRecord | undefined {
+    return (
+      this.unsaved.get(sequence) ?? (this.stored.size === 0 ? undefined : this.stored.get(sequence))
+    );
+  }
+
+  find(sequence: number, bucket: number): RecordedResult | undefined {
+    let record: DedupRecord | null | undefined = this.get(sequence);
+    while (record) {
+      if (record.bucket === bucket) return record.reply;
+      record = record.next;
+    }
+    return undefined;
+  }
+}
+
+// A watermark's key is the session ID (16 bytes). A deduplication record's key is the session ID and
+// sequence number (24 bytes), stored in the bucket that its reply belongs to. An owner's horizon is
+// stored as a watermark whose key is the owner.
+const VERSION = 1;
+
+const version = uint((found): number => {
+  if (found !== VERSION) throw new UnknownEntryError(`session record version ${found}`);
+  return found;
+});
+
+const WATERMARK = struct({ version, watermark: uint(), time: uint(epochMs) });
+const RECORD = struct({
+  version,
+  firstAttemptAt: uint(epochMs),
+  reply: layout(writeReply, readRecorded),
+});
+
+const encodeWatermark = ({ watermark, watermarkTime: time }: Session): Buffer =>
+  encode(WATERMARK, { version: VERSION, watermark, time });
+
 export class SessionTable {
   readonly counts: TableCounts = { sessions: 0, records: 0, bytes: 0 };
   readonly #state: ShardState;
@@ -29,7 +142,7 @@ export class SessionTable {
   readonly #totals: TableCounts;
   readonly #sessions = new Map<string, Session>();
   readonly #slots = new Map<number, Set<Session>>();
-  #dirty: Session[] = [];
+  readonly #dirty: Session[] = [];
 
   /** @param totals - The sum of all owners' counts, which the table keeps up to date. */
   constructor(state: ShardState, owner: string, totals: TableCounts) {
@@ -66,10 +179,6 @@ export class SessionTable {
     return this.#sessions.get(name);
   }
 
-  values(): Iterable<Session> {
-    return this.#sessions.values();
-  }
-
   create(name: string, watermark: number, watermarkTime: EpochMs): Session {
     const session = new Session(name, watermark, watermarkTime);
     this.#sessions.set(name, session);
@@ -101,16 +210,6 @@ export class SessionTable {
     if (session.dirty) return;
     session.dirty = true;
     this.#dirty.push(session);
-  }
-
-  /** Returns the live sessions modified since the last call. */
-  takeDirty(): readonly Session[] {
-    const dirty = this.#dirty.filter(
-      (candidate) => this.#sessions.get(candidate.name) === candidate,
-    );
-    for (const session of dirty) session.dirty = false;
-    this.#dirty = [];
-    return dirty;
   }
 
   add(session: Session, sequence: number, record: DedupRecord): void {
@@ -186,7 +285,7 @@ export class SessionTable {
    * higher watermark wins.
    */
   importBucketsFrom(other: SessionTable, firstBucket: number): void {
-    for (const imported of other.values()) {
+    for (const imported of other.#sessions.values()) {
       const { name, watermark, watermarkTime, watermarkBuckets, stored } = imported;
       const existing = this.get(name);
       const session = existing ?? this.create(name, watermark, watermarkTime);
@@ -204,6 +303,83 @@ export class SessionTable {
         }
       }
     }
+  }
+
+  /** Loads one stored record. Call `finishLoading` after the last one. */
+  load({ bucket, key, value }: TableRecord): void {
+    const name = key.slice(0, SESSION_BYTES);
+    let session = this.get(name);
+    if (session === undefined) {
+      session = this.create(name, 0, 0 as EpochMs);
+      session.watermarkSaved = true;
+    }
+    if (key.length === SESSION_BYTES + SEQUENCE_BYTES) {
+      const sequence = decodeUint(key, SESSION_BYTES, SEQUENCE_BYTES);
+      const { firstAttemptAt, reply } = decode(RECORD, value);
+      const next = session.stored.get(sequence) ?? null;
+      this.add(session, sequence, { bucket, firstAttemptAt, reply, saved: true, next });
+      return;
+    }
+    if (key.length !== SESSION_BYTES && key.length !== OWNER_BYTES)
+      throw new MalformedRecord('session record key');
+    const { watermark, time } = decode(WATERMARK, value);
+    session.watermarkBuckets.push(bucket);
+    // A merge can leave two watermarks; the higher one wins.
+    if (watermark > session.watermark) session.watermark = watermark;
+    if (time > session.watermarkTime) session.watermarkTime = time;
+    this.scheduleExpiry(session, time);
+  }
+
+  /** After a merge, one shard's records may be below the other's watermark or horizon. */
+  finishLoading(horizon: EpochMs): void {
+    for (const session of this.#sessions.values()) this.dropBelow(session, session.watermark);
+    this.dropOlder(horizon);
+  }
+
+  /** Saves dirty sessions. Runs between entries, just before a flush seals the applied state. */
+  store(): void {
+    for (const session of this.#dirty.splice(0)) {
+      // The session may have expired since it changed.
+      if (this.get(session.name) !== session) continue;
+      session.dirty = false;
+      this.#storeRecords(session);
+      if (!session.watermarkSaved) this.#storeWatermark(session);
+    }
+  }
+
+  #storeRecords(session: Session): void {
+    for (const [sequence, first] of session.unsaved) {
+      assert(!session.stored.has(sequence), 'a record cannot be both unsaved and stored');
+      session.stored.set(sequence, first);
+      for (let record: DedupRecord | null = first; record !== null; record = record.next) {
+        if (record.saved) continue;
+        record.saved = true;
+        const { firstAttemptAt, reply } = record;
+        const value = encode(RECORD, { version: VERSION, firstAttemptAt, reply });
+        const key = recordKey(session.name, sequence);
+        this.#state.putRecord('sessions', record.bucket, key, value, false);
+      }
+    }
+    session.unsaved.clear();
+  }
+
+  /** Copies every watermark to the split child that starts at `bucket`. */
+  copyWatermarks(bucket: number): void {
+    for (const session of this.#sessions.values()) {
+      this.#state.putRecord('sessions', bucket, session.name, encodeWatermark(session), false);
+      if (!session.watermarkBuckets.includes(bucket)) session.watermarkBuckets.push(bucket);
+    }
+  }
+
+  /** Stores the watermark in the shard's first bucket, so that it moves with the shard. */
+  #storeWatermark(session: Session): void {
+    const bucket = this.#state.descriptor.range.first;
+    for (const old of session.watermarkBuckets) {
+      if (old !== bucket) this.#state.deleteRecord('sessions', old, session.name);
+    }
+    this.#state.putRecord('sessions', bucket, session.name, encodeWatermark(session), false);
+    session.watermarkBuckets = [bucket];
+    session.watermarkSaved = true;
   }
 
   /** An empty slot remains until the horizon passes it. */

@@ -1,8 +1,12 @@
 /** Memory use and eviction in the session table. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DedupRecord } from '../../../src/kv/sessions/session.js';
-import { SessionTable, slotOfTime, timeOfSlot } from '../../../src/kv/sessions/table.js';
+import {
+  type DedupRecord,
+  SessionTable,
+  slotOfTime,
+  timeOfSlot,
+} from '../../../src/kv/sessions/table.js';
 import { openShard } from '../../storage/store/helpers.js';
 import { at, session } from '../driver.js';
 
