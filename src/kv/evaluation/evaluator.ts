@@ -29,7 +29,7 @@ import {
   type ShardWork,
 } from '../operation.js';
 import { fromKeyId, type IntentReply, toKeyId } from '../participant/intent.js';
-import { type Lock, LockTable } from '../participant/lock-table.js';
+import { type Lock, LockTable, type Reservations } from '../participant/lock-table.js';
 import {
   type Blocked,
   type Effects,
@@ -39,7 +39,6 @@ import {
   type QueuedWaiter,
   type Refusal,
 } from '../participant/participant.js';
-import type { Reservations } from '../participant/reservations.js';
 import { type CommandRequest, coveredBuckets, declaredKeys, type Request } from '../request.js';
 import { type Completed, type RouteResult, replied } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';

@@ -6,7 +6,7 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import type { RequestId } from '../../api/request.js';
+import { isSameRequest, type RequestId } from '../../api/request.js';
 import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
@@ -29,7 +29,6 @@ import {
   toKeyId,
   writesOf,
 } from './intent.js';
-import { Reservations } from './reservations.js';
 
 /** The locks that one attempt holds in a leader's memory. */
 export interface Grant extends LockScope {
@@ -74,12 +73,17 @@ export function onlyReads(lock: Lock, ref: KeyRef): boolean {
   return !written.has(toKeyId(ref));
 }
 
-/** Removes an item from the list that a map has under `key`. */
-function removeFrom<Key, Item>(
-  map: { get(key: Key): Item[] | undefined; delete(key: Key): void },
-  key: Key,
-  item: Item,
-): void {
+interface ListMap<Key, Item> {
+  get(key: Key): Item[] | undefined;
+  set(key: Key, items: Item[]): unknown;
+  delete(key: Key): unknown;
+}
+
+function addTo<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): void {
+  map.get(key)?.push(item) ?? map.set(key, [item]);
+}
+
+function removeFrom<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): void {
   const items = map.get(key) as Item[];
   if (items.length === 1) map.delete(key);
   else items.splice(items.indexOf(item), 1);
@@ -99,6 +103,75 @@ const withoutWrites = (chunk: Chunk): Chunk => ({ ...chunk, writes: EMPTY_BYTES 
  */
 export const readStagedWrites = (state: ShardState, chunk: ChunkLock): readonly IntentWrite[] =>
   writesOf({ writes: state.readRecord('stagedWrites', chunk.bucket, chunkKey(chunk)) });
+
+const MIN_RESERVATION_MS = 50;
+export const MAX_RESERVATION_MS = 1_000;
+
+/** A request that is waiting for locks. */
+export interface Waiter {
+  /** FLUSHDB wants `everything`. */
+  readonly wants: LockScope | 'everything';
+  /** When it began to wait, in cluster time. */
+  readonly since: EpochMs;
+}
+
+interface Reservation {
+  /** Each try may add a scope, because a script finds its keys one by one. */
+  readonly waiters: Waiter[];
+  /** What `waiters` cover, so that repeated tries add nothing. */
+  readonly covered: NameSet;
+  expiresAt: number;
+}
+
+function lockNames(wants: Waiter['wants']): string[] {
+  if (wants === 'everything') return [wants];
+  const mode = wants.isShared ? 's' : 'x';
+  return [...wants.keys.map((key) => mode + key), ...wants.ranges.map((range) => `r${range}`)];
+}
+
+/**
+ * A leader's record of the requests that wait for long commands. Those requests leave its queue between
+ * their tries, and a reservation keeps later long commands from overtaking them.
+ *
+ * @see docs/internals/transactions.md, "Fairness"
+ */
+export class Reservations {
+  /** By `since`. Requests that began to wait in the same millisecond share a reservation. */
+  readonly #bySince = new Map<EpochMs, Reservation>();
+
+  /** Adds or renews a reservation. It lasts longer as the request's tries become less frequent. */
+  reserve({ wants, since }: Waiter, now: EpochMs): void {
+    const own = this.#bySince.get(since) ?? { waiters: [], covered: new NameSet(), expiresAt: 0 };
+    this.#bySince.set(since, own);
+    const waitedMs = Math.max(0, now - since);
+    own.expiresAt = now + Math.min(MIN_RESERVATION_MS + waitedMs / 2, MAX_RESERVATION_MS);
+    const { size } = own.covered;
+    for (const name of lockNames(wants)) own.covered.add(name);
+    if (own.covered.size > size) own.waiters.push({ wants, since });
+  }
+
+  /**
+   * Ends a reservation early, unless it also covers other locks.
+   *
+   * @param granted - The locks that its request has got. Omit it if the request has run.
+   */
+  release(since: EpochMs, granted?: LockScope): void {
+    const own = this.#bySince.get(since);
+    if (own?.waiters.length !== 1) return;
+    const names = granted ? new NameSet(lockNames(granted)) : own.covered;
+    if ([...own.covered].every((name) => names.has(name))) this.#bySince.delete(since);
+  }
+
+  expire(now: EpochMs): void {
+    for (const [since, { expiresAt }] of this.#bySince)
+      if (expiresAt <= now) this.#bySince.delete(since);
+  }
+
+  current(now: EpochMs): Waiter[] {
+    this.expire(now);
+    return [...this.#bySince.values()].flatMap(({ waiters }) => waiters);
+  }
+}
 
 /** The heap that a lock on this key takes up in a table, in bytes. */
 export const lockMemory = (key: KeyId): number => 128 + key.length;
@@ -160,10 +233,8 @@ export class LockTable {
   store(state: ShardState): void {
     for (const [id, stored] of this.#unstored) {
       const byBucket = new Map<number, Intent[]>();
-      for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE) {
-        const bucket = part.buckets[0] as number;
-        byBucket.get(bucket)?.push(part) ?? byBucket.set(bucket, [part]);
-      }
+      for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE)
+        addTo(byBucket, part.buckets[0] as number, part);
       for (const bucket of new Set(stored))
         if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENTS + id);
       for (const [bucket, parts] of byBucket) {
@@ -268,15 +339,11 @@ export class LockTable {
   }
 
   /** Returns the unresolved intent that holds a reply to this request. */
-  findRequest({ session, sequence }: RequestId): Intent | undefined {
+  findRequest(id: RequestId): Intent | undefined {
     if (this.#bySequence.size === 0) return undefined;
     return this.#bySequence
-      .get(sequence)
-      ?.find(({ replies }) =>
-        replies.some(
-          ({ requestId: held }) => held.sequence === sequence && held.session === session,
-        ),
-      );
+      .get(id.sequence)
+      ?.find(({ replies }) => replies.some(({ requestId }) => isSameRequest(requestId, id)));
   }
 
   addGrant(grant: Grant): void {
@@ -354,11 +421,11 @@ export class LockTable {
       const { resolved, others } = selectResolved(intents, change.buckets);
       this.intents.delete(change.id);
       for (const intent of intents) {
-        if (others.includes(intent)) this.#addById(intent);
+        if (others.includes(intent)) addTo(this.intents, intent.id, intent);
         else this.#unindex(intent);
       }
       for (const part of others) if (!intents.includes(part)) this.#add(part);
-      for (const intent of resolved) if (change.kind === 'commit') this.#addById(toMarker(intent));
+      for (const intent of resolved) if (change.kind === 'commit') this.#add(toMarker(intent));
     }
   }
 
@@ -378,18 +445,11 @@ export class LockTable {
     return undefined;
   }
 
-  #addById(intent: Intent): void {
-    this.intents.get(intent.id)?.push(intent) ?? this.intents.set(intent.id, [intent]);
-  }
-
   #add(intent: Intent): void {
-    this.#addById(intent);
+    addTo(this.intents, intent.id, intent);
     if (intent.state === 'committed') return;
     this.#index(intent);
-    for (const {
-      requestId: { sequence },
-    } of intent.replies)
-      this.#bySequence.get(sequence)?.push(intent) ?? this.#bySequence.set(sequence, [intent]);
+    for (const { requestId } of intent.replies) addTo(this.#bySequence, requestId.sequence, intent);
   }
 
   #addChunk(chunk: ChunkLock): void {
@@ -415,7 +475,7 @@ export class LockTable {
 
   #indexKey(key: KeyId, lock: Lock): void {
     this.memoryBytes += lockMemory(key);
-    this.#keyIndex.get(key)?.push(lock) ?? this.#keyIndex.set(key, [lock]);
+    addTo(this.#keyIndex, key, lock);
   }
 
   #unindex(lock: Lock): void {

@@ -34,10 +34,10 @@ import {
   type LockTable,
   selectResolved,
   toMarker,
+  type Waiter,
   writesInRanges,
 } from './lock-table.js';
 import { RemoteReads } from './remote-reads.js';
-import type { Waiter } from './reservations.js';
 
 /** A write that must wait. */
 export interface Blocked {
@@ -230,29 +230,21 @@ export class Participant {
       replies.push(...intent.replies);
     }
     const writes = Array.from(byRevision, ([revision, mutations]) => ({ revision, mutations }));
-    return {
-      kind: 'effects',
-      result: null,
-      changes: [{ kind: 'commit', id, buckets }],
-      writes: writes.sort((a, b) => a.revision - b.revision),
-      replies,
-    };
+    writes.sort((a, b) => a.revision - b.revision);
+    const changes: LockChange[] = [{ kind: 'commit', id, buckets }];
+    return { kind: 'effects', result: null, changes, writes, replies };
   }
 
   inquire({ id, items }: OperationOf<'inquire'>): Effects<'inquire'> {
-    const state = this.#attemptState(
-      id,
-      items.map(({ bucket }) => bucket),
-    );
+    const buckets = items.map(({ bucket }) => bucket);
+    const state = this.#attemptState(id, buckets);
     return state === 'missing' ? this.#refuse(id, state) : effects(state);
   }
 
   forget({ items }: OperationOf<'forget'>): Effects<'forget'> {
     const known = items.filter(({ id }) => this.#locks.intents.has(id));
-    return effects(
-      null,
-      known.map(({ id }) => ({ kind: 'forget', id })),
-    );
+    const changes = known.map(({ id }): LockChange => ({ kind: 'forget', id }));
+    return effects(null, changes);
   }
 
   /**
@@ -284,11 +276,10 @@ export class Participant {
   /** Returns the grant if it is the one under which all the items were read, and none is prepared. */
   #heldGrant(id: string, items: readonly { bucket: number; token: string }[]): Grant | undefined {
     const grant = this.#locks.grants.get(id);
-    return items.every(
+    const isHeld = items.every(
       ({ bucket, token }) => token === grant?.token && grant.unprepared.has(bucket),
-    )
-      ? grant
-      : undefined;
+    );
+    return isHeld ? grant : undefined;
   }
 
   /** One operation's worth of an attempt's first chunks in these buckets. */
