@@ -71,9 +71,20 @@ function union(a: readonly string[], b: readonly string[]): readonly string[] {
 export const changeBytes = ({ key, value }: Change): number =>
   EVENT_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 
-/** The value to report: that of a string within the size limit. */
-export const reportedValue = (type: number, value: Uint8Array | null): ByteKey | null =>
-  type === STRING && value && value.length <= MAX_WATCH_VALUE_BYTES ? toByteKey(value) : null;
+/** Reports the value only for a string within the size limit. */
+export function put(
+  key: ByteKey,
+  keyRevision: number,
+  valueType: number,
+  bytes: Uint8Array | null,
+): Change {
+  const isReported = valueType === STRING && bytes && bytes.length <= MAX_WATCH_VALUE_BYTES;
+  return { type: 'put', key, keyRevision, valueType, value: isReported ? toByteKey(bytes) : null };
+}
+
+function removal(type: Change['type'], key: ByteKey, keyRevision: number): Change {
+  return { type, key, keyRevision, valueType: NONE, value: null };
+}
 
 /** The events that the same users watch, oldest first. Compacted ones are removed in bulk. */
 interface EventQueue {
@@ -211,20 +222,12 @@ export class WatchHistory {
   register({ selectors, expiresAt, user }: WatchRegistration, revision: number): void {
     if (expiresAt === UNREGISTER_ALL.expiresAt) this.#expireRegistrations(Infinity);
     const { range, clusterTime: createdAt } = this.#state.descriptor;
-    const compactedThrough = endOfRevision(revision);
+    const fresh = { createdAt, expiresAt, compactedThrough: endOfRevision(revision), users: [] };
     for (const id of selectors) {
       const wanted = selectorBuckets(id);
       let first = Math.max(wanted.first, range.first);
       const fillThrough = (last: number): void => {
-        if (first <= last)
-          this.#addRegistration(id, {
-            first,
-            last,
-            createdAt,
-            expiresAt,
-            compactedThrough,
-            users: [],
-          });
+        if (first <= last) this.#addRegistration(id, { ...fresh, first, last });
       };
       for (const existing of [...this.registrations(id)].sort((a, b) => a.first - b.first)) {
         existing.expiresAt = Math.max(existing.expiresAt, expiresAt);
@@ -255,33 +258,15 @@ export class WatchHistory {
     if (isExpired || (old != null && valueType === NONE)) {
       // The leader's own writes also remove a hash whose last field has expired.
       const type = isExpired || (requestId === null && extra === undefined) ? 'expire' : 'delete';
-      this.#append(queue, revision, bucket, database, {
-        type,
-        key,
-        keyRevision,
-        valueType: NONE,
-        value: null,
-      });
+      this.#append(queue, revision, bucket, database, removal(type, key, keyRevision));
     }
     if (valueType !== NONE && !write.tree?.isPartial)
-      this.#append(queue, revision, bucket, database, {
-        type: 'put',
-        key,
-        keyRevision,
-        valueType,
-        value: reportedValue(valueType, value),
-      });
+      this.#append(queue, revision, bucket, database, put(key, keyRevision, valueType, value));
   }
 
   recordClear(clear: DatabaseClear, revision: number): void {
     this.#lastSharedRevision = revision;
-    const flush: Change = {
-      type: 'flush',
-      key: '',
-      keyRevision: revision,
-      valueType: NONE,
-      value: null,
-    };
+    const flush = removal('flush', '', revision);
     for (const database of [...this.#index.databases].sort((a, b) => a - b)) {
       if (clear.database === null ? database > MAX_USER_DATABASE : database !== clear.database)
         continue;

@@ -5,9 +5,8 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { nextCursor, type ScanLimits } from '../scan.js';
-import { changeBytes, reportedValue, type WatchHistory } from './history.js';
+import { changeBytes, put, type WatchHistory } from './history.js';
 import {
-  type Change,
   comparePositions,
   endOfRevision,
   eventBucket,
@@ -141,15 +140,7 @@ export async function readInitialState(
   if (wasFlushed) return page;
   const initial = scanned.items
     .filter(({ meta }) => meta.expiresAt === null || meta.expiresAt > clusterTime)
-    .map(
-      ({ key, meta, value }): Change => ({
-        type: 'put',
-        key: toByteKey(key),
-        keyRevision: meta.revision,
-        valueType: meta.type,
-        value: reportedValue(meta.type, value),
-      }),
-    );
+    .map(({ key, meta, value }) => put(toByteKey(key), meta.revision, meta.type, value));
   const lastKey = nextCursor(scanned);
   return { ...page, initial, scanFrom: lastKey === null ? null : `${toByteKey(lastKey)}\0` };
 }
