@@ -213,13 +213,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     defineLockCheck(messenger, memory, livePeers),
   );
   closers.push(async () => longCommands.close());
-  const shardRouter = new ShardRouter(
-    routing,
-    pubsub,
-    scheduler,
-    raftStore.scheduler.runCommand,
-    longCommands,
-  );
+  const { runCommand } = raftStore.scheduler;
+  const shardRouter = new ShardRouter({ routing, pubsub, scheduler, runCommand, longCommands });
   const router = new ScriptCache(
     shardRouter,
     routing,
@@ -227,15 +222,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     memory,
   );
   const { operations } = shardRouter;
-  const blocking = new BlockingService({
-    clock,
-    messenger,
-    router,
-    routing,
-    scheduler,
-    options,
-    memory,
-  });
+  const blocking = new BlockingService({ ...cluster, messenger, router, routing, scheduler });
   const keyChanges = new KeyChangeFeed({ clock, messenger, raftStore, routing });
   closers.push(() => keyChanges.close());
   raftStore.onWritesApplied((group, batches) => {

@@ -30,7 +30,6 @@ import { Semaphore } from '../../common/semaphore.js';
 import {
   forEachInSteps,
   ITEMS_PER_STEP,
-  type RunCommand,
   runToEnd,
   type StepRunner,
   type Steps,
@@ -53,13 +52,11 @@ import type { Replied } from '../../kv/routing.js';
 import { mayWrite } from '../../kv/sessions/stored-result.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
-import type { PubSub } from '../pubsub/pubsub.js';
+import type { AttemptDeps } from '../txn/attempt.js';
 import { Coordinator } from '../txn/coordinator.js';
 import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
-import type { LongCommands } from '../txn/long/long-commands.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
-import type { Routing } from './routing-table.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
 import type { Routed, RoutedResponse, Router } from './types.js';
@@ -76,17 +73,12 @@ export class ShardRouter implements Router {
   readonly resolver: Resolver;
   readonly #context: RoutingContext;
   readonly #coordinator: Coordinator;
-  readonly #pubsub: Pick<PubSub, 'publish'>;
+  readonly #pubsub: AttemptDeps['pubsub'];
   readonly #scheduler: StepRunner;
   readonly #scans: Semaphore;
 
-  constructor(
-    routing: Routing,
-    pubsub: Pick<PubSub, 'publish' | 'countReceivers'>,
-    scheduler: StepRunner,
-    runCommand: RunCommand,
-    longCommands: LongCommands,
-  ) {
+  constructor(deps: Omit<AttemptDeps, 'operations' | 'resolver'>) {
+    const { routing, pubsub, scheduler } = deps;
     this.#context = new RoutingContext(routing);
     this.#pubsub = pubsub;
     this.#scheduler = scheduler;
@@ -94,10 +86,7 @@ export class ShardRouter implements Router {
     this.operations = new OperationClient(this.#context, scheduler);
     this.resolver = new Resolver(routing, this.operations);
     const { operations, resolver } = this;
-    this.#coordinator = new Coordinator(
-      { routing, operations, resolver, scheduler, runCommand, pubsub, memory: longCommands.memory },
-      longCommands,
-    );
+    this.#coordinator = new Coordinator({ ...deps, operations, resolver });
   }
 
   execute(original: Routed, done: Done): void {

@@ -39,7 +39,6 @@ import {
 } from '../../kv/participant/intent.js';
 import type { Refusal } from '../../kv/participant/participant.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
-import type { MemoryBudget } from '../../memory/budget.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { TreeRef } from '../../storage/store/types.js';
@@ -55,18 +54,19 @@ import type { LocalShard, Routing } from '../router/routing-table.js';
 import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
+import type { LongCommands } from './long/long-commands.js';
 import type { Access, Fetch, Fetched, RemoteSource, SourceSettings } from './remote-source.js';
 import type { Resolver } from './resolver.js';
 import { type InDoubt, type Outcome, type Transaction, timedOut } from './transaction.js';
 
 export interface AttemptDeps {
   readonly routing: Routing;
-  readonly memory: MemoryBudget;
+  readonly longCommands: LongCommands;
   readonly operations: OperationClient;
   readonly resolver: Resolver;
   readonly scheduler: StepRunner;
   readonly runCommand: RunCommand;
-  readonly pubsub: Pick<PubSub, 'countReceivers'>;
+  readonly pubsub: Pick<PubSub, 'publish' | 'countReceivers'>;
 }
 
 export interface AttemptOptions {

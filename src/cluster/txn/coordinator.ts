@@ -18,7 +18,6 @@ import type { Routed } from '../router/types.js';
 import type { AttemptDeps } from './attempt.js';
 import { EventLoopRunner } from './event-loop-runner.js';
 import { TransactionQueue, type Turn } from './group-commit.js';
-import type { LongCommands } from './long/long-commands.js';
 import { WorkerRunner } from './long/worker-runner.js';
 import { toBucketKey } from './remote-source.js';
 import { type Identity, NO_ID, type Outcome, Transaction } from './transaction.js';
@@ -43,14 +42,12 @@ function leavesQueue({ footprint, memberIds, isContended }: Transaction, { kind 
 
 export class Coordinator {
   readonly #deps: AttemptDeps;
-  readonly #longCommands: LongCommands;
   readonly #queue: TransactionQueue;
   #attemptIdPrefix: string | null = null;
   #sequence = 0;
 
-  constructor(deps: AttemptDeps, longCommands: LongCommands) {
+  constructor(deps: AttemptDeps) {
     this.#deps = deps;
-    this.#longCommands = longCommands;
     this.#queue = new TransactionQueue(deps.routing, (group, turn) =>
       this.#run(group, false, turn),
     );
@@ -103,7 +100,7 @@ export class Coordinator {
         if (waited.kind === 'turn') turn = waited;
         else outcome = waited;
       } else if (txn.mode.kind === 'worker') {
-        worker ??= new WorkerRunner(this.#deps, this.#longCommands, txn, hasClientId);
+        worker ??= new WorkerRunner(this.#deps, txn, hasClientId);
         outcome = await worker.attempt(id).catch(toFailure);
       }
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);

@@ -69,7 +69,7 @@ export class EventLoopRunner {
     try {
       outcome = await this.#commit(await this.execute());
     } finally {
-      this.#deps.memory.charge('longCommands', -this.#reservedBytes);
+      this.#deps.longCommands.memory.charge('longCommands', -this.#reservedBytes);
     }
     if (outcome.kind === 'committed') return outcome;
     this.#txn.footprint = this.#source.footprint();
@@ -154,7 +154,7 @@ export class EventLoopRunner {
       UNRESERVED_BYTES -
       this.#reservedBytes;
     if (growth <= 0 || this.#attempt.failure !== null) return true;
-    if (!this.#deps.memory.tryReserve('longCommands', growth)) return false;
+    if (!this.#deps.longCommands.memory.tryReserve('longCommands', growth)) return false;
     this.#reservedBytes += growth;
     return true;
   }

@@ -123,19 +123,19 @@ export function setup() {
     },
     newSession: () => String(++session).padStart(16, '0'),
   };
-  const router = new ShardRouter(
-    deps,
-    { publish: async () => 0, countReceivers: async () => [] },
-    new RequestScheduler(systemClock),
-    async (work) => work(),
-    new LongCommands(
+  const router = new ShardRouter({
+    routing: deps,
+    pubsub: { publish: async () => 0, countReceivers: async () => [] },
+    scheduler: new RequestScheduler(systemClock),
+    runCommand: async (work) => work(),
+    longCommands: new LongCommands(
       clock,
       defaultOptions(),
       () => new InlineWorker(),
       new MemoryBudget(),
       async () => null,
     ),
-  );
+  });
   const responses: RoutedResponse[] = [];
   const run = (
     name: string,

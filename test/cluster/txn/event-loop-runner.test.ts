@@ -49,7 +49,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     local && ((tree, page) => local.state.findPage(tree, page));
   const deps: AttemptDeps = {
     resolver: null as never,
-    pubsub: { countReceivers: async () => [] },
+    pubsub: { publish: async () => 0, countReceivers: async () => [] },
     routing: {
       clock: systemClock,
       clusterNow: () => at(leader.time),
@@ -63,7 +63,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     } as unknown as Routing,
     operations: { send } as unknown as OperationClient,
     scheduler: new RequestScheduler(systemClock),
-    memory: new MemoryBudget(),
+    longCommands: { memory: new MemoryBudget() } as AttemptDeps['longCommands'],
     runCommand: async (work) => work(),
   };
   const deadline = Infinity as MonoMs;

@@ -32,7 +32,7 @@ import {
   STAGING_MS,
 } from '../limits.js';
 import type { Outcome, Transaction } from '../transaction.js';
-import { LOCK_BYTES_PER_CHECK, type LongCommand, type LongCommands } from './long-commands.js';
+import { LOCK_BYTES_PER_CHECK, type LongCommand } from './long-commands.js';
 import {
   type Answer,
   type Call,
@@ -59,7 +59,6 @@ function toOutcome(refusal: RkvError | null): Outcome {
 
 export class WorkerRunner {
   readonly #deps: AttemptDeps;
-  readonly #commands: LongCommands;
   readonly #txn: Transaction;
   readonly #hasClientId: boolean;
   /** Of a group, only the first member runs. */
@@ -78,14 +77,13 @@ export class WorkerRunner {
   #sink: ReplySink | undefined;
 
   /** @param hasClientId - Whether a retry can come from outside this node, and needs the reply. */
-  constructor(deps: AttemptDeps, commands: LongCommands, txn: Transaction, hasClientId: boolean) {
+  constructor(deps: AttemptDeps, txn: Transaction, hasClientId: boolean) {
     const { work, user, authority } = txn.request;
     this.#deps = deps;
-    this.#commands = commands;
     this.#txn = txn;
     this.#hasClientId = hasClientId;
     this.#member = work.kind === 'group' ? (work.members[0] as GroupMember) : work;
-    this.#command = commands.create(this.#member, user, authority);
+    this.#command = deps.longCommands.create(this.#member, user, authority);
     this.#random = createPrng(txn.seed);
   }
 
@@ -96,12 +94,12 @@ export class WorkerRunner {
    * @throws {RkvError} `OVERLOADED` if it gets no worker.
    */
   async attempt(id: string): Promise<Outcome> {
-    const { routing, scheduler } = this.#deps;
+    const { routing, scheduler, longCommands } = this.#deps;
     const command = this.#command;
     let request: Uint8Array | null = null;
     if (!command.worker?.isUsable) {
       this.#workerBytes = MIN_WORKER_BYTES;
-      const worker = await this.#commands.acquire(command);
+      const worker = await longCommands.acquire(command);
       this.#txn.waitingSince ??= routing.clusterNow();
       if (worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
     }
@@ -120,17 +118,18 @@ export class WorkerRunner {
   /** Releases the worker. Returns the response, or the result for which it is a placeholder. */
   async finish(response: Result | RkvError): Promise<Result | RkvError> {
     // The worker's reservation covers the reply. Charging the connection for it too could evict the client.
-    await this.#commands.release(this.#command, response instanceof RkvError);
+    await this.#deps.longCommands.release(this.#command, response instanceof RkvError);
     if (response instanceof RkvError || isGroupResult(response)) return response;
     return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
   }
 
   async #run(id: string, request: Job['request']): Promise<Outcome> {
     const { clock } = this.#deps.routing;
+    const { longCommands } = this.#deps;
     const command = this.#command;
     const worker = must(command.worker, 'a worker');
-    const { requestTimeoutMs, chunkEdits } = this.#commands.options;
-    const { workers } = this.#commands;
+    const { requestTimeoutMs, chunkEdits } = longCommands.options;
+    const { workers } = longCommands;
     this.#lockBytes = { acquired: 0, staged: 0 };
     const logsIntent = this.#member.isWrite || this.#txn.mayHaveOtherTries;
     const minTimeoutMs = Math.max(LONG_OPERATION_TIMEOUT_MS, requestTimeoutMs);
@@ -140,7 +139,7 @@ export class WorkerRunner {
     const attempt = new Attempt(this.#deps, this.#txn, {
       id,
       logsIntent,
-      stagingHorizonMs: this.#commands.timeLimit(command)[0] + STAGING_MS,
+      stagingHorizonMs: longCommands.timeLimit(command)[0] + STAGING_MS,
       progress: command,
       deadline,
       onListed: (keys) => {
@@ -224,7 +223,7 @@ export class WorkerRunner {
   /** Ends the attempt of a command that cannot get this many bytes, and frees its memory. */
   #onOutOfMemory(attempt: Attempt, bytes: number): void {
     if (attempt.failure === null)
-      attempt.fail(toOutcome(this.#commands.onOutOfMemory(this.#command, bytes)));
+      attempt.fail(toOutcome(this.#deps.longCommands.onOutOfMemory(this.#command, bytes)));
     void this.#command.worker?.terminate();
   }
 
@@ -237,8 +236,8 @@ export class WorkerRunner {
     const bytes = keys.reduce((sum, key) => sum + lockMemory(key), 0);
     this.#lockBytes[kind] += bytes;
     const hasPassedCheckpoint = this.#lockBytes[kind] % LOCK_BYTES_PER_CHECK < bytes;
-    const error =
-      hasPassedCheckpoint && (await this.#commands.checkLockMemory(this.#lockBytes[kind]));
+    if (!hasPassedCheckpoint) return;
+    const error = await this.#deps.longCommands.checkLockMemory(this.#lockBytes[kind]);
     if (error) attempt.fail(toOutcome(error));
   }
 
@@ -282,7 +281,7 @@ export class WorkerRunner {
 
   /** Stops the command unless the main thread can hold this many more bytes for it. */
   #checkHeap(bytes: number): void {
-    const error = this.#commands.checkHeap(bytes);
+    const error = this.#deps.longCommands.checkHeap(bytes);
     if (error !== null) this.#command.stop(error);
   }
 }
