@@ -19,7 +19,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: lock-free reads are not validated',
     edits: [
       {
-        file: 'src/cluster/txn/event-loop-runner.ts',
+        file: 'src/cluster/txn/coordinator.ts',
         find: 'if (this.#txn.needsSnapshot)',
         replace: 'if (false)',
       },

@@ -228,11 +228,7 @@ export class TransactionQueue {
   }
 
   /** `claim` extends the turn to those keys of a transaction for which no other is queued. */
-  #enqueue(firstKeys: readonly KeyId[]): {
-    ahead: Set<Promise<void>>;
-    turn: Turn;
-    claim(txn: Transaction): void;
-  } {
+  #enqueue(firstKeys: readonly KeyId[]) {
     const keys = [...firstKeys];
     let onEnded: () => void;
     const ended = new Promise<void>((resolve) => {

@@ -111,25 +111,20 @@ export class Resolver {
     if (this.#recovering.has(id)) return;
     this.#recovering.add(id);
     try {
-      await this.#inquireAndResolve(id, buckets, mayCommit);
+      const items = toItems(buckets);
+      const states = new Set<OperationResults['inquire']>();
+      const inquiry = this.#operations.send(
+        { kind: 'inquire', id, items },
+        { deadline: this.#deadline(), onResult: (state) => states.add(state) },
+      );
+      const hasAllAnswers = await succeeds(inquiry);
+      const { recoveries } = this.#routing.metrics;
+      if (states.has('committed') || (hasAllAnswers && !states.has('missing'))) {
+        if (mayCommit && (await this.commit(id, items))) recoveries.committed++;
+      } else if (states.has('missing') && (await this.abort(id, buckets))) recoveries.aborted++;
     } finally {
       this.#recovering.delete(id);
     }
-  }
-
-  async #inquireAndResolve(id: string, buckets: Iterable<number>, mayCommit: boolean) {
-    const items = toItems(buckets);
-    const states = new Set<OperationResults['inquire']>();
-    const hasAllAnswers = await succeeds(
-      this.#operations.send(
-        { kind: 'inquire', id, items },
-        { deadline: this.#deadline(), onResult: (state) => states.add(state) },
-      ),
-    );
-    const { recoveries } = this.#routing.metrics;
-    if (states.has('committed') || (hasAllAnswers && !states.has('missing'))) {
-      if (mayCommit && (await this.commit(id, items))) recoveries.committed++;
-    } else if (states.has('missing') && (await this.abort(id, buckets))) recoveries.aborted++;
   }
 
   /** Periodically looks for abandoned transactions in the shards that this node leads. */
