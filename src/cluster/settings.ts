@@ -7,7 +7,7 @@ import type { ClusterContext } from './context.js';
 import { type ClusterMetadata, settingsVersion } from './metadata/cluster-metadata.js';
 import { readLatestMetadata } from './metadata/linearizable-read.js';
 import { fanOut } from './peers/fan-out.js';
-import { jsonCodec, type Messenger, type RemoteCall } from './peers/messenger.js';
+import type { Messenger, RemoteCall } from './peers/messenger.js';
 
 interface Deps {
   readonly cluster: ClusterContext;
@@ -36,11 +36,8 @@ export class ClusterSettings {
   constructor(deps: Deps) {
     this.#deps = deps;
     this.liveOptions = deps.liveOptions;
-    const call = deps.messenger.defineWith(
-      'settings',
-      jsonCodec<ReportRequest>(),
-      jsonCodec<Report>(),
-      (request) => this.#report(request),
+    const call = deps.messenger.defineJson('settings', (request: ReportRequest) =>
+      this.#report(request),
     );
     this.#reportOf = (...args) => call(...args).catch(() => undefined);
     deps.cluster.meta.watch((metadata) => this.#load(metadata));

@@ -36,14 +36,14 @@ const valueCodec = <T>(): Codec<T> => ({
   decode: (bytes) => readValue(new ByteReader(bytes)) as T,
 });
 
-type Handler<Request, Response> = (request: Request) => Response | Promise<Response>;
+type Handler<In, Out> = (request: In) => Out | Promise<Out>;
 
 /** Resolves with undefined if the node does not respond in time. The request may still have run. */
-export type RemoteCall<Request, Response> = (
+export type RemoteCall<In, Out> = (
   to: NodeId,
-  request: Request,
+  request: In,
   timeoutMs?: number,
-) => Promise<Response | undefined>;
+) => Promise<Out | undefined>;
 
 /** Bounds how long an unresponsive peer can delay a publisher or a queue of blocked clients. */
 const DEFAULT_TIMEOUT_MS = 3000;
@@ -66,22 +66,24 @@ export class Messenger {
    *
    * @param name - Identifies the method on the wire, so renaming it changes the protocol.
    */
-  define<Request, Response>(
-    name: string,
-    handler: Handler<Request, Response>,
-  ): RemoteCall<Request, Response> {
-    return this.defineWith(name, valueCodec<Request>(), valueCodec<Response>(), handler);
+  define<In, Out>(name: string, handler: Handler<In, Out>): RemoteCall<In, Out> {
+    return this.defineWith(name, valueCodec<In>(), valueCodec<Out>(), handler);
+  }
+
+  /** Defines a method whose request and response are encoded with `jsonCodec`. */
+  defineJson<In, Out>(name: string, handler: Handler<In, Out>): RemoteCall<In, Out> {
+    return this.defineWith(name, jsonCodec<In>(), jsonCodec<Out>(), handler);
   }
 
   /** Defines a method with any encoding. A call to this node runs the handler directly. */
-  defineWith<Request, Response>(
+  defineWith<In, Out>(
     name: string,
-    requests: Codec<Request>,
-    responses: Codec<Response>,
-    handler: Handler<Request, Response>,
-  ): RemoteCall<Request, Response> {
+    requests: Codec<In>,
+    responses: Codec<Out>,
+    handler: Handler<In, Out>,
+  ): RemoteCall<In, Out> {
     this.handle(name, (body, respond) => {
-      const send = (response: Response) => respond(responses.encode(response));
+      const send = (response: Out) => respond(responses.encode(response));
       try {
         const result = handler(requests.decode(body));
         if (result instanceof Promise) result.then(send).catch(() => undefined);

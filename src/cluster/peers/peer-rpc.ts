@@ -37,13 +37,8 @@ export function definePeerMethods(
   transport: Pick<Transport, 'request'>,
   local: () => LocalNode,
 ) {
-  const method = <Request, Response>(
-    name: string,
-    handler: (request: Request, node: LocalNode) => Response,
-  ) =>
-    messenger.defineWith(name, jsonCodec<Request>(), jsonCodec<Response>(), (request) =>
-      handler(request, local()),
-    );
+  const method = <In, Out>(name: string, handler: (request: In, node: LocalNode) => Out) =>
+    messenger.defineJson(name, (request: In) => handler(request, local()));
 
   const forward = forwardOver(transport);
   const peers = {

@@ -8,7 +8,7 @@ import type { LongCommandList, LongCommandStatus } from '../../../api/status.js'
 import { DEFAULT_USER } from '../../../api/users.js';
 import type { ClusterContext } from '../../context.js';
 import { allNodes, fanOut, PEER_TIMEOUT_FRACTION } from '../../peers/fan-out.js';
-import { jsonCodec, type Messenger, type RemoteCall } from '../../peers/messenger.js';
+import type { Messenger, RemoteCall } from '../../peers/messenger.js';
 import { CANCELED, KILLED, type LongCommand, type LongCommands } from './long-commands.js';
 
 /** Restricts a call to the commands of one user. Null selects every user. */
@@ -44,17 +44,15 @@ export class LongCommandService {
 
   constructor(cluster: Context, messenger: Messenger, { active }: LongCommands) {
     this.#cluster = cluster;
-    const define = <Request, Response>(name: string, handler: (request: Request) => Response) =>
-      messenger.defineWith(name, jsonCodec<Request>(), jsonCodec<Response>(), handler);
     const ownedBy = (owner: Owner) =>
       [...active.values()].filter((command) => owner === null || userOf(command) === owner);
 
-    this.#list = define('listLongCommands', (owner: Owner) => {
+    this.#list = messenger.defineJson('listLongCommands', (owner: Owner) => {
       const all = ownedBy(owner).sort((a, b) => isQueued(a) - isQueued(b));
       const commands = all.slice(0, MAX_LISTED_PER_NODE).map((command) => this.#status(command));
       return { commands, omitted: all.length - commands.length };
     });
-    this.#cancel = define('cancelLongCommand', (id: number) => {
+    this.#cancel = messenger.defineJson('cancelLongCommand', (id: number) => {
       const command = active.get(id);
       if (command === undefined) return null;
       return { command: this.#status(command), isStopped: command.stop(CANCELED) };
@@ -65,8 +63,8 @@ export class LongCommandService {
       return { killed, unkillable: scripts.length - killed };
     };
     this.#kill = {
-      script: define('killScripts', kill('script')),
-      function: define('killFunctions', kill('function')),
+      script: messenger.defineJson('killScripts', kill('script')),
+      function: messenger.defineJson('killFunctions', kill('function')),
     };
   }
 
