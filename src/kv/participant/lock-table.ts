@@ -45,6 +45,7 @@ export interface Grant extends LockScope {
 }
 
 export type Lock = Grant | Intent | ChunkLock;
+type LockedItem = { readonly bucket: number; readonly key?: KeyId };
 
 /** Followed by the attempt's ID. */
 const INTENTS = 'i';
@@ -346,27 +347,20 @@ export class LockTable {
       ?.find(({ replies }) => replies.some(({ requestId }) => isSameRequest(requestId, id)));
   }
 
-  addGrant(grant: Grant): void {
+  /** Adds the items' buckets and keys, and the ranges, to a grant that may be new. */
+  grant(grant: Grant, items: readonly LockedItem[], ranges: readonly KeyIdRange[]): void {
     this.grants.set(grant.id, grant);
-    this.#index(grant);
-  }
-
-  /** Adds a bucket to a grant, and one of its keys if given. */
-  extendGrant(grant: Grant, bucket: number, key?: KeyId): void {
-    let keys = grant.unprepared.get(bucket);
-    if (keys === undefined) {
-      keys = [];
+    this.#locks.add(grant);
+    for (const { bucket, key } of items) {
+      const keys = grant.unprepared.get(bucket) ?? [];
       grant.unprepared.set(bucket, keys);
+      if (key === undefined || this.#byKey.get(key)?.includes(grant)) continue;
+      keys.push(key);
+      grant.keys.push(key);
+      this.#indexKey(key, grant);
     }
-    if (key === undefined || this.#byKey.get(key)?.includes(grant)) return;
-    keys.push(key);
-    grant.keys.push(key);
-    this.#indexKey(key, grant);
-  }
-
-  grantRange(grant: Grant, range: KeyIdRange): void {
-    grant.ranges.push(range);
-    this.#withRanges.add(grant);
+    for (const range of ranges) grant.ranges.push(range);
+    if (ranges.length > 0) this.#withRanges.add(grant);
   }
 
   revoke(id: string): void {

@@ -146,13 +146,10 @@ export class Participant {
       ranges: [],
       unprepared: new Map(),
     };
-    if (held === undefined) locks.addGrant(grant);
     grant.expiresAt = expiresAt;
     if (isLong && waits && waitingSince !== undefined)
       locks.reservations.release(waitingSince, wants);
-    for (const item of items)
-      locks.extendGrant(grant, item.bucket, hasKey(item) ? item.key : undefined);
-    for (const range of ranges) locks.grantRange(grant, range);
+    locks.grant(grant, items, ranges);
     const revision = (source.revision - 1) as Revision;
     return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
