@@ -61,12 +61,8 @@ class NodeSession {
   begin(now: EpochMs): RequestId {
     const sequence = this.#nextSequence++;
     this.#pending.add(sequence);
-    return {
-      session: this.#session,
-      sequence,
-      ackWatermark: this.#ackWatermark,
-      firstAttemptAt: now,
-    };
+    const ackWatermark = this.#ackWatermark;
+    return { session: this.#session, sequence, ackWatermark, firstAttemptAt: now };
   }
 
   /** Marks the request as complete, so that its deduplication record can be dropped. */
@@ -223,7 +219,7 @@ export class ShardRequest {
   readonly #done: (response: ShardResponse) => void;
   /** An idempotent write changes no user-visible outcome, so it never reports `OUTCOME_UNKNOWN`. */
   readonly #access: 'read' | 'write' | 'idempotent-write';
-  #nodeRequestId: { readonly group: GroupId; readonly requestId: RequestId } | null = null;
+  #nodeRequestId: { readonly session: NodeSession; readonly requestId: RequestId } | null = null;
   #mayBeApplied = false;
   /** A follower found a lock. The leader is the first to learn of its release. */
   #readsAtLeader = false;
@@ -412,19 +408,14 @@ export class ShardRequest {
   #requestId(group: GroupId): RequestId | null {
     if (this.#givenRequestId !== null) return this.#givenRequestId;
     if (!isRequest(this.#routed.work)) return null;
-    if (
-      this.#nodeRequestId === null ||
-      (this.#nodeRequestId.group !== group && !this.#mayBeApplied)
-    ) {
+    if (this.#nodeRequestId !== null && this.#mayBeApplied) return this.#nodeRequestId.requestId;
+    const session = this.#context.session(group, this.#routed.user);
+    if (this.#nodeRequestId?.session !== session) {
       this.#releaseRequestId();
-      const requestId = this.#session(group).begin(this.#context.routing.clusterNow());
-      this.#nodeRequestId = { group, requestId };
+      const requestId = session.begin(this.#context.routing.clusterNow());
+      this.#nodeRequestId = { session, requestId };
     }
     return this.#nodeRequestId.requestId;
-  }
-
-  #session(group: GroupId): NodeSession {
-    return this.#context.session(group, this.#routed.user);
   }
 
   /** Whether the node's ID is old enough to be evicted. If not, `EXPIRED` means a wrong clock. */
@@ -625,8 +616,7 @@ export class ShardRequest {
   }
 
   #releaseRequestId(): void {
-    if (this.#nodeRequestId !== null)
-      this.#session(this.#nodeRequestId.group).end(this.#nodeRequestId.requestId);
+    this.#nodeRequestId?.session.end(this.#nodeRequestId.requestId);
     this.#nodeRequestId = null;
   }
 
