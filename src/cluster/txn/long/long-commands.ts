@@ -311,14 +311,14 @@ export class LongCommands {
     return null;
   }
 
-  /** Returns the error for a command that needs this much of the main thread's heap, if that is too much. */
-  checkHeap(bytes: number): ErrorReply | null {
-    if (bytes < MIN_CHECKED_HEAP_BYTES) return null;
+  /** Stops a command that needs this much of the main thread's heap, if that is too much. */
+  checkHeap(command: LongCommand, bytes: number): void {
+    if (bytes < MIN_CHECKED_HEAP_BYTES) return;
     // Running out of heap would end the process. The other workers may need as much at the same time.
     const heap = getHeapStatistics();
     const share = (heap.heap_size_limit - heap.used_heap_size) / this.options.longCommandWorkers;
     const limit = `the reply needs more than the ${Math.floor(share / 1024 ** 2)} MiB of heap that Node.js has for it`;
-    return bytes > share ? limitError(limit, 'max-old-space-size') : null;
+    if (bytes > share) command.stop(limitError(limit, 'max-old-space-size'));
   }
 
   /** Stops the queued and running commands of users whose permissions have changed. */

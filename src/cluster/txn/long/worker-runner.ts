@@ -19,6 +19,7 @@ import { must } from '../../../common/assert.js';
 import { createPrng, type Prng } from '../../../common/prng.js';
 import type { MonoMs } from '../../../common/time.js';
 import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
+import type { KeyId } from '../../../kv/participant/intent.js';
 import { lockMemory } from '../../../kv/participant/lock-table.js';
 import type { GroupMember } from '../../../kv/request.js';
 import { ByteReader } from '../../../rpc/codec/byte-codec.js';
@@ -145,7 +146,7 @@ export class WorkerRunner {
       onListed: (keys) => {
         for (const { length } of keys) this.#listedBytes += ITEM_HEAP_BYTES + length;
         const bytes = this.#workerBytes + LISTING_COPIES * this.#listedBytes;
-        if (workers.tryReserve(worker, bytes)) this.#checkHeap(this.#listedBytes);
+        if (workers.tryReserve(worker, bytes)) longCommands.checkHeap(command, this.#listedBytes);
         else this.#onOutOfMemory(attempt, bytes);
       },
     });
@@ -228,11 +229,7 @@ export class WorkerRunner {
   }
 
   /** Ends the attempt if a node has no room for the locks. */
-  async #chargeLocks(
-    attempt: Attempt,
-    kind: 'acquired' | 'staged',
-    keys: readonly string[],
-  ): Promise<void> {
+  async #chargeLocks(attempt: Attempt, kind: 'acquired' | 'staged', keys: KeyId[]): Promise<void> {
     const bytes = keys.reduce((sum, key) => sum + lockMemory(key), 0);
     this.#lockBytes[kind] += bytes;
     const hasPassedCheckpoint = this.#lockBytes[kind] % LOCK_BYTES_PER_CHECK < bytes;
@@ -256,7 +253,7 @@ export class WorkerRunner {
   }
 
   #onOutput(output: Output, { logsIntent }: Job): Output {
-    this.#checkHeap(output.itemCount * ITEM_HEAP_BYTES);
+    this.#deps.longCommands.checkHeap(this.#command, output.itemCount * ITEM_HEAP_BYTES);
     if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
       this.#command.stop(REPLY_NOT_STORABLE);
     this.#command.phase = 'staging';
@@ -277,11 +274,5 @@ export class WorkerRunner {
     const reply = errorReply('REPLY_TOO_LARGE', `ERR the reply of attempt ${id} was not stored`);
     this.#unstored.set(reply.text, result);
     return { reply };
-  }
-
-  /** Stops the command unless the main thread can hold this many more bytes for it. */
-  #checkHeap(bytes: number): void {
-    const error = this.#deps.longCommands.checkHeap(bytes);
-    if (error !== null) this.#command.stop(error);
   }
 }
