@@ -27,8 +27,8 @@ const MAX_TOKEN_LENGTH = 192 * 1024;
 
 const out = new ByteWriter();
 
-const malformedToken = (): RkvError =>
-  new RkvError('WATCH_TOKEN_INVALID', 'the resume token is malformed');
+const invalid = (problem = 'is malformed'): RkvError =>
+  new RkvError('WATCH_TOKEN_INVALID', `the resume token ${problem}`);
 
 /** Encodes and decodes the tokens of one selector in one cluster. */
 export class TokenCodec {
@@ -65,22 +65,19 @@ export class TokenCodec {
 
   /** @throws {RkvError} `WATCH_TOKEN_INVALID` or `WATCH_TOKEN_FOREIGN`. */
   decode(token: string): WatchState {
-    if (token.length > MAX_TOKEN_LENGTH) throw malformedToken();
+    if (token.length > MAX_TOKEN_LENGTH) throw invalid();
     const bytes = Buffer.from(token, 'base64url');
     const end = bytes.length - CHECKSUM_BYTES;
-    if (end < 1 || bytes.toString('base64url') !== token) throw malformedToken();
+    if (end < 1 || bytes.toString('base64url') !== token) throw invalid();
     if (bytes[0] !== VERSION) {
-      throw new RkvError(
-        'WATCH_TOKEN_INVALID',
-        'the resume token is malformed or from another release: ' +
-          `it has format ${bytes[0]}, but this rkv only reads format ${VERSION}`,
-      );
+      const formats = `it has format ${bytes[0]}, but this rkv only reads format ${VERSION}`;
+      throw invalid(`is malformed or from another release: ${formats}`);
     }
-    if (bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))) throw malformedToken();
+    if (bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))) throw invalid();
     try {
       return this.#read(new ByteReader(bytes.subarray(1, end)));
     } catch (error) {
-      throw error instanceof RkvError && error.code === 'CORRUPT' ? malformedToken() : error;
+      throw error instanceof RkvError && error.code === 'CORRUPT' ? invalid() : error;
     }
   }
 
@@ -88,16 +85,13 @@ export class TokenCodec {
     if (reader.varint() !== this.#clusterHash)
       throw new RkvError('WATCH_TOKEN_FOREIGN', 'the resume token is from another cluster');
     if (reader.varint() !== this.#selectorHash)
-      throw new RkvError(
-        'WATCH_TOKEN_INVALID',
-        'the resume token belongs to a watch of another key, prefix or database',
-      );
+      throw invalid('belongs to a watch of another key, prefix or database');
     const registeredAt = reader.varint();
     const isSyncing = reader.flag();
     const cursors: Cursor[] = [];
     for (let { first } = this.#buckets; first <= this.#buckets.last; ) {
       const last = reader.byte();
-      if (last < first || last > this.#buckets.last) throw malformedToken();
+      if (last < first || last > this.#buckets.last) throw invalid();
       const position = { revision: reader.varint(), offset: reader.varint() };
       const scanFrom = isSyncing && reader.flag() ? reader.text() : null;
       cursors.push({ first, last, position, scanFrom });
