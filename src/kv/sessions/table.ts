@@ -95,10 +95,6 @@ export class Session {
     return this.unsaved.size + this.stored.size;
   }
 
-  rebuildSequences(): void {
-    this.sequences = new TinyQueue([...this.stored.keys(), ...this.unsaved.keys()]);
-  }
-
   get(sequence: number): DedupRecord | undefined {
     return (
       this.unsaved.get(sequence) ?? (this.stored.size === 0 ? undefined : this.stored.get(sequence))
@@ -137,11 +133,12 @@ const encodeWatermark = ({ watermark, watermarkTime: time }: Session): Buffer =>
 
 export class SessionTable {
   readonly counts: TableCounts = { sessions: 0, records: 0, bytes: 0 };
+  /** The sessions to check when the horizon passes each slot. */
+  readonly schedule = new Map<number, Set<Session>>();
   readonly #state: ShardState;
   readonly #owner: string;
   readonly #totals: TableCounts;
   readonly #sessions = new Map<string, Session>();
-  readonly #slots = new Map<number, Set<Session>>();
   readonly #dirty: Session[] = [];
 
   /** @param totals - The sum of all owners' counts, which the table keeps up to date. */
@@ -166,13 +163,6 @@ export class SessionTable {
   evictBefore(horizon: EpochMs): void {
     const marker = this.get(this.#owner) ?? this.create(this.#owner, 0, horizon);
     this.setWatermark(marker, 0, horizon);
-  }
-
-  /** Number of entries in the expiry schedule. For tests. */
-  get scheduledCount(): number {
-    let scheduledCount = 0;
-    for (const slot of this.#slots.values()) scheduledCount += slot.size;
-    return scheduledCount;
   }
 
   get(name: string): Session | undefined {
@@ -201,8 +191,8 @@ export class SessionTable {
     if (session.expirySlot <= slotIndex) return;
     this.#unschedule(session);
     session.expirySlot = slotIndex;
-    const slot = this.#slots.get(slotIndex);
-    if (slot === undefined) this.#slots.set(slotIndex, new Set([session]));
+    const slot = this.schedule.get(slotIndex);
+    if (slot === undefined) this.schedule.set(slotIndex, new Set([session]));
     else slot.add(session);
   }
 
@@ -242,14 +232,14 @@ export class SessionTable {
    */
   dropOlder(horizon: EpochMs, shouldContinue = (_records: number) => true): boolean {
     const first = slotOfTime(horizon);
-    for (const [slotIndex, sessions] of this.#slots) {
+    for (const [slotIndex, sessions] of this.schedule) {
       // Survivors are rescheduled at or after the horizon, so this loop terminates.
       if (slotIndex >= first) continue;
       for (const session of sessions) {
         if (!shouldContinue(session.size)) return false;
         this.#expire(session, horizon);
       }
-      this.#slots.delete(slotIndex);
+      this.schedule.delete(slotIndex);
     }
     return true;
   }
@@ -384,7 +374,7 @@ export class SessionTable {
 
   /** An empty slot remains until the horizon passes it. */
   #unschedule(session: Session): void {
-    this.#slots.get(session.expirySlot)?.delete(session);
+    this.schedule.get(session.expirySlot)?.delete(session);
     session.expirySlot = Infinity;
   }
 
@@ -399,7 +389,7 @@ export class SessionTable {
       });
     if (session.watermarkTime >= horizon) this.scheduleExpiry(session, session.watermarkTime);
     if (session.expirySlot < Infinity) {
-      session.rebuildSequences();
+      session.sequences = new TinyQueue([...session.stored.keys(), ...session.unsaved.keys()]);
       return;
     }
     this.#sessions.delete(session.name);

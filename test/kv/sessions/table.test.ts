@@ -21,6 +21,9 @@ const recordAt = (firstAttemptAt: number): DedupRecord => ({
   next: null,
 });
 
+const scheduledCount = ({ schedule }: SessionTable): number =>
+  [...schedule.values()].reduce((count, slot) => count + slot.size, 0);
+
 describe('the expiry schedule', () => {
   it('holds one entry per session, however long it is active', () => {
     const table = open();
@@ -33,7 +36,7 @@ describe('the expiry schedule', () => {
         table.drop(client, second - 1);
       }
     }
-    expect(table.scheduledCount).toBe(clients.length);
+    expect(scheduledCount(table)).toBe(clients.length);
   });
 
   it('evicts exactly what is older than the horizon', () => {
@@ -68,7 +71,7 @@ describe('the expiry schedule', () => {
           const sessions = new Set(activity.map((item) => item.name)).size;
           const records = activity.filter((item) => item.isRecord).length;
           expect(table.counts).toMatchObject({ sessions, records });
-          expect(table.scheduledCount).toBe(sessions);
+          expect(scheduledCount(table)).toBe(sessions);
         }
       }),
       { numRuns: 500 },
