@@ -1,5 +1,5 @@
 /** A deterministic stand-in for a worker thread. */
-import { JobRunner } from '../../src/cluster/txn/long/job-runner.js';
+import { jobRunner } from '../../src/cluster/txn/long/job-runner.js';
 import {
   type Answer,
   type Call,
@@ -80,12 +80,12 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     hasDiverged ||= Buffer.compare(exchange.call, encodeMessage(call)) !== 0;
     return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
   };
-  const runner = new JobRunner({
+  const runJob = jobRunner({
     callBlocking,
     usedBytes: () => 0,
     collectGarbage: () => undefined,
   });
-  for (const { job } of transcripts) runner.run(decodeMessage(job.slice()));
+  for (const { job } of transcripts) runJob(decodeMessage(job.slice()));
   if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
   return unanswered;
 }

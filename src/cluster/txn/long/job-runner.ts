@@ -79,31 +79,25 @@ const TOO_MANY_RENAMES = errorReply(
   `ERR a chain of keys that are renamed to each other is limited to ${MAX_CHUNK_BYTES / 1024 ** 2} MiB of names; nothing was written`,
 );
 
-export class JobRunner {
-  readonly #thread: Thread;
+/** Returns a function that runs a job until it has completed, or the main thread has ended it. */
+export function jobRunner(thread: Thread): (job: Job) => void {
   /** The last job's request, and the source that knows which keys it has opened. */
-  #last: { readonly request: GroupMember; readonly source: RemoteSource } | null = null;
-
-  constructor(thread: Thread) {
-    this.#thread = thread;
-  }
-
-  /** Returns once the job has completed, or the main thread has ended it. */
-  run(job: Job): void {
+  let last: { readonly request: GroupMember; readonly source: RemoteSource } | null = null;
+  return (job) => {
     const request = job.request
       ? (runToEnd(readWork(new ByteReader(job.request))) as GroupMember)
-      : must(this.#last, 'the request to repeat').request;
+      : must(last, 'the request to repeat').request;
     const { keys, queries } = job.request
       ? { keys: Array.from(namedKeys(request), toBucketKey), queries: [] }
-      : must(this.#last, 'the request to repeat').source.footprint();
-    const running = new RunningJob(job, this.#thread);
-    this.#last = { request, source: running.source };
+      : must(last, 'the request to repeat').source.footprint();
+    const running = new RunningJob(job, thread);
+    last = { request, source: running.source };
     const footprint = { keys, queries: queries.slice(-MAX_RANGES) };
     // A retry locks the queries' ranges in advance, but the handler may not repeat the queries.
     const start = running.source.firstFetches(footprint, INLINE_VALUE_BYTES).slice(0, 1);
     const execution = running.execute(request, start);
     if (execution !== null) running.sendOutput(execution);
-  }
+  };
 }
 
 /** One job's state. As the handler's `Budget`, it limits memory and speculation, but not time. */

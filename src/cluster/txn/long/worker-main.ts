@@ -8,7 +8,7 @@ import {
   receiveMessageOnPort,
   workerData,
 } from 'node:worker_threads';
-import { JobRunner } from './job-runner.js';
+import { jobRunner } from './job-runner.js';
 import { type Answer, type Call, decodeMessage, encodeMessage, type Job } from './protocol.js';
 
 /** Gives the main thread about three times a worker's share of a contended core. */
@@ -66,10 +66,10 @@ try {
   // A sandbox may forbid the system call.
 }
 
-const runner = new JobRunner({ callBlocking, usedBytes, collectGarbage });
+const runJob = jobRunner({ callBlocking, usedBytes, collectGarbage });
 for (;;) {
   const job = receive<Job>();
   limitBytes = job.memoryBytes;
-  runner.run(job);
+  runJob(job);
   port.postMessage(usedBytes());
 }
