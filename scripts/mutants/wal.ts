@@ -122,8 +122,8 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/fs.ts',
-        find: 'try { await fromCallback((done) => fs.fsync(fd, done));',
-        replace: 'try {',
+        find: 'dirsync: syncDirectory,',
+        replace: 'dirsync: async () => undefined,',
       },
     ],
     caughtBy: [
@@ -139,8 +139,8 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/fs.ts',
-        find: 'fs.ftruncate(fd, size, done)); await fromCallback((done) => fs.fsync(fd, done));',
-        replace: 'fs.ftruncate(fd, size, done));',
+        find: 'await file.truncate(size); await file.sync();',
+        replace: 'await file.truncate(size);',
       },
     ],
     caughtBy: [

@@ -2,33 +2,28 @@
  * Removes old segments, oldest first. Live records in the oldest segment are rewritten at the end
  * of the WAL. The segment is deleted only when all earlier writes are durable, because its dead
  * records may have been superseded by a frame that is still in flight.
+ *
+ * Entries that are unreleased, or held for a lagging follower, are required. Released entries are
+ * retained for slow followers until their group exceeds its size limit or their segment is compacted.
  */
 
 import { must } from '../../common/assert.js';
-import type { EntryId } from '../../raft/types.js';
-import { type LogIndex, ZERO_INDEX } from '../../shard/ids.js';
-import { type FrameCache, readEntries } from './reader.js';
 import type { Segments } from './segments.js';
-import {
-  type EntryRef,
-  type GroupLog,
-  type LogState,
-  type MetaRecord,
-  type MetaRef,
-  type SegmentRef,
-  termAt,
-} from './state.js';
+import type { EntryRef, GroupLog, LogState, MetaRecord, MetaRef, SegmentRef } from './state.js';
 import type { BatchItem, FrameWriter } from './writer.js';
 
 /** Entry bytes relocated per step: a quarter of a frame, leaving capacity for foreground writes. */
 const STEP_BYTES = 256 * 1024;
+/** The active segment and its predecessor, since a write may span both. */
+const LOW_DISK_SEGMENTS = 2;
 
 export interface CompactionOptions {
   readonly state: LogState;
   readonly segments: Segments;
-  readonly retention: Retention;
+  readonly segmentBytes: number;
+  /** Segments retained for slow followers, in addition to the required ones. */
+  readonly keepSegments: number;
   readonly writer: FrameWriter;
-  readonly readCache: FrameCache;
   readonly onError: (error: unknown) => void;
 }
 
@@ -39,6 +34,7 @@ interface LiveEntry {
 
 export class Compactor {
   readonly #options: CompactionOptions;
+  diskLow = false;
   #running: Promise<void> | null = null;
   #stopped = false;
   #abandon: () => void = () => {};
@@ -76,10 +72,18 @@ export class Compactor {
     if (this.#running !== null) await Promise.race([this.#running, this.#abandoned]);
   }
 
+  /**
+   * The segment limit is `keepSegments` plus twice the required bytes, which bounds both disk usage
+   * and write amplification. A segment ends when the next frame does not fit, so segments may be only
+   * half full; with a tighter limit, compaction could copy forever without reaching it.
+   */
   #hasExcessSegments(): boolean {
-    const { segments, retention, state } = this.#options;
-    if (segments.oldest === null || segments.count <= retention.keepSegments) return false;
-    return segments.count > retention.maxSegments(state.groups.values());
+    const { segments, state, segmentBytes, keepSegments } = this.#options;
+    const kept = this.diskLow ? Math.min(LOW_DISK_SEGMENTS, keepSegments) : keepSegments;
+    if (segments.oldest === null || segments.count <= kept) return false;
+    let requiredBytes = 0;
+    for (const log of state.groups.values()) requiredBytes += log.bytesToKeep;
+    return segments.count > kept + Math.ceil((2 * requiredBytes) / segmentBytes);
   }
 
   async #run(): Promise<void> {
@@ -95,30 +99,27 @@ export class Compactor {
     }
   }
 
+  /** Discards the released entries that are in the segment. */
   #advanceCompactionPoints(oldest: SegmentRef): void {
-    const { state, retention } = this.#options;
-    for (const log of state.groups.values()) {
-      const lastCompacted = retention.compactionPointToFreeSegment(log, oldest);
-      const { group, replica } = log;
-      if (lastCompacted !== null)
-        this.#rewrite({ kind: 'floor', group, replica, ...lastCompacted }, false);
+    for (const log of this.#options.state.groups.values()) {
+      for (let index = log.maxCompactionIndex; index > log.lastCompacted.index; index--) {
+        const ref = log.get(index);
+        if (ref?.frame?.segment !== oldest) continue;
+        this.#rewrite(log.floorAt(ref));
+        break;
+      }
     }
   }
 
   /** Rewrites the segment's live records. Returns true if there were any. */
   async #relocateLive(oldest: SegmentRef): Promise<boolean> {
-    const { segments, readCache } = this.#options;
     const metas = this.#liveMetas(oldest);
-    for (const ref of metas) this.#rewrite(ref.record, ref.record.kind === 'snapshot');
+    for (const record of metas) this.#rewrite(record);
     const live = this.#liveEntries(oldest);
     for (let index = 0; index < live.length && !this.#stopped; ) {
       const step = takeStep(live, index);
       index += step.length;
-      const entries = await readEntries(
-        step.map(({ ref }) => ref),
-        segments,
-        readCache,
-      );
+      const entries = await this.#options.segments.readEntries(step.map(({ ref }) => ref));
       if (this.#stopped) return false;
       await this.#writeDurably(
         step.map((entry, i) => copyItem(entry, oldest, must(entries[i], 'entry').bytes)),
@@ -127,23 +128,20 @@ export class Compactor {
     return metas.length > 0 || live.length > 0;
   }
 
-  #liveMetas(oldest: SegmentRef): readonly MetaRef[] {
+  #liveMetas(oldest: SegmentRef): readonly MetaRecord[] {
     const { state } = this.#options;
-    const found = new Set<MetaRef>();
+    const found: MetaRecord[] = [];
     const collect = (ref: MetaRef | null) => {
-      if (ref?.frame?.segment === oldest) found.add(ref);
+      if (ref?.frame?.segment === oldest) found.push(ref.record);
     };
     for (const ref of state.tombstones.values()) collect(ref);
     for (const log of state.groups.values()) {
       collect(log.hardState);
       collect(log.snapshotRef);
-      if (log.compactionRef !== log.snapshotRef && log.compactionRef?.frame?.segment === oldest) {
-        const { group, replica, lastCompacted } = log;
-        const record = { kind: 'floor', group, replica, ...lastCompacted } as const;
-        found.add({ record, relocated: false, frame: null });
-      }
+      if (log.compactionRef !== log.snapshotRef && log.compactionRef?.frame?.segment === oldest)
+        found.push(log.floorAt(log.lastCompacted));
     }
-    return [...found];
+    return found;
   }
 
   #liveEntries(oldest: SegmentRef): readonly LiveEntry[] {
@@ -154,8 +152,8 @@ export class Compactor {
     return found;
   }
 
-  #rewrite(record: MetaRecord, relocated: boolean): void {
-    const ref: MetaRef = { record, relocated, frame: null };
+  #rewrite(record: MetaRecord): void {
+    const ref: MetaRef = { record, relocated: record.kind === 'snapshot', frame: null };
     this.#options.state.meta(ref);
     this.#options.writer.push({ items: [{ kind: 'meta', ref }], onDurable: null }, false);
   }
@@ -187,76 +185,4 @@ function copyItem({ log, ref }: LiveEntry, oldest: SegmentRef, bytes: Uint8Array
     bytes,
     live: () => log.get(ref.index) === ref && ref.frame?.segment === oldest,
   };
-}
-
-export interface RetentionLimits {
-  readonly segmentBytes: number;
-  /** Segments retained for slow followers, in addition to the required ones. */
-  readonly keepSegments: number;
-  readonly maxLogBytesPerGroup: number;
-}
-
-/** The active segment and its predecessor, since a write may span both. */
-const LOW_DISK_SEGMENTS = 2;
-
-/**
- * WAL retention policy. Entries that are unreleased, or held for a lagging follower, are required.
- * Released entries are retained for slow followers until their group exceeds its size limit or
- * their segment is compacted.
- *
- * The segment limit is `keepSegments` plus twice the required bytes, which bounds both disk usage
- * and write amplification. A segment ends when the next frame does not fit, so segments may be only
- * half full; with a tighter limit, compaction could copy forever without reaching it.
- */
-export class Retention {
-  readonly #limits: RetentionLimits;
-  diskLow = false;
-
-  constructor(limits: RetentionLimits) {
-    this.#limits = limits;
-  }
-
-  /** Number of segments allowed regardless of their contents. */
-  get keepSegments(): number {
-    const { keepSegments } = this.#limits;
-    return this.diskLow ? Math.min(LOW_DISK_SEGMENTS, keepSegments) : keepSegments;
-  }
-
-  /** The highest index the group's compaction point may have. */
-  maxCompactionIndex(log: GroupLog): LogIndex {
-    return Math.min(log.discardable, log.last) as LogIndex;
-  }
-
-  /** The segment count above which the oldest segment is compacted. */
-  maxSegments(groups: Iterable<GroupLog>): number {
-    let requiredBytes = 0;
-    for (const log of groups) requiredBytes += log.bytesToKeep;
-    return this.keepSegments + Math.ceil((2 * requiredBytes) / this.#limits.segmentBytes);
-  }
-
-  /** The compaction point that brings a group toward its size limit, or null to leave it as it is. */
-  compactionPointForSizeLimit(log: GroupLog): EntryId | null {
-    const maxCompactionIndex = this.maxCompactionIndex(log);
-    let bytes = log.bytes;
-    let index: number = log.lastCompacted.index;
-    while (bytes > this.#limits.maxLogBytesPerGroup && index < maxCompactionIndex) {
-      index += 1;
-      bytes -= log.get(index)?.size ?? 0;
-    }
-    return compactionPointAt(log, index as LogIndex);
-  }
-
-  /** The compaction point that frees a group's released entries from a segment; null when none is there. */
-  compactionPointToFreeSegment(log: GroupLog, segment: SegmentRef): EntryId | null {
-    for (let i: number = this.maxCompactionIndex(log); i > log.lastCompacted.index; i--) {
-      if (log.get(i)?.frame?.segment === segment) return compactionPointAt(log, i as LogIndex);
-    }
-    return null;
-  }
-}
-
-function compactionPointAt(log: GroupLog, index: LogIndex): EntryId | null {
-  if (index <= log.lastCompacted.index || index === ZERO_INDEX) return null;
-  const term = termAt(log, index);
-  return term === null ? null : { index, term };
 }

@@ -31,7 +31,7 @@ import type { Clock, Timer } from '../../common/clock.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
 import type { EntryId } from '../../raft/types.js';
 import type { GroupId, LogIndex } from '../../shard/ids.js';
-import { Compactor, Retention } from './compaction.js';
+import { Compactor } from './compaction.js';
 import { checkIdentity, FRAME_HEADER_BYTES, SPARE_NAME, segmentName } from './format.js';
 import { FdRetry, type LogFs, nodeLogFs } from './fs.js';
 import {
@@ -47,11 +47,10 @@ import {
   type RestoredLog,
   systemErrorCode,
 } from './log.js';
-import { FrameCache, fromMemory, readEntries } from './reader.js';
 import { listSegments, Replayer, type Scan, scanLog, verifyNoGaps } from './scan.js';
-import { Segments } from './segments.js';
-import { LogState, type MetaRecord, type MetaRef, pendingRef } from './state.js';
-import { type BatchItem, FrameWriter } from './writer.js';
+import { FrameCache, Segments } from './segments.js';
+import { LogState } from './state.js';
+import { FrameWriter } from './writer.js';
 
 /**
  * Opens or creates the WAL. On return, everything in `restored` is durable, even if it was read
@@ -145,24 +144,21 @@ const FIRST_SEGMENT_TIMEOUT_MS = 5_000;
 /**
  * An open WAL. Connects the in-memory state, writer, reader and compactor. Any failure is fatal.
  */
-export class FileLog implements Log {
+class FileLog implements Log {
   restored: RestoredLog;
   syncedFrame = 0;
   readonly #state: LogState;
   readonly #fdRetry: FdRetry;
   readonly #segments: Segments;
-  readonly #retention: Retention;
   readonly #writer: FrameWriter;
   readonly #compactor: Compactor;
   /** Frames read from disk for slow followers, kept apart so as not to evict recent writes. */
   readonly #readCache: FrameCache;
   readonly #writeCache: FrameCache;
   readonly #options: FileLogOptions;
-  readonly #firstSequence: number;
   #failure: LogError | null = null;
   #reportFatal: (error: LogError) => void;
   #onFrame: () => void = () => undefined;
-  readonly #torn: RestoredLog['tornTail'];
   #closing: Promise<void> | null = null;
 
   constructor(
@@ -172,37 +168,23 @@ export class FileLog implements Log {
     scan: Scan,
     firstSequence: number,
   ) {
-    const { dir, clock, logger = () => {}, segmentBytes = 16 * MIB } = options;
+    const { clock, logger = () => {}, segmentBytes = 16 * MIB } = options;
     const cacheBytes = options.cacheBytes ?? 8 * MIB;
     this.#state = state;
-    this.#torn = scan.torn;
-    this.restored = state.restored(scan.torn);
+    this.restored = state.toRestored(scan.torn);
     this.#options = options;
-    this.#firstSequence = firstSequence;
     this.#reportFatal = options.onFatal;
     const fail = (error: unknown) => this.#fail(error);
-    this.#retention = new Retention({
-      segmentBytes,
-      keepSegments: options.keepSegments ?? 8,
-      maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 * MIB,
-    });
-    this.#fdRetry = new FdRetry(clock, logger);
+    const fdRetry = new FdRetry(clock, logger);
+    const readCache = new FrameCache(cacheBytes / 2);
+    this.#fdRetry = fdRetry;
+    this.#readCache = readCache;
+    this.#writeCache = new FrameCache(cacheBytes);
     const onDiskFull = () => this.#writer.onDiskFull();
     this.#segments = new Segments(
-      {
-        files,
-        dir,
-        clock,
-        logger,
-        onDiskFull,
-        segmentBytes,
-        identity: options,
-        fdRetry: this.#fdRetry,
-      },
+      { ...options, files, logger, segmentBytes, fdRetry, readCache, onDiskFull },
       scan.segments,
     );
-    this.#readCache = new FrameCache(cacheBytes / 2);
-    this.#writeCache = new FrameCache(cacheBytes);
     this.#writer = new FrameWriter({
       files,
       clock,
@@ -218,9 +200,9 @@ export class FileLog implements Log {
     this.#compactor = new Compactor({
       state,
       segments: this.#segments,
-      retention: this.#retention,
+      segmentBytes,
+      keepSegments: options.keepSegments ?? 8,
       writer: this.#writer,
-      readCache: this.#readCache,
       onError: fail,
     });
   }
@@ -231,14 +213,14 @@ export class FileLog implements Log {
     try {
       const bytes = FRAME_HEADER_BYTES + (tail?.length ?? 0);
       await this.#withDiskFullTimeout(
-        this.#segments.rotate(this.#firstSequence, bytes, tail !== null),
+        this.#segments.rotate(this.lastFrame + 1, bytes, tail !== null),
       );
       if (tail === null) return;
       const failed = new Promise<never>((_, reject) => {
         this.#reportFatal = reject;
       });
       replayer.frame(await Promise.race([this.#writer.rewrite(tail), failed]), tail, true);
-      this.restored = this.#state.restored(this.#torn);
+      this.restored = this.#state.toRestored(this.restored.tornTail);
     } catch (thrown) {
       this.#writer.stop();
       this.#fdRetry.close();
@@ -282,7 +264,7 @@ export class FileLog implements Log {
 
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
     if (this.#closing !== null || this.#failure !== null) return;
-    const items = records.map((record) => this.#applyRecord(copyDescriptor(record)));
+    const items = records.map((record) => this.#state.apply(copyDescriptor(record)));
     const onSynced = (): void => {
       this.syncedFrame = this.lastFrame;
       onDurable();
@@ -291,8 +273,7 @@ export class FileLog implements Log {
   }
 
   cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
-    const refs = this.#state.pick(group, from, to, maxBytes);
-    return refs === null ? null : fromMemory(refs);
+    return this.#state.cachedEntries(group, from, to, maxBytes);
   }
 
   async entries(
@@ -304,7 +285,7 @@ export class FileLog implements Log {
     const refs = this.#state.pick(group, from, to, maxBytes);
     if (refs === null) return null;
     try {
-      return await readEntries(refs, this.#segments, this.#readCache);
+      return await this.#segments.readEntries(refs);
     } catch (thrown) {
       this.#fail(thrown);
       throw thrown;
@@ -315,16 +296,14 @@ export class FileLog implements Log {
     const log = this.#state.groups.get(group);
     if (log === undefined || this.#closing !== null) return;
     log.release(index);
-    const lastCompacted = this.#retention.compactionPointForSizeLimit(log);
-    if (lastCompacted !== null) {
-      const record: MetaRecord = { kind: 'floor', group, replica: log.replica, ...lastCompacted };
-      this.#writer.push({ items: [this.#applyRecord(record)], onDurable: null }, false);
-    }
+    const floor = log.floorForSizeLimit(this.#options.maxLogBytesPerGroup ?? 16 * MIB);
+    if (floor !== null)
+      this.#writer.push({ items: [this.#state.apply(floor)], onDurable: null }, false);
     this.#compactor.maybeRun();
   }
 
   setDiskLow(low: boolean): void {
-    this.#retention.diskLow = low;
+    this.#compactor.diskLow = low;
     if (this.#closing === null) this.#compactor.maybeRun();
   }
 
@@ -357,18 +336,6 @@ export class FileLog implements Log {
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
-  }
-
-  /** Applies a record to the in-memory state. Its location is set when its frame is built. */
-  #applyRecord(record: LogRecord): BatchItem {
-    if (record.kind === 'append') {
-      const refs = record.entries.map(pendingRef);
-      this.#state.append(record, refs);
-      return { kind: 'append', owner: record, refs };
-    }
-    const ref: MetaRef = { record, relocated: false, frame: null };
-    this.#state.meta(ref);
-    return { kind: 'meta', ref };
   }
 
   #fail(thrown: unknown): void {

@@ -5,6 +5,8 @@
  */
 import fs from 'node:fs';
 import fsp from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { syncDirectory } from '../../common/atomic-file.js';
 import type { Clock } from '../../common/clock.js';
 import { isOutOfDescriptors, systemErrorCode } from './log.js';
 
@@ -63,37 +65,17 @@ const FLAGS: Record<OpenMode, number> = {
   durable: fs.constants.O_RDWR | DSYNC,
 };
 
-const openFd = (path: string, flags: number, mode?: number): Promise<number> =>
-  new Promise((resolve, reject) => {
-    fs.open(path, flags, mode, (error, fd) => (error ? reject(error) : resolve(fd)));
-  });
-
-const fromCallback = (run: (done: (error: Error | null) => void) => void): Promise<void> =>
-  new Promise((resolve, reject) => {
-    run((error) => (error ? reject(error) : resolve()));
-  });
-
-async function syncDirectory(dir: string): Promise<void> {
-  const fd = await openFd(dir, fs.constants.O_RDONLY);
-  try {
-    await fromCallback((done) => fs.fsync(fd, done));
-  } finally {
-    await fromCallback((done) => fs.close(fd, done));
-  }
-}
+const openFd = promisify(fs.open);
+const readFd = promisify(fs.read);
 
 async function truncateSynced(path: string, size: number): Promise<void> {
-  const fd = await openFd(path, fs.constants.O_RDWR);
+  const file = await fsp.open(path, 'r+');
   try {
-    await fromCallback((done) => fs.ftruncate(fd, size, done));
-    await fromCallback((done) => fs.fsync(fd, done));
+    await file.truncate(size);
+    await file.sync();
   } finally {
-    await fromCallback((done) => fs.close(fd, done));
+    await file.close();
   }
-}
-
-async function makeDirectory(dir: string): Promise<boolean> {
-  return (await fsp.mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined;
 }
 
 export const nodeLogFs: LogFs = {
@@ -101,20 +83,16 @@ export const nodeLogFs: LogFs = {
   write: (fd, buffer, at, length, position, done) =>
     fs.write(fd, buffer, at, length, position, done),
   datasync: (fd, done) => fs.fdatasync(fd, done),
-  read: (fd, buffer, at, length, position) =>
-    new Promise((resolve, reject) => {
-      fs.read(fd, buffer, at, length, position, (error, bytes) =>
-        error ? reject(error) : resolve(bytes),
-      );
-    }),
+  read: async (fd, buffer, at, length, position) =>
+    (await readFd(fd, buffer, at, length, position)).bytesRead,
   open: (path, mode) => openFd(path, FLAGS[mode], 0o600),
-  close: (fd) => fromCallback((done) => fs.close(fd, done)),
+  close: promisify(fs.close),
   size: async (path) => (await fsp.stat(path)).size,
   truncate: truncateSynced,
   rename: (from, to) => fsp.rename(from, to),
   unlink: (path) => fsp.unlink(path),
   list: (dir) => fsp.readdir(dir),
-  mkdir: makeDirectory,
+  mkdir: async (dir) => (await fsp.mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined,
   dirsync: syncDirectory,
 };
 
@@ -144,12 +122,12 @@ export const writeSynced = (
   position: number,
   mode: OpenMode,
 ): Promise<void> =>
-  fromCallback((done) =>
+  promisify((done: DoneCallback) =>
     writeAll(files, fd, bytes, 0, bytes.length, position, (error) => {
       if (error || (mode === 'durable' && files.durableWrites)) done(error);
       else files.datasync(fd, done);
     }),
-  );
+  )();
 
 /** Fills `buffer` from `position` on; returns how many bytes there were. */
 export async function readAll(
@@ -158,19 +136,13 @@ export async function readAll(
   buffer: Uint8Array,
   position: number,
 ): Promise<number> {
-  let bytesRead = 0;
-  while (bytesRead < buffer.length) {
-    const bytes = await files.read(
-      fd,
-      buffer,
-      bytesRead,
-      buffer.length - bytesRead,
-      position + bytesRead,
-    );
+  let filled = 0;
+  while (filled < buffer.length) {
+    const bytes = await files.read(fd, buffer, filled, buffer.length - filled, position + filled);
     if (bytes === 0) break;
-    bytesRead += bytes;
+    filled += bytes;
   }
-  return bytesRead;
+  return filled;
 }
 
 /** Reads an entire file. Only for segments, whose size is bounded. */

@@ -1,46 +1,34 @@
 /** The interface of the write-ahead log, its records and its errors. See `file-log.ts` for an overview. */
 
-import type { EntryKind, HardState } from '../../raft/types.js';
+import type { EntryId, EntryKind, EntryMeta, HardState } from '../../raft/types.js';
 import type { GroupId, LogIndex, ReplicaId, StoragePrefix, Term } from '../../shard/ids.js';
 
 /** A log entry with its payload. The bytes are shared and must not be modified. */
-export interface LogEntry {
-  readonly index: LogIndex;
-  readonly term: Term;
+export interface LogEntry extends EntryId {
   readonly kind: EntryKind;
   readonly bytes: Uint8Array;
 }
 
+/** The replica that a record belongs to. */
+export interface Owner {
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+}
+
 /** A WAL record. The records of one `write` call become durable atomically. */
-export type LogRecord =
+export type LogRecord = Owner & RecordBody;
+
+type RecordBody =
   /** Appends entries, first truncating the group's log from the first entry's index. */
-  | {
-      readonly kind: 'append';
-      readonly group: GroupId;
-      readonly replica: ReplicaId;
-      readonly entries: readonly LogEntry[];
-    }
-  | {
-      readonly kind: 'hard-state';
-      readonly group: GroupId;
-      readonly replica: ReplicaId;
-      readonly state: HardState;
-    }
+  | { readonly kind: 'append'; readonly entries: readonly LogEntry[] }
+  | { readonly kind: 'hard-state'; readonly state: HardState }
   /**
    * The compaction point: the group's log starts after it. A new group starts at index 10, term 5.
    */
-  | {
-      readonly kind: 'floor';
-      readonly group: GroupId;
-      readonly replica: ReplicaId;
-      readonly index: LogIndex;
-      readonly term: Term;
-    }
+  | { readonly kind: 'floor'; readonly index: LogIndex; readonly term: Term }
   /** A snapshot has been fully received. This record is the commit point of its installation. */
   | {
       readonly kind: 'snapshot';
-      readonly group: GroupId;
-      readonly replica: ReplicaId;
       readonly index: LogIndex;
       readonly term: Term;
       readonly storagePrefix: StoragePrefix;
@@ -49,14 +37,9 @@ export type LogRecord =
       readonly descriptor: Uint8Array;
     }
   /** The snapshot at this index is installed: its descriptor is durable in the store. */
-  | {
-      readonly kind: 'installed';
-      readonly group: GroupId;
-      readonly replica: ReplicaId;
-      readonly index: LogIndex;
-    }
+  | { readonly kind: 'installed'; readonly index: LogIndex }
   /** Prevents this node from recreating a replica of the group with this or a lower ID. */
-  | { readonly kind: 'tombstone'; readonly group: GroupId; readonly replica: ReplicaId };
+  | { readonly kind: 'tombstone' };
 
 /** A group's state in the WAL. */
 export interface RestoredGroup {
@@ -64,14 +47,9 @@ export interface RestoredGroup {
   /** The newest replica of the group that wrote here. */
   readonly replica: ReplicaId;
   readonly hardState: HardState;
-  readonly lastCompacted: { readonly index: LogIndex; readonly term: Term };
+  readonly lastCompacted: EntryId;
   /** Metadata of the entries above the compaction point; their bytes are read by `entries`. */
-  readonly entries: readonly {
-    readonly index: LogIndex;
-    readonly term: Term;
-    readonly kind: EntryKind;
-    readonly size: number;
-  }[];
+  readonly entries: readonly EntryMeta[];
   /** A snapshot record that has no matching `installed` record yet. */
   readonly snapshot: Extract<LogRecord, { kind: 'snapshot' }> | null;
 }
@@ -142,7 +120,7 @@ export interface Log {
   /** The group's current state, including unsynced records, or null if unknown. O(log length). */
   groupState(group: GroupId): RestoredGroup | null;
   /** The last compacted index and term, or null if the group is unknown. */
-  lastCompacted(group: GroupId): { readonly index: LogIndex; readonly term: Term } | null;
+  lastCompacted(group: GroupId): EntryId | null;
   stats(): LogStats;
   /**
    * Completes pending writes, appends a seal frame (see `FrameWriter.seal`), and closes the files.

@@ -3,12 +3,9 @@
  * iteration.
  */
 import type { Clock } from '../../common/clock.js';
-import type { EntryId } from '../../raft/types.js';
 import type { GroupId, LogIndex } from '../../shard/ids.js';
-import { Retention } from './compaction.js';
-import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
-import { fromMemory } from './reader.js';
-import { LogState, pendingRef } from './state.js';
+import type { Log, LogEntry, LogRecord, LogStats } from './log.js';
+import { LogState } from './state.js';
 
 export interface MemoryLogOptions {
   readonly clock: Clock;
@@ -21,13 +18,12 @@ export async function openMemoryLog(options: MemoryLogOptions): Promise<Log> {
   return new MemoryLog(options);
 }
 
-class MemoryLog implements Log {
-  readonly restored: RestoredLog;
+class MemoryLog extends LogState implements Log {
+  readonly restored = this.toRestored(null);
   readonly lastFrame = 0;
   readonly syncedFrame = 0;
   readonly #clock: Clock;
-  readonly #state = new LogState();
-  readonly #retention: Retention;
+  readonly #maxLogBytesPerGroup: number;
   #pending: (() => void)[] = [];
   #since: number | null = null;
   #frames = 0;
@@ -35,13 +31,9 @@ class MemoryLog implements Log {
   #onFrame: () => void = () => undefined;
 
   constructor(options: MemoryLogOptions) {
+    super();
     this.#clock = options.clock;
-    this.restored = this.#state.restored(null);
-    this.#retention = new Retention({
-      segmentBytes: 1,
-      keepSegments: 0,
-      maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 << 20,
-    });
+    this.#maxLogBytesPerGroup = options.maxLogBytesPerGroup ?? 16 << 20;
   }
 
   get busy(): boolean {
@@ -58,19 +50,11 @@ class MemoryLog implements Log {
 
   write(records: readonly LogRecord[], _sync: boolean, onDurable: () => void): void {
     if (this.#closed) return;
-    for (const record of records.map(copyRecord)) {
-      if (record.kind === 'append') this.#state.append(record, record.entries.map(pendingRef));
-      else this.#state.meta({ record, relocated: false, frame: null });
-    }
+    for (const record of records) this.apply(copyRecord(record));
     this.#pending.push(onDurable);
     if (this.#since !== null) return;
     this.#since = this.#clock.monotonic();
     this.#clock.defer(() => this.#complete());
-  }
-
-  cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
-    const refs = this.#state.pick(group, from, to, maxBytes);
-    return refs === null ? null : fromMemory(refs);
   }
 
   async entries(
@@ -83,36 +67,18 @@ class MemoryLog implements Log {
   }
 
   release(group: GroupId, index: LogIndex): void {
-    const log = this.#state.groups.get(group);
+    const log = this.groups.get(group);
     if (log === undefined || this.#closed) return;
     log.release(index);
-    const lastCompacted = this.#retention.compactionPointForSizeLimit(log);
-    if (lastCompacted !== null) {
-      this.write(
-        [{ kind: 'floor', group, replica: log.replica, ...lastCompacted }],
-        false,
-        () => {},
-      );
-    }
+    const floor = log.floorForSizeLimit(this.#maxLogBytesPerGroup);
+    if (floor !== null) this.write([floor], false, () => {});
   }
 
   setDiskLow(): void {}
 
-  hold(group: GroupId, index: LogIndex | null): void {
-    this.#state.hold(group, index);
-  }
-
-  groupState(group: GroupId): RestoredGroup | null {
-    return this.#state.groupState(group);
-  }
-
-  lastCompacted(group: GroupId): EntryId | null {
-    return this.#state.lastCompacted(group);
-  }
-
   stats(): LogStats {
     let bytes = 0;
-    for (const log of this.#state.groups.values()) bytes += log.bytes;
+    for (const log of this.groups.values()) bytes += log.bytes;
     return { segments: 1, bytes, cachedBytes: bytes, frames: this.#frames, syncs: this.#frames };
   }
 
@@ -135,17 +101,8 @@ class MemoryLog implements Log {
 
 /** Copies the payloads, which may be slices of a reusable receive buffer. */
 function copyRecord(record: LogRecord): LogRecord {
-  switch (record.kind) {
-    case 'append': {
-      const entries = record.entries.map((entry) => ({
-        ...entry,
-        bytes: Buffer.from(entry.bytes),
-      }));
-      return { ...record, entries };
-    }
-    case 'snapshot':
-      return { ...record, descriptor: Buffer.from(record.descriptor) };
-    default:
-      return record;
-  }
+  if (record.kind === 'snapshot') return { ...record, descriptor: Buffer.from(record.descriptor) };
+  if (record.kind !== 'append') return record;
+  const entries = record.entries.map((entry) => ({ ...entry, bytes: Buffer.from(entry.bytes) }));
+  return { ...record, entries };
 }

@@ -3,20 +3,18 @@
  * the high bit of its kind set, which lets replay discard incomplete batches.
  */
 import { unreachable } from '../../common/assert.js';
-import type { EntryKind } from '../../raft/types.js';
+import type { EntryKind, EntryMeta } from '../../raft/types.js';
 import { ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   groupId,
   type LogIndex,
   logIndex,
-  type ReplicaId,
   replicaId,
-  type StoragePrefix,
   storagePrefix,
-  type Term,
   term,
 } from '../../shard/ids.js';
-import type { EntryRef, MetaRecord, MetaRef, Owner } from './state.js';
+import type { Owner } from './log.js';
+import type { EntryRef, MetaRecord, MetaRef } from './state.js';
 
 /** Set in the payload's first byte if it continues a batch from the previous frame. */
 export const CONTINUATION_FLAG = 1;
@@ -46,11 +44,7 @@ export const MAX_ENTRY_HEADER_BYTES = 24;
 export const maxMetaBytes = (record: MetaRecord): number =>
   MAX_RECORD_HEADER_BYTES + (record.kind === 'snapshot' ? record.descriptor.length : 0);
 
-export interface DecodedEntry {
-  readonly index: LogIndex;
-  readonly term: Term;
-  readonly kind: EntryKind;
-  readonly size: number;
+interface DecodedEntry extends EntryMeta {
   /** Offset of the entry's bytes in the frame payload. */
   readonly position: number;
 }
@@ -143,13 +137,44 @@ export function decodePayload(
 function decodeRecord(input: ByteReader, kind: number): DecodedRecord {
   if (kind === KIND.seal) return { kind: 'seal' };
   const owner: Owner = { group: groupId(input.varint()), replica: replicaId(input.varint()) };
-  if (kind === KIND.append || kind === KIND.copy) {
-    const entries = decodeEntries(input);
-    return { kind: kind === KIND.append ? 'append' : 'copy', ...owner, entries };
+  switch (kind) {
+    case KIND.append:
+      return { kind: 'append', ...owner, entries: decodeEntries(input) };
+    case KIND.copy:
+      return { kind: 'copy', ...owner, entries: decodeEntries(input) };
+    case KIND['hard-state']: {
+      const current = term(input.varint());
+      const voted = input.varint();
+      const vote = voted === 0 ? null : replicaId(voted);
+      const state = { term: current, vote, commit: logIndex(input.varint()) };
+      return meta({ kind: 'hard-state', ...owner, state });
+    }
+    case KIND.floor:
+      return meta({ kind: 'floor', ...owner, ...decodeEntryId(input) });
+    case KIND.snapshot: {
+      const fields = { ...decodeEntryId(input), storagePrefix: storagePrefix(input.varint()) };
+      const flags = input.byte();
+      const keepsAbove = (flags & KEEPS_ABOVE) !== 0;
+      const descriptor = Buffer.from(input.bytes());
+      const relocated = (flags & RELOCATED) !== 0;
+      return meta({ kind: 'snapshot', ...owner, ...fields, keepsAbove, descriptor }, relocated);
+    }
+    case KIND.installed:
+      return meta({ kind: 'installed', ...owner, index: logIndex(input.varint()) });
+    case KIND.tombstone:
+      return meta({ kind: 'tombstone', ...owner });
+    default:
+      throw new MalformedRecord(`unknown kind of record ${kind}`);
   }
-  if (kind === KIND.snapshot) return decodeSnapshot(input, owner);
-  return { kind: 'meta', record: decodeSimpleMeta(input, kind, owner), relocated: false };
 }
+
+const meta = (record: MetaRecord, relocated = false) =>
+  ({ kind: 'meta', record, relocated }) as const;
+
+const decodeEntryId = (input: ByteReader) => ({
+  index: logIndex(input.varint()),
+  term: term(input.varint()),
+});
 
 function decodeEntries(input: ByteReader): DecodedEntry[] {
   const first = input.varint();
@@ -164,43 +189,4 @@ function decodeEntries(input: ByteReader): DecodedEntry[] {
     entries.push({ index: logIndex(first + i), term: entryTerm, kind, size, position });
   }
   return entries;
-}
-
-function decodeSnapshot(input: ByteReader, owner: Owner): DecodedRecord {
-  const index = logIndex(input.varint());
-  const snapshotTerm = term(input.varint());
-  const prefix: StoragePrefix = storagePrefix(input.varint());
-  const flags = input.byte();
-  const record: MetaRecord = {
-    kind: 'snapshot',
-    ...owner,
-    index,
-    term: snapshotTerm,
-    storagePrefix: prefix,
-    keepsAbove: (flags & KEEPS_ABOVE) !== 0,
-    descriptor: Buffer.from(input.bytes()),
-  };
-  return { kind: 'meta', record, relocated: (flags & RELOCATED) !== 0 };
-}
-
-function decodeSimpleMeta(input: ByteReader, kind: number, owner: Owner): MetaRecord {
-  switch (kind) {
-    case KIND['hard-state']: {
-      const current = term(input.varint());
-      const voted = input.varint();
-      const vote: ReplicaId | null = voted === 0 ? null : replicaId(voted);
-      const state = { term: current, vote, commit: logIndex(input.varint()) };
-      return { kind: 'hard-state', ...owner, state };
-    }
-    case KIND.floor: {
-      const index = logIndex(input.varint());
-      return { kind: 'floor', ...owner, index, term: term(input.varint()) };
-    }
-    case KIND.installed:
-      return { kind: 'installed', ...owner, index: logIndex(input.varint()) };
-    case KIND.tombstone:
-      return { kind: 'tombstone', ...owner };
-    default:
-      throw new MalformedRecord(`unknown kind of record ${kind}`);
-  }
 }

@@ -12,7 +12,6 @@
  * survives even if the original was only in the page cache.
  */
 import path from 'node:path';
-import { unreachable } from '../../common/assert.js';
 import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   decodeSegmentHeader,
@@ -31,7 +30,7 @@ import {
 import { type LogFs, readFile } from './fs.js';
 import { LogCorruption } from './log.js';
 import { type DecodedRecord, decodePayload, isContinuation } from './records.js';
-import type { EntryRef, FrameRef, GroupLog, LogState, SegmentRef } from './state.js';
+import type { FrameRef, GroupLog, LogState, SegmentRef } from './state.js';
 
 export interface ScannedSegment {
   readonly ref: SegmentRef;
@@ -119,19 +118,13 @@ function verifySequence(header: SegmentHeader, expected: number, file: string): 
   throw new LogCorruption(file, 0, `begins at frame ${first}, expected ${expected}`);
 }
 
-interface SegmentWalk {
-  readonly end: number;
-  readonly next: number;
-  readonly frames: number;
-  readonly torn: boolean;
-}
-
+/** Visits a segment's frames. `end` and `next` are the offset and sequence after the last valid one. */
 function walkSegment(
   bytes: Buffer,
   ref: SegmentRef,
   first: number,
   visit: (frame: FoundFrame) => void,
-): SegmentWalk {
+) {
   let offset = SEGMENT_HEADER_BYTES;
   let next = first;
   for (;;) {
@@ -156,11 +149,6 @@ function walkSegment(
   return { end: offset, next, frames: next - first, torn };
 }
 
-interface PendingRecord {
-  readonly decoded: DecodedRecord;
-  readonly frame: FrameRef;
-}
-
 /**
  * Rebuilds the WAL's in-memory state from frames at startup. Records are applied only when their
  * batch is complete. A batch interrupted by a crash is dropped when the next frame does not
@@ -168,7 +156,7 @@ interface PendingRecord {
  */
 export class Replayer {
   readonly #state: LogState;
-  #batch: PendingRecord[] = [];
+  #batch: { readonly decoded: DecodedRecord; readonly frame: FrameRef }[] = [];
 
   constructor(state: LogState) {
     this.#state = state;
@@ -200,26 +188,12 @@ export class Replayer {
 }
 
 function applyDecoded(state: LogState, decoded: DecodedRecord, frame: FrameRef): void {
-  switch (decoded.kind) {
-    case 'append':
-      state.append(
-        decoded,
-        decoded.entries.map((entry) => ({ ...entry, frame, bytes: null })),
-      );
-      return;
-    case 'copy':
-      for (const entry of decoded.entries) {
-        const ref: EntryRef = { ...entry, frame, bytes: null };
-        state.copy(decoded, ref);
-      }
-      return;
-    case 'meta':
-      state.meta({ record: decoded.record, relocated: decoded.relocated, frame });
-      return;
-    case 'seal':
-      return;
-    default:
-      unreachable(decoded);
+  if (decoded.kind === 'meta') {
+    state.meta({ record: decoded.record, relocated: decoded.relocated, frame });
+  } else if (decoded.kind !== 'seal') {
+    const refs = decoded.entries.map((entry) => ({ ...entry, frame, bytes: null }));
+    if (decoded.kind === 'append') state.append(decoded, refs);
+    else for (const ref of refs) state.copy(decoded, ref);
   }
 }
 

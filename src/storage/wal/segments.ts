@@ -19,11 +19,19 @@ import {
   segmentName,
 } from './format.js';
 import { type FdRetry, type LogFs, type OpenMode, readAll, writeSynced } from './fs.js';
-import { isDiskFull, LogCorruption, LogFailure, systemErrorCode } from './log.js';
+import { isDiskFull, LogCorruption, type LogEntry, LogFailure, systemErrorCode } from './log.js';
 import type { ScannedSegment } from './scan.js';
-import type { FrameRef, SegmentRef } from './state.js';
+import {
+  bytesInMemory,
+  type EntryRef,
+  type FrameRef,
+  fromMemory,
+  type SegmentRef,
+  sliceEntry,
+  withBytes,
+} from './state.js';
 
-export interface LiveSegment {
+interface LiveSegment {
   readonly ref: SegmentRef;
   /** File size in bytes. */
   readonly size: number;
@@ -33,13 +41,22 @@ export interface LiveSegment {
   opening: Promise<number> | null;
   /** Where the next frame goes. */
   end: number;
+  /** Reads that have pinned the segment, which keeps it readable even when it is removed. */
   readers: number;
   removed: boolean;
 }
 
-export interface SegmentsOptions extends PreallocatorOptions {
-  readonly identity: Identity;
+interface SegmentsOptions extends Identity {
+  readonly files: LogFs;
+  readonly dir: string;
   readonly segmentBytes: number;
+  /** Caches the frames that are read from disk. */
+  readonly readCache: FrameCache;
+  readonly clock: Clock;
+  readonly fdRetry: FdRetry;
+  readonly logger: (line: string) => void;
+  /** Called when the disk is full, so that callers can stop waiting for the segment. */
+  readonly onDiskFull: () => void;
 }
 
 export class Segments {
@@ -48,7 +65,6 @@ export class Segments {
   readonly #all: LiveSegment[] = [];
   readonly #byRef = new Map<SegmentRef, LiveSegment>();
   #spare: SegmentPreallocator;
-  #bytes = 0;
   /** Syncs of headers and directories, for the statistics. */
   syncs = 0;
   /** The monotonic time at which a step of a rotation last completed. */
@@ -57,7 +73,7 @@ export class Segments {
   constructor(options: SegmentsOptions, scanned: readonly ScannedSegment[]) {
     this.#options = options;
     for (const { ref, end } of scanned) this.#add(ref, end, end, null);
-    this.#spare = new SegmentPreallocator(options, options.segmentBytes);
+    this.#spare = new SegmentPreallocator(options);
   }
 
   get count(): number {
@@ -65,7 +81,7 @@ export class Segments {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#all.reduce((sum, { size }) => sum + size, 0);
   }
 
   get current(): LiveSegment {
@@ -90,7 +106,7 @@ export class Segments {
 
   /** Switches to a new active segment that can hold a frame of at least `frameBytes`. */
   async rotate(firstSequence: number, frameBytes: number, repeatsLastFrame = false): Promise<void> {
-    const { files, dir, identity, segmentBytes } = this.#options;
+    const { files, dir, segmentBytes } = this.#options;
     const size = Math.max(segmentBytes, SEGMENT_HEADER_BYTES + frameBytes);
     const onProgress = (): void => {
       this.progressAt = this.#options.clock.monotonic();
@@ -99,7 +115,7 @@ export class Segments {
     onProgress();
     if (spare === null) throw new LogFailure(dir, 'closed while creating a segment in', null);
     const number = (this.#all.at(-1)?.ref.number ?? 0) + 1;
-    const header = newHeader(identity, { number, firstSequence, repeatsLastFrame });
+    const header = newHeader(this.#options, { number, firstSequence, repeatsLastFrame });
     const file = path.join(dir, segmentName(number));
     try {
       await writeSynced(files, spare.fd, encodeSegmentHeader(header), 0, 'durable');
@@ -112,7 +128,7 @@ export class Segments {
     this.syncs += 2;
     const ref = { number, path: file, key: segmentKey(header) };
     this.#add(ref, spare.size, SEGMENT_HEADER_BYTES, spare.fd);
-    this.#spare = new SegmentPreallocator(this.#options, segmentBytes);
+    this.#spare = new SegmentPreallocator(this.#options);
   }
 
   /** Deletes the oldest segment, which must contain no live records. */
@@ -130,27 +146,44 @@ export class Segments {
     }
     this.syncs += 1;
     this.#all.shift();
-    this.#bytes -= oldest.size;
     oldest.removed = true;
     if (oldest.readers === 0) await this.#dispose(oldest);
   }
 
-  /** Keeps the segment readable, even when it is removed, until `unpin`. */
-  pin(ref: SegmentRef): void {
-    must(this.#byRef.get(ref), 'the segment of a live frame').readers += 1;
+  /**
+   * Reads entries, from disk where necessary. Locations are captured and segments pinned before the
+   * first await, so concurrent truncation or compaction cannot affect the result.
+   */
+  async readEntries(refs: readonly EntryRef[]): Promise<LogEntry[]> {
+    const cached = fromMemory(refs);
+    if (cached !== null) return cached;
+    // Copies, because compaction updates a reference in place.
+    const locations = refs.map((ref) => ({ ...ref, bytes: bytesInMemory(ref) }));
+    const pinned = new Set<LiveSegment>();
+    for (const { bytes, frame } of locations) if (!bytes) pinned.add(this.#segmentOf(frame));
+    for (const segment of pinned) segment.readers += 1;
+    try {
+      const entries: LogEntry[] = [];
+      for (const ref of locations)
+        entries.push(withBytes(ref, ref.bytes ?? sliceEntry(await this.#payload(ref.frame!), ref)));
+      return entries;
+    } finally {
+      for (const segment of pinned) {
+        segment.readers -= 1;
+        if (segment.removed && segment.readers === 0) await this.#dispose(segment);
+      }
+    }
   }
 
-  async unpin(ref: SegmentRef): Promise<void> {
-    const segment = must(this.#byRef.get(ref), 'a pinned segment');
-    segment.readers -= 1;
-    if (segment.removed && segment.readers === 0) await this.#dispose(segment);
+  #segmentOf(frame: FrameRef | null): LiveSegment {
+    return must(frame && this.#byRef.get(frame.segment), 'the segment of a live frame');
   }
 
-  /** Reads and verifies a frame in a pinned segment. Rejects with a `LogError`. */
-  async readPayload(frame: FrameRef): Promise<Buffer> {
-    const segment = must(this.#byRef.get(frame.segment), 'the segment of a pinned frame');
+  /** Reads and verifies a frame in a pinned segment, unless it is cached. Rejects with a `LogError`. */
+  async #payload(frame: FrameRef): Promise<Buffer> {
+    if (frame.payload !== null) return frame.payload;
     const bytes = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + frame.length);
-    const bytesRead = await this.#readFrom(segment, bytes, frame.offset);
+    const bytesRead = await this.#readFrom(this.#segmentOf(frame), bytes, frame.offset);
     const found = readFrame(bytes.subarray(0, bytesRead), 0, frame.segment.key, frame.offset);
     if (found === null || found.sequence !== frame.sequence) {
       throw new LogCorruption(
@@ -159,6 +192,7 @@ export class Segments {
         'frame checksum or sequence mismatch on read',
       );
     }
+    if (frame.payload === null) this.#options.readCache.add(frame, found.payload);
     return found.payload;
   }
 
@@ -171,7 +205,6 @@ export class Segments {
     const segment = { ref, size, fd, opening: null, end, readers: 0, removed: false };
     this.#all.push(segment);
     this.#byRef.set(ref, segment);
-    this.#bytes += size;
   }
 
   async #readFrom(segment: LiveSegment, into: Buffer, position: number): Promise<number> {
@@ -216,6 +249,41 @@ export class Segments {
   }
 }
 
+/**
+ * A size-limited FIFO cache of frame payloads. Frames are built in arena chunks that are never
+ * overwritten, so one copy of an entry serves both the disk write and replication.
+ */
+export class FrameCache {
+  readonly #maxBytes: number;
+  #frames: FrameRef[] = [];
+  #head = 0;
+  bytes = 0;
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Keeps `payload` readable as `frame.payload`; the newest frame stays whatever its size. */
+  add(frame: FrameRef, payload: Buffer): void {
+    frame.payload = payload;
+    this.#frames.push(frame);
+    this.bytes += payload.length;
+    while (this.bytes > this.#maxBytes && this.#head < this.#frames.length - 1) this.#evictOldest();
+    if (this.#head > 1024 && this.#head * 2 > this.#frames.length) {
+      this.#frames = this.#frames.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+
+  #evictOldest(): void {
+    const frame = this.#frames[this.#head];
+    this.#head += 1;
+    if (frame === undefined || frame.payload === null) return;
+    this.bytes -= frame.payload.length;
+    frame.payload = null;
+  }
+}
+
 const CHUNK_BYTES = 1 << 20;
 /** Never written to, so the kernel backs it with its shared zero page. */
 const ZEROS = Buffer.alloc(16 * CHUNK_BYTES);
@@ -223,21 +291,11 @@ const ZEROS = Buffer.alloc(16 * CHUNK_BYTES);
 const PAUSE_MS = 2;
 const RETRY_MS = 200;
 
-export interface SpareFile {
+interface SpareFile {
   readonly path: string;
   /** Opened with O_DSYNC where the platform supports it; see `LogFs.durableWrites`. */
   readonly fd: number;
   readonly size: number;
-}
-
-export interface PreallocatorOptions {
-  readonly files: LogFs;
-  readonly dir: string;
-  readonly clock: Clock;
-  readonly fdRetry: FdRetry;
-  readonly logger: (line: string) => void;
-  /** Called when the disk is full, so that callers can stop waiting for the segment. */
-  readonly onDiskFull: () => void;
 }
 
 /**
@@ -245,8 +303,8 @@ export interface PreallocatorOptions {
  * writes never wait for block allocation. On a full disk it retries until space is available. Old
  * segments are never recycled.
  */
-export class SegmentPreallocator {
-  readonly #options: PreallocatorOptions;
+class SegmentPreallocator {
+  readonly #options: SegmentsOptions;
   readonly #path: string;
   #size: number;
   /** True while blocked by a full disk. */
@@ -262,10 +320,10 @@ export class SegmentPreallocator {
   #ready: Promise<SpareFile | null>;
 
   /** Starts preallocating immediately. */
-  constructor(options: PreallocatorOptions, size: number) {
+  constructor(options: SegmentsOptions) {
     this.#options = options;
     this.#path = path.join(options.dir, SPARE_NAME);
-    this.#size = size;
+    this.#size = options.segmentBytes;
     this.#ready = this.#prepare();
     this.#ready.catch(() => {}); // `take` rethrows the error.
   }

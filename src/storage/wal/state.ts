@@ -3,17 +3,16 @@
  * record has the same effect in either case.
  */
 import { must, unreachable } from '../../common/assert.js';
-import type { EntryId, EntryKind, HardState } from '../../raft/types.js';
+import type { EntryId, EntryMeta, HardState } from '../../raft/types.js';
 import {
   type GroupId,
   type LogIndex,
   type ReplicaId,
-  type Term,
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../shard/ids.js';
 import type { SegmentKey } from './format.js';
-import type { LogRecord, RestoredGroup, RestoredLog } from './log.js';
+import type { LogEntry, LogRecord, Owner, RestoredGroup, RestoredLog } from './log.js';
 
 // Locations within the WAL: an entry or record refers to its frame, and a frame to its segment.
 // Each entry has one `EntryRef`, which compaction updates in place when it relocates the entry.
@@ -35,11 +34,7 @@ export interface FrameRef {
   payload: Buffer | null;
 }
 
-export interface EntryRef {
-  readonly index: LogIndex;
-  readonly term: Term;
-  readonly kind: EntryKind;
-  readonly size: number;
+export interface EntryRef extends EntryMeta {
   /** Null until the entry was put into a frame. */
   frame: FrameRef | null;
   /** Offset of the entry's bytes in the frame payload. */
@@ -48,8 +43,7 @@ export interface EntryRef {
   bytes: Uint8Array | null;
 }
 
-export type AppendRecord = Extract<LogRecord, { kind: 'append' }>;
-export type SnapshotRecord = Extract<LogRecord, { kind: 'snapshot' }>;
+type SnapshotRecord = Extract<LogRecord, { kind: 'snapshot' }>;
 export type MetaRecord = Exclude<LogRecord, { kind: 'append' }>;
 
 /** A record other than a log entry, and the frame that holds its latest copy. */
@@ -62,19 +56,46 @@ export interface MetaRef {
   frame: FrameRef | null;
 }
 
-/** The replica that a record belongs to. */
-export interface Owner {
-  readonly group: GroupId;
-  readonly replica: ReplicaId;
-}
+/** A new record that is in the in-memory state. Its location is set when its frame is built. */
+export type AppliedRecord =
+  | { readonly kind: 'append'; readonly owner: Owner; readonly refs: readonly EntryRef[] }
+  | { readonly kind: 'meta'; readonly ref: MetaRef };
 
 /** An entry not yet in a frame. */
-export function pendingRef(entry: AppendRecord['entries'][number]): EntryRef {
-  const { index, term, kind, bytes } = entry;
+export function pendingRef({ index, term, kind, bytes }: LogEntry): EntryRef {
   return { index, term, kind, size: bytes.length, frame: null, position: 0, bytes };
 }
 
-export const NOTHING_COMPACTED: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
+const EMPTY_PAYLOAD = Buffer.alloc(0);
+
+/** The entry's bytes if they are in memory. */
+export function bytesInMemory(ref: EntryRef): Uint8Array | null {
+  if (ref.size === 0) return EMPTY_PAYLOAD;
+  if (ref.bytes !== null) return ref.bytes;
+  const payload = ref.frame?.payload ?? null;
+  return payload === null ? null : sliceEntry(payload, ref);
+}
+
+export const sliceEntry = (payload: Buffer, ref: EntryRef): Buffer =>
+  payload.subarray(ref.position, ref.position + ref.size);
+
+export const withBytes = ({ index, term, kind }: EntryRef, bytes: Uint8Array): LogEntry => ({
+  index,
+  term,
+  kind,
+  bytes,
+});
+
+/** Returns null unless all the entries are in memory. */
+export function fromMemory(refs: readonly EntryRef[]): LogEntry[] | null {
+  const entries: LogEntry[] = [];
+  for (const ref of refs) {
+    const bytes = bytesInMemory(ref);
+    if (bytes === null) return null;
+    entries.push(withBytes(ref, bytes));
+  }
+  return entries;
+}
 
 /**
  * The in-memory index of one group's log: its hard state, its compaction point (the last compacted index and
@@ -85,7 +106,7 @@ export class GroupLog {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   hardState: MetaRef | null = null;
-  lastCompacted: EntryId = NOTHING_COMPACTED;
+  lastCompacted: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
   /** The `floor` or `snapshot` record that set the compaction point. */
   compactionRef: MetaRef | null = null;
   /** A snapshot record that has no matching `installed` record yet. */
@@ -124,10 +145,6 @@ export class GroupLog {
     return this.#entries.get(index);
   }
 
-  get size(): number {
-    return this.#entries.size;
-  }
-
   /** In no particular order. */
   refs(): IterableIterator<EntryRef> {
     return this.#entries.values();
@@ -146,19 +163,47 @@ export class GroupLog {
     const first = refs[0];
     if (first === undefined) return;
     this.#dropFrom(first.index);
-    for (const ref of refs) this.#put(ref);
+    for (const ref of refs) this.insert(ref);
   }
 
-  /** Inserts a relocated entry without truncating the log. */
-  copy(ref: EntryRef): void {
-    this.#put(ref);
+  /** Inserts an entry, such as a relocated one, without truncating the log. */
+  insert(ref: EntryRef): void {
+    if (ref.index <= this.lastCompacted.index) return;
+    this.#delete(ref.index);
+    this.#entries.set(ref.index, ref);
+    this.#addBytes(ref.index, ref.size);
+    if (ref.index > this.last) this.last = ref.index;
   }
 
   /** Discards entries up to and including `lastCompacted`. A lower compaction point is ignored. */
   advanceCompactionPoint(lastCompacted: EntryId, ref: MetaRef): void {
     if (lastCompacted.index < this.lastCompacted.index) return;
     this.compactionRef = ref;
-    this.#setCompactionPoint(lastCompacted);
+    this.#dropRange(this.lastCompacted.index + 1, Math.min(lastCompacted.index, this.last));
+    this.lastCompacted = lastCompacted;
+    if (this.last < lastCompacted.index) this.last = lastCompacted.index;
+  }
+
+  /** The record that puts the compaction point at an entry. */
+  floorAt({ index, term }: EntryId): MetaRecord {
+    return { kind: 'floor', group: this.group, replica: this.replica, index, term };
+  }
+
+  /** The highest index that the compaction point may have. */
+  get maxCompactionIndex(): number {
+    return Math.min(this.discardable, this.last);
+  }
+
+  /** The record that brings the log's size toward `maxBytes`, or null to leave the log as it is. */
+  floorForSizeLimit(maxBytes: number): MetaRecord | null {
+    let { bytes } = this;
+    let index: number = this.lastCompacted.index;
+    while (bytes > maxBytes && index < this.maxCompactionIndex) {
+      index += 1;
+      bytes -= this.get(index)?.size ?? 0;
+    }
+    const lastDiscarded = this.get(index);
+    return lastDiscarded === undefined ? null : this.floorAt(lastDiscarded);
   }
 
   /** The commit point of a snapshot's installation. */
@@ -179,14 +224,6 @@ export class GroupLog {
   finishSnapshot(index: LogIndex): void {
     const record = this.snapshotRef?.record;
     if (record?.kind === 'snapshot' && record.index <= index) this.snapshotRef = null;
-  }
-
-  #put(ref: EntryRef): void {
-    if (ref.index <= this.lastCompacted.index) return;
-    this.#delete(ref.index);
-    this.#entries.set(ref.index, ref);
-    this.#addBytes(ref.index, ref.size);
-    if (ref.index > this.last) this.last = ref.index;
   }
 
   #delete(index: number): void {
@@ -223,12 +260,6 @@ export class GroupLog {
     this.last = first - 1;
   }
 
-  #setCompactionPoint(lastCompacted: EntryId): void {
-    this.#dropRange(this.lastCompacted.index + 1, Math.min(lastCompacted.index, this.last));
-    this.lastCompacted = lastCompacted;
-    if (this.last < lastCompacted.index) this.last = lastCompacted.index;
-  }
-
   /** Iterates over the map when the range is sparse, as when replay has not seen the compaction point yet. */
   #dropRange(from: number, to: number): void {
     if (to - from < this.#entries.size) {
@@ -241,12 +272,6 @@ export class GroupLog {
   }
 }
 
-/** The term at `index`, or null if it is neither a live entry nor the compaction point. */
-export function termAt(log: GroupLog, index: LogIndex): Term | null {
-  if (index === log.lastCompacted.index) return log.lastCompacted.term;
-  return log.get(index)?.term ?? null;
-}
-
 const NO_HARD_STATE: HardState = { term: ZERO_TERM, vote: null, commit: ZERO_INDEX };
 
 export class LogState {
@@ -254,12 +279,23 @@ export class LogState {
   /** The newest tombstone of each group. Kept forever, because replica IDs must not be reused. */
   readonly tombstones = new Map<GroupId, MetaRef>();
 
+  apply(record: LogRecord): AppliedRecord {
+    if (record.kind === 'append') {
+      const refs = record.entries.map(pendingRef);
+      this.append(record, refs);
+      return { kind: 'append', owner: record, refs };
+    }
+    const ref: MetaRef = { record, relocated: false, frame: null };
+    this.meta(ref);
+    return { kind: 'meta', ref };
+  }
+
   append(owner: Owner, refs: readonly EntryRef[]): void {
     this.#getOrCreate(owner)?.append(refs);
   }
 
   copy(owner: Owner, ref: EntryRef): void {
-    this.#getOrCreate(owner)?.copy(ref);
+    this.#getOrCreate(owner)?.insert(ref);
   }
 
   meta(ref: MetaRef): void {
@@ -316,7 +352,12 @@ export class LogState {
     return refs;
   }
 
-  restored(tornTail: RestoredLog['tornTail']): RestoredLog {
+  cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
+    const refs = this.pick(group, from, to, maxBytes);
+    return refs === null ? null : fromMemory(refs);
+  }
+
+  toRestored(tornTail: RestoredLog['tornTail']): RestoredLog {
     const groups = new Map<GroupId, RestoredGroup>();
     for (const log of this.groups.values()) groups.set(log.group, restoreGroup(log));
     const tombstones = new Map<GroupId, ReplicaId>();
@@ -349,7 +390,7 @@ export class LogState {
 }
 
 function restoreGroup(log: GroupLog): RestoredGroup {
-  const entries: RestoredGroup['entries'][number][] = [];
+  const entries: EntryMeta[] = [];
   for (let i = log.lastCompacted.index + 1; i <= log.last; i++) {
     const ref = log.get(i);
     if (ref === undefined) continue;

@@ -10,8 +10,7 @@ import type { LatencyHistogram } from '../../common/metrics.js';
 import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { FRAME_HEADER_BYTES, writeFrameHeader } from './format.js';
 import { type LogFs, writeAll } from './fs.js';
-import { type LogError, LogFailure } from './log.js';
-import type { FrameCache } from './reader.js';
+import { type LogError, LogFailure, type Owner } from './log.js';
 import {
   beginEntries,
   CONTINUATION_FLAG,
@@ -23,11 +22,11 @@ import {
   MAX_RECORD_HEADER_BYTES,
   maxMetaBytes,
 } from './records.js';
-import type { Segments } from './segments.js';
-import type { EntryRef, FrameRef, MetaRef, Owner } from './state.js';
+import type { FrameCache, Segments } from './segments.js';
+import type { AppliedRecord, EntryRef, FrameRef } from './state.js';
 
 /** Maximum delay for writes that need no sync, and the idle time after which the tail is sealed. */
-export const LINGER_MS = 100;
+const LINGER_MS = 100;
 
 /** Chunk size of the arena in which frames are built and cached. */
 const CHUNK_BYTES = 1 << 20;
@@ -64,7 +63,7 @@ export class FrameWriter {
   #lastFrameAt = 0;
   #lingerTimer: Timer | null = null;
   #sealTimer: Timer | null = null;
-  #drainWaiters: (() => void)[] = [];
+  readonly #drainWaiters: (() => void)[] = [];
   /** Sequence number of the latest durable frame. */
   lastFrame: number;
   frames = 0;
@@ -81,7 +80,7 @@ export class FrameWriter {
   }
 
   /** True if nothing is queued or in flight. */
-  get idle(): boolean {
+  get #idle(): boolean {
     return !this.busy && this.#queue.empty;
   }
 
@@ -111,7 +110,7 @@ export class FrameWriter {
   /**
    * Resolves when all queued writes are durable, or when a failure or a full disk prevents that.
    */
-  drain(): Promise<void> {
+  #drain(): Promise<void> {
     if (!this.#queue.empty) this.#scheduleFrame();
     return new Promise((resolve) => {
       this.#drainWaiters.push(resolve);
@@ -124,10 +123,10 @@ export class FrameWriter {
    * torn tail.
    */
   async seal(): Promise<void> {
-    await this.drain();
+    await this.#drain();
     if (this.#stopped || this.#sealed || this.#options.segments.diskFull) return;
     this.#pushSeal();
-    await this.drain();
+    await this.#drain();
   }
 
   onDiskFull(): void {
@@ -142,7 +141,7 @@ export class FrameWriter {
     this.#maybeDrained();
   }
 
-  fail(error: LogError): void {
+  #fail(error: LogError): void {
     if (this.#stopped) return;
     this.stop();
     this.#options.onFail(error);
@@ -181,7 +180,7 @@ export class FrameWriter {
         this.#next();
         this.#options.onRotated();
       },
-      (error: LogError) => this.fail(error),
+      (error: LogError) => this.#fail(error),
     );
   }
 
@@ -227,7 +226,7 @@ export class FrameWriter {
     const fd = must(current.fd, 'the file descriptor of the active segment');
     const written = (error: Error | null): void => {
       if (error) {
-        this.fail(new LogFailure(current.ref.path, 'writing', error));
+        this.#fail(new LogFailure(current.ref.path, 'writing', error));
         return;
       }
       current.end += total;
@@ -265,7 +264,7 @@ export class FrameWriter {
   #sealAfter(ms: number): Timer {
     return this.#options.clock.after(ms, () => {
       this.#sealTimer = null;
-      if (this.#stopped || this.#sealed || !this.idle) return;
+      if (this.#stopped || this.#sealed || !this.#idle) return;
       const waited = this.#options.clock.monotonic() - this.#lastFrameAt;
       if (waited < LINGER_MS) this.#sealTimer = this.#sealAfter(Math.ceil(LINGER_MS - waited));
       else this.#pushSeal();
@@ -279,15 +278,13 @@ export class FrameWriter {
 
   #maybeDrained(): void {
     if (this.#drainWaiters.length === 0) return;
-    if (!this.#stopped && !this.idle && !this.#options.segments.diskFull) return;
-    const waiting = this.#drainWaiters;
-    this.#drainWaiters = [];
-    for (const resolve of waiting) resolve();
+    if (!this.#stopped && !this.#idle && !this.#options.segments.diskFull) return;
+    for (const resolve of this.#drainWaiters.splice(0)) resolve();
   }
 }
 
 export type BatchItem =
-  | { readonly kind: 'append'; readonly owner: Owner; readonly refs: readonly EntryRef[] }
+  | AppliedRecord
   /** An entry relocated by compaction. Skipped if it is no longer live when the frame is built. */
   | {
       readonly kind: 'copy';
@@ -296,7 +293,6 @@ export type BatchItem =
       readonly bytes: Uint8Array;
       readonly live: () => boolean;
     }
-  | { readonly kind: 'meta'; readonly ref: MetaRef }
   | { readonly kind: 'seal' };
 
 export interface RecordBatch {
@@ -313,14 +309,11 @@ interface QueuedBatch extends RecordBatch {
 const FLAG_BYTE = 1;
 const maxEntryBytes = (ref: EntryRef): number => MAX_ENTRY_HEADER_BYTES + ref.size;
 
-function maxItemBytes(item: BatchItem, from: number): number {
+function maxItemBytes(item: BatchItem): number {
   switch (item.kind) {
     case 'append':
     case 'copy':
-      return item.refs.reduce(
-        (sum, ref, i) => (i < from ? sum : sum + maxEntryBytes(ref)),
-        MAX_RECORD_HEADER_BYTES,
-      );
+      return item.refs.reduce((sum, ref) => sum + maxEntryBytes(ref), MAX_RECORD_HEADER_BYTES);
     case 'meta':
       return maxMetaBytes(item.ref.record);
     case 'seal':
@@ -348,6 +341,7 @@ export interface FrameBuilder {
 export class FrameQueue {
   readonly #maxPayloadBytes: number;
   #batches: QueuedBatch[] = [];
+  /** Upper bound on the encoded size of the queue. */
   #queuedBytes = 0;
 
   /** @param maxPayloadBytes - Only a single oversized entry may exceed this limit. */
@@ -364,11 +358,6 @@ export class FrameQueue {
     return this.#batches.length;
   }
 
-  /** Upper bound on the encoded size of the queue. */
-  get bytes(): number {
-    return this.#queuedBytes;
-  }
-
   /** True if an earlier frame holds part of the first batch. */
   get resuming(): boolean {
     const head = this.#batches[0];
@@ -377,7 +366,7 @@ export class FrameQueue {
 
   push(batch: RecordBatch): void {
     this.#batches.push({ items: batch.items, onDurable: batch.onDurable, item: 0, entry: 0 });
-    for (const item of batch.items) this.#queuedBytes += maxItemBytes(item, 0);
+    for (const item of batch.items) this.#queuedBytes += maxItemBytes(item);
   }
 
   /**
@@ -392,15 +381,14 @@ export class FrameQueue {
   fill(into: FrameBuilder, done: (() => void)[]): void {
     const { out, start } = into;
     out.byte(this.resuming ? CONTINUATION_FLAG : 0);
-    const empty = out.offset;
     let taken = 0;
     for (const batch of this.#batches) {
-      if (!this.#fillBatch(batch, into, empty)) break;
+      if (!this.#fillBatch(batch, into)) break;
       if (batch.onDurable !== null) done.push(batch.onDurable);
       taken += 1;
     }
     if (taken > 0) this.#batches = this.#batches.slice(taken);
-    if (out.offset === empty) out.offset = start;
+    if (isEmpty(into)) out.offset = start;
   }
 
   /** The capacity needed to make progress: one record, or one entry with its record header. */
@@ -408,16 +396,16 @@ export class FrameQueue {
     const head = this.#batches.find((batch) => batch.item < batch.items.length);
     const item = head?.items[head.item];
     if (head === undefined || item === undefined) return 0;
-    if (item.kind !== 'append' && item.kind !== 'copy') return maxItemBytes(item, 0);
+    if (item.kind !== 'append' && item.kind !== 'copy') return maxItemBytes(item);
     const ref = item.refs[head.entry];
     return MAX_RECORD_HEADER_BYTES + (ref === undefined ? 0 : maxEntryBytes(ref));
   }
 
-  #fillBatch(batch: QueuedBatch, into: FrameBuilder, empty: number): boolean {
+  #fillBatch(batch: QueuedBatch, into: FrameBuilder): boolean {
     while (batch.item < batch.items.length) {
       const item = must(batch.items[batch.item], 'item');
       const endFlag = batch.item === batch.items.length - 1 ? END_OF_BATCH_FLAG : 0;
-      if (!this.#fillItem(batch, item, endFlag, into, empty)) return false;
+      if (!this.#fillItem(batch, item, endFlag, into)) return false;
       batch.item += 1;
       batch.entry = 0;
     }
@@ -425,16 +413,10 @@ export class FrameQueue {
   }
 
   /** Returns false if the item did not fit completely. */
-  #fillItem(
-    batch: QueuedBatch,
-    item: BatchItem,
-    endFlag: number,
-    into: FrameBuilder,
-    empty: number,
-  ): boolean {
+  #fillItem(batch: QueuedBatch, item: BatchItem, endFlag: number, into: FrameBuilder): boolean {
     const { out, frame } = into;
-    if (item.kind === 'append') return this.#fillAppend(batch, item, endFlag, into, empty);
-    const maxBytes = maxItemBytes(item, 0);
+    if (item.kind === 'append') return this.#fillAppend(batch, item, endFlag, into);
+    const maxBytes = maxItemBytes(item);
     if (!fits(into, maxBytes)) return false;
     this.#queuedBytes -= maxBytes;
     switch (item.kind) {
@@ -460,14 +442,13 @@ export class FrameQueue {
     item: Extract<BatchItem, { kind: 'append' }>,
     endFlag: number,
     into: FrameBuilder,
-    empty: number,
   ): boolean {
     const { refs, owner } = item;
     let maxBytes = MAX_RECORD_HEADER_BYTES;
     let to = batch.entry;
     for (; to < refs.length; to++) {
       const entryBytes = maxEntryBytes(must(refs[to], 'entry'));
-      const alone = to === batch.entry && into.out.offset === empty;
+      const alone = to === batch.entry && isEmpty(into);
       if (!fits(into, maxBytes + entryBytes)) break;
       maxBytes += entryBytes;
       if (alone && entryBytes > this.#maxPayloadBytes) {
@@ -487,6 +468,8 @@ export class FrameQueue {
     return isComplete;
   }
 }
+
+const isEmpty = ({ out, start }: FrameBuilder): boolean => out.offset === start + FLAG_BYTE;
 
 /** Checked even for a frame's first entry: the capacity may have been sized for a skipped copy. */
 const fits = ({ out, start, capacity }: FrameBuilder, maxBytes: number): boolean =>

@@ -28,15 +28,18 @@ const written = (fd: number, bytes: Buffer, position: number): Promise<void> =>
   });
 
 /** Records each fsync when it completes. */
-function watchSyncs(): () => string[] {
+async function watchSyncs(): Promise<() => string[]> {
   const synced: string[] = [];
-  const real = fs.fsync;
-  vi.spyOn(fs, 'fsync').mockImplementation((fd, done) => {
+  const sample = await fsp.open(dir);
+  await sample.close();
+  const real = sample.sync;
+  vi.spyOn(Object.getPrototypeOf(sample), 'sync').mockImplementation(async function (
+    this: unknown,
+  ) {
+    const { fd } = this as fsp.FileHandle;
     const name = fs.readlinkSync(`/proc/self/fd/${fd}`);
-    real(fd, (error) => {
-      synced.push(`${path.basename(name)} of ${fs.fstatSync(fd).size}`);
-      done(error);
-    });
+    await real.call(this);
+    synced.push(`${path.basename(name)} of ${fs.fstatSync(fd).size}`);
   });
   return () => synced;
 }
@@ -56,7 +59,7 @@ onLinux('durable files are opened with O_DSYNC', async () => {
 });
 
 onLinux('dirsync waits for fsync of the directory', async () => {
-  const syncs = watchSyncs();
+  const syncs = await watchSyncs();
   await nodeLogFs.dirsync(dir);
   expect(syncs()).toEqual([expect.stringMatching(`^${path.basename(dir)} of `)]);
 });
@@ -64,7 +67,7 @@ onLinux('dirsync waits for fsync of the directory', async () => {
 onLinux('truncate waits for fsync of the file', async () => {
   const file = path.join(dir, 'tail');
   await fsp.writeFile(file, 'good frames, torn tail');
-  const syncs = watchSyncs();
+  const syncs = await watchSyncs();
   await nodeLogFs.truncate(file, 11);
   expect(syncs()).toEqual(['tail of 11']);
   expect(await fsp.readFile(file, 'latin1')).toBe('good frames');
