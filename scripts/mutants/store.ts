@@ -94,7 +94,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     name: 'store: received snapshot not synced',
     edits: [
       {
-        file: 'src/storage/store/snapshot/incoming.ts',
+        file: 'src/storage/store/snapshot/transfer.ts',
         find: 'if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());',
         replace: '',
       },

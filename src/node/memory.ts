@@ -6,7 +6,7 @@ import { meterInterpreters } from '../kv/scripting/interpreter.js';
 import type { MemoryComponent } from '../memory/budget.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { Replica } from '../raftstore/replica/replica.js';
-import type { OpenedNodeState } from '../storage/store/node-state.js';
+import type { NodeState } from '../storage/store/node-state.js';
 import type { NodeContext } from './context.js';
 
 /** The page cache keeps this share of its size, so that the inner pages of trees stay cached. */
@@ -23,7 +23,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { pageCache }: OpenedNodeState,
+  { pageCache }: NodeState,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
   logger.info(

@@ -7,7 +7,7 @@ import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { GroupId } from '../shard/ids.js';
 import { isStoreCorruption, StoreFailed } from '../storage/engine/ordered-store.js';
-import type { OpenedNodeState } from '../storage/store/node-state.js';
+import type { NodeState } from '../storage/store/node-state.js';
 import type { NodeContext } from './context.js';
 
 const INITIAL_DELAY_MS = 2_000;
@@ -16,7 +16,7 @@ const INTERVAL_MS = 60 * 60 * 1000;
 export function startScrubber(
   context: NodeContext,
   raftStore: RaftStore,
-  state: OpenedNodeState,
+  state: NodeState,
 ): PeriodicTask {
   const { clock, logger, failure, nodeOptions } = context;
 

@@ -6,8 +6,9 @@ import type { Logger } from '../common/logging/logger.js';
 import type { LatencyHistogram } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
 import { type OrderedStore, storeErrorCode } from '../storage/engine/ordered-store.js';
-import { type OpenedNodeState, openNodeState } from '../storage/store/node-state.js';
-import type { NodeState, NodeStateHooks } from '../storage/store/types.js';
+import { decodeDescriptor } from '../storage/store/encoding/descriptor.js';
+import { type NodeState, openNodeState } from '../storage/store/node-state.js';
+import type { NodeStateHooks } from '../storage/store/types.js';
 import { openFileLog } from '../storage/wal/file-log.js';
 import { SPARE_NAME } from '../storage/wal/format.js';
 import type { LogFs } from '../storage/wal/fs.js';
@@ -38,7 +39,7 @@ export interface StorageOptions {
 
 export interface Storage {
   readonly log: Log;
-  readonly state: OpenedNodeState;
+  readonly state: NodeState;
   close(): Promise<void>;
 }
 
@@ -63,7 +64,7 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
           onLost: hooks.onFatal,
         });
   let log: Log | null = null;
-  let state: OpenedNodeState | null = null;
+  let state: NodeState | null = null;
   try {
     const opened = await openLog(request, monitor?.files ?? files);
     log = environment.observer?.log(opened) ?? opened;
@@ -114,7 +115,7 @@ async function openStore({ options, environment }: StorageOptions): Promise<Orde
   }
 }
 
-async function openState(store: OrderedStore, request: StorageOptions): Promise<OpenedNodeState> {
+async function openState(store: OrderedStore, request: StorageOptions): Promise<NodeState> {
   const { options, hooks, environment } = request;
   const memory = environment.planMemory(options);
   const state = await openNodeState({
@@ -189,7 +190,7 @@ async function reconcileWalAndStore(
   }
   for (const [group, { snapshot, replica }] of log.restored.groups) {
     if (snapshot === null) continue;
-    await state.install(group, state.decodeDescriptor(snapshot.descriptor));
+    await state.install(group, decodeDescriptor(snapshot.descriptor));
     const done = { kind: 'installed', group, replica, index: snapshot.index } as const;
     log.write([done], false, () => undefined);
   }

@@ -13,7 +13,8 @@ import type { SnapshotHeader, SnapshotSink } from '../rpc/transport/transport.js
 import type { Descriptor } from '../shard/descriptor.js';
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';
-import type { IncomingSnapshot } from '../storage/store/types.js';
+import { encodeDescriptor } from '../storage/store/encoding/descriptor.js';
+import type { IncomingSnapshot } from '../storage/store/snapshot/transfer.js';
 import type { CatchUp } from './catch-up.js';
 import type { RaftStoreContext } from './context.js';
 import type { Quarantine } from './quarantine.js';
@@ -122,7 +123,7 @@ export class SnapshotManager {
         index: descriptor.applied.index,
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
-        descriptor: store.encodeDescriptor(descriptor),
+        descriptor: encodeDescriptor(descriptor),
         dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
       };
       const chunks = this.#meterChunks(group, to, node, outgoing.chunks);
@@ -179,7 +180,7 @@ export class SnapshotManager {
   ): Promise<void> {
     const { group, index, indexTerm } = header;
     const { store, openStateMachine } = this.#context;
-    const encoded = store.encodeDescriptor(descriptor);
+    const encoded = encodeDescriptor(descriptor);
     return new Promise((resolve, reject) => {
       const received: ReceivedSnapshot = {
         record: {

@@ -6,7 +6,8 @@ import type { StateMachine } from '../kv/state-machine-types.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../shard/ids.js';
-import type { NodeState, ShardState } from '../storage/store/types.js';
+import type { NodeState } from '../storage/store/node-state.js';
+import type { ShardState } from '../storage/store/types.js';
 import type { Log } from '../storage/wal/log.js';
 
 export interface ReplicaLimits {

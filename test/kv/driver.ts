@@ -27,7 +27,7 @@ import type { LogIndex, Term } from '../../src/shard/ids.js';
 import { keyBucket } from '../../src/shard/slot.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
-import type { NodeStateOptions, OpenedNodeState } from '../../src/storage/store/node-state.js';
+import type { NodeState, NodeStateOptions } from '../../src/storage/store/node-state.js';
 import type { ShardState } from '../../src/storage/store/types.js';
 import { descriptorAt, GROUP, killable, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
@@ -136,7 +136,7 @@ interface DriverOptions {
 }
 
 export class Driver {
-  readonly node: OpenedNodeState;
+  readonly node: NodeState;
   readonly state: ShardState;
   readonly machine: ShardStateMachine;
   readonly evaluator: Evaluator;
@@ -147,7 +147,7 @@ export class Driver {
   #sequence = 0;
 
   private constructor(
-    node: OpenedNodeState,
+    node: NodeState,
     machine: ShardStateMachine,
     options: DriverOptions,
     kill: () => Promise<void>,

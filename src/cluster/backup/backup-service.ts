@@ -26,7 +26,9 @@ import {
 import type { BucketRange } from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP, type NodeId, shardId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import type { KeyView, NodeState, StoredKey } from '../../storage/store/types.js';
+import type { NodeState } from '../../storage/store/node-state.js';
+import type { KeyView } from '../../storage/store/snapshot/key-view.js';
+import type { StoredKey } from '../../storage/store/types.js';
 import type { ClusterContext } from '../context.js';
 import { BARRIER_READ } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';

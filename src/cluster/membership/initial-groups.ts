@@ -23,7 +23,7 @@ import {
   storagePrefix,
   term,
 } from '../../shard/ids.js';
-import type { NodeState } from '../../storage/store/types.js';
+import type { NodeState } from '../../storage/store/node-state.js';
 import type { Log, LogRecord } from '../../storage/wal/log.js';
 import {
   type ClusterMetadata,

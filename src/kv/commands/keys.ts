@@ -1,7 +1,7 @@
 /** Commands on keys of any type. */
 import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { bulk, OK, type Reply } from '../../api/reply.js';
-import { storedBytes } from '../../storage/store/encoding/stored-bytes.js';
+import { storedBytes } from '../../storage/store/encoding/records.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, TYPE_NAMES } from '../handler/txn.js';
 import { valueType } from '../types/registry.js';

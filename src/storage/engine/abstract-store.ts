@@ -175,15 +175,13 @@ class LevelStoreBatch implements StoreBatch {
   }
 }
 
-export interface ReadSlots {
-  run<T>(read: () => Promise<T>): Promise<T>;
-}
+type ReadSlots = ReturnType<typeof createReadSlots>;
 
 /**
  * Limits concurrent store reads, so that scans cannot starve WAL syncs and flushes of thread pool
  * threads. Excess reads wait in FIFO order; callers must bound the queue.
  */
-export function createReadSlots(slots: number): ReadSlots {
+export function createReadSlots(slots: number) {
   if (!(slots >= 1)) throw new RangeError(`read slots must be at least 1, not ${slots}`);
   const waiting: (() => void)[] = [];
   let free = slots;
@@ -195,7 +193,7 @@ export function createReadSlots(slots: number): ReadSlots {
   };
 
   return {
-    async run(read) {
+    async run<T>(read: () => Promise<T>): Promise<T> {
       if (free > 0) free--;
       else await new Promise<void>((resolve) => waiting.push(resolve));
       try {

@@ -58,38 +58,27 @@ function* readRecords(file: Buffer): Iterable<Buffer> {
   }
 }
 
+const TAG = { deletedTable: 6, newTable: 7 };
+/** The types of the fields that follow each tag of a version edit. */
+const EDIT_FIELDS: Readonly<Record<number, readonly ('varint' | 'bytes')[]>> = {
+  1: ['bytes'], // the comparator's name
+  2: ['varint'], // log number
+  3: ['varint'], // next file number
+  4: ['varint'], // last sequence
+  5: ['varint', 'bytes'], // compaction pointer: level, key
+  [TAG.deletedTable]: ['varint', 'varint'], // level, number
+  [TAG.newTable]: ['varint', 'varint', 'varint', 'bytes', 'bytes'], // level, number, size, key range
+  9: ['varint'], // previous log number
+};
+
 function applyEdit(record: Buffer, live: Set<number>): void {
-  const fields = new ByteReader(record);
-  while (fields.remaining > 0) {
-    const tag = fields.varint();
-    switch (tag) {
-      case 1: // the comparator's name
-        fields.bytes();
-        break;
-      case 2: // log number, next file number, last sequence, previous log number
-      case 3:
-      case 4:
-      case 9:
-        fields.varint();
-        break;
-      case 5: // compaction pointer: level, key
-        fields.varint();
-        fields.bytes();
-        break;
-      case 6: // deleted table: level, number
-        fields.varint();
-        live.delete(fields.varint());
-        break;
-      case 7: // a new table: level, number, size, first and last key
-        fields.varint();
-        live.add(fields.varint());
-        fields.varint();
-        fields.bytes();
-        fields.bytes();
-        break;
-      default:
-        throw new MalformedRecord(`unknown tag ${tag}`);
-    }
+  const reader = new ByteReader(record);
+  while (reader.remaining > 0) {
+    const tag = reader.varint();
+    const fields = EDIT_FIELDS[tag]?.map((type) => reader[type]());
+    if (fields === undefined) throw new MalformedRecord(`unknown tag ${tag}`);
+    if (tag === TAG.deletedTable) live.delete(fields[1] as number);
+    if (tag === TAG.newTable) live.add(fields[1] as number);
   }
 }
 

@@ -116,14 +116,14 @@ interface ErrorLike {
   readonly message?: unknown;
 }
 
+/** The error and its causes, from the outermost to the innermost. */
+const causeChain = (error: unknown): ErrorLike[] =>
+  error ? [error, ...causeChain((error as ErrorLike).cause)] : [];
+
 /** The most specific code in an error's cause chain, or `UNKNOWN`. */
 export function storeErrorCode(error: unknown): string {
   let best = 'UNKNOWN';
-  for (
-    let current = error as ErrorLike | undefined;
-    current;
-    current = current.cause as ErrorLike | undefined
-  ) {
+  for (const current of causeChain(error)) {
     const message = String(current.message ?? '');
     const system = SYSTEM_CODES.find(([phrase]) => message.includes(phrase));
     if (system) return system[1];
@@ -134,11 +134,8 @@ export function storeErrorCode(error: unknown): string {
 }
 
 /** The innermost message: LevelDB names the file there. */
-function storeErrorText(error: unknown): string {
-  let current = error as ErrorLike | undefined;
-  while (current?.cause) current = current.cause as ErrorLike;
-  return String(current?.message ?? error);
-}
+const storeErrorText = (error: unknown): string =>
+  String(causeChain(error).at(-1)?.message ?? error);
 
 /** The store could not be opened; nothing was changed. */
 export class StoreOpenFailed extends Error {

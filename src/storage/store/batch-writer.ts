@@ -136,24 +136,20 @@ export class BatchWriter {
 
   /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
   #seal(batch: TrackedBatch): void {
-    const { prefixes, lossDetectionWindowBytes = LOSS_DETECTION_WINDOW_BYTES } = this.#options;
+    const { prefixes } = this.#options;
+    const windowBytes = this.#options.lossDetectionWindowBytes ?? LOSS_DETECTION_WINDOW_BYTES;
     const number = this.#nextNumber++;
     const { bytes } = batch;
     this.#retained.push({ number, bytes });
     this.#retainedBytes += bytes;
-    for (;;) {
-      const oldest = this.#retained[0] as BatchSequence;
-      if (
-        this.#retained.length === 1 ||
-        this.#retainedBytes - oldest.bytes < lossDetectionWindowBytes
-      )
-        break;
+    let oldest = this.#retained[0] as BatchSequence;
+    while (oldest.number < number && this.#retainedBytes - oldest.bytes >= windowBytes) {
       this.#retained.shift();
       this.#retainedBytes -= oldest.bytes;
       batch.del(nodeKey(NODE_RECORDS.batch, oldest.number));
+      oldest = this.#retained[0] as BatchSequence;
     }
-    const oldest = (this.#retained[0] as BatchSequence).number;
-    putNodeRecord(batch, NODE_RECORDS.batch, number, encodeUint56s(bytes, oldest));
+    putNodeRecord(batch, NODE_RECORDS.batch, number, encodeUint56s(bytes, oldest.number));
     batch.nextPrefix = prefixes.next;
     if (prefixes.next > prefixes.durable)
       putNodeRecord(batch, NODE_RECORDS.nextPrefix, 0, encodeUint56s(prefixes.next));
@@ -188,7 +184,7 @@ export function decodeBatchHistory(records: readonly NodeRecord[]): {
   readonly damage: string | null;
 } {
   const retained: BatchSequence[] = [];
-  let oldest = 0;
+  let oldest = 1;
   for (const { number, payload: value } of records) {
     if (value === null || value.length !== 14) {
       return {
@@ -199,17 +195,12 @@ export function decodeBatchHistory(records: readonly NodeRecord[]): {
     retained.push({ number, bytes: getUint56(value, 0) });
     oldest = getUint56(value, 7);
   }
-  const last = retained.at(-1);
-  if (last === undefined) return { numbers: { retained, next: 1 }, damage: null };
-  const numbers = { retained, next: last.number + 1 };
-  const missing = firstMissing(retained, oldest, last.number);
-  return { numbers, damage: missing === null ? null : `batch ${missing} of the store is missing` };
-}
-
-function firstMissing(retained: readonly BatchSequence[], from: number, to: number): number | null {
+  const numbers = { retained, next: (retained.at(-1)?.number ?? 0) + 1 };
   const present = new Set(retained.map(({ number }) => number));
-  for (let number = from; number <= to; number++) if (!present.has(number)) return number;
-  return null;
+  for (let number = oldest; number < numbers.next; number++) {
+    if (!present.has(number)) return { numbers, damage: `batch ${number} of the store is missing` };
+  }
+  return { numbers, damage: null };
 }
 
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */

@@ -39,6 +39,10 @@ const ALL_BUCKETS: BucketRange = { first: 0, last: BUCKETS - 1 };
 export const countIndex = (bucket: number, database: number): number => (bucket << 8) | database;
 export const bucketOfCount = (index: number): number => index >>> 8;
 
+/** Whether `selected`, where null stands for all user databases, includes `database`. */
+export const matchesDatabase = (selected: number | null, database: number): boolean =>
+  selected === null ? database <= MAX_USER_DATABASE : database === selected;
+
 export class BucketCounters {
   readonly entries = new Map<number, BucketCounter>();
   /**
@@ -60,10 +64,6 @@ export class BucketCounters {
 
   keyCount(bucket: number, database: number): number {
     return this.entries.get(countIndex(bucket, database))?.keys ?? 0;
-  }
-
-  hasKeys(bucket: number, database: number): boolean {
-    return this.keyCount(bucket, database) > 0;
   }
 
   /** False only if every key of the bucket and database has expired at `time`. */
@@ -108,12 +108,7 @@ export class BucketCounters {
    */
   clearDatabase(database: number | null, revision: number, buckets = ALL_BUCKETS): void {
     for (const [index, count] of this.entries) {
-      const entryDatabase = index & 0xff;
-      if (
-        count.keys === 0 ||
-        (database === null ? entryDatabase > MAX_USER_DATABASE : entryDatabase !== database)
-      )
-        continue;
+      if (count.keys === 0 || !matchesDatabase(database, index & 0xff)) continue;
       if (!contains(buckets, bucketOfCount(index))) continue;
       count.keys = 0;
       count.expires = 0;
@@ -218,26 +213,15 @@ export class BucketCounters {
     const entries = this.entries.size + this.cleared.size + expiring.length;
     const bytes = Buffer.alloc(entries * ENTRY_BYTES);
     let offset = 0;
-    for (const [index, { expires }] of expiring) {
-      bytes.writeUInt16BE(bucketOfCount(index) | EXPIRES_BIT, offset);
+    const put = (index: number, flag: number, ...fields: number[]): void => {
+      bytes.writeUInt16BE(bucketOfCount(index) | flag, offset);
       bytes[offset + 2] = index & 0xff;
-      putUint56(bytes, offset + 3, expires);
+      for (const [i, field] of fields.entries()) putUint56(bytes, offset + 3 + 7 * i, field);
       offset += ENTRY_BYTES;
-    }
-    for (const [index, upTo] of this.cleared) {
-      bytes.writeUInt16BE((index >>> 8) | CLEARED_BIT, offset);
-      bytes[offset + 2] = index & 0xff;
-      putUint56(bytes, offset + 3, upTo);
-      offset += ENTRY_BYTES;
-    }
-    for (const [index, count] of this.entries) {
-      bytes.writeUInt16BE(bucketOfCount(index), offset);
-      bytes[offset + 2] = index & 0xff;
-      putUint56(bytes, offset + 3, count.keys);
-      putUint56(bytes, offset + 10, count.bytes);
-      putUint56(bytes, offset + 17, count.digest);
-      offset += ENTRY_BYTES;
-    }
+    };
+    for (const [index, { expires }] of expiring) put(index, EXPIRES_BIT, expires);
+    for (const [index, upTo] of this.cleared) put(index, CLEARED_BIT, upTo);
+    for (const [index, count] of this.entries) put(index, 0, count.keys, count.bytes, count.digest);
     this.changed = false;
     return bytes;
   }

@@ -284,11 +284,7 @@ function addFound(search: Search, expired: ExpiredKey): void {
   search.found.set(id, expired);
 }
 
-const toKeyRef = (cachedKey: CachedKey): KeyRef => ({
-  bucket: cachedKey.bucket,
-  database: cachedKey.database,
-  key: cachedKey.key,
-});
+const toKeyRef = ({ bucket, database, key }: CachedKey): KeyRef => ({ bucket, database, key });
 
 /** @throws {RkvError} `CORRUPT` on a checksum mismatch. */
 function decodeExpiryRecord(
@@ -298,11 +294,8 @@ function decodeExpiryRecord(
   stored: Uint8Array,
 ): ExpiredKey {
   if (decodeRecord(storeKey, stored) === null) {
-    throw reportCorruption(
-      context,
-      descriptor.shard,
-      `checksum mismatch in the expiry index of bucket ${bucket}`,
-    );
+    const reason = `checksum mismatch in the expiry index of bucket ${bucket}`;
+    throw reportCorruption(context, descriptor.shard, reason);
   }
   const { expiresAt, database, key } = decodeExpiryKey(storeKey);
   return { ref: { bucket, database, key }, expiresAt: expiresAt as EpochMs };

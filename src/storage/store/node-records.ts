@@ -1,21 +1,21 @@
 /**
  * The node-level records: replica descriptors and counters, the storage prefix counter, and recent
- * batch sequence numbers. They are read at startup. If any is damaged or missing, the entire store
- * is unusable.
+ * batch sequence numbers. If any is damaged or missing at startup, the entire store is unusable.
  */
 
 import { RkvError } from '../../api/errors.js';
-import { asBuffer } from '../../common/bytes.js';
 import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../shard/descriptor.js';
-import type { GroupId } from '../../shard/ids.js';
+import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import {
   type OrderedStore,
   readFirstPage,
   readPages,
   type StoreBatch,
+  type StoreSnapshot,
 } from '../engine/ordered-store.js';
 import { type BatchHistory, decodeBatchHistory, type NodeRecord } from './batch-writer.js';
+import { reportCorruption, type StoreContext } from './context.js';
 import { type BucketCounters, decodeCounts } from './counters.js';
 import { decodeDescriptor } from './encoding/descriptor.js';
 import {
@@ -27,11 +27,13 @@ import {
 } from './encoding/keys.js';
 import { decodeRecord } from './encoding/records.js';
 
+interface StoredReplica {
+  readonly descriptor: Descriptor;
+  readonly counts: BucketCounters;
+}
+
 export interface OpenedStore {
-  readonly replicas: readonly {
-    readonly descriptor: Descriptor;
-    readonly counts: BucketCounters;
-  }[];
+  readonly replicas: readonly StoredReplica[];
   readonly nextPrefix: number;
   readonly numbers: BatchHistory;
   /** Describes the first damaged or missing record, or null if there is none. */
@@ -64,21 +66,15 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
   if (nextPrefix === null) damage ??= 'the storage prefix counter is damaged';
   const replicas = [];
   for (const record of byKind.get(NODE_RECORDS.replica) ?? []) {
-    const counts = (byKind.get(NODE_RECORDS.counts) ?? []).find(
-      (candidate) => candidate.number === record.number,
-    );
+    const counts = byKind.get(NODE_RECORDS.counts)?.find(({ number }) => number === record.number);
     const replica = readReplicaRecords(record, counts);
     if (typeof replica === 'string') damage ??= replica;
     else replicas.push(replica);
   }
-  const free = (await highestPrefix(store)) + 1;
-  return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), numbers, damage };
-}
-
-/** An aborted snapshot may have left records under a prefix beyond the persisted counter. */
-async function highestPrefix(store: OrderedStore): Promise<number> {
+  // An aborted snapshot may have left records under a prefix beyond the persisted counter.
   const [last] = await readFirstPage(store, { ...ALL_PREFIXES, reverse: true }, 1);
-  return last === undefined ? 0 : storagePrefixOf(asBuffer(last[0]));
+  const free = last === undefined ? 1 : storagePrefixOf(last[0]) + 1;
+  return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), numbers, damage };
 }
 
 function readNextPrefix(record: NodeRecord | undefined): number | null {
@@ -97,6 +93,47 @@ function readReplicaRecords(record: NodeRecord, packed: NodeRecord | undefined) 
     if (error instanceof RkvError) return error.message;
     throw error;
   }
+}
+
+/** Returns null if the record is damaged. */
+function decodeStoredCounts(key: Buffer, stored: Uint8Array): BucketCounters | null {
+  const payload = decodeRecord(key, stored);
+  return payload && decodeCounts(payload);
+}
+
+/** Descriptor and counts of a group as of a store snapshot. Throws CORRUPT. */
+export async function readReplica(
+  context: StoreContext,
+  snapshot: StoreSnapshot,
+  group: GroupId,
+): Promise<StoredReplica> {
+  const keys = [nodeKey(NODE_RECORDS.replica, group), nodeKey(NODE_RECORDS.counts, group)] as const;
+  const [replica, packed] = await snapshot.getMany(keys);
+  if (replica === undefined || packed === undefined) {
+    throw new RkvError('NOT_FOUND', `this node's store has no replica of shard ${group}`);
+  }
+  const descriptor = decodeRecord(keys[0], replica);
+  const counts = decodeStoredCounts(keys[1], packed);
+  if (descriptor && counts) return { descriptor: decodeDescriptor(descriptor), counts };
+  throw reportCorruption(context, group, 'checksum mismatch in the replica descriptor or counters');
+}
+
+/**
+ * Reads the counters of a fully received snapshot. Returns null if none awaits installation, which
+ * deletes this record. Throws `CORRUPT`.
+ */
+export function readIncomingCounts(
+  context: StoreContext,
+  group: GroupId,
+  storagePrefix: StoragePrefix,
+): BucketCounters | null {
+  const key = nodeKey(NODE_RECORDS.incoming, storagePrefix);
+  const stored = context.store.getSync(key);
+  if (stored === undefined) return null;
+  const counts = decodeStoredCounts(key, stored);
+  if (counts !== null) return counts;
+  const record = `the counters of the snapshot at storage prefix ${storagePrefix}`;
+  throw reportCorruption(context, group, `checksum mismatch in ${record}`);
 }
 
 /** Deletes a replica's descriptor and counters. */

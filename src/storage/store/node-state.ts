@@ -7,15 +7,14 @@ import { RkvError } from '../../api/errors.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import { SLICE_MS } from '../../common/steps.js';
+import type { EntryId } from '../../raft/types.js';
 import type { Descriptor, Span } from '../../shard/descriptor.js';
 import {
   type GroupId,
-  type LogIndex,
   META_GROUP,
   type ReplicaId,
   type StoragePrefix,
   storagePrefix,
-  type Term,
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../shard/ids.js';
@@ -24,7 +23,7 @@ import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
 import { BatchWriter, type PrefixCounter, putNodeRecord } from './batch-writer.js';
 import { type Overlay, reportCorruption } from './context.js';
 import { BucketCounters } from './counters.js';
-import { decodeDescriptor, encodeDescriptor } from './encoding/descriptor.js';
+import { encodeDescriptor } from './encoding/descriptor.js';
 import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
 import { ClearedKeyGc } from './gc/cleared-key-gc.js';
 import { BackgroundTasks, type GcContext } from './gc/context.js';
@@ -35,28 +34,26 @@ import {
   deleteDroppedReplica,
   deleteReplica,
   type OpenedStore,
+  readIncomingCounts,
   readNodeRecords,
 } from './node-records.js';
-import { Flusher, flushedPositions, type SealedShard } from './overlay/flusher.js';
+import { Flusher, type SealedShard } from './overlay/flusher.js';
 import { PageStore } from './pages/page-store.js';
 import { createKeyCaches } from './read/key-filter.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
 import { ShardStore, type ShardStoreContext } from './shard-store.js';
-import { openIncoming, readIncomingCounts } from './snapshot/incoming.js';
-import { StoreKeyView } from './snapshot/key-view.js';
-import { openOutgoing } from './snapshot/outgoing.js';
+import { KeyView } from './snapshot/key-view.js';
+import {
+  type IncomingSnapshot,
+  type OutgoingSnapshot,
+  openIncoming,
+  openOutgoing,
+} from './snapshot/transfer.js';
 import { spansOverlap } from './spans.js';
 import { Tombstones } from './tombstones.js';
-import type {
-  IncomingSnapshot,
-  KeyView,
-  NodeState,
-  NodeStateHooks,
-  OutgoingSnapshot,
-  ShardState,
-} from './types.js';
+import type { NodeStateHooks, ShardState } from './types.js';
 
 const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_TOMBSTONE_BYTES = 1024 * 1024;
@@ -89,28 +86,6 @@ export interface NodeStateOptions {
   readonly lossDetectionWindowBytes?: number;
 }
 
-/** `NodeState` plus the maintenance operations used by the server. */
-export interface OpenedNodeState extends NodeState {
-  /**
-   * Describes the batch or node-level record that the store has lost, if any. The state is then
-   * unusable: either delete the store and restore it from peers' snapshots, or refuse to start
-   * (exit code 8).
-   */
-  readonly damage: string | null;
-  /** Groups with corrupt records, including those found at startup. They must be quarantined. */
-  readonly corrupt: ReadonlyMap<GroupId, string>;
-  /**
-   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
-   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
-   */
-  sweep(): Promise<void>;
-  readonly pageCache: Pick<PageStore, 'cachedBytes' | 'resize'>;
-  scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult>;
-  stats(): StoreStats;
-  /** Keeps all further changes in memory. End the hold before `close`. */
-  holdWrites(): Promise<HeldWrites>;
-}
-
 /** Ends `holdWrites`. Only the first call of either method has an effect. */
 export interface HeldWrites {
   /** Writes the changes of all replicas in one atomic batch. */
@@ -122,15 +97,21 @@ export interface HeldWrites {
 /**
  * Loads a node's state from an open store. The caller remains responsible for closing the store.
  */
-export async function openNodeState(options: NodeStateOptions): Promise<OpenedNodeState> {
+export async function openNodeState(options: NodeStateOptions): Promise<NodeState> {
   const opened = await readNodeRecords(options.store);
-  const state = new StoreBackedState(options, opened);
+  const state = new NodeState(options, opened);
   if (opened.damage === null) await state.openShards(opened);
   return state;
 }
 
-class StoreBackedState implements OpenedNodeState {
+export class NodeState {
+  /**
+   * Describes the batch or node-level record that the store has lost, if any. The state is then
+   * unusable: either delete the store and restore it from peers' snapshots, or refuse to start
+   * (exit code 8).
+   */
   readonly damage: string | null;
+  /** Groups with corrupt records, including those found at startup. They must be quarantined. */
   readonly corrupt = new Map<GroupId, string>();
   readonly #context: ShardStoreContext;
   readonly #writer: BatchWriter;
@@ -226,10 +207,12 @@ class StoreBackedState implements OpenedNodeState {
     }
   }
 
+  /** The current descriptor of each local replica. */
   get descriptors(): ReadonlyMap<GroupId, Descriptor> {
     return this.#replicas.descriptors;
   }
 
+  /** Back-pressure: true if the overlay is full while a flush is still running. Apply must wait. */
   get saturated(): boolean {
     return this.#flusher.saturated;
   }
@@ -238,6 +221,7 @@ class StoreBackedState implements OpenedNodeState {
     return must(this.#replicas.shards.get(group), `a replica of shard ${group} in the store`);
   }
 
+  /** Creates an empty replica, which the next flush persists. */
   create(descriptor: Descriptor): ShardState {
     const group = descriptor.shard;
     assert(
@@ -255,6 +239,7 @@ class StoreBackedState implements OpenedNodeState {
     return shard;
   }
 
+  /** Allows a split to create this group's state. Call after initializing the group in the WAL. */
   expectSplitChild(group: GroupId): void {
     this.#expectedChildren.add(group);
   }
@@ -263,30 +248,36 @@ class StoreBackedState implements OpenedNodeState {
     return storagePrefix(this.#prefixes.next++);
   }
 
+  /** Flushes everything applied so far; resolves when it is synced. */
   flush(): Promise<void> {
     return this.#flusher.flush();
   }
 
-  flushed(group: GroupId): { readonly index: LogIndex; readonly term: Term } {
+  /** Durable applied index of a group: the log may be released up to it. */
+  flushed(group: GroupId): EntryId {
     return this.#replicas.flushedPositions.get(group) ?? { index: ZERO_INDEX, term: ZERO_TERM };
   }
 
+  /** Flushes, and opens a view of all replicas. */
   async openKeyView(): Promise<KeyView> {
     await this.flush();
-    return new StoreKeyView(this.#context);
+    return new KeyView(this.#context);
   }
 
+  /** Reads the replica under one store snapshot, after a flush. */
   async snapshot(group: GroupId): Promise<OutgoingSnapshot> {
     await this.flush();
     await this.#clearedKeyGc.drain(group);
     return openOutgoing(this.#context, group);
   }
 
+  /** Receives and verifies a snapshot under a new storage prefix, invisible until `install`. */
   receive(group: GroupId, replica: ReplicaId, descriptor: Uint8Array): IncomingSnapshot {
     const target = { group, replica, storagePrefix: this.allocatePrefix() };
     return openIncoming(this.#context, this.#gc, this.#spanGc, target, descriptor);
   }
 
+  /** Switches a group to a received snapshot once its WAL record is durable. Idempotent. */
   async install(group: GroupId, descriptor: Descriptor): Promise<ShardState> {
     const previous = this.#replicas.shards.get(group);
     const { storagePrefix } = must(descriptor.spans[0], 'the span of a received snapshot');
@@ -328,6 +319,7 @@ class StoreBackedState implements OpenedNodeState {
     return shard;
   }
 
+  /** Removes a replica. Its data is deleted in the background. */
   drop(group: GroupId): void {
     const shard = this.#replicas.unregister(group);
     if (!shard) return;
@@ -345,10 +337,16 @@ class StoreBackedState implements OpenedNodeState {
     });
   }
 
+  /**
+   * Detaches a replica without flushing it, and keeps its stored state for the next start. Both
+   * sides of a split or merge must be flushed together, so abandoning a replica with an unflushed
+   * split or merge abandons all such replicas.
+   */
   abandon(group: GroupId): void {
     this.#replicas.abandon(group);
   }
 
+  /** Keeps all further changes in memory. End the hold before `close`. */
   async holdWrites(): Promise<HeldWrites> {
     const before = [...this.descriptors.keys()];
     // A flush that is already queued would capture the caller's first changes.
@@ -369,18 +367,15 @@ class StoreBackedState implements OpenedNodeState {
     };
   }
 
+  /** While disk space is low, deleted data is compacted more eagerly. */
   setDiskLow(low: boolean): void {
     this.#reclaimer.setDiskLow(low);
   }
 
-  encodeDescriptor(descriptor: Descriptor): Uint8Array {
-    return encodeDescriptor(descriptor);
-  }
-
-  decodeDescriptor(bytes: Uint8Array): Descriptor {
-    return decodeDescriptor(bytes);
-  }
-
+  /**
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
+   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
+   */
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
     await Promise.all([
@@ -399,23 +394,27 @@ class StoreBackedState implements OpenedNodeState {
     return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
   }
 
-  get pageCache(): PageStore {
+  get pageCache(): Pick<PageStore, 'cachedBytes' | 'resize'> {
     return this.#context.pages;
   }
 
-  stats(): StoreStats {
+  /** Lets metrics and tests observe writes, caching and garbage collection. */
+  stats() {
+    const { store, overlay, pages, metaCache } = this.#context;
+    const shards = [...this.#replicas.shards.values()];
     return {
       batches: this.#writer.written,
+      /** Bytes of keys and values in all written batches. */
       batchBytes: this.#writer.writtenBytes,
-      tableBytes: this.#context.store.tableBytesWritten?.() ?? null,
-      activeBytes: this.#context.overlay.activeBytes + this.#context.pages.dirtyBytes,
-      recordsInMemory: [...this.#replicas.shards.values()].reduce(
-        (sum, { keys }) => sum + keys.size,
-        0,
-      ),
-      flushingBytes: this.#context.overlay.flushingBytes,
-      pageCacheBytes: this.#context.pages.cachedBytes,
-      metaCacheEntries: this.#context.metaCache.size,
+      /** Bytes that memtable flushes and compactions have written, or null for the memory engine. */
+      tableBytes: store.tableBytesWritten?.() ?? null,
+      activeBytes: overlay.activeBytes + pages.dirtyBytes,
+      /** Number of keys in the shards' key maps. */
+      recordsInMemory: shards.reduce((sum, { keys }) => sum + keys.size, 0),
+      flushingBytes: overlay.flushingBytes,
+      pageCacheBytes: pages.cachedBytes,
+      metaCacheEntries: metaCache.size,
+      /** GC markers whose pages are still to be deleted. */
       pendingGcMarkers: this.#pageGc.size,
     };
   }
@@ -433,7 +432,9 @@ class StoreBackedState implements OpenedNodeState {
 
   #onFlushed(sealedShards: readonly SealedShard[]): void {
     for (const { gcMarkers } of sealedShards) this.#pageGc.add(gcMarkers);
-    const groups = flushedPositions(sealedShards);
+    const groups = sealedShards
+      .filter(({ shard }) => !shard.detached)
+      .map(({ shard, applied }) => ({ group: shard.descriptor.shard, ...applied }));
     for (const { group, ...position } of groups)
       this.#replicas.flushedPositions.set(group, position);
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
@@ -523,19 +524,4 @@ function wrapHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeSt
   };
 }
 
-/** Lets metrics and tests observe writes, caching and garbage collection. */
-export interface StoreStats {
-  readonly batches: number;
-  /** Bytes of keys and values in all written batches. */
-  readonly batchBytes: number;
-  /** Bytes that memtable flushes and compactions have written, or null for the memory engine. */
-  readonly tableBytes: number | null;
-  readonly activeBytes: number;
-  /** Number of keys in the shards' key maps. */
-  readonly recordsInMemory: number;
-  readonly metaCacheEntries: number;
-  /** GC markers whose pages are still to be deleted. */
-  readonly pendingGcMarkers: number;
-  readonly flushingBytes: number;
-  readonly pageCacheBytes: number;
-}
+export type StoreStats = ReturnType<NodeState['stats']>;

@@ -31,8 +31,9 @@
  * must check that flag after each await.
  */
 
+import type { EntryId } from '../../raft/types.js';
 import type { Descriptor, Span } from '../../shard/descriptor.js';
-import type { GroupId, LogIndex, StoragePrefix, Term } from '../../shard/ids.js';
+import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import type { BucketCounters } from './counters.js';
 import type { ShardStore } from './shard-store.js';
 import { fullSpan } from './spans.js';
@@ -44,7 +45,7 @@ export class ReplicaRegistry {
   /** Snapshots that are not installed yet: null while receiving, their counters once complete. */
   readonly incoming = new Map<StoragePrefix, BucketCounters | null>();
   /** The applied position of each replica on disk. The WAL must keep every later entry. */
-  readonly flushedPositions = new Map<GroupId, { readonly index: LogIndex; readonly term: Term }>();
+  readonly flushedPositions = new Map<GroupId, EntryId>();
 
   /** The replicas in a split or merge that no flush has sealed, each with its spans before that. */
   readonly resharded = new Map<ShardStore, readonly Span[]>();

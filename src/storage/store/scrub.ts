@@ -11,7 +11,8 @@ import type { GroupId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import { reportCorruption, type StoreContext } from './context.js';
 import { type BucketCounters, bucketOfCount } from './counters.js';
-import { readReplica, spanPages } from './snapshot/outgoing.js';
+import { readReplica } from './node-records.js';
+import { spanPages } from './spans.js';
 import { RecordVerifier } from './verifier.js';
 
 /** Approximate amount of data read under one store snapshot. */

@@ -1,15 +1,27 @@
 /** Helpers for spans. A span is a range of buckets under one storage prefix. */
 
+import { asBuffer } from '../../common/bytes.js';
 import type { Descriptor, Span } from '../../shard/descriptor.js';
 import type { StoragePrefix } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
+import {
+  readPages,
+  type StoreIterator,
+  type StoreRange,
+  type StoreSnapshot,
+} from '../engine/ordered-store.js';
 import type { ShardAccess } from './context.js';
 import { bucketStart } from './encoding/keys.js';
 
 export const fullSpan = (storagePrefix: StoragePrefix): Span => ({
   storagePrefix,
   range: { first: 0, last: BUCKETS - 1 },
+});
+
+/** The store keys of a span. */
+export const spanRange = ({ storagePrefix, range }: Span): StoreRange => ({
+  gte: bucketStart(storagePrefix, range.first),
+  lt: bucketStart(storagePrefix, range.last + 1),
 });
 
 export const spansOverlap = (a: Span, b: Span): boolean =>
@@ -33,12 +45,21 @@ export function ownedBuckets(descriptor: Descriptor): number[] {
   return buckets.sort((a, b) => a - b);
 }
 
-export interface IterateOptions {
-  readonly reverse?: boolean;
-  readonly readAheadBytes?: number;
-  /** An exclusive upper bound below the end of the replica's spans. */
-  readonly lt?: Uint8Array;
+const PAGE_SIZE = 1000;
+const READ_AHEAD_BYTES = 512 * 1024;
+
+/** Yields the records of a span as pages of store keys and values. */
+export async function* spanPages(
+  snapshot: StoreSnapshot,
+  span: Span,
+): AsyncGenerator<readonly (readonly [Buffer, Buffer])[]> {
+  const range = { ...spanRange(span), readAheadBytes: READ_AHEAD_BYTES };
+  for await (const page of readPages(snapshot, range, PAGE_SIZE))
+    yield page.map(([key, value]) => [asBuffer(key), asBuffer(value)] as const);
 }
+
+/** `lt` is an exclusive upper bound below the end of the replica's spans. */
+type IterateOptions = Partial<Pick<StoreRange, 'reverse' | 'readAheadBytes' | 'lt'>>;
 
 /**
  * Opens one iterator across all of a replica's spans. Its bounds may include other replicas' data,

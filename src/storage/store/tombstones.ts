@@ -9,11 +9,10 @@
  * @see docs/internals/execution.md#watch
  */
 
-import { MAX_USER_DATABASE } from '../../api/limits.js';
 import { mix32 } from '../../common/integers.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
-import { bucketOfCount, countIndex } from './counters.js';
+import { bucketOfCount, countIndex, matchesDatabase } from './counters.js';
 import type { KeyRef } from './types.js';
 
 const SLOT_BYTES = 16;
@@ -121,9 +120,7 @@ export class Tombstones {
   /** FLUSHDB does not list its keys, but none of them is newer than its bucket's last creation. */
   onClear(database: number | null, buckets: BucketRange): void {
     for (const [index, revision] of this.#lastCreations) {
-      const isCleared =
-        database === null ? (index & 0xff) <= MAX_USER_DATABASE : (index & 0xff) === database;
-      if (isCleared && contains(buckets, bucketOfCount(index)))
+      if (matchesDatabase(database, index & 0xff) && contains(buckets, bucketOfCount(index)))
         this.#clearedCreations.set(index, revision);
     }
   }

@@ -2,15 +2,8 @@ import type { ByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { BucketRange, Descriptor } from '../../shard/descriptor.js';
-import type {
-  GroupId,
-  LogIndex,
-  ReplicaId,
-  Revision,
-  StoragePrefix,
-  Term,
-} from '../../shard/ids.js';
-import type { Element, Page, PageVersion, TreeRoot } from '../tree/page.js';
+import type { GroupId, LogIndex, Revision, Term } from '../../shard/ids.js';
+import type { Page, PageVersion, TreeRoot } from '../tree/page.js';
 import type { TreeChange } from '../tree/tree.js';
 
 /** The tables within a bucket. */
@@ -261,45 +254,6 @@ export interface ScanPage {
   readonly done: boolean;
 }
 
-/** The stored state of all replicas on a node. */
-export interface NodeState {
-  /** The current descriptor of each local replica. */
-  readonly descriptors: ReadonlyMap<GroupId, Descriptor>;
-  shard(group: GroupId): ShardState;
-  /** Creates an empty replica, which the next flush persists. */
-  create(descriptor: Descriptor): ShardState;
-  /** Allows a split to create this group's state. Call after initializing the group in the WAL. */
-  expectSplitChild(group: GroupId): void;
-  allocatePrefix(): StoragePrefix;
-  /** Flushes everything applied so far; resolves when it is synced. */
-  flush(): Promise<void>;
-  /** Back-pressure: true if the overlay is full while a flush is still running. Apply must wait. */
-  readonly saturated: boolean;
-  /** Durable applied index of a group: the log may be released up to it. */
-  flushed(group: GroupId): { readonly index: LogIndex; readonly term: Term };
-  /** Reads the replica under one store snapshot, after a flush. */
-  snapshot(group: GroupId): Promise<OutgoingSnapshot>;
-  /** Flushes, and opens a view of all replicas. */
-  openKeyView(): Promise<KeyView>;
-  /** Receives and verifies a snapshot under a new storage prefix, invisible until `install`. */
-  receive(group: GroupId, replica: ReplicaId, descriptor: Uint8Array): IncomingSnapshot;
-  /** Switches a group to a received snapshot once its WAL record is durable. Idempotent. */
-  install(group: GroupId, descriptor: Descriptor): Promise<ShardState>;
-  /** Removes a replica. Its data is deleted in the background. */
-  drop(group: GroupId): void;
-  /**
-   * Detaches a replica without flushing it, and keeps its stored state for the next start. Both
-   * sides of a split or merge must be flushed together, so abandoning a replica with an unflushed
-   * split or merge abandons all such replicas.
-   */
-  abandon(group: GroupId): void;
-  /** While disk space is low, deleted data is compacted more eagerly. */
-  setDiskLow(low: boolean): void;
-  encodeDescriptor(descriptor: Descriptor): Uint8Array;
-  decodeDescriptor(bytes: Uint8Array): Descriptor;
-  close(): Promise<void>;
-}
-
 export interface NodeStateHooks {
   /** A flush finished: these groups are durable up to these indexes. */
   onFlushed(
@@ -313,44 +267,9 @@ export interface NodeStateHooks {
   onCorrupt(group: GroupId, reason: string): void;
 }
 
-/** Sent after the last chunk so that the receiver can verify the snapshot. */
-export interface SnapshotSummary {
-  readonly chunks: number;
-  readonly records: number;
-  /** Sum of all record CRCs modulo 2^52. */
-  readonly digest: number;
-}
-
-export interface OutgoingSnapshot {
-  readonly descriptor: Descriptor;
-  readonly chunks: AsyncIterable<Uint8Array>;
-  /** Valid when `chunks` has ended. */
-  summary(): SnapshotSummary;
-  close(): Promise<void>;
-}
-
-export interface IncomingSnapshot {
-  readonly storagePrefix: StoragePrefix;
-  /** Resolves when ready for the next chunk. An error may surface only on the following call. */
-  chunk(bytes: Uint8Array): Promise<void>;
-  /** Verifies the totals, makes the data durable, and returns the descriptor to install. */
-  finish(summary: SnapshotSummary): Promise<Descriptor>;
-  abort(): Promise<void>;
-}
-
 export interface StoredKey extends KeyRef {
   readonly meta: KeyMeta;
   /** The string, or the header if the key has a tree. */
   readonly value: Uint8Array;
   readonly root: TreeRoot | null;
-}
-
-/**
- * The keys of a node's replicas at one moment, in pages and in order. An iteration throws `CORRUPT`
- * if a record is damaged or, at its end, if one was missing.
- */
-export interface KeyView {
-  keys(group: GroupId, bucket: number): AsyncIterable<readonly StoredKey[]>;
-  elements(group: GroupId, key: StoredKey): AsyncIterable<readonly Element[]>;
-  close(): Promise<void>;
 }

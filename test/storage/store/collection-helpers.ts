@@ -10,19 +10,17 @@ import { newTree, openTree, toTreeResult } from '../../../src/kv/tree-write.js';
 import type { Revision } from '../../../src/shard/ids.js';
 import { logIndex, replicaId, revision, term } from '../../../src/shard/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import {
   storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
 import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
-import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
-import type {
-  KeyView,
-  NodeState,
-  OutgoingSnapshot,
-  ShardState,
-} from '../../../src/storage/store/types.js';
+import type { NodeState } from '../../../src/storage/store/node-state.js';
+import type { KeyView } from '../../../src/storage/store/snapshot/key-view.js';
+import type { OutgoingSnapshot } from '../../../src/storage/store/snapshot/transfer.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { decodeTreeValue, type Page, references } from '../../../src/storage/tree/page.js';
 import type { Tree } from '../../../src/storage/tree/tree.js';
 import { GROUP, refFor } from './helpers.js';
@@ -166,12 +164,12 @@ export async function countPages(shard: ShardState, key: string): Promise<number
   return below(decodeTreeValue(record.value).root.page);
 }
 
-export const scrubProblem = async (state: OpenedNodeState, group = GROUP): Promise<string | null> =>
+export const scrubProblem = async (state: NodeState, group = GROUP): Promise<string | null> =>
   (await state.scrub(group, { bytesPerSecond: 1e9 })).problem;
 
 /** Waits for GC, and expects the store to be intact and to hold only the pages of these keys. */
 export async function expectCollected(
-  { state, store }: { state: OpenedNodeState; store: OrderedStore },
+  { state, store }: { state: NodeState; store: OrderedStore },
   keys: readonly string[],
 ): Promise<void> {
   await state.flush();
@@ -193,7 +191,7 @@ export async function installSnapshot(
   snapshot: OutgoingSnapshot,
   to: NodeState,
 ): Promise<ShardState> {
-  const incoming = to.receive(GROUP, replicaId(9), to.encodeDescriptor(snapshot.descriptor));
+  const incoming = to.receive(GROUP, replicaId(9), encodeDescriptor(snapshot.descriptor));
   try {
     for await (const chunk of snapshot.chunks) await incoming.chunk(Buffer.from(chunk));
     return await to.install(GROUP, await incoming.finish(snapshot.summary()));

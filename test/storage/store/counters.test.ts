@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { advanceApplied } from './collection-helpers.js';
 import { del, descriptorAt, GROUP, openState, put } from './helpers.js';
@@ -84,7 +85,7 @@ it('restores the count from a snapshot', async () => {
   const incoming = to.state.receive(
     GROUP,
     shard.descriptor.replica,
-    from.state.encodeDescriptor(outgoing.descriptor),
+    encodeDescriptor(outgoing.descriptor),
   );
   for await (const chunk of outgoing.chunks) await incoming.chunk(chunk);
   const installed = await to.state.install(GROUP, await incoming.finish(outgoing.summary()));

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { groupId, replicaId } from '../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { readFirstPage } from '../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import { ALL_PREFIXES } from '../../../src/storage/store/encoding/keys.js';
 import { descriptorAt, GROUP, gated, get, killable, openShard, openState, put } from './helpers.js';
 
@@ -44,7 +45,7 @@ describe('a replica dropped during a flush', () => {
     const other = state.create(descriptorAt(state.allocatePrefix(), { shard: groupId(2) }));
     await put(shard, 'k', 'old');
     await state.flush();
-    const encoded = state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const incoming = state.receive(GROUP, replicaId(9), encoded);
     for (const chunk of chunks) await incoming.chunk(chunk);
     const descriptor = await incoming.finish(snapshot.summary());

@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, replicaId } from '../../../src/shard/ids.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import { KEYS, writeStep } from '../../kv/arbitraries.js';
 import { type Arg, command, session, type WriteStep } from '../../kv/driver.js';
 import { refFor, scanAll } from './helpers.js';
@@ -159,7 +160,7 @@ describe('a merge that is not on the disk yet', () => {
     await world.prepareMerge(LOW, HIGH);
     await world.commitMerge(LOW, HIGH);
     const snapshot = await from.node.snapshot(LOW);
-    const encoded = from.node.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const incoming = to.node.receive(LOW, replicaId(7), encoded);
     for await (const chunk of snapshot.chunks) await incoming.chunk(chunk);
     await to.node.install(LOW, await incoming.finish(snapshot.summary()));

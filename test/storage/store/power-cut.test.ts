@@ -9,7 +9,9 @@ import { createPrng } from '../../../src/common/prng.js';
 import type { Descriptor } from '../../../src/shard/descriptor.js';
 import { groupId, replicaId } from '../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
+import type { NodeState } from '../../../src/storage/store/node-state.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
 import {
   expectCollected,
@@ -46,7 +48,7 @@ it.each([1, 8])(
       });
       const to = await openState({ store: disk.open() });
       const snapshot = await from.state.snapshot(GROUP);
-      const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+      const encoded = encodeDescriptor(snapshot.descriptor);
       const incoming = to.state.receive(GROUP, replicaId(2), encoded);
       for await (const chunk of snapshot.chunks) await incoming.chunk(Buffer.from(chunk));
       const descriptor = await incoming.finish(snapshot.summary());
@@ -87,7 +89,7 @@ it.each(FAILURES)(
   async (failure) => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const chunks: Buffer[] = [];
     for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
     /** Receives `until` chunks, or by default the entire snapshot. */

@@ -12,6 +12,7 @@ import { groupId, type LogIndex, replicaId, type Term } from '../../../src/shard
 import { createSplitRequest } from '../../../src/shard/split.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import { KEYS, writeStep } from '../../kv/arbitraries.js';
 import { command, evaluateStep, session, type WriteStep } from '../../kv/driver.js';
 import { until } from './collection-helpers.js';
@@ -226,7 +227,7 @@ describe('the split of a replica', () => {
       const other = await Pair.open();
       await other.splitAt(128);
       const { descriptor, chunks, summary, close } = await other.node.snapshot(CHILD);
-      const incoming = node.receive(CHILD, replicaId(1), node.encodeDescriptor(descriptor));
+      const incoming = node.receive(CHILD, replicaId(1), encodeDescriptor(descriptor));
       for await (const chunk of chunks) await incoming.chunk(Buffer.from(chunk));
       await node.install(CHILD, await incoming.finish(summary()));
       await close();

@@ -130,11 +130,7 @@ export function tableStart(storagePrefix: StoragePrefix, bucket: number, code: n
 
 /** The first possible key of a bucket. Bucket 256 gives the end of the storage prefix. */
 export function bucketStart(storagePrefix: StoragePrefix, bucket: number): Buffer {
-  const bytes = Buffer.allocUnsafe(6);
-  putUint32(bytes, 0, storagePrefix);
-  bytes[4] = bucket >>> 8;
-  bytes[5] = bucket;
-  return bytes;
+  return tableStart(storagePrefix, bucket, 0).subarray(0, TABLE_PREFIX_BYTES - 1);
 }
 
 /** The key range that holds all replica data. */

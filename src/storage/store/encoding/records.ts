@@ -8,7 +8,7 @@
  */
 import { Arena } from '../../../common/arena.js';
 import { assert } from '../../../common/assert.js';
-import { asBuffer, putLatin1 } from '../../../common/bytes.js';
+import { asBuffer, putLatin1, toByteKey } from '../../../common/bytes.js';
 import { crc32 } from '../../../common/checksum.js';
 import {
   getUint32,
@@ -20,7 +20,12 @@ import {
 import type { EpochMs } from '../../../common/time.js';
 import type { Revision, StoragePrefix } from '../../../shard/ids.js';
 import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord, TreeStats } from '../types.js';
-import { DATA_KEY_HEADER_BYTES, putDataKey, STORAGE_PREFIX_BYTES } from './keys.js';
+import {
+  DATA_KEY_HEADER_BYTES,
+  expiryKeyLength,
+  putDataKey,
+  STORAGE_PREFIX_BYTES,
+} from './keys.js';
 import { TREE_ID_BYTES } from './pages.js';
 
 export const RECORD_VERSION = 1;
@@ -203,4 +208,19 @@ export function assertValidKeyRecord(input: NewKeyRecord): void {
   assert(input.flags >= 0 && input.flags <= 255, 'key flags must fit in one byte');
   assert(Number.isSafeInteger(input.revision), 'revision must be a safe integer');
   assert(input.expiresAt === null || input.expiresAt >= 0, 'expiry must not be negative');
+}
+
+interface KeySizes {
+  /** Size of the string value, or of the collection's elements. */
+  readonly dataBytes: number;
+  readonly expiresAt: number | null;
+  readonly nextElementExpiry: number | null;
+}
+
+/** For MEMORY USAGE: total bytes of the key record, its expiry index record and its elements. O(1). */
+export function storedBytes(name: Uint8Array, sizes: KeySizes): number {
+  const key = toByteKey(name);
+  const expires = (sizes.expiresAt ?? sizes.nextElementExpiry) !== null;
+  const expiryBytes = expires ? expiryKeyLength(key) + recordLength(0) : 0;
+  return dataKeyLength(key.length) + KEY_META_BYTES + sizes.dataBytes + CRC_BYTES + expiryBytes;
 }

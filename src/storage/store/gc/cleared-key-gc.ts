@@ -17,6 +17,7 @@ import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
 import { decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import { CachedKey } from '../overlay/cached-records.js';
 import type { ShardStore } from '../shard-store.js';
+import type { KeyRef } from '../types.js';
 import type { GcContext } from './context.js';
 
 const SLICE_RECORDS = 2000;
@@ -106,13 +107,10 @@ export class ClearedKeyGc {
     const { store } = shard.context;
     const { version } = shard.readValidator;
     const storagePrefix = shard.prefixForBucket(bucket);
-    const keyPrefix = dataKey(storagePrefix, bucket, database, '');
-    const end = Buffer.from(keyPrefix);
-    // Database numbers are below 255, so this cannot overflow.
-    end[end.length - 1] = database + 1;
     const range = {
       gte: dataKey(storagePrefix, bucket, database, from),
-      lt: end,
+      // Database numbers are below 255, so this cannot overflow.
+      lt: dataKey(storagePrefix, bucket, database + 1, ''),
       readAheadBytes: READ_AHEAD_BYTES,
     };
     const pairs = await readFirstPage(store, range, this.#context.sliceRecords ?? SLICE_RECORDS);
@@ -120,19 +118,14 @@ export class ClearedKeyGc {
     if (shard.detached || shard.prefixForBucket(bucket) === 0) return null;
     // A flush completed during the read, so the records may be stale.
     if (!shard.readValidator.isValid(version)) return from;
-    for (const [raw, stored] of pairs) this.#cleanRecord(shard, bucket, database, raw, stored);
+    for (const [raw, stored] of pairs)
+      this.#cleanRecord(shard, { bucket, database, key: userKey(raw) }, raw, stored);
     const last = pairs.at(-1);
     return last === undefined ? null : `${userKey(last[0])}\0`;
   }
 
-  #cleanRecord(
-    shard: ShardStore,
-    bucket: number,
-    database: number,
-    raw: Uint8Array,
-    stored: Uint8Array,
-  ): void {
-    const ref = { bucket, database, key: userKey(raw) };
+  #cleanRecord(shard: ShardStore, ref: KeyRef, raw: Uint8Array, stored: Uint8Array): void {
+    const { bucket, database } = ref;
     // A cached key is either newer than the watermark or already deleted.
     if (shard.keys.lookup(ref) !== undefined) return;
     const meta = decodeKeyMeta(raw, stored);

@@ -7,13 +7,12 @@
 
 import type { Span } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
-import { BUCKETS } from '../../../shard/slot.js';
 import type { OrderedStore, StoreRange } from '../../engine/ordered-store.js';
 import { ALL_PREFIXES, bucketStart, DATA_KEY_HEADER_BYTES } from '../encoding/keys.js';
 import { CRC_BYTES, KEY_META_BYTES } from '../encoding/records.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
-import { spansOverlap } from '../spans.js';
+import { fullSpan, spanRange, spansOverlap } from '../spans.js';
 import type { GcContext } from './context.js';
 import type { PageGc } from './page-gc.js';
 
@@ -101,15 +100,7 @@ export class Reclaimer {
   /** Queues compaction of spans that held `bytes` before the deletions. */
   compact(spans: readonly Span[], bytes: number): void {
     if (bytes < MIN_RECLAIM_BYTES) return;
-    const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
-    const step = bucketsPerSlice(buckets, bytes);
-    const ranges: StoreRange[] = [];
-    for (const { storagePrefix, range } of spans) {
-      for (let first = range.first; first <= range.last; first += step) {
-        ranges.push(bucketKeyRange(storagePrefix, first, Math.min(first + step, range.last + 1)));
-      }
-    }
-    this.#queue.push({ ranges, flushed: false });
+    this.#queue.push({ ranges: Array.from(sliceSpans(spans, bytes), spanRange), flushed: false });
     this.#runNext();
   }
 
@@ -198,15 +189,15 @@ export class Reclaimer {
 const estimateStoredBytes = ({ keys, bytes }: { keys: number; bytes: number }): number =>
   bytes + keys * KEY_OVERHEAD_BYTES;
 
-/** How many buckets to compact at once, given that `buckets` of them occupy `bytes`. */
-const bucketsPerSlice = (buckets: number, bytes: number): number =>
-  Math.max(1, Math.floor((buckets * SLICE_BYTES) / bytes));
-
-/** The store key range for buckets `[first, end)`. */
-const bucketKeyRange = (storagePrefix: StoragePrefix, first: number, end: number): StoreRange => ({
-  gte: bucketStart(storagePrefix, first),
-  lt: bucketStart(storagePrefix, end),
-});
+/** Cuts spans that together occupy `bytes` into pieces of about `SLICE_BYTES`. */
+function* sliceSpans(spans: readonly Span[], bytes: number): Generator<Span> {
+  const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
+  const step = Math.max(1, Math.floor((buckets * SLICE_BYTES) / bytes));
+  for (const { storagePrefix, range } of spans) {
+    for (let first = range.first; first <= range.last; first += step)
+      yield { storagePrefix, range: { first, last: Math.min(first + step - 1, range.last) } };
+  }
+}
 
 interface BloatedRange {
   readonly range: StoreRange;
@@ -230,14 +221,12 @@ async function findBloatedRanges(
 ): Promise<readonly BloatedRange[]> {
   const found: BloatedRange[] = [];
   for (const { storagePrefix, bytes } of await largePrefixes(store, 1, end)) {
-    const step = bucketsPerSlice(BUCKETS, bytes);
     const bloated: BloatedRange[] = [];
     let excess = 0;
-    for (let first = 0; first < BUCKETS; first += step) {
-      const sliceEnd = Math.min(first + step, BUCKETS);
-      const range = bucketKeyRange(storagePrefix, first, sliceEnd);
+    for (const slice of sliceSpans([fullSpan(storagePrefix)], bytes)) {
+      const range = spanRange(slice);
       const size = await store.size(range);
-      const liveBytes = liveBytesIn(replicas.shards.values(), storagePrefix, first, sliceEnd - 1);
+      const liveBytes = liveBytesIn(replicas.shards.values(), slice);
       if (size === 0 || size < 2 * liveBytes) continue;
       bloated.push({ range, bytes: size, liveRatio: liveBytes / size });
       excess += size - liveBytes;
@@ -262,19 +251,14 @@ async function largePrefixes(
   return [...before, ...(await largePrefixes(store, middle, end))];
 }
 
-function liveBytesIn(
-  shards: Iterable<ShardStore>,
-  storagePrefix: StoragePrefix,
-  first: number,
-  last: number,
-): number {
+function liveBytesIn(shards: Iterable<ShardStore>, slice: Span): number {
   let sum = 0;
   for (const shard of shards) {
     for (const span of shard.descriptor.spans) {
-      if (!spansOverlap(span, { storagePrefix, range: { first, last } })) continue;
+      if (!spansOverlap(span, slice)) continue;
       const range = {
-        first: Math.max(first, span.range.first),
-        last: Math.min(last, span.range.last),
+        first: Math.max(slice.range.first, span.range.first),
+        last: Math.min(slice.range.last, span.range.last),
       };
       sum += estimateStoredBytes(shard.counters.total(undefined, range));
     }

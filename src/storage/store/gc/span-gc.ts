@@ -2,7 +2,6 @@
  * Deletes spans that no descriptor refers to: the data of dropped or replaced replicas and of
  * aborted snapshots. Uses small batches so that flushes are not delayed.
  */
-import { asBuffer } from '../../../common/bytes.js';
 import { contains, type Span } from '../../../shard/descriptor.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import { readFirstPage, readPages, type StoreRange } from '../../engine/ordered-store.js';
@@ -15,7 +14,7 @@ import {
   nodeKey,
   storagePrefixOf,
 } from '../encoding/keys.js';
-import { fullSpan } from '../spans.js';
+import { fullSpan, spanRange } from '../spans.js';
 import type { GcContext } from './context.js';
 import type { Reclaimer } from './reclaimer.js';
 
@@ -38,10 +37,7 @@ export class SpanGc {
    */
   async remove(spans: readonly Span[]): Promise<void> {
     await this.#context.flusher.flush();
-    for (const { storagePrefix, range } of spans) {
-      const from = bucketStart(storagePrefix, range.first);
-      await this.#removeBetween(from, bucketStart(storagePrefix, range.last + 1));
-    }
+    for (const span of spans) await this.#removeRange(spanRange(span));
   }
 
   /** Deletes all unreferenced spans. Runs once after startup. */
@@ -51,7 +47,7 @@ export class SpanGc {
     await this.#context.flusher.flush();
     await this.#removeIncoming();
     if (this.#context.tasks.stopped) return;
-    await this.#removeBetween(ALL_PREFIXES.gte, ALL_PREFIXES.lt, excluded);
+    await this.#removeRange(ALL_PREFIXES, excluded);
   }
 
   /**
@@ -78,16 +74,18 @@ export class SpanGc {
     });
   }
 
-  async #removeBetween(from: Buffer, to: Buffer, excluded: readonly Span[] = []): Promise<void> {
+  async #removeRange({ gte, lt }: StoreRange, excluded: readonly Span[] = []): Promise<void> {
     const removed = new Map<StoragePrefix, number>();
-    let cursor = from;
+    let cursor = gte;
     for (;;) {
-      const found = await this.#firstNonEmptyBucket(cursor, to);
+      const [first] = await readFirstPage(this.#context.store, { gte: cursor, lt }, 1);
       if (this.#context.tasks.stopped) return;
-      if (found === null) break;
-      const bytes = await this.#removeBucket(found.storagePrefix, found.bucket, excluded);
-      removed.set(found.storagePrefix, (removed.get(found.storagePrefix) ?? 0) + bytes);
-      cursor = bucketStart(found.storagePrefix, found.bucket + 1);
+      if (first === undefined) break;
+      const storagePrefix = storagePrefixOf(first[0]) as StoragePrefix;
+      const bucket = bucketOfKey(first[0]);
+      const bytes = await this.#removeBucket(storagePrefix, bucket, excluded);
+      removed.set(storagePrefix, (removed.get(storagePrefix) ?? 0) + bytes);
+      cursor = bucketStart(storagePrefix, bucket + 1);
     }
     for (const [storagePrefix, bytes] of removed)
       this.#reclaimer.compact([fullSpan(storagePrefix)], bytes);
@@ -99,10 +97,7 @@ export class SpanGc {
     bucket: number,
     excluded: readonly Span[],
   ): Promise<number> {
-    const range = {
-      gte: bucketStart(storagePrefix, bucket),
-      lt: bucketStart(storagePrefix, bucket + 1),
-    };
+    const range = spanRange({ storagePrefix, range: { first: bucket, last: bucket } });
     const coversBucket = (span: Span): boolean =>
       span.storagePrefix === storagePrefix && contains(span.range, bucket);
     let removed = 0;
@@ -110,7 +105,11 @@ export class SpanGc {
       if (this.#context.tasks.stopped) return removed;
       if (excluded.some(coversBucket) || this.#context.replicas.liveSpans.some(coversBucket))
         return removed;
-      const { bytes, lastKey } = await this.#removeSlice({ gte, lt: range.lt });
+      const { bytes, lastKey } = await this.#removeSlice({
+        ...range,
+        gte,
+        readAheadBytes: READ_AHEAD_BYTES,
+      });
       if (lastKey === undefined && gte === range.gte) return removed;
       removed += bytes;
       // Resume at the last key, to skip the tombstones so far. Only the final check rereads the
@@ -126,24 +125,12 @@ export class SpanGc {
     let lastKey: Uint8Array | undefined;
     await writer.write(async (batch) => {
       // Read inside the writer's queue, after any flush that could still write to this range.
-      const pairs = await readFirstPage(
-        store,
-        { ...range, readAheadBytes: READ_AHEAD_BYTES },
-        SLICE_RECORDS,
-      );
-      for (const [key, value] of pairs) {
+      for (const [key, value] of await readFirstPage(store, range, SLICE_RECORDS)) {
         batch.del(key);
         bytes += key.length + value.length;
         lastKey = key;
       }
     });
     return { bytes, lastKey };
-  }
-
-  async #firstNonEmptyBucket(from: Buffer, to: Buffer) {
-    const [pair] = await readFirstPage(this.#context.store, { gte: from, lt: to }, 1);
-    if (pair === undefined) return null;
-    const key = asBuffer(pair[0]);
-    return { storagePrefix: storagePrefixOf(key) as StoragePrefix, bucket: bucketOfKey(key) };
   }
 }

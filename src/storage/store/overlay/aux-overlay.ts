@@ -38,33 +38,23 @@ export class AuxOverlay {
       table !== 'keys' && table !== 'expiryIndex',
       'user keys and the expiry index must be written through putKey',
     );
-    const map = this.#getOrCreateMap(table, bucket);
-    let record = map.get(key);
-    if (!record) {
-      record = new AuxRecord(table, bucket, key, isNew);
-      map.set(key, record);
-    }
+    const record = this.find(table, bucket, key) ?? this.#add(table, bucket, key, isNew);
     this.#change(record, value);
     if (table === 'clusterMetadata') this.#updateMetadataDigest(record, value);
   }
 
   delete(table: Table, bucket: number, key: ByteKey): void {
-    const map = this.#getOrCreateMap(table, bucket);
-    let record = map.get(key);
+    const record = this.find(table, bucket, key) ?? this.#add(table, bucket, key, false);
     if (
-      record?.isNew &&
+      record.isNew &&
       record.dirtyFlushNumber === this.#overlay.nextFlush &&
       record.batchedFlushNumber === 0 &&
       !record.atFlushStart
     ) {
-      map.delete(key);
+      this.#maps.get(tableIndex(table, bucket))?.delete(key);
       record.dirtyFlushNumber = CANCELED;
       this.#overlay.activeBytes -= RECORD_OVERHEAD_BYTES + key.length + (record.value?.length ?? 0);
     } else {
-      if (!record) {
-        record = new AuxRecord(table, bucket, key, false);
-        map.set(key, record);
-      }
       this.#change(record, null);
     }
     if (table === 'clusterMetadata') this.#updateMetadataDigest(record, null);
@@ -153,14 +143,11 @@ export class AuxOverlay {
     this.#counts.addDigest(record.bucket, crc);
   }
 
-  #getOrCreateMap(table: Table, bucket: number): Map<ByteKey, AuxRecord> {
+  #add(table: Table, bucket: number, key: ByteKey, isNew: boolean): AuxRecord {
     const index = tableIndex(table, bucket);
-    let map = this.#maps.get(index);
-    if (!map) {
-      map = new Map();
-      this.#maps.set(index, map);
-    }
-    return map;
+    const record = new AuxRecord(table, bucket, key, isNew);
+    this.#maps.set(index, (this.#maps.get(index) ?? new Map()).set(key, record));
+    return record;
   }
 }
 

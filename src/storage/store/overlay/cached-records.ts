@@ -7,11 +7,11 @@
  * `atFlushStart` (copy-on-write).
  */
 
-import { MAX_USER_DATABASE } from '../../../api/limits.js';
 import type { ByteKey } from '../../../common/bytes.js';
 import { NameMap } from '../../../common/map-key.js';
 import type { EpochMs } from '../../../common/time.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
+import { matchesDatabase } from '../counters.js';
 import { dataKeyLength, earliestExpiry, keyRecordValue, toKeyRecord } from '../encoding/records.js';
 import type { KeyMeta, KeyRecord, KeyRef, Table } from '../types.js';
 
@@ -149,12 +149,7 @@ export class KeyMap {
   /** Iterates over one database, or over all user databases if null. */
   *inDatabase(database: number | null): Generator<CachedKey> {
     for (const [mapDatabase, map] of this.#maps.entries()) {
-      if (
-        map === undefined ||
-        (database === null ? mapDatabase > MAX_USER_DATABASE : mapDatabase !== database)
-      )
-        continue;
-      yield* map.values();
+      if (map !== undefined && matchesDatabase(database, mapDatabase)) yield* map.values();
     }
   }
 

@@ -17,7 +17,8 @@
 
 import type { Timer } from '../../../common/clock.js';
 import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
-import type { GroupId, LogIndex, StoragePrefix, Term } from '../../../shard/ids.js';
+import type { EntryId } from '../../../raft/types.js';
+import type { GroupId, StoragePrefix } from '../../../shard/ids.js';
 import type { StoreBatch } from '../../engine/ordered-store.js';
 import { type BatchWriter, putNodeRecord } from '../batch-writer.js';
 import type { Overlay, StoreContext } from '../context.js';
@@ -273,14 +274,6 @@ function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
   item.storedExpiry = expiresAt;
 }
 
-/** Durable applied position of every group that a flush wrote. */
-export const flushedPositions = (
-  sealedShards: readonly SealedShard[],
-): readonly { group: GroupId; index: LogIndex; term: Term }[] =>
-  sealedShards
-    .filter(({ shard }) => !shard.detached)
-    .map(({ shard, index, term }) => ({ group: shard.descriptor.shard, index, term }));
-
 /** What one flush writes for one replica, as of the flush's start. */
 export interface SealedShard {
   readonly shard: ShardStore;
@@ -295,8 +288,7 @@ export interface SealedShard {
   readonly counts: Buffer | null;
   /** Replicas merged into this one, whose descriptors this flush deletes. */
   readonly mergedSources: readonly GroupId[];
-  readonly index: LogIndex;
-  readonly term: Term;
+  readonly applied: EntryId;
 }
 
 /** Captures a shard's pending changes for a flush. Must run between log entries. */
@@ -319,7 +311,6 @@ function sealShard(shard: ShardStore): SealedShard {
     descriptor: encodeDescriptor(descriptor),
     counts: writeCounts ? counters.encode() : null,
     mergedSources,
-    index: descriptor.applied.index,
-    term: descriptor.applied.term,
+    applied: { ...descriptor.applied },
   };
 }

@@ -184,15 +184,7 @@ export class KeyReader {
 }
 
 /** Drops the value, which would otherwise stay in memory along with the metadata. */
-function toKeyMeta({
-  type,
-  flags,
-  revision,
-  created,
-  expiresAt,
-  size,
-  crc,
-  tree,
-}: KeyRecord): KeyMeta {
+function toKeyMeta(record: KeyRecord): KeyMeta {
+  const { type, flags, revision, created, expiresAt, size, crc, tree } = record;
   return { type, flags, revision, created, expiresAt, size, crc, tree };
 }

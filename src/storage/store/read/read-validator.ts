@@ -12,15 +12,11 @@
 export class ReadValidator {
   /** The latest flush that includes records of this replica. */
   #lastSealedFlush = 0;
-  #invalidations = 0;
-
   /** Capture this just before a read, and pass it to `isValid` before using the result. */
-  get version(): number {
-    return this.#invalidations;
-  }
+  version = 0;
 
   isValid(version: number): boolean {
-    return version === this.#invalidations;
+    return version === this.version;
   }
 
   onSealed(flush: number): void {
@@ -29,7 +25,7 @@ export class ReadValidator {
 
   /** Called when a flush is durable, before its records are evicted. */
   onWritten(flush: number): void {
-    if (this.#lastSealedFlush === flush) this.#invalidations++;
+    if (this.#lastSealedFlush === flush) this.version++;
   }
 
   /** Called on receiving another replica's records, which may be part of a running flush. */
@@ -39,6 +35,6 @@ export class ReadValidator {
 
   /** Invalidates all pending reads, for example when the replica's spans change. */
   invalidate(): void {
-    this.#invalidations++;
+    this.version++;
   }
 }

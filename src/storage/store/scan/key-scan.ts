@@ -117,8 +117,8 @@ const replicaReplacedError = (): RkvError =>
 
 /** Captures the current state of the dirty keys in the range. */
 function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
-  const from = asBuffer(range.from).toString('latin1');
-  const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
+  const from = toByteKey(range.from);
+  const to = range.to === null ? null : toByteKey(range.to);
   const found: OverlayKey[] = [];
   const collect = (cachedKey: CachedKey): void => {
     if (range.buckets !== undefined && !contains(range.buckets, cachedKey.bucket)) return;
@@ -181,7 +181,7 @@ class ScanPageBuilder {
     const buckets = ownedBuckets(shard.descriptor).filter(
       (bucket) =>
         contains(requested, bucket) &&
-        shard.counters.hasKeys(bucket, range.database) &&
+        shard.counters.keyCount(bucket, range.database) > 0 &&
         (name === null || this.#mayHaveKeyPrefix(bucket, name)),
     );
     this.#bucketCount = Math.max(1, buckets.length);
@@ -208,10 +208,9 @@ class ScanPageBuilder {
 
   /** False only if the bucket has no stored key with this prefix. */
   #mayHaveKeyPrefix(bucket: number, keyPrefix: ByteKey): boolean {
-    const shard = this.#shard;
-    const range = this.#range;
-    const storeKey = dataKey(shard.prefixForBucket(bucket), bucket, range.database, keyPrefix);
-    return shard.context.keyFilter.mayContain(storeKey);
+    const prefix = this.#shard.prefixForBucket(bucket);
+    const storeKey = dataKey(prefix, bucket, this.#range.database, keyPrefix);
+    return this.#shard.context.keyFilter.mayContain(storeKey);
   }
 
   /**
@@ -356,8 +355,8 @@ class BucketCursor {
     this.#shard = shard;
     this.bucket = bucket;
     this.#range = range;
-    this.#from = asBuffer(range.from).toString('latin1');
-    this.#to = range.to === null ? null : asBuffer(range.to).toString('latin1');
+    this.#from = toByteKey(range.from);
+    this.#to = range.to === null ? null : toByteKey(range.to);
     this.storagePrefix = shard.prefixForBucket(bucket);
     this.#keyPrefix = dataKey(this.storagePrefix, bucket, range.database, '');
     this.#clearedUpTo = shard.counters.cleared.get(countIndex(bucket, range.database)) ?? -1;

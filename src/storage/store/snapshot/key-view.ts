@@ -7,10 +7,10 @@ import { reportCorruption, type StoreContext } from '../context.js';
 import { BucketCounters } from '../counters.js';
 import { DATA_KEY_HEADER_BYTES, TABLE_CODES, tableStart } from '../encoding/keys.js';
 import { decodeKeyMeta, keyRecordValue, totalBytes } from '../encoding/records.js';
+import { readReplica } from '../node-records.js';
 import { readElements } from '../pages/page-view.js';
 import { prefixesByBucket } from '../spans.js';
-import type { KeyView, StoredKey } from '../types.js';
-import { readReplica } from './outgoing.js';
+import type { StoredKey } from '../types.js';
 
 const PAGE_SIZE = 1000;
 
@@ -19,8 +19,12 @@ interface ReplicaLayout {
   readonly counts: BucketCounters;
 }
 
-/** Create it right after a flush: the overlay is not included. */
-export class StoreKeyView implements KeyView {
+/**
+ * The keys of a node's replicas at one moment, in pages and in order. An iteration throws `CORRUPT`
+ * if a record is damaged or, at its end, if one was missing. Create it right after a flush: the
+ * overlay is not included.
+ */
+export class KeyView {
   readonly #context: StoreContext;
   readonly #snapshot: StoreSnapshot;
   readonly #layouts = new Map<GroupId, ReplicaLayout>();

@@ -1,8 +1,7 @@
 /** MEMORY USAGE must be the size of a string's records, and close to that of a collection's. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { totalBytes } from '../../../../src/storage/store/encoding/records.js';
-import { storedBytes } from '../../../../src/storage/store/encoding/stored-bytes.js';
+import { storedBytes, totalBytes } from '../../../../src/storage/store/encoding/records.js';
 import type { KeyMeta } from '../../../../src/storage/store/types.js';
 import { DEFAULT_PAGE_BYTES } from '../../../../src/storage/tree/page.js';
 import { fields, setElements, updateTree } from '../collection-helpers.js';

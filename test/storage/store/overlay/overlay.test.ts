@@ -7,8 +7,9 @@ import { describe, expect, it } from 'vitest';
 import { logIndex, revision, term } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import type { NodeState } from '../../../../src/storage/store/node-state.js';
 import { SLOT_BYTES } from '../../../../src/storage/store/read/key-meta-cache.js';
-import type { NodeState, ShardState } from '../../../../src/storage/store/types.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
 import {
   countByPrefix,
   del,
@@ -212,7 +213,7 @@ type Model = Map<string, { value: string; deadline: number | undefined }>;
 /** One run of the process, from start to crash. */
 class RunningNode {
   readonly kill: () => void;
-  readonly state: NodeState & Awaited<ReturnType<typeof openState>>['state'];
+  readonly state: NodeState;
   readonly shard: ShardState;
   constructor(kill: () => void, state: RunningNode['state'], shard: ShardState) {
     this.kill = kill;

@@ -10,7 +10,8 @@ import { createSplitRequest, planSplit } from '../../../../src/shard/split.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
 import { TABLE_CODES } from '../../../../src/storage/store/encoding/keys.js';
-import type { NodeState, ShardState } from '../../../../src/storage/store/types.js';
+import type { NodeState } from '../../../../src/storage/store/node-state.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
 import {
   countRecords,
   expectCollected,

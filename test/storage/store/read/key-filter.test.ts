@@ -8,6 +8,7 @@ import {
   StoreFailed,
   type StorePage,
 } from '../../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
 import { bucketOfKey, dataKey, recordKey } from '../../../../src/storage/store/encoding/keys.js';
 import { KeyFilter, MAX_INDEXED_PREFIXES } from '../../../../src/storage/store/read/key-filter.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
@@ -248,7 +249,7 @@ describe('a key that is written for the first time', () => {
 
     const store = spyStore(await openMemoryStore());
     const { state } = await openState({ store });
-    const encoded = state.encodeDescriptor(sent.descriptor);
+    const encoded = encodeDescriptor(sent.descriptor);
     const incoming = state.receive(GROUP, replicaId(9), encoded);
     for await (const chunk of sent.chunks) await incoming.chunk(chunk);
     const installed = await incoming.finish(sent.summary());

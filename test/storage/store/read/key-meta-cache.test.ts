@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
 import { KeyMetaCache, SLOT_BYTES } from '../../../../src/storage/store/read/key-meta-cache.js';
 import type { KeyMeta, KeyRef, ShardState } from '../../../../src/storage/store/types.js';
 import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from '../helpers.js';
@@ -196,7 +197,7 @@ describe('cached key metadata', () => {
     for (let i = 30; i < 60; i++) await get(shard, `k${i}`);
     expect(state.stats().metaCacheEntries).toBeGreaterThan(10);
 
-    const encoded = state.encodeDescriptor(outgoing.descriptor);
+    const encoded = encodeDescriptor(outgoing.descriptor);
     const incoming = state.receive(GROUP, replicaId(2), encoded);
     for await (const chunk of outgoing.chunks) await incoming.chunk(chunk);
     const installed = await state.install(GROUP, await incoming.finish(outgoing.summary()));

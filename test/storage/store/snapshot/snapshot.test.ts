@@ -5,6 +5,7 @@ import type { StoragePrefix } from '../../../../src/shard/ids.js';
 import { replicaId } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
 import {
   dataKey,
   NODE_RECORDS,
@@ -13,7 +14,8 @@ import {
   TABLE_CODES,
   tableOfKey,
 } from '../../../../src/storage/store/encoding/keys.js';
-import type { NodeState, OutgoingSnapshot } from '../../../../src/storage/store/types.js';
+import type { NodeState } from '../../../../src/storage/store/node-state.js';
+import type { OutgoingSnapshot } from '../../../../src/storage/store/snapshot/transfer.js';
 import {
   countByPrefix,
   damage,
@@ -48,7 +50,7 @@ describe('snapshots', () => {
   it('reserve no storage prefix if their descriptor is rejected', async () => {
     const { state, shard, store } = await openShard();
     const storagePrefix = (state.allocatePrefix() + 1) as StoragePrefix;
-    const encoded = state.encodeDescriptor({ ...shard.descriptor, state: 'quarantined' });
+    const encoded = encodeDescriptor({ ...shard.descriptor, state: 'quarantined' });
     expect(() => state.receive(GROUP, replicaId(9), encoded)).toThrow(/its state is quarantined/);
     // The sweep spares only the prefixes that are in use.
     const batch = store.batch();
@@ -66,7 +68,7 @@ describe('snapshots', () => {
     await put(from.shard, 'later', 'x');
     const chunks = await readChunks(snapshot);
     const to = await openState();
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const incoming = to.state.receive(GROUP, replicaId(9), encoded);
     for (const chunk of chunks) await incoming.chunk(chunk);
     const descriptor = await incoming.finish(snapshot.summary());
@@ -99,7 +101,7 @@ describe('snapshots', () => {
     const store = await openMemoryStore();
     const receive = async (state: NodeState): Promise<Descriptor> => {
       const snapshot = await from.state.snapshot(GROUP);
-      const encoded = state.encodeDescriptor(snapshot.descriptor);
+      const encoded = encodeDescriptor(snapshot.descriptor);
       const incoming = state.receive(GROUP, replicaId(9), encoded);
       for (const chunk of await readChunks(snapshot)) await incoming.chunk(chunk);
       const received = await incoming.finish(snapshot.summary());
@@ -137,7 +139,7 @@ describe('snapshots', () => {
     const chunks = await readChunks(snapshot);
     expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThanOrEqual(1024 * 1024);
     const to = await openState();
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
     for (const chunk of chunks) await incoming.chunk(chunk);
     const shard = await to.state.install(GROUP, await incoming.finish(snapshot.summary()));
@@ -153,7 +155,7 @@ describe('snapshots', () => {
     const chunks = await readChunks(snapshot);
     const summary = snapshot.summary();
     expect(chunks.length).toBeGreaterThan(3);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const to = await openState();
     const attempt = async (sent: Uint8Array[], sentSummary = summary) => {
       const incoming = to.state.receive(GROUP, replicaId(2), encoded);
@@ -192,7 +194,7 @@ describe('snapshots', () => {
     const from = await sender(40, 100_000);
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await readChunks(snapshot);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const { store, open } = gated(await openMemoryStore());
     const to = await openState({ store });
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
@@ -213,7 +215,7 @@ describe('snapshots', () => {
     const from = await sender(1);
     const snapshot = await from.state.snapshot(GROUP);
     await readChunks(snapshot);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const to = await openState();
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
     const chunk = Buffer.alloc(40);
@@ -250,7 +252,7 @@ describe('snapshots', () => {
     const chunks = await readChunks(snapshot);
     const to = await sender(5);
     await to.state.flush();
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
     await put(to.shard, 'unflushed', 'is of the old one');
     for (const chunk of chunks) await incoming.chunk(chunk);
@@ -277,7 +279,7 @@ describe('snapshots', () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await readChunks(snapshot);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const to = await sender(5);
     await to.state.flush();
     const receive = async (): Promise<Descriptor> => {
@@ -303,7 +305,7 @@ describe('snapshots', () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await readChunks(snapshot);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const encoded = encodeDescriptor(snapshot.descriptor);
     const to = await openState();
     const half = to.state.receive(GROUP, replicaId(2), encoded);
     await half.chunk(chunks[0] as Uint8Array);

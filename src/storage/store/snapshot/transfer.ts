@@ -1,27 +1,101 @@
-/**
- * Receives a snapshot into a new storage prefix, one batch per chunk. The data is invisible until a
- * descriptor refers to the prefix, and startup discards incomplete snapshots, so it is made durable
- * only once, at the end. Any verification failure rejects the entire snapshot.
- */
+/** Both ends of a snapshot transfer. `chunk-codec.ts` has the wire format. */
 
 import { RkvError } from '../../../api/errors.js';
+import { yieldToEventLoop } from '../../../common/clock.js';
 import { putUint32 } from '../../../common/integers.js';
 import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
-import { contains } from '../../../shard/descriptor.js';
+import { contains, type Descriptor } from '../../../shard/descriptor.js';
 import type { GroupId, ReplicaId, StoragePrefix } from '../../../shard/ids.js';
 import type { StoreBatch } from '../../engine/ordered-store.js';
 import { putNodeRecord } from '../batch-writer.js';
 import { reportCorruption, type StoreContext } from '../context.js';
-import { type BucketCounters, decodeCounts } from '../counters.js';
 import { decodeDescriptor } from '../encoding/descriptor.js';
 import { bucketOfKey, NODE_RECORDS, nodeKey, STORAGE_PREFIX_BYTES } from '../encoding/keys.js';
-import { decodeRecord } from '../encoding/records.js';
 import type { GcContext } from '../gc/context.js';
 import type { SpanGc } from '../gc/span-gc.js';
-import { fullSpan } from '../spans.js';
-import type { IncomingSnapshot, SnapshotSummary } from '../types.js';
+import { readReplica } from '../node-records.js';
+import { fullSpan, spanPages } from '../spans.js';
 import { RecordVerifier } from '../verifier.js';
-import { ChunkReader, type ChunkRecord } from './chunk-codec.js';
+import { ChunkReader, type ChunkRecord, ChunkWriter } from './chunk-codec.js';
+
+/** Sent after the last chunk so that the receiver can verify the snapshot. */
+export interface SnapshotSummary {
+  readonly chunks: number;
+  readonly records: number;
+  /** Sum of all record CRCs modulo 2^52. */
+  readonly digest: number;
+}
+
+export interface OutgoingSnapshot {
+  readonly descriptor: Descriptor;
+  readonly chunks: AsyncIterable<Uint8Array>;
+  /** Valid when `chunks` has ended. */
+  summary(): SnapshotSummary;
+  close(): Promise<void>;
+}
+
+export interface IncomingSnapshot {
+  readonly storagePrefix: StoragePrefix;
+  /** Resolves when ready for the next chunk. An error may surface only on the following call. */
+  chunk(bytes: Uint8Array): Promise<void>;
+  /** Verifies the totals, makes the data durable, and returns the descriptor to install. */
+  finish(summary: SnapshotSummary): Promise<Descriptor>;
+  abort(): Promise<void>;
+}
+
+/**
+ * Streams a replica's records from one store snapshot. They are verified against the replica's
+ * counters while streaming, so local data loss never spreads to another replica. Call right after a
+ * flush: the overlay is not included.
+ */
+export async function openOutgoing(
+  context: StoreContext,
+  group: GroupId,
+): Promise<OutgoingSnapshot> {
+  const snapshot = context.store.snapshot();
+  let open = true;
+  const close = async (): Promise<void> => {
+    if (!open) return;
+    open = false;
+    await snapshot.close();
+  };
+  try {
+    const { descriptor, counts } = await readReplica(context, snapshot, group);
+    const verifier = new RecordVerifier();
+    const writer = new ChunkWriter();
+    async function* streamChunks(): AsyncGenerator<Uint8Array> {
+      const spans = [...descriptor.spans].sort((a, b) => a.range.first - b.range.first);
+      for (const span of spans) {
+        for await (const page of spanPages(snapshot, span)) {
+          for (const [key, value] of page) {
+            const problem = verifier.add(key, value);
+            if (problem !== null) throw reportCorruption(context, group, problem);
+            // `yield*` would await a promise for each record, even if it completes no chunk.
+            for (const chunk of writer.add(key.subarray(STORAGE_PREFIX_BYTES), value)) yield chunk;
+          }
+          await yieldToEventLoop(context.clock);
+        }
+      }
+      const problem = verifier.findMismatch(counts);
+      if (problem !== null) throw reportCorruption(context, group, problem);
+      const last = writer.end();
+      if (last !== null) yield last;
+    }
+    return {
+      descriptor,
+      chunks: streamChunks(),
+      summary: () => ({
+        chunks: writer.chunks,
+        records: verifier.records,
+        digest: verifier.digest,
+      }),
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
 
 interface SnapshotTarget {
   readonly group: GroupId;
@@ -30,34 +104,17 @@ interface SnapshotTarget {
   readonly storagePrefix: StoragePrefix;
 }
 
-/**
- * Reads the counters of a fully received snapshot. Returns null if none awaits installation, which
- * deletes this record. Throws `CORRUPT`.
- */
-export function readIncomingCounts(
-  context: StoreContext,
-  group: GroupId,
-  storagePrefix: StoragePrefix,
-): BucketCounters | null {
-  const key = nodeKey(NODE_RECORDS.incoming, storagePrefix);
-  const stored = context.store.getSync(key);
-  if (stored === undefined) return null;
-  const record = decodeRecord(key, stored);
-  const counts = record === null ? null : decodeCounts(record);
-  if (counts === null)
-    throw reportCorruption(
-      context,
-      group,
-      `checksum mismatch in the counters of the snapshot at storage prefix ${storagePrefix}`,
-    );
-  return counts;
-}
-
 function rejectSnapshot(reason: string): never {
   throw new RkvError('CORRUPT', `snapshot rejected: ${reason}`);
 }
 
-/** @param descriptor - The sender's encoded descriptor. */
+/**
+ * Receives a snapshot into a new storage prefix, one batch per chunk. The data is invisible until a
+ * descriptor refers to the prefix, and startup discards incomplete snapshots, so it is made durable
+ * only once, at the end. Any verification failure rejects the entire snapshot.
+ *
+ * @param descriptor - The sender's encoded descriptor.
+ */
 export function openIncoming(
   { clock }: StoreContext,
   { writer, replicas }: GcContext,
@@ -87,6 +144,16 @@ export function openIncoming(
     const problem = verifier.add(key, record.value);
     if (problem !== null) rejectSnapshot(problem);
     batch.put(key, record.value);
+  };
+
+  const verify = ({ chunks, records, digest }: SnapshotSummary): void => {
+    if (reader.hasPartialRecord) rejectSnapshot('its last record is truncated');
+    if (reader.chunks !== chunks) rejectSnapshot(`received ${reader.chunks} of ${chunks} chunks`);
+    if (verifier.records !== records)
+      rejectSnapshot(`received ${verifier.records} of ${records} records`);
+    if (verifier.digest !== digest) rejectSnapshot('digest mismatch');
+    const problem = verifier.findMismatch(verifier.counts);
+    if (problem !== null) rejectSnapshot(problem);
   };
 
   const ensureOpen = (): void => {
@@ -128,9 +195,7 @@ export function openIncoming(
     finish: (summary) =>
       guarded(async () => {
         await stillOpenAfter(writing);
-        verifySummary(summary, reader, verifier);
-        const problem = verifier.findMismatch(verifier.counts);
-        if (problem !== null) rejectSnapshot(problem);
+        verify(summary);
         const packed = verifier.counts.encode();
         // The data must be durable before the record that marks the snapshot as complete.
         if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());
@@ -149,20 +214,6 @@ export function openIncoming(
       await spanGc.remove([fullSpan(storagePrefix)]);
     },
   };
-}
-
-function verifySummary(
-  summary: SnapshotSummary,
-  reader: ChunkReader,
-  verifier: RecordVerifier,
-): void {
-  if (reader.hasPartialRecord) rejectSnapshot('its last record is truncated');
-  if (reader.chunks !== summary.chunks) {
-    rejectSnapshot(`received ${reader.chunks} of ${summary.chunks} chunks`);
-  }
-  if (verifier.records !== summary.records)
-    rejectSnapshot(`received ${verifier.records} of ${summary.records} records`);
-  if (verifier.digest !== summary.digest) rejectSnapshot('digest mismatch');
 }
 
 function withPrefix(storagePrefix: StoragePrefix, key: Buffer): Buffer {
