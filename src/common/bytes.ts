@@ -1,7 +1,7 @@
 /** A byte string usable as a Map key. Latin-1 is lossless and takes one byte per character. */
 export type ByteKey = string;
 
-const asBuffer = (bytes: Uint8Array): Buffer =>
+export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export const toByteKey = (bytes: Uint8Array): ByteKey => asBuffer(bytes).toString('latin1');
@@ -30,8 +30,6 @@ export function fromByteKey(key: ByteKey): Buffer {
 
 /** Copies bytes, so that long-lived data does not pin a socket or stream buffer. */
 export const copyBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
-
-export { asBuffer };
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 

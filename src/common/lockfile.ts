@@ -48,23 +48,17 @@ const MAX_BREAK_DEPTH = 4;
 /** An attempt is retried only if another process released or replaced the lock during it. */
 const MAX_ATTEMPTS = 100;
 
-function readText(path: string): string | null {
+/** Returns null if `read` fails, as it does on a system without /proc. */
+function readProc(read: () => string): string | null {
   try {
-    return readFileSync(path, 'latin1');
+    return read().trim();
   } catch {
     return null;
   }
 }
 
-const readBootId = (): string | null => readText('/proc/sys/kernel/random/boot_id')?.trim() ?? null;
-
-function pidNamespace(): string | null {
-  try {
-    return readlinkSync('/proc/self/ns/pid');
-  } catch {
-    return null;
-  }
-}
+const readBootId = () => readProc(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1'));
+const pidNamespace = () => readProc(() => readlinkSync('/proc/self/ns/pid'));
 
 /** Returns the identity of a running process. */
 export function identifyProcess(pid: number): ProcessIdentity {

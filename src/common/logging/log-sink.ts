@@ -6,6 +6,7 @@
  * loop, because a blocked pipe write in the thread pool would prevent the process from exiting.
  */
 import { fstatSync, write } from 'node:fs';
+import { raceTimeout } from '../abort.js';
 
 export const MAX_QUEUED_BYTES = 1024 * 1024;
 
@@ -44,14 +45,12 @@ export function createLogSink(
   let queuedBytes = 0;
   let writing = false;
   let unreportedDrops = 0;
-  let flushWaiters: (() => void)[] = [];
+  const flushWaiters: (() => void)[] = [];
 
   const pump = (): void => {
     if (writing) return;
     if (queue.length === 0) {
-      const waiters = flushWaiters;
-      flushWaiters = [];
-      for (const resolve of waiters) resolve();
+      for (const resolve of flushWaiters.splice(0)) resolve();
       return;
     }
     writing = true;
@@ -61,9 +60,8 @@ export function createLogSink(
       writing = false;
       queuedBytes -= bytes.length;
       if (unreportedDrops > 0) {
-        const lines = unreportedDrops;
+        push(describeDropped(unreportedDrops));
         unreportedDrops = 0;
-        push(describeDropped(lines));
       }
       pump();
     });
@@ -85,13 +83,8 @@ export function createLogSink(
     },
     flush(timeoutMs) {
       if (!writing && queue.length === 0) return Promise.resolve();
-      return new Promise((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
-        flushWaiters.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
+      const drained = new Promise<void>((resolve) => flushWaiters.push(resolve));
+      return raceTimeout(drained, timeoutMs, () => undefined);
     },
   };
 }

@@ -30,10 +30,14 @@ export interface StoreSnapshot {
   close(): Promise<void>;
 }
 
-/** An atomic write batch, which may be filled over several event-loop iterations. */
-export interface StoreBatch {
+/** The part of a batch that its producers use. */
+export interface BatchBuilder {
   put(key: Uint8Array, value: Uint8Array): void;
   del(key: Uint8Array): void;
+}
+
+/** An atomic write batch, which may be filled over several event-loop iterations. */
+export interface StoreBatch extends BatchBuilder {
   readonly length: number;
   /**
    * Writes atomically, and syncs by default. Until `makeDurable`, a power failure can lose an

@@ -5,9 +5,8 @@
  * batch stores a sequence number, and the numbers of the last 64 MiB are retained: a gap at startup
  * means that a batch was lost. A failed write is fatal, and nothing is written after it.
  */
-import { assert } from '../../common/assert.js';
 import { getUint56, putUint56 } from '../../common/integers.js';
-import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
+import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
 import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
@@ -32,7 +31,7 @@ export interface PrefixCounter {
   durable: number;
 }
 
-type Fill = (batch: StoreBatch) => Promise<void> | void;
+type Fill = (batch: BatchBuilder) => Promise<void> | void;
 
 export interface BatchWriterOptions {
   readonly store: OrderedStore;
@@ -51,7 +50,8 @@ export class BatchWriter {
   #retainedBytes: number;
   #nextNumber: number;
   #tail: Promise<void> = Promise.resolve();
-  #failed: { readonly error: unknown } | null = null;
+  /** The error that stopped the writer, or null. */
+  failure: { readonly error: unknown } | null = null;
   /** Batches written since the start. */
   written = 0;
   /** Size of the keys and values in all written batches. */
@@ -85,20 +85,15 @@ export class BatchWriter {
     });
     this.#tail = this.#tail.then(async () => {
       const error = await resumed;
-      if (error !== undefined) this.#failed ??= { error };
+      if (error !== undefined) this.failure ??= { error };
     });
     return resume;
   }
 
   /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
-    if (this.#failed) throw this.#failed.error;
+    if (this.failure) throw this.failure.error;
     await this.#options.store.makeDurable().catch((error: unknown) => this.#fail(error));
-  }
-
-  /** The error that stopped the writer, or null. */
-  get failure(): { readonly error: unknown } | null {
-    return this.#failed;
   }
 
   /** Resolves when all batches queued so far have finished. */
@@ -107,18 +102,20 @@ export class BatchWriter {
   }
 
   #fail(error: unknown): never {
-    if (this.#failed === null) {
-      this.#failed = { error };
+    if (this.failure === null) {
+      this.failure = { error };
       this.#options.onFatal(error);
     }
     throw error;
   }
 
   async #run(fill: Fill, sync: boolean): Promise<void> {
-    if (this.#failed) throw this.#failed.error;
-    const batch = new TrackedBatch(this.#options.store.batch(), this.#options.keyFilter);
+    if (this.failure) throw this.failure.error;
+    const { store, keyFilter, prefixes } = this.#options;
+    const batch = store.batch();
+    const tracked = new TrackedBatch(batch, keyFilter);
     try {
-      await fill(batch);
+      await fill(tracked);
     } catch (error) {
       await batch.abandon();
       throw error;
@@ -127,11 +124,12 @@ export class BatchWriter {
       await batch.abandon();
       return;
     }
-    if (sync) this.#seal(batch);
+    const nextPrefix = prefixes.next;
+    if (sync) this.#seal(tracked);
     await batch.write({ sync }).catch((error: unknown) => this.#fail(error));
-    this.#options.prefixes.durable = Math.max(this.#options.prefixes.durable, batch.nextPrefix);
+    if (sync) prefixes.durable = Math.max(prefixes.durable, nextPrefix);
     this.written++;
-    this.writtenBytes += batch.bytes;
+    this.writtenBytes += tracked.bytes;
   }
 
   /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
@@ -150,14 +148,13 @@ export class BatchWriter {
       oldest = this.#retained[0] as BatchSequence;
     }
     putNodeRecord(batch, NODE_RECORDS.batch, number, encodeUint56s(bytes, oldest.number));
-    batch.nextPrefix = prefixes.next;
     if (prefixes.next > prefixes.durable)
       putNodeRecord(batch, NODE_RECORDS.nextPrefix, 0, encodeUint56s(prefixes.next));
   }
 }
 
 export function putNodeRecord(
-  batch: StoreBatch,
+  batch: BatchBuilder,
   kind: number,
   number: number,
   payload: Uint8Array,
@@ -204,20 +201,14 @@ export function decodeBatchHistory(records: readonly NodeRecord[]): {
 }
 
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
-class TrackedBatch implements StoreBatch {
+class TrackedBatch implements BatchBuilder {
   bytes = 0;
-  /** The value of the prefix counter that this batch persists. */
-  nextPrefix = 0;
-  readonly #batch: StoreBatch;
+  readonly #batch: BatchBuilder;
   readonly #keyFilter: KeyFilter;
 
-  constructor(batch: StoreBatch, keyFilter: KeyFilter) {
+  constructor(batch: BatchBuilder, keyFilter: KeyFilter) {
     this.#batch = batch;
     this.#keyFilter = keyFilter;
-  }
-
-  get length(): number {
-    return this.#batch.length;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -229,14 +220,5 @@ class TrackedBatch implements StoreBatch {
   del(key: Uint8Array): void {
     this.bytes += key.length;
     this.#batch.del(key);
-  }
-
-  write(options: { readonly sync: boolean }): Promise<void> {
-    assert(this.#batch.length > 0, 'cannot write an empty batch');
-    return this.#batch.write(options);
-  }
-
-  abandon(): Promise<void> {
-    return this.#batch.abandon();
   }
 }

@@ -8,10 +8,10 @@ import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../shard/descriptor.js';
 import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import {
+  type BatchBuilder,
   type OrderedStore,
   readFirstPage,
   readPages,
-  type StoreBatch,
   type StoreSnapshot,
 } from '../engine/ordered-store.js';
 import { type BatchHistory, decodeBatchHistory, type NodeRecord } from './batch-writer.js';
@@ -137,7 +137,7 @@ export function readIncomingCounts(
 }
 
 /** Deletes a replica's descriptor and counters. */
-export function deleteReplica(batch: StoreBatch, group: GroupId): void {
+export function deleteReplica(batch: BatchBuilder, group: GroupId): void {
   batch.del(nodeKey(NODE_RECORDS.replica, group));
   batch.del(nodeKey(NODE_RECORDS.counts, group));
 }
@@ -155,7 +155,7 @@ export function deleteReplica(batch: StoreBatch, group: GroupId): void {
  */
 export async function deleteDroppedReplica(
   store: OrderedStore,
-  batch: StoreBatch,
+  batch: BatchBuilder,
   dropped: Descriptor,
 ): Promise<void> {
   const key = nodeKey(NODE_RECORDS.replica, dropped.shard);

@@ -32,7 +32,13 @@ import type { LatencyHistogram } from '../../common/metrics.js';
 import type { EntryId } from '../../raft/types.js';
 import type { GroupId, LogIndex } from '../../shard/ids.js';
 import { Compactor } from './compaction.js';
-import { checkIdentity, FRAME_HEADER_BYTES, SPARE_NAME, segmentName } from './format.js';
+import {
+  checkIdentity,
+  FRAME_HEADER_BYTES,
+  type Identity,
+  SPARE_NAME,
+  segmentName,
+} from './format.js';
 import { FdRetry, type LogFs, nodeLogFs } from './fs.js';
 import {
   isLogError,
@@ -88,8 +94,8 @@ async function open(options: FileLogOptions, files: LogFs): Promise<Log> {
   });
   verifyNoGaps(state, dir);
   await truncateTail(files, scan, options.logger);
-  const first = tail === null ? scan.nextSequence : scan.nextSequence - 1;
-  const log = new FileLog(options, files, state, scan, first);
+  const nextSequence = tail === null ? scan.nextSequence : scan.nextSequence - 1;
+  const log = new FileLog(options, files, state, { ...scan, nextSequence });
   await log.begin(tail, replayer);
   return log;
 }
@@ -111,11 +117,9 @@ async function truncateTail(
   }
 }
 
-export interface FileLogOptions {
+export interface FileLogOptions extends Identity {
   /** Created if missing. */
   readonly dir: string;
-  readonly clusterId: string;
-  readonly nodeId: number;
   readonly clock: Clock;
   /** Called once when a write, sync or checksum fails. No write completes afterwards. */
   readonly onFatal: (error: LogError) => void;
@@ -123,8 +127,6 @@ export interface FileLogOptions {
   /** Records the time to write and sync each WAL frame. */
   readonly syncLatency?: LatencyHistogram | undefined;
   readonly files?: LogFs;
-  /** Source of segment salts. Default: `crypto.randomBytes`. */
-  readonly randomBytes?: (count: number) => Buffer;
   /** Default: 16 MiB. */
   readonly segmentBytes?: number;
   /** Includes the header. A larger entry gets a frame of its own. Default: 1 MiB. */
@@ -161,13 +163,7 @@ class FileLog implements Log {
   #onFrame: () => void = () => undefined;
   #closing: Promise<void> | null = null;
 
-  constructor(
-    options: FileLogOptions,
-    files: LogFs,
-    state: LogState,
-    scan: Scan,
-    firstSequence: number,
-  ) {
+  constructor(options: FileLogOptions, files: LogFs, state: LogState, scan: Scan) {
     const { clock, logger = () => {}, segmentBytes = 16 * MIB } = options;
     const cacheBytes = options.cacheBytes ?? 8 * MIB;
     this.#state = state;
@@ -191,7 +187,7 @@ class FileLog implements Log {
       segments: this.#segments,
       cache: this.#writeCache,
       maxFrameBytes: options.maxFrameBytes ?? MIB,
-      nextSequence: firstSequence,
+      nextSequence: scan.nextSequence,
       syncLatency: options.syncLatency,
       onFail: fail,
       onRotated: () => this.#compactor.maybeRun(),

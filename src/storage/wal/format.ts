@@ -163,22 +163,21 @@ function payloadCrc(payload: Uint8Array, seed: number, sequence: number): number
   return crc32(payload, crc32(scratch, seed));
 }
 
-/** Writes the header at `at` for the payload of `length` bytes that follows it there. */
+/** Writes the header for the payload of `length` bytes that follows it in `buffer`. */
 export function writeFrameHeader(
   buffer: Buffer,
-  at: number,
   length: number,
   key: SegmentKey,
-  position: { readonly offset: number; readonly sequence: number },
+  { offset, sequence }: Pick<FoundFrame, 'offset' | 'sequence'>,
 ): void {
-  const seed = seedAt(key, position.offset);
-  const payload = buffer.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length);
-  FRAME_MAGIC.copy(buffer, at);
-  buffer.writeUInt32LE(length, at + FRAME_OFFSETS.length);
-  writeU64(buffer, position.sequence, at + FRAME_OFFSETS.sequence);
-  buffer.writeUInt32LE(payloadCrc(payload, seed, position.sequence), at + FRAME_OFFSETS.payloadCrc);
-  const header = buffer.subarray(at, at + FRAME_OFFSETS.headerCrc);
-  buffer.writeUInt32LE(crc32(header, seed), at + FRAME_OFFSETS.headerCrc);
+  const seed = seedAt(key, offset);
+  const payload = buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length);
+  FRAME_MAGIC.copy(buffer);
+  buffer.writeUInt32LE(length, FRAME_OFFSETS.length);
+  writeU64(buffer, sequence, FRAME_OFFSETS.sequence);
+  buffer.writeUInt32LE(payloadCrc(payload, seed, sequence), FRAME_OFFSETS.payloadCrc);
+  const header = buffer.subarray(0, FRAME_OFFSETS.headerCrc);
+  buffer.writeUInt32LE(crc32(header, seed), FRAME_OFFSETS.headerCrc);
 }
 
 /**
@@ -210,11 +209,8 @@ export function readFrame(
 
 /** Finds the first valid frame at or after `from` by searching for the magic bytes. */
 export function searchFrame(segment: Buffer, from: number, key: SegmentKey): FoundFrame | null {
-  for (
-    let at = segment.indexOf(FRAME_MAGIC, from);
-    at >= 0;
-    at = segment.indexOf(FRAME_MAGIC, at + 1)
-  ) {
+  let at = segment.indexOf(FRAME_MAGIC, from);
+  for (; at >= 0; at = segment.indexOf(FRAME_MAGIC, at + 1)) {
     const frame = readFrame(segment, at, key, at);
     if (frame !== null) return frame;
   }

@@ -216,7 +216,7 @@ export class FrameWriter {
     const { files, clock, segments, cache } = this.#options;
     const { current } = segments;
     frame.length = length;
-    writeFrameHeader(buffer, 0, length, frame.segment.key, frame);
+    writeFrameHeader(buffer, length, frame.segment.key, frame);
     cache.add(frame, buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length));
     this.#sequence += 1;
     const startedAt = clock.monotonic();

@@ -25,7 +25,7 @@ const other = segmentKey(
 function frame(payload: string, offset = 0, sequence = 7): Buffer {
   const bytes = Buffer.alloc(FRAME_HEADER_BYTES + payload.length);
   bytes.write(payload, FRAME_HEADER_BYTES);
-  writeFrameHeader(bytes, 0, payload.length, key, { offset, sequence });
+  writeFrameHeader(bytes, payload.length, key, { offset, sequence });
   return bytes;
 }
 

@@ -39,7 +39,9 @@ export class ClearedKeyGc {
 
   /** Resolves when all of the shard's cleared keys are deleted and flushed, or GC is stopped. */
   async clean(shard: ShardStore): Promise<void> {
-    const running = this.#running.get(shard) ?? this.#begin(shard);
+    const running =
+      this.#running.get(shard) ?? this.#run(shard).finally(() => this.#running.delete(shard));
+    this.#running.set(shard, running);
     await running;
     if (shard.counters.cleared.size > 0 && !this.#shouldStop(shard)) await this.clean(shard);
   }
@@ -56,12 +58,6 @@ export class ClearedKeyGc {
       await this.clean(shard);
       await this.#context.flusher.flush();
     }
-  }
-
-  #begin(shard: ShardStore): Promise<void> {
-    const work = this.#run(shard).finally(() => this.#running.delete(shard));
-    this.#running.set(shard, work);
-    return work;
   }
 
   #shouldStop(shard: ShardStore): boolean {

@@ -7,7 +7,7 @@
  * after a crash. Not replicated: each node collects at its own pace.
  */
 import { type ByteKey, fromByteKey } from '../../../common/bytes.js';
-import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { isValueRef, type PageRef, references } from '../../tree/page.js';
 import { reportCorruption } from '../context.js';
 import { recordKey } from '../encoding/keys.js';
@@ -86,7 +86,7 @@ export class PageGc {
   }
 
   /** Runs inside `BatchWriter.write`, so that no pending batch can change the pages that it reads. */
-  async #fillSlice(batch: StoreBatch): Promise<void> {
+  async #fillSlice(batch: BatchBuilder): Promise<void> {
     const { store, sliceRecords = SLICE_RECORDS } = this.#context;
     const markers: [ByteKey, GcMarker][] = [];
     for (const entry of this.#queue) if (markers.push(entry) === MARKERS_PER_READ) break;
@@ -104,7 +104,7 @@ export class PageGc {
 
   /** Deletes about `budget` pages of one marker. Returns undefined if GC must leave it alone. */
   async #advance(
-    batch: StoreBatch,
+    batch: BatchBuilder,
     markerKey: Buffer,
     storedMarker: Uint8Array,
     { storagePrefix, bucket, name }: GcMarker,

@@ -6,7 +6,7 @@
 import { assert } from '../../../common/assert.js';
 import type { ByteKey } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
-import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchBuilder } from '../../engine/ordered-store.js';
 import type { Overlay } from '../context.js';
 import type { BucketCounters } from '../counters.js';
 import { putRecordKey, recordKey, recordKeyLength, TABLE_CODES } from '../encoding/keys.js';
@@ -91,7 +91,12 @@ export class AuxOverlay {
   }
 
   /** Puts the state as of the flush's start into the batch. */
-  writeTo(record: AuxRecord, flush: number, storagePrefix: StoragePrefix, batch: StoreBatch): void {
+  writeTo(
+    record: AuxRecord,
+    flush: number,
+    storagePrefix: StoragePrefix,
+    batch: BatchBuilder,
+  ): void {
     if (record.dirtyFlushNumber === CANCELED) return;
     const value = record.atFlushStart ? record.atFlushStart.value : record.value;
     const wasNew = record.isNew;

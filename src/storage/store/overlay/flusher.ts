@@ -19,7 +19,7 @@ import type { Timer } from '../../../common/clock.js';
 import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
 import type { EntryId } from '../../../raft/types.js';
 import type { GroupId, StoragePrefix } from '../../../shard/ids.js';
-import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { type BatchWriter, putNodeRecord } from '../batch-writer.js';
 import type { Overlay, StoreContext } from '../context.js';
 import { encodeDescriptor } from '../encoding/descriptor.js';
@@ -184,7 +184,7 @@ export class Flusher {
   async #fill(
     sealedShards: readonly SealedShard[],
     flush: number,
-    batch: StoreBatch,
+    batch: BatchBuilder,
   ): Promise<void> {
     const { clock } = this.#context;
     for (const sealed of sealedShards) {
@@ -229,7 +229,7 @@ interface ReleaseJob {
 }
 
 interface WriteJob extends ReleaseJob {
-  readonly batch: StoreBatch;
+  readonly batch: BatchBuilder;
 }
 
 /** The bucket's current owner, which a split or merge may have changed during the flush. */

@@ -7,7 +7,7 @@
  */
 import { type ByteKey, fromByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
-import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchBuilder } from '../../engine/ordered-store.js';
 import {
   childCells,
   decodePage,
@@ -301,7 +301,7 @@ export class PageStore {
   }
 }
 
-export function writePage(batch: StoreBatch, { slot: { tree, id }, page }: SealedPage): void {
+export function writePage(batch: BatchBuilder, { slot: { tree, id }, page }: SealedPage): void {
   const key = pageName(tree.keyPrefix, id);
   if (page === null) {
     batch.del(fromByteKey(key));

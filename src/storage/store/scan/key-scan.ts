@@ -219,24 +219,15 @@ class ScanPageBuilder {
    */
   #mergeBuffered(): 'end' | 'full' | BucketCursor | StoredKey {
     for (;;) {
-      const cursor = this.#stored.peek();
-      const stored = cursor?.current;
+      const stored = this.#stored.peek()?.current;
       const dirty = this.#overlay.peek();
       if (stored === undefined && dirty === undefined) return 'end';
       const first = this.#pickNext(dirty, stored);
       if (first.meta !== null && this.#isFull(first.key, first.meta)) return 'full';
-      if (first === dirty) this.#overlay.pop();
+      if (first === stored && stored.value === null && !this.#range.keysOnly) return stored;
       const blockedOn = stored?.key === first.key ? this.#advanceCursor() : null;
-      if (first === dirty) {
-        this.#emitDirty(dirty);
-      } else if (stored !== undefined) {
-        if (stored.value === null && !this.#range.keysOnly) {
-          // Refill the cursor after reading the value.
-          this.#refillLater = blockedOn;
-          return stored;
-        }
-        this.#emit(stored, stored.meta, stored.value);
-      }
+      if (first === stored) this.#emit(stored, stored.meta, stored.value);
+      else this.#emitDirty(this.#overlay.pop() as OverlayKey);
       if (blockedOn !== null) return blockedOn;
     }
   }
@@ -261,12 +252,9 @@ class ScanPageBuilder {
     this.#emit(dirty, meta, value);
   }
 
-  #refillLater: BucketCursor | null = null;
-
   async #readLarge(record: StoredKey): Promise<void> {
     const shard = this.#shard;
-    const range = this.#range;
-    const key = dataKey(record.storagePrefix, record.bucket, range.database, record.key);
+    const key = dataKey(record.storagePrefix, record.bucket, this.#range.database, record.key);
     const [stored] = await this.#snapshot.getMany([key]);
     if (shard.detached) throw replicaReplacedError();
     const meta = stored === undefined ? null : decodeKeyMeta(key, stored);
@@ -274,10 +262,7 @@ class ScanPageBuilder {
       const reason = `key ${JSON.stringify(record.key)} changed under a snapshot`;
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    this.#emit(record, record.meta, keyRecordValue(asBuffer(stored)));
-    const refill = this.#refillLater;
-    this.#refillLater = null;
-    if (refill !== null) await this.#refillCursor(refill);
+    record.value = keyRecordValue(asBuffer(stored));
   }
 
   /** Advances the cursor at the top of the heap. Returns it if it needs a refill. */
@@ -293,13 +278,9 @@ class ScanPageBuilder {
     const remaining = this.#range.count - this.#items.length + this.#deletedCount;
     // A little over the fair share: keys are spread over the buckets by their hash.
     const share = Math.ceil((remaining / this.#bucketCount) * 1.25) + 1;
-    if (cursor.current === undefined && !cursor.done) {
-      await cursor.refill(
-        this.#iterator,
-        Math.min(Math.max(share, MIN_REFILL_KEYS), MAX_REFILL_KEYS),
-      );
-      if (this.#shard.detached) throw replicaReplacedError();
-    }
+    const count = Math.min(Math.max(share, MIN_REFILL_KEYS), MAX_REFILL_KEYS);
+    await cursor.refill(this.#iterator, count);
+    if (this.#shard.detached) throw replicaReplacedError();
     if (cursor.current !== undefined) this.#stored.push(cursor);
   }
 
@@ -322,8 +303,8 @@ class ScanPageBuilder {
 interface StoredKey {
   readonly key: ByteKey;
   readonly meta: KeyMeta;
-  /** Null for a keys-only scan, or if the value is too large to buffer. */
-  readonly value: Buffer | null;
+  /** Null for a keys-only scan, and for a value that is too large to buffer until its turn. */
+  value: Buffer | null;
   readonly bucket: number;
   readonly storagePrefix: StoragePrefix;
 }

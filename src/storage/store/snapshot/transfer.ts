@@ -6,7 +6,7 @@ import { putUint32 } from '../../../common/integers.js';
 import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
 import { contains, type Descriptor } from '../../../shard/descriptor.js';
 import type { GroupId, ReplicaId, StoragePrefix } from '../../../shard/ids.js';
-import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { putNodeRecord } from '../batch-writer.js';
 import { reportCorruption, type StoreContext } from '../context.js';
 import { decodeDescriptor } from '../encoding/descriptor.js';
@@ -134,7 +134,7 @@ export function openIncoming(
   /** The previous chunk's write, which overlaps with receiving the next chunk. */
   let writing: Promise<void> = Promise.resolve();
 
-  const put = (batch: StoreBatch, record: ChunkRecord): void => {
+  const put = (batch: BatchBuilder, record: ChunkRecord): void => {
     const key = withPrefix(storagePrefix, record.key);
     if (lastKey !== null && key.compare(lastKey) <= 0)
       rejectSnapshot('its records are out of order');
