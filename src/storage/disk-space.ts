@@ -94,22 +94,17 @@ export class DiskSpaceMonitor {
 
   /** Checks now and returns the level. A failed check leaves it unchanged. */
   async check(): Promise<DiskSpaceLevel> {
+    const { dir, reserveBytes, logger } = this.#options;
     try {
-      const free = await this.#disk.freeBytes(this.#options.dir);
+      const free = await this.#disk.freeBytes(dir);
       this.freeBytes = free + this.#ballastSize;
       this.#hasLoggedFailure = false;
     } catch (thrown) {
-      if (!this.#hasLoggedFailure)
-        this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
+      if (!this.#hasLoggedFailure) logger?.(`cannot determine free disk space: ${thrown}`);
       this.#hasLoggedFailure = true;
       return this.level;
     }
-    const level = levelFor(
-      this.freeBytes,
-      this.#options.reserveBytes,
-      this.level,
-      this.#ballastSize,
-    );
+    const level = levelFor(this.freeBytes, reserveBytes, this.level, this.#ballastSize);
     if (level !== this.level && !this.#checks?.isStopped) {
       this.level = level;
       this.#options.onChange(level);

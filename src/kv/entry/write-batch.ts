@@ -19,7 +19,7 @@ import {
   uint,
   union,
 } from '../../storage/layout.js';
-import { TREE_ID_BYTES } from '../../storage/store/encoding/pages.js';
+import { TREE_ID_BYTES } from '../../storage/store/encoding/keys.js';
 import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
 import { CHUNK, chunkBytes, INTENT, intentBytes } from '../participant/intent.js';
 import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';

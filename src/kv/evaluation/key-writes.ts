@@ -1,7 +1,7 @@
 /** Turns a transaction's logical mutations into the key writes of one shard. */
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { mapKey } from '../../common/map-key.js';
-import { newTreeId } from '../../storage/store/encoding/pages.js';
+import { newTreeId } from '../../storage/store/encoding/keys.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { KeyWrite, TreeWrite } from '../entry/types.js';
 import type { Mutation } from '../handler/source.js';

@@ -21,7 +21,7 @@ export interface LevelDatabase {
   getSync(key: Uint8Array): Uint8Array | undefined;
   getMany(
     keys: readonly Uint8Array[],
-    options?: LevelReadOptions,
+    options?: Pick<LevelIteratorOptions, 'snapshot'>,
   ): Promise<(Uint8Array | undefined)[]>;
   batch(): LevelBatch;
   iterator(options: LevelIteratorOptions): LevelIterator;
@@ -29,11 +29,8 @@ export interface LevelDatabase {
   close(): Promise<void>;
 }
 
-export interface LevelReadOptions {
+export interface LevelIteratorOptions {
   readonly snapshot?: LevelSnapshot | undefined;
-}
-
-export interface LevelIteratorOptions extends LevelReadOptions {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
   readonly reverse: boolean;

@@ -1,9 +1,11 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
-import { readdir, statfs } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
 import { Level } from 'level';
 import { requestCollection } from '../../memory/gc.js';
+import { nodeDiskSpaceFs } from '../disk-space.js';
+import { isDiskFull } from '../wal/log.js';
 import { createReadSlots, type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
 import { deleteOrphanTables } from './manifest.js';
@@ -29,7 +31,8 @@ const DEFAULTS: LevelStoreOptions = {
   writeBufferBytes: 8 * 1024 * 1024,
   readSlots: 2,
   maxOpenFiles: 1000,
-  freeBytes: freeBytesAt,
+  // Assume unlimited space if the directory does not exist yet.
+  freeBytes: (dir) => nodeDiskSpaceFs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY),
 };
 
 const MIB = 1024 * 1024;
@@ -68,8 +71,7 @@ export async function openLevelStore(
     .catch((error: unknown) => {
       // LevelDB locks before writing, so a disk-full error implies that no other process has it
       // open.
-      const isFull = ['ENOSPC', 'EDQUOT'].includes(storeErrorCode(error));
-      if (!isFull || deleteOrphanTables(dir) === 0) throw error;
+      if (!isDiskFull(storeErrorCode(error)) || deleteOrphanTables(dir) === 0) throw error;
       return openDatabase(dir, config);
     })
     .catch((error: unknown) => {
@@ -138,14 +140,6 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
 function chooseTableBytes(freeBytes: number): number {
   const fits = Math.floor(freeBytes / (2 * TABLES_PER_COMPACTION));
   return Math.max(MIB, Math.min(TABLE_BYTES, fits));
-}
-
-/** Assumes unlimited space if the directory does not exist yet. */
-function freeBytesAt(dir: string): Promise<number> {
-  return statfs(dir).then(
-    ({ bavail, bsize }) => bavail * bsize,
-    () => Number.POSITIVE_INFINITY,
-  );
 }
 
 // Forces LevelDB to flush its memtable. `DBImpl::CompactRange` first writes the memtable to a

@@ -9,13 +9,13 @@ import { join, resolve } from 'node:path';
 import { Level } from 'level';
 import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
+import { isDiskFull } from '../wal/log.js';
 import { StoreOpenFailed, storeErrorCode } from './ordered-store.js';
 
 export interface StoreLock {
   release(): Promise<void>;
 }
 
-const isFull = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(storeErrorCode(error));
 const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
 
 /**
@@ -37,7 +37,7 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
   } catch (error) {
     await remove();
     if (storeErrorCode(error) === 'LEVEL_LOCKED') return null;
-    if (isFull(error)) return NO_LOCK;
+    if (isDiskFull(storeErrorCode(error))) return NO_LOCK;
     throw new StoreOpenFailed(dir, error);
   }
 }

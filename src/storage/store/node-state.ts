@@ -37,7 +37,7 @@ import {
   readIncomingCounts,
   readNodeRecords,
 } from './node-records.js';
-import { Flusher, type SealedShard } from './overlay/flusher.js';
+import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
 import { PageStore } from './pages/page-store.js';
 import { createKeyCaches } from './read/key-filter.js';
 import { ReplicaRegistry } from './replica-registry.js';
@@ -58,16 +58,10 @@ import type { NodeStateHooks, ShardState } from './types.js';
 const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_TOMBSTONE_BYTES = 1024 * 1024;
 
-export interface NodeStateOptions {
+export interface NodeStateOptions extends FlusherOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
-  /** Flush when this many bytes of changes are pending. Default: 4 MiB. */
-  readonly flushBytes?: number;
-  /** Flush when the oldest pending change reaches this age. Default: 1,000 ms. */
-  readonly flushAgeMs?: number;
-  /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
-  readonly writeStallBytes?: number;
   /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
   readonly keyCacheBytes?: number;
   /** Size of the cache of tree pages. Default: 16 MiB. */

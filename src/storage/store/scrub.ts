@@ -90,10 +90,9 @@ export async function scrubReplica(
 
 /** Selects up to `STEP_BYTES` of consecutive buckets within one span, and at least one bucket. */
 function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Span | null {
-  const ahead = descriptor.spans
+  const [span] = descriptor.spans
     .filter(({ range }) => range.last >= from)
     .sort((a, b) => a.range.first - b.range.first);
-  const [span] = ahead;
   if (span === undefined) return null;
   const sizes = new Float64Array(BUCKETS);
   for (const [index, { bytes }] of counts.entries) {

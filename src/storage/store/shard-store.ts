@@ -20,8 +20,7 @@ import {
 } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { descriptorChecksum } from './encoding/descriptor.js';
-import { recordKey } from './encoding/keys.js';
-import { pageName } from './encoding/pages.js';
+import { pageName, recordKey, type Table } from './encoding/keys.js';
 import { decodeRecord } from './encoding/records.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
@@ -45,7 +44,6 @@ import type {
   ScanPage,
   ScanRange,
   ShardState,
-  Table,
   TableRecord,
   TreeRef,
 } from './types.js';

@@ -1,22 +1,12 @@
 import type { ByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import type { EntryId } from '../../raft/types.js';
 import type { BucketRange, Descriptor } from '../../shard/descriptor.js';
-import type { GroupId, LogIndex, Revision, Term } from '../../shard/ids.js';
+import type { GroupId, Revision } from '../../shard/ids.js';
 import type { Page, PageVersion, TreeRoot } from '../tree/page.js';
 import type { TreeChange } from '../tree/tree.js';
-
-/** The tables within a bucket. */
-export type Table =
-  | 'gcMarkers'
-  | 'pages'
-  | 'keys'
-  | 'history'
-  | 'locks'
-  | 'clusterMetadata'
-  | 'sessions'
-  | 'stagedWrites'
-  | 'expiryIndex';
+import type { Table } from './encoding/keys.js';
 
 /** A key's metadata: everything in its record except the value. */
 export interface KeyMeta {
@@ -256,9 +246,7 @@ export interface ScanPage {
 
 export interface NodeStateHooks {
   /** A flush finished: these groups are durable up to these indexes. */
-  onFlushed(
-    groups: readonly { readonly group: GroupId; readonly index: LogIndex; readonly term: Term }[],
-  ): void;
+  onFlushed(groups: readonly (EntryId & { readonly group: GroupId })[]): void;
   /** The store failed. The process must exit (code 8, or 5 if the disk is full). */
   onFatal(error: unknown): void;
   /** Back-pressure has ended, and apply may resume. */

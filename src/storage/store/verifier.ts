@@ -22,10 +22,10 @@ import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
   decodeExpiryKey,
+  decodePageKey,
   TABLE_CODES,
   tableOfKey,
 } from './encoding/keys.js';
-import { decodePageKey } from './encoding/pages.js';
 import {
   crcOfStored,
   decodeKeyMeta,

@@ -155,15 +155,13 @@ export class Compactor {
   #rewrite(record: MetaRecord): void {
     const ref: MetaRef = { record, relocated: record.kind === 'snapshot', frame: null };
     this.#options.state.meta(ref);
-    this.#options.writer.push({ items: [{ kind: 'meta', ref }], onDurable: null }, false);
+    this.#options.writer.push([{ kind: 'meta', ref }], false);
   }
 
   /** Queues each item as its own batch. Resolves when they and all earlier writes are durable. */
   #writeDurably(items: readonly BatchItem[]): Promise<void> {
-    for (const item of items) this.#options.writer.push({ items: [item], onDurable: null }, false);
-    return new Promise((resolve) =>
-      this.#options.writer.push({ items: [], onDurable: resolve }, false),
-    );
+    for (const item of items) this.#options.writer.push([item], false);
+    return new Promise((resolve) => this.#options.writer.push([], false, resolve));
   }
 }
 

@@ -66,9 +66,8 @@ import { FrameWriter } from './writer.js';
  */
 export async function openFileLog(options: FileLogOptions): Promise<Log> {
   checkIdentity(options);
-  const files = options.files ?? nodeLogFs;
   try {
-    return await open(options, files);
+    return await open(options, options.files ?? nodeLogFs);
   } catch (thrown) {
     if (!/^E[A-Z0-9]+$/.test(systemErrorCode(thrown))) throw thrown;
     throw new LogFailure(options.dir, 'opening', thrown);
@@ -160,7 +159,6 @@ class FileLog implements Log {
   readonly #options: FileLogOptions;
   #failure: LogError | null = null;
   #reportFatal: (error: LogError) => void;
-  #onFrame: () => void = () => undefined;
   #closing: Promise<void> | null = null;
 
   constructor(options: FileLogOptions, files: LogFs, state: LogState, scan: Scan) {
@@ -191,7 +189,6 @@ class FileLog implements Log {
       syncLatency: options.syncLatency,
       onFail: fail,
       onRotated: () => this.#compactor.maybeRun(),
-      onFrame: () => this.#onFrame(),
     });
     this.#compactor = new Compactor({
       state,
@@ -251,7 +248,7 @@ class FileLog implements Log {
   }
 
   setFrameListener(listener: () => void): void {
-    this.#onFrame = listener;
+    this.#writer.onFrame = listener;
   }
 
   frameAgeMs(): number {
@@ -265,7 +262,7 @@ class FileLog implements Log {
       this.syncedFrame = this.lastFrame;
       onDurable();
     };
-    this.#writer.push({ items, onDurable: sync ? onSynced : onDurable }, sync);
+    this.#writer.push(items, sync, sync ? onSynced : onDurable);
   }
 
   cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
@@ -293,8 +290,7 @@ class FileLog implements Log {
     if (log === undefined || this.#closing !== null) return;
     log.release(index);
     const floor = log.floorForSizeLimit(this.#options.maxLogBytesPerGroup ?? 16 * MIB);
-    if (floor !== null)
-      this.#writer.push({ items: [this.#state.apply(floor)], onDurable: null }, false);
+    if (floor !== null) this.#writer.push([this.#state.apply(floor)], false);
     this.#compactor.maybeRun();
   }
 

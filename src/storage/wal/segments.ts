@@ -268,19 +268,15 @@ export class FrameCache {
     frame.payload = payload;
     this.#frames.push(frame);
     this.bytes += payload.length;
-    while (this.bytes > this.#maxBytes && this.#head < this.#frames.length - 1) this.#evictOldest();
+    while (this.bytes > this.#maxBytes && this.#head < this.#frames.length - 1) {
+      const oldest = this.#frames[this.#head++] as FrameRef;
+      this.bytes -= oldest.payload?.length ?? 0;
+      oldest.payload = null;
+    }
     if (this.#head > 1024 && this.#head * 2 > this.#frames.length) {
       this.#frames = this.#frames.slice(this.#head);
       this.#head = 0;
     }
-  }
-
-  #evictOldest(): void {
-    const frame = this.#frames[this.#head];
-    this.#head += 1;
-    if (frame === undefined || frame.payload === null) return;
-    this.bytes -= frame.payload.length;
-    frame.payload = null;
   }
 }
 

@@ -43,8 +43,6 @@ export interface WriterOptions {
   readonly nextSequence: number;
   readonly onFail: (error: LogError) => void;
   readonly onRotated: () => void;
-  /** Called after each frame's completion callbacks. */
-  readonly onFrame: () => void;
 }
 
 export class FrameWriter {
@@ -67,6 +65,8 @@ export class FrameWriter {
   /** Sequence number of the latest durable frame. */
   lastFrame: number;
   frames = 0;
+  /** Called after each frame's completion callbacks. */
+  onFrame: () => void = () => undefined;
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -90,9 +90,9 @@ export class FrameWriter {
     return clock.monotonic() - Math.max(this.#inFlightSince, segments.progressAt);
   }
 
-  push(batch: RecordBatch, sync: boolean): void {
+  push(items: readonly BatchItem[], sync: boolean, onDurable: (() => void) | null = null): void {
     if (this.#stopped) return;
-    this.#queue.push(batch);
+    this.#queue.push(items, onDurable);
     if (sync) this.#scheduleFrame();
     else this.#lingerTimer ??= this.#options.clock.after(LINGER_MS, () => this.#onLingerTimeout());
   }
@@ -250,7 +250,7 @@ export class FrameWriter {
     if (this.#queue.empty) this.#becomeIdle();
     else if (this.#urgent || this.#queue.resuming) this.#next();
     for (const callback of done) callback();
-    this.#options.onFrame();
+    this.onFrame();
     this.#maybeDrained();
   }
 
@@ -273,7 +273,7 @@ export class FrameWriter {
 
   #pushSeal(): void {
     this.#sealQueued = true;
-    this.push({ items: [{ kind: 'seal' }], onDurable: null }, true);
+    this.push([{ kind: 'seal' }], true);
   }
 
   #maybeDrained(): void {
@@ -295,12 +295,9 @@ export type BatchItem =
     }
   | { readonly kind: 'seal' };
 
-export interface RecordBatch {
+interface QueuedBatch {
   readonly items: readonly BatchItem[];
   readonly onDurable: (() => void) | null;
-}
-
-interface QueuedBatch extends RecordBatch {
   /** First item not yet in a frame, and its first entry not yet in a frame. */
   item: number;
   entry: number;
@@ -364,9 +361,9 @@ export class FrameQueue {
     return head !== undefined && (head.item > 0 || head.entry > 0);
   }
 
-  push(batch: RecordBatch): void {
-    this.#batches.push({ items: batch.items, onDurable: batch.onDurable, item: 0, entry: 0 });
-    for (const item of batch.items) this.#queuedBytes += maxItemBytes(item);
+  push(items: readonly BatchItem[], onDurable: (() => void) | null): void {
+    this.#batches.push({ items, onDurable, item: 0, entry: 0 });
+    for (const item of items) this.#queuedBytes += maxItemBytes(item);
   }
 
   /**

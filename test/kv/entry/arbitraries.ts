@@ -16,7 +16,7 @@ import type {
   Term,
 } from '../../../src/shard/ids.js';
 import type { MergeStepRequest } from '../../../src/shard/merge.js';
-import { TREE_ID_BYTES } from '../../../src/storage/store/encoding/pages.js';
+import { TREE_ID_BYTES } from '../../../src/storage/store/encoding/keys.js';
 
 const safeInteger = <T extends number>(min = 0) =>
   fc.integer({ min, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<T>;

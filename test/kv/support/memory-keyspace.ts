@@ -27,7 +27,7 @@ import { complementHash, keyHash } from '../../../src/kv/scan-cursor.js';
 import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
 import type { Revision } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
-import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
+import { newTreeId } from '../../../src/storage/store/encoding/keys.js';
 import type { KeyRef, TreeRef } from '../../../src/storage/store/types.js';
 import type { Page, PageVersion } from '../../../src/storage/tree/page.js';
 

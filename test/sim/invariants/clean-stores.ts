@@ -22,12 +22,12 @@ import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
   decodeExpiryKey,
+  decodePageKey,
   storagePrefixOf,
   TABLE_CODES,
   TABLE_PREFIX_BYTES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
-import { decodePageKey } from '../../../src/storage/store/encoding/pages.js';
 import {
   decodeKeyMeta,
   decodeRecord,

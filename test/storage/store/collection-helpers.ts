@@ -12,11 +12,11 @@ import { logIndex, replicaId, revision, term } from '../../../src/shard/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { encodeDescriptor } from '../../../src/storage/store/encoding/descriptor.js';
 import {
+  newTreeId,
   storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
-import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
 import type { NodeState } from '../../../src/storage/store/node-state.js';
 import type { KeyView } from '../../../src/storage/store/snapshot/key-view.js';
 import type { OutgoingSnapshot } from '../../../src/storage/store/snapshot/transfer.js';

@@ -82,7 +82,7 @@ const asItem = (it: LogRecord): BatchItem =>
 /** Packs the batches into frames and returns the payloads. */
 function frames(batches: readonly (readonly LogRecord[])[], maxPayload: number): Buffer[] {
   const queue = new FrameQueue(maxPayload);
-  for (const records of batches) queue.push({ items: records.map(asItem), onDurable: null });
+  for (const records of batches) queue.push(records.map(asItem), null);
   const payloads: Buffer[] = [];
   while (!queue.empty) {
     const capacity = queue.nextCapacity();

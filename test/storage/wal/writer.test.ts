@@ -20,9 +20,9 @@ test('an oversized entry waits for its own frame when preceding copies are skipp
   const queue = new FrameQueue(MAX_PAYLOAD);
   const copied = pendingRef(entry(1, 1, 'held'));
   const copy = { kind: 'copy', owner: OWNER, refs: [copied], bytes: Buffer.alloc(4) } as const;
-  queue.push({ items: [{ ...copy, live: () => false }], onDurable: null });
+  queue.push([{ ...copy, live: () => false }], null);
   const large = pendingRef(entry(2, 1, 'x'.repeat(3 * MAX_PAYLOAD)));
-  queue.push({ items: [{ kind: 'append', owner: OWNER, refs: [large] }], onDurable: null });
+  queue.push([{ kind: 'append', owner: OWNER, refs: [large] }], null);
 
   expect(next(queue).used).toBe(0);
   expect(queue.length).toBe(1);

@@ -3,12 +3,20 @@
  * contiguous. Storage prefix 0 holds node-level records: `0 | kind u8 | number u64`.
  */
 import { type ByteKey, putLatin1 } from '../../../common/bytes.js';
-import { getUint32, getUint64, putUint32, putUint64 } from '../../../common/integers.js';
-import type { StoragePrefix } from '../../../shard/ids.js';
+import {
+  decodeUint,
+  encodeUint,
+  getUint32,
+  getUint64,
+  putUint32,
+  putUint64,
+  UINT56_BYTES,
+} from '../../../common/integers.js';
+import type { Revision, StoragePrefix } from '../../../shard/ids.js';
 import { BUCKETS } from '../../../shard/slot.js';
-import type { Table } from '../types.js';
+import { PAGE_ID_BYTES } from '../../tree/cells.js';
 
-/** Table codes are ASCII letters, to keep key dumps readable. See `Table`. */
+/** The tables within a bucket. Their codes are ASCII letters, to keep key dumps readable. */
 export const TABLE_CODES = {
   gcMarkers: 0x62,
   pages: 0x63,
@@ -19,7 +27,8 @@ export const TABLE_CODES = {
   sessions: 0x73,
   stagedWrites: 0x77,
   expiryIndex: 0x78,
-} as const satisfies Record<Table, number>;
+} as const;
+export type Table = keyof typeof TABLE_CODES;
 
 export const STORAGE_PREFIX_BYTES = 4;
 /** storage prefix, bucket, table */
@@ -83,13 +92,7 @@ export function expiryKey(
   return bytes;
 }
 
-export interface ExpiryKey {
-  readonly expiresAt: number;
-  readonly database: number;
-  readonly key: ByteKey;
-}
-
-export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
+export function decodeExpiryKey(bytes: Buffer) {
   return {
     expiresAt: getUint64(bytes, TABLE_PREFIX_BYTES),
     database: bytes[TABLE_PREFIX_BYTES + 8] as number,
@@ -143,6 +146,38 @@ export const storagePrefixOf = (key: Uint8Array): number => getUint32(key, 0);
 export const bucketOfKey = (key: Uint8Array): number =>
   ((key[4] as number) << 8) | (key[5] as number);
 export const tableOfKey = (key: Uint8Array): number => key[6] as number;
+
+// Store keys of tree pages: `… | c | tree ID | page ID`. They do not include the user's key, so a
+// rename within a bucket moves only the root.
+//
+// A GC marker has a key of the same form in table `gcMarkers`. Its value is an inner page that lists
+// unlinked subtrees, and it is named after the first of them.
+
+const WRITE_INDEX_BYTES = 3;
+export const TREE_ID_BYTES = UINT56_BYTES + WRITE_INDEX_BYTES;
+
+/** Unique within a bucket, whose revisions never repeat. `writeIndex` counts within the batch. */
+export const newTreeId = (revision: Revision, writeIndex: number): ByteKey =>
+  encodeUint(revision, UINT56_BYTES) + encodeUint(writeIndex, WRITE_INDEX_BYTES);
+
+/** The part of a page's or marker's key that follows the table code. */
+export const pageName = (treeId: ByteKey, pageId: number): ByteKey =>
+  treeId + encodeUint(pageId, PAGE_ID_BYTES);
+
+/** What the store keys of a tree's pages have in common. Complete it with `pageName`. */
+export const pageKeyPrefix = (storagePrefix: StoragePrefix, bucket: number, id: ByteKey): ByteKey =>
+  encodeUint(storagePrefix, STORAGE_PREFIX_BYTES) +
+  String.fromCharCode(bucket >>> 8, bucket & 0xff, TABLE_CODES.pages) +
+  id;
+
+/** Decodes the store key of a page or marker. */
+export function decodePageKey(key: Buffer): { treeId: ByteKey; pageId: number } {
+  const name = key.toString('latin1', TABLE_PREFIX_BYTES);
+  return {
+    treeId: name.slice(0, TREE_ID_BYTES),
+    pageId: decodeUint(name, TREE_ID_BYTES, PAGE_ID_BYTES),
+  };
+}
 
 /** Kinds of node-level records. */
 export const NODE_RECORDS = {

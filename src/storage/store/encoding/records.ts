@@ -25,8 +25,8 @@ import {
   expiryKeyLength,
   putDataKey,
   STORAGE_PREFIX_BYTES,
+  TREE_ID_BYTES,
 } from './keys.js';
-import { TREE_ID_BYTES } from './pages.js';
 
 export const RECORD_VERSION = 1;
 /** Version of a key record that includes `TreeStats`. */

@@ -25,12 +25,6 @@ const SLICE_BYTES = 64 * MIB;
 const KEY_OVERHEAD_BYTES = DATA_KEY_HEADER_BYTES + KEY_META_BYTES + CRC_BYTES;
 const EMPTY_RANGE = { gte: ALL_PREFIXES.lt, lt: ALL_PREFIXES.lt };
 
-/** A shard's largest size since its last compaction, and its range epoch at the time. */
-interface PeakSize {
-  readonly rangeEpoch: number;
-  readonly bytes: number;
-}
-
 /** Key ranges to compact, one at a time. */
 interface Job {
   readonly ranges: readonly StoreRange[];
@@ -42,7 +36,8 @@ export class Reclaimer {
   readonly #context: GcContext;
   readonly #readers: ReaderTracker;
   readonly #pageGc: PageGc;
-  readonly #peaks = new WeakMap<ShardStore, PeakSize>();
+  /** Each shard's largest size since its last compaction, and its range epoch at the time. */
+  readonly #peaks = new WeakMap<ShardStore, { rangeEpoch: number; bytes: number }>();
   readonly #queue: Job[] = [];
   #running = false;
   /** LevelDB keeps replaced SSTables that a reader had open during the compaction. */

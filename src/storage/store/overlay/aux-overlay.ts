@@ -9,9 +9,15 @@ import type { StoragePrefix } from '../../../shard/ids.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
 import type { Overlay } from '../context.js';
 import type { BucketCounters } from '../counters.js';
-import { putRecordKey, recordKey, recordKeyLength, TABLE_CODES } from '../encoding/keys.js';
+import {
+  putRecordKey,
+  recordKey,
+  recordKeyLength,
+  TABLE_CODES,
+  type Table,
+} from '../encoding/keys.js';
 import { crcOfStored, encodeRecord, fillRecord, recordLength } from '../encoding/records.js';
-import type { Table, TableRecord } from '../types.js';
+import type { TableRecord } from '../types.js';
 import { AuxRecord, CANCELED } from './cached-records.js';
 
 const RECORD_OVERHEAD_BYTES = 120;

@@ -12,8 +12,9 @@ import { NameMap } from '../../../common/map-key.js';
 import type { EpochMs } from '../../../common/time.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
 import { matchesDatabase } from '../counters.js';
+import type { Table } from '../encoding/keys.js';
 import { dataKeyLength, earliestExpiry, keyRecordValue, toKeyRecord } from '../encoding/records.js';
-import type { KeyMeta, KeyRecord, KeyRef, Table } from '../types.js';
+import type { KeyMeta, KeyRecord, KeyRef } from '../types.js';
 
 export class CachedKey implements KeyRef {
   readonly bucket: number;

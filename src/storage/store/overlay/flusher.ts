@@ -31,10 +31,13 @@ import type { ReplicaRegistry } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
 import type { AuxRecord, CachedKey, GcMarker } from './cached-records.js';
 
-interface FlusherOptions {
-  readonly flushBytes: number;
-  readonly flushAgeMs: number;
-  readonly writeStallBytes: number;
+export interface FlusherOptions {
+  /** Flush when this many bytes of changes are pending. Default: 4 MiB. */
+  readonly flushBytes?: number;
+  /** Flush when the oldest pending change reaches this age. Default: 1,000 ms. */
+  readonly flushAgeMs?: number;
+  /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
+  readonly writeStallBytes?: number;
 }
 
 type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'>;
@@ -50,7 +53,7 @@ const PAGE_FLUSH_WEIGHT = 1 / 3;
 const EMPTY_PAYLOAD = Buffer.alloc(0);
 
 export class Flusher {
-  readonly #options: FlusherOptions;
+  readonly #options: Required<FlusherOptions>;
   readonly #context: FlusherContext;
   readonly #writer: BatchWriter;
   readonly #overlay: Overlay;
@@ -64,7 +67,7 @@ export class Flusher {
   #closed = false;
 
   constructor(
-    options: Partial<FlusherOptions>,
+    options: FlusherOptions,
     context: FlusherContext,
     writer: BatchWriter,
     replicas: ReplicaRegistry,

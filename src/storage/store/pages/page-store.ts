@@ -7,19 +7,24 @@
  */
 import { type ByteKey, fromByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../shard/ids.js';
-import type { BatchBuilder } from '../../engine/ordered-store.js';
+import type { BatchBuilder, StoreSnapshot } from '../../engine/ordered-store.js';
+import { CellCursor } from '../../tree/cells.js';
 import {
   childCells,
   decodePage,
+  type Element,
   encodePage,
   type Page,
   type PageRef,
   type PageVersion,
   pageMemory,
   references,
+  type TreePage,
+  type ValuePage,
+  valueRef,
 } from '../../tree/page.js';
 import type { TreeChange } from '../../tree/tree.js';
-import { pageKeyPrefix, pageName } from '../encoding/pages.js';
+import { pageKeyPrefix, pageName } from '../encoding/keys.js';
 import { decodeRecord, fillRecord, recordLength } from '../encoding/records.js';
 import type { TreeRef } from '../types.js';
 
@@ -66,7 +71,7 @@ const EVICTED_SHARE = 1 / 8;
 const isCacheable = (page: Page | null): boolean => page !== null && page.kind !== 'value';
 
 export const pageKey = (tree: StoredTree, pageId: number): ByteKey =>
-  pageName(pageKeyPrefix(tree.storagePrefix, tree), pageId);
+  pageName(pageKeyPrefix(tree.storagePrefix, tree.bucket, tree.id), pageId);
 
 /** Returns null if the record is missing or fails its checksum. */
 export function decodeStoredPage(key: Uint8Array, stored: Uint8Array | undefined): Page | null {
@@ -205,7 +210,7 @@ export class PageStore {
     const last = this.#lastTree;
     if (last?.id === id && last.bucket === bucket && last.storagePrefix === storagePrefix)
       return last;
-    const keyPrefix = pageKeyPrefix(storagePrefix, { bucket, id });
+    const keyPrefix = pageKeyPrefix(storagePrefix, bucket, id);
     const tree = this.#trees.get(keyPrefix);
     this.#lastTree = tree ?? { storagePrefix, bucket, id, keyPrefix, slots: new Map() };
     return this.#lastTree;
@@ -312,4 +317,50 @@ export function writePage(batch: BatchBuilder, { slot: { tree, id }, page }: Sea
   putLatin1(record, 0, key);
   fillRecord(record, key.length, payload);
   batch.put(record.subarray(0, key.length), record.subarray(key.length));
+}
+
+/** A point-in-time view of the store, to read whole trees without blocking the event loop. */
+export interface PageView {
+  readonly snapshot: StoreSnapshot;
+  /** From `PageStore.unflushed`, at the instant of the snapshot. */
+  readonly unflushed?: ReadonlyMap<ByteKey, Page | null> | undefined;
+  /** Reports corruption and throws. */
+  readonly fail: (reason: string) => never;
+}
+
+async function readPages(
+  view: PageView,
+  tree: StoredTree,
+  refs: readonly PageRef[],
+): Promise<Page[]> {
+  const keys = refs.map(({ id }) => pageKey(tree, id));
+  const storeKeys = keys.map(fromByteKey);
+  const stored = await view.snapshot.getMany(storeKeys);
+  return refs.map((ref, i) => {
+    const page =
+      view.unflushed?.get(keys[i] as ByteKey) ??
+      decodeStoredPage(storeKeys[i] as Buffer, stored[i]);
+    return page?.version === ref.version ? page : view.fail(describeDamage(tree, ref));
+  });
+}
+
+/** Yields the elements under a page in order, at most a leaf or one large value at a time. */
+export async function* readElements(
+  view: PageView,
+  tree: StoredTree,
+  page: TreePage,
+): AsyncGenerator<Element[], void> {
+  if (page.kind === 'inner') {
+    for (const child of await readPages(view, tree, references(page)))
+      yield* readElements(view, tree, child as TreePage);
+    return;
+  }
+  const elements: Element[] = [];
+  for (const cell = new CellCursor(page.cells); cell.next(); ) {
+    if (cell.isOutOfLine) {
+      const [stored] = await readPages(view, tree, [valueRef(cell)]);
+      yield [...elements.splice(0), { name: cell.name, value: (stored as ValuePage).value }];
+    } else elements.push({ name: cell.name, value: fromByteKey(cell.inlineValue) });
+  }
+  if (elements.length > 0) yield elements;
 }

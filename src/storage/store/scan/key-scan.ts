@@ -24,7 +24,7 @@ import { countIndex } from '../counters.js';
 import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../encoding/keys.js';
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
-import { type PageView, readElements } from '../pages/page-view.js';
+import { type PageView, readElements } from '../pages/page-store.js';
 import { commonIndexedPrefix } from '../read/key-filter.js';
 import { ownedBuckets, prefixesByBucket, withShardIterator } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
@@ -426,12 +426,7 @@ class BucketCursor {
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
     const keep = !this.#range.keysOnly && meta.size <= MAX_BUFFERED_VALUE_BYTES;
-    return {
-      key: name,
-      meta,
-      value: keep ? keyRecordValue(stored) : null,
-      bucket: this.bucket,
-      storagePrefix: this.storagePrefix,
-    };
+    const { bucket, storagePrefix } = this;
+    return { key: name, meta, value: keep ? keyRecordValue(stored) : null, bucket, storagePrefix };
   }
 }

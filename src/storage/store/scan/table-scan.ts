@@ -3,13 +3,12 @@
  * and the store are captured when iteration begins.
  */
 import type { ByteKey } from '../../../common/bytes.js';
-import type { ShardAccess } from '../context.js';
-import { reportCorruption } from '../context.js';
-import { TABLE_CODES, TABLE_PREFIX_BYTES, tableStart } from '../encoding/keys.js';
+import { reportCorruption, type ShardAccess } from '../context.js';
+import { TABLE_CODES, TABLE_PREFIX_BYTES, type Table, tableStart } from '../encoding/keys.js';
 import { decodeRecord } from '../encoding/records.js';
 import type { AuxOverlay } from '../overlay/aux-overlay.js';
 import { iterateShard, ownedBuckets } from '../spans.js';
-import type { Table, TableRecord } from '../types.js';
+import type { TableRecord } from '../types.js';
 import { PrefixReader } from './prefix-reader.js';
 
 const PAGE_SIZE = 500;

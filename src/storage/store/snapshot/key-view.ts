@@ -8,16 +8,11 @@ import { BucketCounters } from '../counters.js';
 import { DATA_KEY_HEADER_BYTES, TABLE_CODES, tableStart } from '../encoding/keys.js';
 import { decodeKeyMeta, keyRecordValue, totalBytes } from '../encoding/records.js';
 import { readReplica } from '../node-records.js';
-import { readElements } from '../pages/page-view.js';
+import { readElements } from '../pages/page-store.js';
 import { prefixesByBucket } from '../spans.js';
 import type { StoredKey } from '../types.js';
 
 const PAGE_SIZE = 1000;
-
-interface ReplicaLayout {
-  readonly prefixes: Uint32Array;
-  readonly counts: BucketCounters;
-}
 
 /**
  * The keys of a node's replicas at one moment, in pages and in order. An iteration throws `CORRUPT`
@@ -27,7 +22,7 @@ interface ReplicaLayout {
 export class KeyView {
   readonly #context: StoreContext;
   readonly #snapshot: StoreSnapshot;
-  readonly #layouts = new Map<GroupId, ReplicaLayout>();
+  readonly #layouts = new Map<GroupId, { prefixes: Uint32Array; counts: BucketCounters }>();
 
   constructor(context: StoreContext) {
     this.#context = context;
@@ -74,7 +69,7 @@ export class KeyView {
     return this.#snapshot.close();
   }
 
-  async #layout(group: GroupId): Promise<ReplicaLayout> {
+  async #layout(group: GroupId) {
     let layout = this.#layouts.get(group);
     if (layout === undefined) {
       const { descriptor, counts } = await readReplica(this.#context, this.#snapshot, group);

@@ -15,8 +15,8 @@ import {
   dataKey,
   decodeExpiryKey,
   expiryKey,
+  TREE_ID_BYTES,
 } from '../../../../src/storage/store/encoding/keys.js';
-import { TREE_ID_BYTES } from '../../../../src/storage/store/encoding/pages.js';
 import {
   dataKeyLength,
   decodeKeyMeta,
