@@ -1,6 +1,13 @@
 /** Node 3 gets its disk back from a snapshot that was taken while it was running. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/shard/ids.js';
+import {
+  decodeSegmentHeader,
+  FRAME_HEADER_BYTES,
+  readFrame,
+  SEGMENT_HEADER_BYTES,
+  segmentKey,
+} from '../../../src/storage/wal/format.js';
 import { replaceDisk } from '../faults/lost-disk.js';
 import { apply, openCluster, plan } from '../recovery/harness.js';
 import { command } from './client.js';
@@ -97,6 +104,42 @@ describe('a restored node that a peer can expose', () => {
     }
     await s.start(2);
     await expectFenced(s, 3, 'old copy');
+  });
+});
+
+describe('a node whose last WAL frame is damaged after it was synced and acknowledged', () => {
+  /** Flips a bit in the last frame of a stopped node's WAL, and returns the frame's sequence. */
+  function damageLastFrame(s: Scenario, id: number): number {
+    const { cache, durable } = s.segments(id).at(-1)!;
+    const key = segmentKey(decodeSegmentHeader(cache, 'segment'));
+    let last = { sequence: 0, end: SEGMENT_HEADER_BYTES };
+    for (;;) {
+      const frame = readFrame(cache, last.end, key, last.end);
+      if (frame === null) break;
+      last = {
+        sequence: frame.sequence,
+        end: last.end + FRAME_HEADER_BYTES + frame.payload.length,
+      };
+    }
+    for (const bytes of [cache, durable]) bytes[last.end - 1]! ^= 1;
+    return last.sequence;
+  }
+
+  it('is fenced, although the damage looks like a torn tail', async () => {
+    const s = await Scenario.open({ spreadLeaders: false });
+    await s.makeLeader(1);
+    // Without node 2, the write commits only once node 3 has synced and acknowledged it.
+    s.kill(2);
+    await s.set('k', 'acknowledged', [], s.node(1));
+    const { syncedFrame } = s.node(3).running!.log!;
+    s.cutPower(3);
+    expect(damageLastFrame(s, 3)).toBe(syncedFrame);
+    // Restoring the disk as it is now tells the simulator's invariants that the loss is deliberate.
+    s.node(3).snapshotDisk()(s.cluster.groupIds);
+    await expectFenced(s, 3, 'old copy');
+
+    s.kill(1);
+    await expectFenced(s, 3, 'rkv node replace 3');
   });
 });
 
