@@ -72,7 +72,7 @@ export const changeBytes = ({ key, value }: Change): number =>
   EVENT_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 
 /** Reports the value only for a string within the size limit. */
-export function put(
+export function putChange(
   key: ByteKey,
   keyRevision: number,
   valueType: number,
@@ -261,7 +261,13 @@ export class WatchHistory {
       this.#append(queue, revision, bucket, database, removal(type, key, keyRevision));
     }
     if (valueType !== NONE && !write.tree?.isPartial)
-      this.#append(queue, revision, bucket, database, put(key, keyRevision, valueType, value));
+      this.#append(
+        queue,
+        revision,
+        bucket,
+        database,
+        putChange(key, keyRevision, valueType, value),
+      );
   }
 
   recordClear(clear: DatabaseClear, revision: number): void {

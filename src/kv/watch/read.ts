@@ -5,7 +5,7 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { nextCursor, type ScanLimits } from '../scan.js';
-import { changeBytes, put, type WatchHistory } from './history.js';
+import { changeBytes, putChange, type WatchHistory } from './history.js';
 import {
   comparePositions,
   endOfRevision,
@@ -140,7 +140,7 @@ export async function readInitialState(
   if (wasFlushed) return page;
   const initial = scanned.items
     .filter(({ meta }) => meta.expiresAt === null || meta.expiresAt > clusterTime)
-    .map(({ key, meta, value }) => put(toByteKey(key), meta.revision, meta.type, value));
+    .map(({ key, meta, value }) => putChange(toByteKey(key), meta.revision, meta.type, value));
   const lastKey = nextCursor(scanned);
   return { ...page, initial, scanFrom: lastKey === null ? null : `${toByteKey(lastKey)}\0` };
 }
