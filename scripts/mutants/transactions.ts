@@ -31,7 +31,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/reader.ts',
-        find: 'source.begin(time, this.#locks())',
+        find: 'source.begin(time, this.#shard.locks)',
         replace: 'source.begin(time, null)',
       },
     ],

@@ -43,7 +43,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/evaluation/shard-source.ts',
-        find: 'this.#proposed?.pages(tree)?.get(page.id) ??',
+        find: 'this.#proposed?.pages.get(tree, page.id) ??',
         replace: '',
       },
     ],

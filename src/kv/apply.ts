@@ -51,12 +51,17 @@ export function countExpiringWrites(batches: readonly WriteBatch[]): number {
   return count;
 }
 
+/** What a replica's applied entries have built. A split or merge replaces `locks` and `watches`. */
+export interface AppliedState {
+  readonly state: ShardState;
+  readonly sessions: Sessions;
+  readonly locks: LockTable;
+  readonly watches: WatchHistory;
+}
+
 /** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
-  state: ShardState,
-  sessions: Sessions,
-  locks: LockTable,
-  watches: WatchHistory,
+  { state, sessions, locks, watches }: AppliedState,
   logged: readonly WriteBatch[],
 ): { batches: WriteBatch[]; expiredKeys: number } {
   let { revision } = state.descriptor;

@@ -5,20 +5,16 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import { maxKey, prefixEnd } from '../api/key-range.js';
 import { replyOf, type WalkReply } from '../api/reply.js';
-import type { Command } from '../api/request.js';
-import { must } from '../common/assert.js';
-import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
+import { copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import type { Prng } from '../common/prng.js';
-import type { MonoMs } from '../common/time.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket, keySlot } from '../shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
-import { parseWalk, type RandomKeyReply, type WalkOptions } from './commands/keyspace.js';
-import { hasExpired, type ScanLimits } from './scan.js';
+import type { RandomKeyReply, WalkOptions } from './commands/keyspace.js';
+import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
+import { hasExpired, needsTime, nextCursor, SCAN_LIMITS, toScanRange } from './scan.js';
 import { complementHash, encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
-import type { ReadResult, ReadTime } from './state-machine-types.js';
 
 /** Page size when searching for a key hash or skipping keys. */
 const SEARCH_PAGE_KEYS = 1000;
@@ -32,50 +28,33 @@ const MAX_RANDOM_SKIP = 4096;
 const MOVED: ReadResult = { kind: 'moved' };
 const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
 
-export interface BucketScan extends Readonly<WalkOptions> {
+interface BucketScan extends Readonly<WalkOptions> {
   readonly database: number;
-  readonly limits: ScanLimits;
-}
-
-export function parseBucketScan({ database, args }: Command, limits: ScanLimits): BucketScan {
-  const options = parseWalk(args);
-  return { ...options, count: Math.min(options.count, limits.maxKeys), database, limits };
 }
 
 const owns = (state: ShardState, bucket: number): boolean =>
   contains(state.descriptor.range, bucket);
 
-const EMPTY_PAGE: ScanPage = { items: [], done: true };
+const ALL_KEYS = {
+  from: EMPTY_BYTES,
+  to: EMPTY_BYTES,
+  reverse: false,
+  output: 'KEYSONLY',
+} as const;
 
 /** Reads the keys that follow `after` in one bucket, without values. */
 async function readPage(
   state: ShardState,
-  { database, limits }: Pick<BucketScan, 'database' | 'limits'>,
+  database: number,
   { bucket, after }: ScanPosition,
-  count: number,
-  deadline: MonoMs | undefined,
+  limit: number,
+  { deadline }: ReadTime,
   prefix: Uint8Array = EMPTY_BYTES,
 ): Promise<ScanPage> {
-  const next = after === null ? EMPTY_BYTES : Buffer.concat([asBuffer(after), Buffer.of(0)]);
-  const from = maxKey(next, prefix);
-  const to = prefixEnd(prefix);
-  if (to !== null && Buffer.compare(from, to) >= 0) return EMPTY_PAGE;
-  return state.scan({
-    database,
-    buckets: { first: bucket, last: bucket },
-    from,
-    to,
-    reverse: false,
-    count,
-    bytes: limits.maxBytes,
-    budgetMs: limits.budgetMs,
-    keysOnly: true,
-    ...(deadline === undefined ? {} : { deadline }),
-  });
+  const options = { ...ALL_KEYS, prefix, cursor: after, limit };
+  const range = toScanRange(database, options, { first: bucket, last: bucket }, deadline);
+  return range === null ? { items: [], done: true } : state.scan(range);
 }
-
-const resumeKey = (page: ScanPage): Uint8Array =>
-  must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 
 /**
  * Returns the position that a cursor's hash names, or the bucket's start if its key was deleted. Keys
@@ -86,17 +65,11 @@ async function seekToHash(
   request: BucketScan,
   time: ReadTime,
 ): Promise<ScanPosition> {
+  const { database, prefix } = request;
   const { bucket } = request.position;
   let cursor = request.position;
-  while (owns(state, bucket) && state.keyCount(bucket, request.database) > 0) {
-    const page = await readPage(
-      state,
-      request,
-      cursor,
-      SEARCH_PAGE_KEYS,
-      time.deadline,
-      request.prefix,
-    );
+  while (owns(state, bucket) && state.keyCount(bucket, database) > 0) {
+    const page = await readPage(state, database, cursor, SEARCH_PAGE_KEYS, time, prefix);
     for (const { key } of page.items) {
       const hash = keyHash(key);
       if (hash === complementHash(request.hash)) return cursor;
@@ -114,7 +87,8 @@ export async function scanBuckets(
   request: BucketScan,
   time: ReadTime,
 ): Promise<ReadResult> {
-  const { hash, position, count, type, prefix, slot } = request;
+  const { database, hash, position, type, prefix, slot } = request;
+  const count = Math.min(request.count, SCAN_LIMITS.maxKeys);
   if (!owns(state, position.bucket)) return MOVED;
   let cursor: ScanPosition =
     hash !== 0 && position.after === null ? await seekToHash(state, request, time) : position;
@@ -127,20 +101,19 @@ export async function scanBuckets(
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.mayHaveLiveKeys(bucket, request.database)) {
-      const page = await readPage(state, request, cursor, remaining, time.deadline, prefix);
+    if (state.mayHaveLiveKeys(bucket, database)) {
+      const page = await readPage(state, database, cursor, remaining, time, prefix);
       const expired = page.items.filter(({ meta }) => hasExpired(state, meta)).length;
       remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
       for (const { key, meta } of page.items) {
-        const { expiresAt } = meta;
         if (hasExpired(state, meta)) continue;
-        if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
+        if (needsTime(time, meta)) return NEEDS_TIME;
         if (type !== null && meta.type !== type) continue;
         if (slot !== null && keySlot(key) !== slot) continue;
         items.push(key);
       }
       if (!page.done) {
-        cursor = { bucket, after: resumeKey(page) };
+        cursor = { bucket, after: nextCursor(page) };
         break;
       }
     }
@@ -152,39 +125,40 @@ export async function scanBuckets(
 }
 
 /** Remembers the keys at which recent reads of a shard can be continued. */
-export const newResumeCache = () =>
-  new LRUCache<string, Uint8Array>({
+export type ResumeCache = LRUCache<string, Uint8Array>;
+
+export const newResumeCache = (): ResumeCache =>
+  new LRUCache({
     max: 256,
     maxSize: 256 * 1024,
     sizeCalculation: (key, id) => key.length + id.length,
   });
 
 /**
- * Serves the walks of transactions. A script that reads one page returns a cursor at the last key that
+ * Like `scanBuckets`, for a transaction. A script that reads one page returns a cursor at the last key
  * it has fetched. Remembering the key before that one spares the next call the search by hash. With
  * ten million keys, a script's page of 100 takes 19 ms of CPU time instead of 161 ms.
  */
-export class TransactionWalks {
-  /** By `cursorId`. */
-  readonly #resumeAfter = newResumeCache();
-
-  /** Like `scanBuckets`. */
-  async read(state: ShardState, request: BucketScan, time: ReadTime): Promise<ReadResult> {
-    // With the prefix in the ID, a forged cursor reveals nothing about keys outside it.
-    const cursorId = (bucket: number, hash: number): string =>
-      `${request.database}:${bucket}:${hash}:${toByteKey(request.prefix)}`;
-    const { bucket } = request.position;
-    const after = request.position.after ?? this.#resumeAfter.get(cursorId(bucket, request.hash));
-    const position = { bucket, after: after ?? null };
-    const result = await scanBuckets(state, { ...request, position }, time);
-    if (result.kind !== 'reply') return result;
-    const [previous, last] = (replyOf(result) as WalkReply)[1].slice(-2);
-    if (previous !== undefined && last !== undefined && keyBucket(previous) === keyBucket(last)) {
-      const id = cursorId(keyBucket(last), complementHash(keyHash(last)));
-      this.#resumeAfter.set(id, copyBytes(previous));
-    }
-    return result;
+export async function scanBucketsInTxn(
+  state: ShardState,
+  request: BucketScan,
+  time: ReadTime,
+  resumeAfter: ResumeCache,
+): Promise<ReadResult> {
+  // With the prefix in the ID, a forged cursor reveals nothing about keys outside it.
+  const cursorId = (bucket: number, hash: number): string =>
+    `${request.database}:${bucket}:${hash}:${toByteKey(request.prefix)}`;
+  const { bucket } = request.position;
+  const after = request.position.after ?? resumeAfter.get(cursorId(bucket, request.hash));
+  const position = { bucket, after: after ?? null };
+  const result = await scanBuckets(state, { ...request, position }, time);
+  if (result.kind !== 'reply') return result;
+  const [previous, last] = (replyOf(result) as WalkReply)[1].slice(-2);
+  if (previous !== undefined && last !== undefined && keyBucket(previous) === keyBucket(last)) {
+    const id = cursorId(keyBucket(last), complementHash(keyHash(last)));
+    resumeAfter.set(id, copyBytes(previous));
   }
+  return result;
 }
 
 interface RandomKeyRequest {
@@ -192,19 +166,17 @@ interface RandomKeyRequest {
   readonly random: Prng;
   readonly buckets: BucketRange;
   /** The last key picked from each large bucket, which this read updates. */
-  readonly lastPicks: ReturnType<typeof newResumeCache>;
-  readonly limits: ScanLimits;
+  readonly lastPicks: ResumeCache;
 }
 
-/** Picks a bucket and a number of keys to skip in it. */
+/** Turns a draw among the buckets' keys into a bucket and a number of keys to skip in it. */
 function pick(
   state: ShardState,
   database: number,
   { first, last }: BucketRange,
-  random: Prng,
+  draw: number,
 ): { bucket: number; skip: number } {
-  const { keys } = state.counts(database, { first, last });
-  let index = random.below(keys);
+  let index = draw;
   for (let bucket = first; bucket <= last; bucket++) {
     const bucketKeys = state.keyCount(bucket, database);
     if (index < bucketKeys) return { bucket, skip: index % MAX_RANDOM_SKIP };
@@ -221,7 +193,7 @@ function pick(
  */
 export async function randomKey(
   state: ShardState,
-  { database, random, buckets, limits, lastPicks }: RandomKeyRequest,
+  { database, random, buckets, lastPicks }: RandomKeyRequest,
   time: ReadTime,
 ): Promise<ReadResult> {
   const { keys } = state.counts(database, buckets);
@@ -230,22 +202,16 @@ export async function randomKey(
     reply: [keys, key, random.below(2 ** 32)] satisfies RandomKeyReply,
   });
   if (keys === 0) return toResult(null);
-  const { bucket, skip } = pick(state, database, buckets, random);
-  const request = { database, limits };
+  const { bucket, skip } = pick(state, database, buckets, random.below(keys));
   const pickId = `${database}:${bucket}`;
   let cursor: ScanPosition = { bucket, after: lastPicks.get(pickId) ?? null };
   let remaining = state.mayHaveLiveKeys(bucket, database) ? skip : 0;
   while (remaining > 0) {
-    const page = await readPage(
-      state,
-      request,
-      cursor,
-      Math.min(remaining, SEARCH_PAGE_KEYS),
-      time.deadline,
-    );
+    const limit = Math.min(remaining, SEARCH_PAGE_KEYS);
+    const page = await readPage(state, database, cursor, limit, time);
     if (page.done && cursor.after === null) break;
     remaining -= page.items.length;
-    cursor = { bucket, after: page.done ? null : resumeKey(page) };
+    cursor = { bucket, after: nextCursor(page) };
   }
   if (cursor.after !== null && state.keyCount(bucket, database) > MAX_RANDOM_SKIP)
     lastPicks.set(pickId, copyBytes(cursor.after));
@@ -255,15 +221,14 @@ export async function randomKey(
   let pageKeys = FIRST_PAGE_KEYS;
   for (let i = 0; i <= count; i++) {
     while (state.mayHaveLiveKeys(cursor.bucket, database)) {
-      const page = await readPage(state, request, cursor, pageKeys, time.deadline);
+      const page = await readPage(state, database, cursor, pageKeys, time);
       for (const { key, meta } of page.items) {
-        const { expiresAt } = meta;
         if (hasExpired(state, meta)) continue;
-        if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
+        if (needsTime(time, meta)) return NEEDS_TIME;
         return toResult(key);
       }
       if (page.done) break;
-      cursor = { bucket: cursor.bucket, after: resumeKey(page) };
+      cursor = { bucket: cursor.bucket, after: nextCursor(page) };
       pageKeys = SEARCH_PAGE_KEYS;
     }
     cursor = { bucket: first + ((cursor.bucket - first + 1) % count), after: null };

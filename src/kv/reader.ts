@@ -8,14 +8,16 @@ import { replyError, replyOf, type ScanReply, type WalkReply } from '../api/repl
 import { createPrng } from '../common/prng.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
+import type { AppliedState } from './apply.js';
 import {
   newResumeCache,
-  parseBucketScan,
+  type ResumeCache,
   randomKey,
   scanBuckets,
-  TransactionWalks,
+  scanBucketsInTxn,
 } from './bucket-scan.js';
-import { parseScan } from './commands/keyspace.js';
+import { parseScan, parseWalk } from './commands/keyspace.js';
+import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
 import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
 import { RESTORING } from './handler/errors.js';
 import {
@@ -26,13 +28,10 @@ import {
   type ShardWork,
 } from './operation.js';
 import { fromKeyId } from './participant/intent.js';
-import type { LockTable } from './participant/lock-table.js';
 import { RemoteReads } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
-import { type ScanLimits, scan, toScanRange } from './scan.js';
-import type { ReadResult, ReadTime } from './state-machine-types.js';
-import type { WatchHistory } from './watch/history.js';
+import { SCAN_LIMITS, scan, toScanRange } from './scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 type RangeRead =
@@ -52,24 +51,15 @@ const waitsForLocks = (read: RangeRead): boolean =>
   read.kind === 'watch-read' ? readsInitialState(read.query) : read.kind === 'command';
 
 export class Reader {
+  readonly #shard: AppliedState;
   readonly #state: ShardState;
-  readonly #locks: () => LockTable;
-  readonly #watches: () => WatchHistory;
-  readonly #limits: ScanLimits;
-  #walks: TransactionWalks | undefined;
-  #lastPicks: ReturnType<typeof newResumeCache> | undefined;
+  #walks: ResumeCache | undefined;
+  #lastPicks: ResumeCache | undefined;
   #requestCount = 0;
 
-  constructor(
-    state: ShardState,
-    locks: () => LockTable,
-    watches: () => WatchHistory,
-    limits: ScanLimits,
-  ) {
-    this.#state = state;
-    this.#locks = locks;
-    this.#watches = watches;
-    this.#limits = limits;
+  constructor(shard: AppliedState) {
+    this.#shard = shard;
+    this.#state = shard.state;
   }
 
   read(work: ShardWork, time: ReadTime): ReadResult | Promise<ReadResult> {
@@ -84,7 +74,7 @@ export class Reader {
     const { work } = source;
     if (!isRequest(work) && work.kind !== 'read-keys')
       throw new RkvError('NOT_ALLOWED', `${work.kind} is not a read`);
-    source.begin(time, this.#locks());
+    source.begin(time, this.#shard.locks);
     const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.attempt(work);
     return attempt.kind === 'ran' ? replied(attempt.result) : attempt;
   }
@@ -94,7 +84,7 @@ export class Reader {
     const isUnchanged = read.items.every(
       (item) => item.readAt === revision && contains(range, item.bucket),
     );
-    if (isUnchanged && this.#locks().isEmpty && !this.#isRestoring(range))
+    if (isUnchanged && this.#shard.locks.isEmpty && !this.#isRestoring(range))
       return completed(read, { logTime, revision, results: [] });
     source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
@@ -105,7 +95,7 @@ export class Reader {
   }
 
   #isRestoring(buckets: BucketRange): boolean {
-    const marker = this.#locks().findOpenRestore(buckets);
+    const marker = this.#shard.locks.findOpenRestore(buckets);
     return marker !== undefined && !marker.isImport;
   }
 
@@ -133,7 +123,7 @@ export class Reader {
     const isCount = read.kind === 'command' && read.name === 'dbsize';
     if (!isCount && this.#isRestoring(buckets)) return Promise.reject(replyError(RESTORING.reply));
     if (waitsForLocks(read)) {
-      const table = this.#locks();
+      const table = this.#shard.locks;
       // Newer locks belong to transactions that had not committed when the read began.
       const held = time.hasWaitedForLocks ? [] : table.all();
       const now = Math.max(time.now, state.descriptor.clusterTime);
@@ -144,7 +134,7 @@ export class Reader {
     }
     if (read.kind === 'command') return this.#readKeyspace(read, buckets, time, seed);
     if (read.kind === 'scan-keys') {
-      const range = toScanRange(read.database, read.options, buckets, this.#limits, time.deadline);
+      const range = toScanRange(read.database, read.options, buckets, time.deadline);
       return scan(state, range, time, read.includesExpired).then((result) =>
         result.kind === 'reply' ? completed(read, replyOf(result) as ScanReply) : result,
       );
@@ -152,51 +142,40 @@ export class Reader {
     if (read.kind === 'count-keys')
       return completed(read, state.counts(read.database, buckets).keys);
     if (read.kind === 'walk-keys') {
-      const limits = this.#limits;
-      const count = Math.min(read.options.count, limits.maxKeys);
-      this.#walks ??= new TransactionWalks();
-      return this.#walks
-        .read(state, { ...read.options, count, database: read.database, limits }, time)
-        .then((result) =>
-          result.kind === 'reply' ? completed(read, replyOf(result) as WalkReply) : result,
-        );
+      this.#walks ??= newResumeCache();
+      const request = { ...read.options, database: read.database };
+      return scanBucketsInTxn(state, request, time, this.#walks).then((result) =>
+        result.kind === 'reply' ? completed(read, replyOf(result) as WalkReply) : result,
+      );
     }
     const { query } = read;
+    const { watches } = this.#shard;
     if (!readsInitialState(query))
-      return completed(
-        read,
-        readHistory(this.#watches(), query, buckets, state.descriptor.revision),
-      );
-    return readInitialState(state, this.#watches(), query, buckets, this.#limits).then((page) =>
+      return completed(read, readHistory(watches, query, buckets, state.descriptor.revision));
+    return readInitialState(state, watches, query, buckets, SCAN_LIMITS).then((page) =>
       completed(read, page),
     );
   }
 
   #readKeyspace(
-    command: CommandRequest,
+    { name, database, args }: CommandRequest,
     buckets: BucketRange,
     time: ReadTime,
     seed: number,
   ): ReadResult | Promise<ReadResult> {
     const state = this.#state;
-    const limits = this.#limits;
-    const { name, database, args } = command;
     switch (name) {
       case 'dbsize':
         return { kind: 'reply', reply: state.counts(database, buckets).keys };
       case 'randomkey': {
         this.#lastPicks ??= newResumeCache();
-        const request = { database, random: createPrng(seed), buckets, limits };
-        return randomKey(state, { ...request, lastPicks: this.#lastPicks }, time);
+        const request = { database, random: createPrng(seed), buckets, lastPicks: this.#lastPicks };
+        return randomKey(state, request, time);
       }
       case 'rkv.walk':
-        return scanBuckets(state, parseBucketScan(command, limits), time);
+        return scanBuckets(state, { ...parseWalk(args), database }, time);
       case 'rkv.scan':
-        return scan(
-          state,
-          toScanRange(database, parseScan(args), buckets, limits, time.deadline),
-          time,
-        );
+        return scan(state, toScanRange(database, parseScan(args), buckets, time.deadline), time);
       default:
         throw new RkvError('NOT_ALLOWED', `${name} is not a read-only command`);
     }

@@ -11,8 +11,8 @@ import type { MonoMs } from '../common/time.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { ScanOptions } from './commands/keyspace.js';
+import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
 import { STRING, TYPE_NAMES } from './handler/txn.js';
-import type { ReadResult, ReadTime } from './state-machine-types.js';
 
 /** Limits on a single page from one shard. */
 export interface ScanLimits {
@@ -21,12 +21,14 @@ export interface ScanLimits {
   readonly budgetMs: number;
 }
 
+/** Keeps a scan page within one peer message and one event-loop time slice. */
+export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
+
 /** Returns null if the requested range is empty. */
 export function toScanRange(
   database: number,
   options: ScanOptions,
   buckets: BucketRange,
-  limits: ScanLimits,
   deadline?: MonoMs,
 ): ScanRange | null {
   const { prefix, reverse, cursor } = options;
@@ -42,9 +44,9 @@ export function toScanRange(
     from,
     to,
     reverse,
-    count: Math.min(options.limit, limits.maxKeys),
-    bytes: limits.maxBytes,
-    budgetMs: limits.budgetMs,
+    count: Math.min(options.limit, SCAN_LIMITS.maxKeys),
+    bytes: SCAN_LIMITS.maxBytes,
+    budgetMs: SCAN_LIMITS.budgetMs,
     keysOnly: options.output !== 'ITEMS',
     ...(deadline === undefined ? {} : { deadline }),
   };
@@ -60,6 +62,10 @@ export function nextCursor(page: ScanPage): Uint8Array | null {
 export const hasExpired = (state: ShardState, { expiresAt }: KeyMeta): boolean =>
   expiresAt !== null && expiresAt <= state.descriptor.clusterTime;
 
+/** Whether a key has expired on the clock, so that log time must advance before the read decides. */
+export const needsTime = ({ logTimeSynced, now }: ReadTime, { expiresAt }: KeyMeta): boolean =>
+  !logTimeSynced && expiresAt !== null && expiresAt <= now;
+
 /** Reads a page. By default, omits keys that have expired in log time. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
@@ -72,9 +78,8 @@ export async function scan(
   const items: ShardScanItem[] = [];
   for (const { key, meta, value } of page.items) {
     if (!includesExpired && hasExpired(state, meta)) continue;
+    if (!includesExpired && needsTime(time, meta)) return { kind: 'needs-time' };
     const { expiresAt, revision, type } = meta;
-    if (!includesExpired && !time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
-      return { kind: 'needs-time' };
     const found = type === STRING && !range.keysOnly ? value : EMPTY_BYTES;
     const wallExpiry =
       expiresAt === null ? null : Math.min(expiresAt + time.wallOffsetMs, Number.MAX_SAFE_INTEGER);

@@ -2,14 +2,17 @@
  * The state machine of one replica. `prefetch` loads records into memory, `apply` executes an entry
  * synchronously and deterministically, and `read` queries the applied state. The applied index,
  * revision counter, log time and session horizon are written in the same batch as the data.
+ * Commands run on the leader (see `evaluation/`); only their write batches are applied here.
  */
 
 import { assert, must, unreachable } from '../common/assert.js';
 import type { EpochMs } from '../common/time.js';
 import { defaultOptions } from '../config/options.js';
+import type { EntryKind } from '../raft/types.js';
 import type { Descriptor } from '../shard/descriptor.js';
-import type { GroupId, LogIndex } from '../shard/ids.js';
+import type { GroupId, LogIndex, Term } from '../shard/ids.js';
 import {
+  type AppliedMerge,
   type CommitMergeRequest,
   canCommitMerge,
   planMerge,
@@ -17,29 +20,61 @@ import {
 } from '../shard/merge.js';
 import { planSplit, type SplitRequest } from '../shard/split.js';
 import type { ShardState } from '../storage/store/types.js';
-import { applyBatches, countExpiringWrites, keysToPrefetch } from './apply.js';
+import { type AppliedState, applyBatches, countExpiringWrites, keysToPrefetch } from './apply.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload } from './entry/types.js';
+import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
 import type { ShardWork } from './operation.js';
 import { LockTable } from './participant/lock-table.js';
 import { Reader } from './reader.js';
-import type { ScanLimits } from './scan.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
-import type {
-  AppliedEntry,
-  CommittedEntry,
-  MetadataApplier,
-  ReadResult,
-  ReadTime,
-  StateMachine,
-} from './state-machine-types.js';
 import { type HistoryLimits, WatchHistory } from './watch/history.js';
+
+export interface CommittedEntry {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly kind: EntryKind;
+  readonly bytes: Uint8Array;
+  /** Set on the leader that proposed the entry, to skip decoding. */
+  readonly payload?: EntryPayload;
+}
+
+/** The local result of applying a split. */
+export interface AppliedSplit {
+  readonly child: Descriptor;
+  /** The child's state machine. Null if the child already exists here or must not be created. */
+  readonly stateMachine: StateMachine | null;
+}
+
+export interface AppliedEntry {
+  /** For a digest entry, this replica's digest at that index. */
+  readonly digest?: string;
+  /** Set if a split took effect. */
+  readonly split?: AppliedSplit;
+  /** Set if a merge was committed. */
+  readonly merge?: AppliedMerge;
+  /** For a metadata entry, one reply per command. */
+  readonly metadataReplies?: readonly Uint8Array[];
+  readonly payload: EntryPayload | null;
+}
+
+/** Applies the metadata group's commands, which are opaque to this module. */
+export interface MetadataApplier {
+  /** Must depend only on the command, the context and the stored metadata records. */
+  apply(command: Uint8Array, context: MetadataApplyContext): Uint8Array;
+}
+
+export interface MetadataApplyContext {
+  /** Log time at this entry. */
+  readonly time: EpochMs;
+  readonly index: LogIndex;
+  readonly state: ShardState;
+}
 
 export interface StateMachineOptions {
   readonly state: ShardState;
   /** Set only for the metadata group. */
   readonly meta?: MetadataApplier;
-  readonly scan?: ScanLimits;
   readonly history?: HistoryLimits;
   /** Counts the expired keys that are removed or replaced. */
   readonly expiry?: { keys: number };
@@ -49,26 +84,22 @@ export interface StateMachineOptions {
   readonly mergeSource?: (group: GroupId) => StateMachine | undefined;
 }
 
-/** Keeps a scan page within one peer message and one event-loop time slice. */
-export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
-
 /** Loads sessions, locks and watches, and returns a state machine at `state.descriptor.applied`. */
-export async function createStateMachine(options: StateMachineOptions): Promise<ShardStateMachine> {
+export async function createStateMachine(options: StateMachineOptions): Promise<StateMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
   const locks = await LockTable.load(options.state);
   const watches = await WatchHistory.load(options.state, options.history ?? defaultOptions());
-  return new ShardStateMachine(options, sessions, locks, watches);
+  return new StateMachine(options, sessions, locks, watches);
 }
 
-export class ShardStateMachine implements StateMachine {
+export class StateMachine implements AppliedState {
   readonly state: ShardState;
   readonly sessions: Sessions;
   locks: LockTable;
   watches: WatchHistory;
+  /** The running total of `countExpiringWrites`, by which expiry paces itself. Not replicated. */
   expiringWrites = 0;
   readonly #options: StateMachineOptions;
-  readonly #meta: MetadataApplier | null;
-  readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
   readonly #reader: Reader;
   /** The decoded entries that have yet to be applied. */
   readonly #prefetched = new Map<LogIndex, EntryPayload | null>();
@@ -84,22 +115,19 @@ export class ShardStateMachine implements StateMachine {
     this.#options = options;
     this.state = options.state;
     this.sessions = sessions;
-    this.#meta = options.meta ?? null;
-    this.#mergeSource = options.mergeSource ?? (() => undefined);
     options.state.beforeSeal(() => this.locks.store(options.state));
-    this.#reader = new Reader(
-      options.state,
-      () => this.locks,
-      () => this.watches,
-      options.scan ?? SCAN_LIMITS,
-    );
+    this.#reader = new Reader(this);
   }
 
   get clusterTime(): EpochMs {
     return this.state.descriptor.clusterTime;
   }
 
-  /** @throws If the entry is corrupt or was written by a newer build. */
+  /**
+   * Loads the records that the entry needs. Returns undefined if it can be applied immediately.
+   *
+   * @throws If the entry is corrupt or was written by a newer build.
+   */
   prefetch(entry: CommittedEntry): Promise<void> | undefined {
     const payload = decodePayload(entry);
     this.#prefetched.set(entry.index, payload);
@@ -135,6 +163,13 @@ export class ShardStateMachine implements StateMachine {
     return payload?.kind === 'digest' ? { payload, digest: this.state.digest() } : { payload };
   }
 
+  /**
+   * Executes a read. The caller must have waited for the read index.
+   *
+   * Returns `needs-time` if a key has expired by `now`, the cluster clock, but not in log time. The
+   * replica then commits a time entry and retries with `logTimeSynced` set, so that log time alone
+   * decides.
+   */
   read(work: ShardWork, time: ReadTime): ReadResult | Promise<ReadResult> {
     return this.#reader.read(work, time);
   }
@@ -144,14 +179,7 @@ export class ShardStateMachine implements StateMachine {
     switch (payload.kind) {
       case 'writes': {
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
-        const { state, sessions, locks, watches } = this;
-        const { batches, expiredKeys } = applyBatches(
-          state,
-          sessions,
-          locks,
-          watches,
-          payload.batches,
-        );
+        const { batches, expiredKeys } = applyBatches(this, payload.batches);
         if (this.#options.expiry !== undefined) this.#options.expiry.keys += expiredKeys;
         this.expiringWrites += countExpiringWrites(batches);
         return { payload: { ...payload, batches } };
@@ -172,7 +200,7 @@ export class ShardStateMachine implements StateMachine {
       case 'config':
         return { payload };
       case 'meta': {
-        const meta = must(this.#meta, 'metadata state machine');
+        const meta = must(this.#options.meta, 'metadata state machine');
         const context = { time: this.clusterTime, index: entry.index, state: this.state };
         const replies = payload.commands.map((command) => meta.apply(command, context));
         return { payload, metadataReplies: replies };
@@ -200,7 +228,7 @@ export class ShardStateMachine implements StateMachine {
     // Copy the sessions from memory; reloading them would delay the child's first requests.
     const stateMachine =
       childState &&
-      new ShardStateMachine(
+      new StateMachine(
         { ...this.#options, state: childState },
         sessions.forSplitChild(childState, request.at),
         LockTable.copyOf([this.locks], child.range),
@@ -217,7 +245,7 @@ export class ShardStateMachine implements StateMachine {
     const { state, sessions } = this;
     if (!canCommitMerge(state.descriptor, request)) return {};
     const mergeSource = must(
-      this.#mergeSource(request.source),
+      this.#options.mergeSource?.(request.source),
       'frozen local replica of the merge source',
     );
     const source = { ...mergeSource.state.descriptor };

@@ -5,7 +5,7 @@
  */
 import { must } from '../common/assert.js';
 import { TREE_STATS_BYTES } from '../storage/store/encoding/records.js';
-import type { KeyRef } from '../storage/store/types.js';
+import type { KeyRef, TreeRef } from '../storage/store/types.js';
 import { CELL_OVERHEAD_BYTES } from '../storage/tree/cells.js';
 import { decodeTreeValue, emptyRoot, encodeTreeValue, type Page } from '../storage/tree/page.js';
 import { Tree, type TreeChange } from '../storage/tree/tree.js';
@@ -73,4 +73,33 @@ function repeatEdits(source: TreeSource, { base, edits }: TreeWrite): TreeChange
   const tree = base.kind === 'new' ? newTree(base.leafBytes) : openTree(source, base.ref).tree;
   for (const edit of edits) tree.edit(edit);
   return tree.finish();
+}
+
+const treeKey = (bucket: number, id: string): string => String.fromCharCode(bucket) + id;
+
+/** The pages of writes that the store does not have yet. */
+export class PendingPages {
+  /** By `treeKey` and page ID. A deleted page needs no entry, since no pending root leads to it. */
+  readonly #pages = new Map<string, Map<number, Page>>();
+
+  get({ bucket, id }: TreeRef, pageId: number): Page | undefined {
+    return this.#pages.get(treeKey(bucket, id))?.get(pageId);
+  }
+
+  add(bucket: number, { stats, change }: TreeResult): void {
+    if (change.pages.size === 0) return;
+    const key = treeKey(bucket, stats.id);
+    const pages = this.#pages.get(key) ?? new Map<number, Page>();
+    for (const [id, page] of change.pages) if (page !== null) pages.set(id, page);
+    if (pages.size > 0) this.#pages.set(key, pages);
+  }
+
+  /** Keeps the pages that a later write has replaced. */
+  remove(bucket: number, { stats, change }: TreeResult): void {
+    if (change.pages.size === 0) return;
+    const key = treeKey(bucket, stats.id);
+    const pages = this.#pages.get(key);
+    for (const [id, page] of change.pages) if (pages?.get(id) === page) pages.delete(id);
+    if (pages?.size === 0) this.#pages.delete(key);
+  }
 }

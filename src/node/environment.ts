@@ -17,7 +17,7 @@ import { type Clock, systemClock } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { type MemoryPlan, planMemory } from '../config/memory.js';
 import type { Options } from '../config/options.js';
-import type { StateMachine } from '../kv/state-machine-types.js';
+import type { StateMachine } from '../kv/state-machine.js';
 import type { monitorMemory } from '../memory/gc.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { RaftStore } from '../raftstore/raft-store.js';

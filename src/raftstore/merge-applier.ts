@@ -14,7 +14,7 @@
 
 import type { MonoMs } from '../common/time.js';
 import { decodeEntry } from '../kv/entry/codec.js';
-import type { CommittedEntry } from '../kv/state-machine-types.js';
+import type { CommittedEntry } from '../kv/state-machine.js';
 import type { Descriptor } from '../shard/descriptor.js';
 import type { GroupId, LogIndex, ReplicaId } from '../shard/ids.js';
 import {

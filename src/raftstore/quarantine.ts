@@ -7,7 +7,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { describeApplyFailure } from '../api/status.js';
-import type { StateMachine } from '../kv/state-machine-types.js';
+import type { StateMachine } from '../kv/state-machine.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
 import type { RaftStoreContext } from './context.js';

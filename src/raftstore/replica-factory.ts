@@ -5,7 +5,7 @@
 
 import { assert } from '../common/assert.js';
 import { createPrng, type Prng } from '../common/prng.js';
-import type { StateMachine } from '../kv/state-machine-types.js';
+import type { StateMachine } from '../kv/state-machine.js';
 import { createRaft } from '../raft/raw-node.js';
 import type { ConfState, EntryId, InitialState, RaftConfig } from '../raft/types.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../shard/ids.js';

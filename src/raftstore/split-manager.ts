@@ -12,7 +12,7 @@
 
 import type { MonoMs } from '../common/time.js';
 import { decodeEntry } from '../kv/entry/codec.js';
-import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/state-machine-types.js';
+import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/state-machine.js';
 import type { PeerMessage, TransportHandler } from '../rpc/transport/transport.js';
 import type { Descriptor } from '../shard/descriptor.js';
 import type { GroupId, NodeId } from '../shard/ids.js';

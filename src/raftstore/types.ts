@@ -2,7 +2,7 @@
 
 import type { Clock } from '../common/clock.js';
 import type { Budget } from '../kv/handler/budget.js';
-import type { StateMachine } from '../kv/state-machine-types.js';
+import type { StateMachine } from '../kv/state-machine.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../shard/ids.js';

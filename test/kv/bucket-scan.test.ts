@@ -17,7 +17,7 @@ import {
   encodePosition,
   keyHash,
 } from '../../src/kv/scan-cursor.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
+import { createStateMachine, type StateMachine } from '../../src/kv/state-machine.js';
 import { keyBucket, keySlot } from '../../src/shard/slot.js';
 import { descriptorAt, openState, put, refFor } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
@@ -27,7 +27,7 @@ interface Page {
   readonly next: Uint8Array | null;
 }
 
-async function page(machine: ShardStateMachine, ...args: Arg[]): Promise<Page | 'moved'> {
+async function page(machine: StateMachine, ...args: Arg[]): Promise<Page | 'moved'> {
   const result = await machine.read(toRequest(command('rkv.walk', ...args)), {
     now: at(1_000_000),
     wallOffsetMs: 0,

@@ -6,21 +6,18 @@ import type { EpochMs } from '../../src/common/time.js';
 import { encodeEntry } from '../../src/kv/entry/codec.js';
 import type { EntryPayload, WriteBatch } from '../../src/kv/entry/types.js';
 import { Evaluator } from '../../src/kv/evaluation/evaluator.js';
+import type { ReadResult } from '../../src/kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults, ShardWork } from '../../src/kv/operation.js';
 import { toRequest } from '../../src/kv/request.js';
 import type { RouteResult } from '../../src/kv/routing.js';
 import { OWNER_BYTES } from '../../src/kv/sessions/owner.js';
 import {
+  type AppliedEntry,
+  type CommittedEntry,
   createStateMachine,
-  type ShardStateMachine,
+  type StateMachine,
   type StateMachineOptions,
 } from '../../src/kv/state-machine.js';
-import type {
-  AppliedEntry,
-  CommittedEntry,
-  ReadResult,
-  StateMachine,
-} from '../../src/kv/state-machine-types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import type { Descriptor } from '../../src/shard/descriptor.js';
 import type { LogIndex, Term } from '../../src/shard/ids.js';
@@ -138,7 +135,7 @@ interface DriverOptions {
 export class Driver {
   readonly node: NodeState;
   readonly state: ShardState;
-  readonly machine: ShardStateMachine;
+  readonly machine: StateMachine;
   readonly evaluator: Evaluator;
   time: number;
   term = 1 as Term;
@@ -148,7 +145,7 @@ export class Driver {
 
   private constructor(
     node: NodeState,
-    machine: ShardStateMachine,
+    machine: StateMachine,
     options: DriverOptions,
     kill: () => Promise<void>,
   ) {

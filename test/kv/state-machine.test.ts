@@ -4,7 +4,7 @@ import { AssertionError } from '../../src/common/assert.js';
 import type { EpochMs } from '../../src/common/time.js';
 import { UnknownEntryError } from '../../src/kv/entry/errors.js';
 import { ENTRY_VERSION } from '../../src/kv/entry/types.js';
-import type { MetadataApplier } from '../../src/kv/state-machine-types.js';
+import type { MetadataApplier } from '../../src/kv/state-machine.js';
 import type { LogIndex, NodeId, ReplicaId, ShardId, Term } from '../../src/shard/ids.js';
 import { createPrepareMergeRequest } from '../../src/shard/merge.js';
 import { at, bytes, command, Driver } from './driver.js';

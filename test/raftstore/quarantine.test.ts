@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../src/common/time.js';
-import type { StateMachine } from '../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../src/kv/state-machine.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
 import { Quarantine } from '../../src/raftstore/quarantine.js';
 import { groupId } from '../../src/shard/ids.js';

@@ -1,6 +1,6 @@
 /** Races between a split and a snapshot of its child. */
 import { expect, it, vi } from 'vitest';
-import type { CommittedEntry, StateMachine } from '../../src/kv/state-machine-types.js';
+import type { CommittedEntry, StateMachine } from '../../src/kv/state-machine.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { SplitManager } from '../../src/raftstore/split-manager.js';

@@ -3,8 +3,11 @@
  * a single record, and watched by routing, the transport and the reconciler.
  */
 
-import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import {
+  createStateMachine,
+  type StateMachine,
+  type StateMachineOptions,
+} from '../../kv/state-machine.js';
 import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { jsonCodec } from '../peers/messenger.js';

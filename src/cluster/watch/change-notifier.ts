@@ -3,7 +3,7 @@
  * however many clients are interested, and the leader responds as soon as it records a change.
  */
 import type { Clock } from '../../common/clock.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';

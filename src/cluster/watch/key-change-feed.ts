@@ -11,7 +11,7 @@ import { partitionPoint } from '../../common/binary-search.js';
 import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import type { Timer } from '../../common/clock.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import { overlaps } from '../../kv/watch/selector.js';
 import { type BucketRange, contains, limitShare } from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP } from '../../shard/ids.js';

@@ -1,8 +1,7 @@
 /** Derives the permissions that a data command needs from its spec and arguments. */
 import { type AclCommand, CLUSTER_ADMIN } from '../../api/acl-rules.js';
-import { optionToken } from '../commands/args.js';
+import { optionToken, unlessInvalid } from '../commands/args.js';
 import { type Args, type CommandSpec, type KeyFlag, keyIndexes } from '../commands/spec.js';
-import { CommandError } from '../handler/errors.js';
 import type { Access } from './access.js';
 import { REDIS, toAclCommand } from './categories.js';
 
@@ -57,13 +56,8 @@ export function* keyAccesses(
 
 /** A command that declares nothing, or has invalid arguments, needs access to all keys. */
 function dataAccesses(spec: CommandSpec, args: Args): Iterable<Access> {
-  try {
-    const accesses = spec.accesses?.(args) ?? declaredAccesses(spec, args);
-    if (accesses !== null) return accesses;
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-  }
-  return [{ kind: 'unknown', action: spec.name }];
+  const accesses = unlessInvalid(() => spec.accesses?.(args) ?? declaredAccesses(spec, args));
+  return accesses ?? [{ kind: 'unknown', action: spec.name }];
 }
 
 /**

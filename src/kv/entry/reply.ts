@@ -15,19 +15,15 @@ import {
   isResult,
   type KeyReport,
   MAX_REPLY_DEPTH,
-  mapReply,
   NULL_ARRAY,
   OK,
   omittedReply,
-  pairsReply,
   type Recorded,
   type RecordedResult,
   type Reply,
   type SingleResult,
-  setReply,
   type TaggedReply,
 } from '../../api/reply.js';
-import { unreachable } from '../../common/assert.js';
 import { crc32 } from '../../common/checksum.js';
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
@@ -59,6 +55,13 @@ const TAG = {
   group: 22,
   omitted: 23,
 } as const;
+
+const AGGREGATE_KINDS = new Map(
+  (['array', 'set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [
+    TAG[kind] as number,
+    kind,
+  ]),
+);
 
 export function writeReply(out: ByteWriter, reply: RecordedResult): void {
   if (typeof reply !== 'object') writeScalar(out, reply);
@@ -121,29 +124,12 @@ function writeItems(out: ByteWriter, items: readonly RecordedResult[]): void {
 
 function writeTagged(out: ByteWriter, reply: TaggedReply): void {
   out.byte(reply.kind === 'double' && reply.isFixed ? TAG.fixedDouble : TAG[reply.kind]);
-  switch (reply.kind) {
-    case 'error':
-      out.text(reply.code);
-      out.text(reply.text);
-      break;
-    case 'double':
-      out.double(reply.value);
-      break;
-    case 'set':
-    case 'map':
-    case 'pairs':
-    case 'nested-map':
-      writeItems(out, reply.items);
-      break;
-    case 'null-array':
-      break;
-    default:
-      unreachable(reply);
-  }
+  if (reply.kind === 'error') {
+    out.text(reply.code);
+    out.text(reply.text);
+  } else if (reply.kind === 'double') out.double(reply.value);
+  else if (reply.kind !== 'null-array') writeItems(out, reply.items);
 }
-
-const readItems = (reader: ByteReader, depth: number): Reply[] =>
-  reader.list(() => readReply(reader, depth + 1));
 
 /**
  * Reads anything that `writeReply` has written.
@@ -177,8 +163,6 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
       return reader.int64();
     case TAG.bulk:
       return reader.bytes();
-    case TAG.array:
-      return readItems(reader, depth);
     case TAG.false:
       return false;
     case TAG.true:
@@ -196,25 +180,14 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
       return fixedDoubleReply(reader.double());
     case TAG['null-array']:
       return NULL_ARRAY;
-    case TAG.set:
-      return setReply(readItems(reader, depth));
-    case TAG.map:
-      return mapReply(readItems(reader, depth));
-    case TAG['nested-map']:
-      return { kind: 'nested-map', items: readItems(reader, depth) };
-    case TAG.pairs:
-      return pairsReply(readItems(reader, depth));
-    default:
-      throw new UnknownEntryError(`reply tag ${tag}`);
+    default: {
+      const kind = AGGREGATE_KINDS.get(tag);
+      if (kind === undefined) throw new UnknownEntryError(`reply tag ${tag}`);
+      const items = reader.list(() => readReply(reader, depth + 1));
+      return kind === 'array' ? items : { kind, items };
+    }
   }
 }
-
-const AGGREGATE_KINDS = new Map(
-  (['array', 'set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [
-    TAG[kind] as number,
-    kind,
-  ]),
-);
 
 /** Like `readReply`, for a trusted reply of any size. */
 function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): Steps<Reply> {

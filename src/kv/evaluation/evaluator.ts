@@ -45,7 +45,7 @@ import { ownerOf } from '../sessions/owner.js';
 import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
 import { recordBytes } from '../sessions/table.js';
-import type { StateMachine } from '../state-machine-types.js';
+import type { StateMachine } from '../state-machine.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
 import { checkFence, fenceRole } from './fence.js';
 import { toKeyWrites } from './key-writes.js';
@@ -67,14 +67,16 @@ export interface WriteRequest {
 
 export type Outcome = Extract<RouteResult, { kind: 'reply' | 'completed' | 'refused' }>;
 
-export interface Evaluated {
+export interface Evaluated<Kind extends Outcome = Outcome> {
   readonly kind: 'evaluated';
-  readonly outcome: Outcome;
+  readonly outcome: Kind;
   /** Must share a log entry. Empty for a duplicate or a rejected request. */
   readonly batches: readonly WriteBatch[];
   /** Upper bound on the encoded size of the batches. */
   readonly bytes: number;
 }
+
+type Refused = Evaluated<Extract<Outcome, { kind: 'refused' }>>;
 
 export type Evaluation =
   | Evaluated
@@ -96,13 +98,13 @@ const SMALL_RECORD_BYTES = 1024;
 /** For this long, a script that keeps exceeding its budget goes straight to a worker. */
 const LONG_SCRIPT_MS = 2000;
 
-const withoutBatch = (outcome: Outcome): Evaluated => ({
+const withoutBatch = <Kind extends Outcome>(outcome: Kind): Evaluated<Kind> => ({
   kind: 'evaluated',
   outcome,
   batches: NOTHING,
   bytes: 0,
 });
-const refused = (code: ErrorCode): Evaluated => withoutBatch({ kind: 'refused', code });
+const refused = (code: ErrorCode): Refused => withoutBatch({ kind: 'refused', code });
 const FLUSHED: Result = { reply: OK };
 
 /** Omits `KeyWrite.previous` from an oversized batch, so that it does not count against the limit. */
@@ -211,7 +213,7 @@ export class Evaluator {
 
   /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */
   findPage(tree: TreeRef, { id, version }: PageVersion, token: string): Page | null {
-    const page = this.#proposed.pages(tree)?.get(id);
+    const page = this.#proposed.pages.get(tree, id);
     return page?.version === version && token.startsWith(this.#tokenPrefix) ? page : null;
   }
 
@@ -344,12 +346,9 @@ export class Evaluator {
     return attempt;
   }
 
-  #sessionsFull(): Evaluated {
-    return withoutBatch({
-      kind: 'refused',
-      code: 'OVERLOADED',
-      message: this.#sessions.fullMessage,
-    });
+  #sessionsFull(): Refused {
+    const message = this.#sessions.fullMessage;
+    return withoutBatch({ kind: 'refused', code: 'OVERLOADED', message });
   }
 
   #hasRoomForReply(requestId: RequestId | null, reply: RecordedResult, now: EpochMs): boolean {
@@ -444,10 +443,7 @@ export class Evaluator {
       if (this.#hasRoomForReply(requestId, toRecorded(result), now)) return null;
       rejection = this.#sessionsFull();
     }
-    const { code, message = ERRORS[code].help } = rejection.outcome as Extract<
-      Outcome,
-      { kind: 'refused' }
-    >;
+    const { code, message = ERRORS[code].help } = rejection.outcome;
     return { outcome: 'refused', code, message };
   }
 
@@ -546,7 +542,7 @@ export class Evaluator {
   }
 
   /** Rejects a request whose deduplication record may already have been dropped. */
-  #checkSession(requestId: RequestId | null, now: EpochMs): Evaluated | null {
+  #checkSession(requestId: RequestId | null, now: EpochMs): Refused | null {
     if (requestId === null) return null;
     if (this.#sessions.isOutsideWindow(requestId, now)) return refused('EXPIRED');
     const { session, sequence, ackWatermark } = requestId;

@@ -16,72 +16,28 @@ const isSameKey = (a: KeyRef, b: KeyRef): boolean => a.key === b.key && a.databa
 export function toKeyWrites(mutations: readonly Mutation[], source: ShardSource): KeyWrite[] {
   let renamed: Set<string> | undefined;
   for (const mutation of mutations) {
-    if (
-      mutation.kind !== 'tree' ||
-      mutation.base === null ||
-      isSameKey(mutation.base, mutation.ref)
-    )
-      continue;
+    const base = mutation.kind === 'tree' ? mutation.base : null;
+    if (base === null || isSameKey(base, mutation.ref)) continue;
     renamed ??= new Set();
-    renamed.add(keyId(mutation.base));
+    renamed.add(keyId(base));
   }
-  return mutations.map((mutation, index) =>
-    toKeyWrite(mutation, index, source, renamed?.has(keyId(mutation.ref)) ?? false),
-  );
-}
-
-function toKeyWrite(
-  mutation: Mutation,
-  index: number,
-  source: ShardSource,
-  treeMoved: boolean,
-): KeyWrite {
-  const { bucket, database, key } = mutation.ref;
-  const previous = source.appliedMeta(mutation.ref);
-  if (mutation.kind === 'delete') {
+  return mutations.map((mutation, index) => {
+    const { kind, ref } = mutation;
+    const previous = source.appliedMeta(ref);
     return {
-      bucket,
-      database,
-      key,
-      type: NONE,
-      expiresAt: null,
-      value: EMPTY_BYTES,
-      patches: null,
-      tree: null,
-      treeMoved,
+      bucket: ref.bucket,
+      database: ref.database,
+      key: ref.key,
+      type: kind === 'string' ? STRING : kind === 'tree' ? mutation.type : NONE,
+      expiresAt: kind === 'delete' ? null : mutation.expiresAt,
+      value: kind === 'string' ? mutation.value : kind === 'tree' ? mutation.header : EMPTY_BYTES,
+      patches: kind === 'string' ? mutation.patches : null,
+      tree: kind === 'tree' ? toTreeWrite(mutation, index, source) : null,
+      treeMoved: renamed?.has(keyId(ref)) ?? false,
       previous,
-      expiredRevision: mutation.expiredRevision,
+      expiredRevision: kind === 'delete' ? mutation.expiredRevision : undefined,
     };
-  }
-  if (mutation.kind === 'string') {
-    const { expiresAt, value, patches } = mutation;
-    return {
-      bucket,
-      database,
-      key,
-      type: STRING,
-      expiresAt,
-      value,
-      patches,
-      tree: null,
-      treeMoved,
-      previous,
-    };
-  }
-  const { type, expiresAt, header: value } = mutation;
-  const tree = toTreeWrite(mutation, index, source);
-  return {
-    bucket,
-    database,
-    key,
-    type,
-    expiresAt,
-    value,
-    patches: null,
-    tree,
-    treeMoved,
-    previous,
-  };
+  });
 }
 
 function toTreeWrite(

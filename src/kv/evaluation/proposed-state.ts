@@ -6,11 +6,11 @@
 import type { RecordedResult } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { NameMap } from '../../common/map-key.js';
-import type { KeyRecord, KeyRef, TreeRef } from '../../storage/store/types.js';
-import type { Page } from '../../storage/tree/page.js';
-import type { BucketReply, TreeResult, WriteBatch } from '../entry/types.js';
+import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
+import type { BucketReply, WriteBatch } from '../entry/types.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/table.js';
+import { PendingPages } from '../tree-write.js';
 import { type SelectorId, SelectorIndex } from '../watch/selector.js';
 
 /** A deleted key has type `NONE`. */
@@ -30,15 +30,12 @@ interface ProposedSession {
   readonly replies: Map<number, readonly BucketReply[]>;
 }
 
-const treeKey = (bucket: number, id: string): string => String.fromCharCode(bucket) + id;
-
 export class ProposedState {
+  readonly pages = new PendingPages();
   /** By session owner. See `ownerOf`. */
   readonly #replyBytes = new Map<string, number>();
   /** Indexed by database. */
   readonly #keys: (NameMap<ProposedVersion> | undefined)[] = [];
-  /** By `treeKey` and page ID. A deleted page needs no entry, since no proposed root leads to it. */
-  readonly #pages = new Map<string, Map<number, Page>>();
   readonly #sessions = new Map<string, ProposedSession>();
   readonly #selectors = new Set<SelectorId>();
   readonly #selectorIndex = new SelectorIndex();
@@ -49,11 +46,6 @@ export class ProposedState {
 
   key({ database, key }: KeyRef): ProposedVersion | undefined {
     return this.#keys[database]?.get(key);
-  }
-
-  /** The proposed pages of a tree, by ID. */
-  pages({ bucket, id }: TreeRef): ReadonlyMap<number, Page> | undefined {
-    return this.#pages.get(treeKey(bucket, id));
   }
 
   /** The size that an owner's proposed replies will have in the session table. */
@@ -97,17 +89,13 @@ export class ProposedState {
             ? revision
             : (this.key(write)?.changedAt ?? expiredRevision),
       });
-      if (result !== undefined) this.#addPages(write.bucket, result);
+      if (result !== undefined) this.pages.add(write.bucket, result);
     }
     if (requestId === null) return;
     let session = this.#sessions.get(requestId.session);
     if (session === undefined) {
-      session = {
-        owner: ownerOf(requestId.session),
-        watermark: 0,
-        pendingBatches: 0,
-        replies: new Map(),
-      };
+      const owner = ownerOf(requestId.session);
+      session = { owner, watermark: 0, pendingBatches: 0, replies: new Map() };
       this.#sessions.set(requestId.session, session);
     }
     session.pendingBatches++;
@@ -129,7 +117,7 @@ export class ProposedState {
     for (const write of writes) {
       if (this.key(write)?.batchRevision === revision)
         this.#keys[write.database]?.delete(write.key);
-      if (write.tree?.result !== undefined) this.#removePages(write.bucket, write.tree.result);
+      if (write.tree?.result !== undefined) this.pages.remove(write.bucket, write.tree.result);
     }
     if (requestId === null) return;
     const session = this.#sessions.get(requestId.session) as ProposedSession;
@@ -144,21 +132,5 @@ export class ProposedState {
     for (const { reply } of replies) bytes += sign * recordBytes(reply);
     if (bytes === 0) this.#replyBytes.delete(owner);
     else this.#replyBytes.set(owner, bytes);
-  }
-
-  #addPages(bucket: number, { stats, change }: TreeResult): void {
-    if (change.pages.size === 0) return;
-    const key = treeKey(bucket, stats.id);
-    const pages = this.#pages.get(key) ?? new Map<number, Page>();
-    for (const [id, page] of change.pages) if (page !== null) pages.set(id, page);
-    if (pages.size > 0) this.#pages.set(key, pages);
-  }
-
-  #removePages(bucket: number, { stats, change }: TreeResult): void {
-    if (change.pages.size === 0) return;
-    const key = treeKey(bucket, stats.id);
-    const pages = this.#pages.get(key);
-    for (const [id, page] of change.pages) if (pages?.get(id) === page) pages.delete(id);
-    if (pages?.size === 0) this.#pages.delete(key);
   }
 }

@@ -8,7 +8,8 @@ import { toRkvError } from '../../api/errors.js';
 import { replyError } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import { yieldToEventLoop } from '../../common/clock.js';
-import type { EpochMs } from '../../common/time.js';
+import type { RunCommand } from '../../common/steps.js';
+import type { EpochMs, MonoMs } from '../../common/time.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
@@ -28,6 +29,7 @@ import {
   readStagedWrites,
 } from '../participant/lock-table.js';
 import { declaredKeys, type Request } from '../request.js';
+import type { Completed, Replied } from '../routing.js';
 import { checkFence, fenceRole } from './fence.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
@@ -71,6 +73,21 @@ export interface AttemptTime {
   /** For a read: log time has been advanced for it, and alone decides what has expired. */
   readonly logTimeSynced?: boolean;
 }
+
+export interface ReadTime extends AttemptTime {
+  /** The locks that an earlier try of this read returned have been released. */
+  readonly hasWaitedForLocks?: boolean;
+  readonly deadline: MonoMs | undefined;
+  /** Paces the attempts that follow a load. By default they run at once. */
+  readonly runCommand?: RunCommand;
+}
+
+export type ReadResult =
+  | Replied
+  | Completed
+  | Exclude<Interruption, { kind: 'locked' | 'loading' }>
+  /** Transactions that may have committed hold these locks. Read again once they are released. */
+  | { readonly kind: 'locked'; readonly locks: readonly Lock[] };
 
 export class ShardSource implements TxnSource {
   now = 0 as EpochMs;
@@ -214,14 +231,14 @@ export class ShardSource implements TxnSource {
   }
 
   page(tree: TreeRef, page: PageVersion): Page {
-    const found = this.#proposed?.pages(tree)?.get(page.id) ?? this.#state.readPage(tree, page);
+    const found = this.#proposed?.pages.get(tree, page.id) ?? this.#state.readPage(tree, page);
     assert(found.version === page.version, 'a proposed page must have the referenced version');
     return found;
   }
 
   /** For a read on behalf of a coordinator. See `ShardState.findPage`. */
   findPage(tree: TreeRef, page: PageVersion): Page | null {
-    const proposed = this.#proposed?.pages(tree)?.get(page.id);
+    const proposed = this.#proposed?.pages.get(tree, page.id);
     return proposed?.version === page.version ? proposed : this.#state.findPage(tree, page);
   }
 

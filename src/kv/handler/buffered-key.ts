@@ -453,13 +453,8 @@ export class BufferedKey implements Key {
     const value = this.#load();
     const tree = this.#tree();
     if (tree === null) {
-      return {
-        kind: 'string',
-        ref,
-        expiresAt,
-        value,
-        patches: value.length < MIN_PATCHED_BYTES ? null : patches,
-      };
+      const isShort = value.length < MIN_PATCHED_BYTES;
+      return { kind: 'string', ref, expiresAt, value, patches: isShort ? null : patches };
     }
     return {
       kind: 'tree',

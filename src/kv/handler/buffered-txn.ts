@@ -117,7 +117,7 @@ export class BufferedTxn implements Txn, KeyOwner {
       const bytes = replyBytes(toRecorded(result));
       if (bytes === Infinity) throw REPLY_TOO_LARGE;
       this.checkSize(bytes);
-      this.mutations = this.#collectMutations();
+      this.mutations = this.#keys.map((key) => key.mutation()).filter((each) => each !== null);
       const report = this.#reporter?.finish(request.isWrite ? this.mutations : [], this.source);
       return report ? { ...result, keyReport: report } : result;
     } catch (error) {
@@ -192,7 +192,6 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.#keysByName[database].set(key, opened);
     }
     this.#keys.push(opened);
-    this.#listing?.onOpened(opened);
     return opened;
   }
 
@@ -207,11 +206,7 @@ export class BufferedTxn implements Txn, KeyOwner {
     return this.source.countReceivers(`${kind}:${toByteKey(channel)}`);
   }
 
-  scanKeys(
-    { from, to }: NameRange,
-    database = this.database,
-    includesExpired = false,
-  ): readonly ByteKey[] {
+  scanKeys({ from, to }: NameRange, database = this.database, includesExpired = false) {
     return this.#keyListing().scan({ database, from, to, includesExpired });
   }
 
@@ -224,7 +219,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #keyListing(): KeyListing {
-    this.#listing ??= new KeyListing(this, [...this.#keys]);
+    this.#listing ??= new KeyListing(this, this.#keys);
     return this.#listing;
   }
 
@@ -262,9 +257,5 @@ export class BufferedTxn implements Txn, KeyOwner {
       const key = this.key(args[index] as Uint8Array);
       if (!key.exists) key.notify('keymiss');
     }
-  }
-
-  #collectMutations(): readonly Mutation[] {
-    return this.#keys.map((key) => key.mutation()).filter((mutation) => mutation !== null);
   }
 }

@@ -14,7 +14,7 @@ import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { GroupRequest, Request } from '../request.js';
-import { leafBytesFor, toTreeResult } from '../tree-write.js';
+import { leafBytesFor, PendingPages, toTreeResult } from '../tree-write.js';
 import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
 import {
@@ -141,8 +141,7 @@ class GroupOverlay implements TxnSource {
   readonly #source: TxnSource;
   /** By database and name. Null if deleted. */
   readonly #keys: (NameMap<WrittenKey | null> | undefined)[] = [];
-  /** By bucket and tree ID, then by page ID. */
-  readonly #pages = new Map<number, Map<string, Map<number, Page>>>();
+  readonly #pages = new PendingPages();
   /** How many lists of `writes` are in `#keys`. */
   #indexed = 0;
 
@@ -173,7 +172,7 @@ class GroupOverlay implements TxnSource {
   }
 
   page(tree: TreeRef, ref: PageRef): Page {
-    return this.#pages.get(tree.bucket)?.get(tree.id)?.get(ref.id) ?? this.#source.page(tree, ref);
+    return this.#pages.get(tree, ref.id) ?? this.#source.page(tree, ref);
   }
 
   absence(ref: KeyRef): Absence {
@@ -219,12 +218,7 @@ class GroupOverlay implements TxnSource {
         ? ({ kind: 'new', id, leafBytes: leafBytesFor(type, this.pageBytes) } as const)
         : ({ kind: 'key', ref: mutation.base } as const);
     const result = toTreeResult(this, { ...mutation, base }, header, change);
-    if (result.change.pages.size > 0) {
-      const trees = this.#pages.get(ref.bucket) ?? new Map<string, Map<number, Page>>();
-      const pages = trees.get(result.stats.id) ?? new Map<number, Page>();
-      for (const [pageId, page] of result.change.pages) if (page !== null) pages.set(pageId, page);
-      this.#pages.set(ref.bucket, trees.set(result.stats.id, pages));
-    }
+    this.#pages.add(ref.bucket, result);
     return new WrittenKey(this.#source, offset, mutation, result.value, result.stats);
   }
 }

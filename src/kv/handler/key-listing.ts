@@ -52,7 +52,7 @@ interface Place {
 
 export class KeyListing {
   readonly #txn: KeyOwner;
-  readonly #opened: BufferedKey[];
+  readonly #opened: readonly BufferedKey[];
   /** The first `#indexedKeys` opened keys, by position, and those positions in order. */
   readonly #byPosition = new NameMap<BufferedKey>();
   readonly #positions = newTree(INDEX_LEAF_BYTES);
@@ -60,14 +60,10 @@ export class KeyListing {
   /** Where the cursors that this transaction has returned continue. */
   readonly #places = new NameMap<Place>();
 
-  /** @param opened - The keys opened so far. Pass later ones to `onOpened`. */
-  constructor(txn: KeyOwner, opened: BufferedKey[]) {
+  /** @param opened - The transaction's list of open keys, to which it keeps appending. */
+  constructor(txn: KeyOwner, opened: readonly BufferedKey[]) {
     this.#txn = txn;
     this.#opened = opened;
-  }
-
-  onOpened(key: BufferedKey): void {
-    this.#opened.push(key);
   }
 
   /** See `Txn.scanKeys`. */

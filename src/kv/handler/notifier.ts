@@ -24,9 +24,7 @@ interface ChangedKey {
   readonly wasStored: boolean;
 }
 
-interface Publisher extends Pick<Txn, 'publish'> {
-  readonly undoLog: UndoLog | null;
-}
+type Publisher = Pick<Txn, 'publish'> & { readonly undoLog: UndoLog | null };
 
 export class Notifier {
   readonly #txn: Publisher;

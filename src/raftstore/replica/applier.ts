@@ -7,7 +7,7 @@
 import { assert, must } from '../../common/assert.js';
 import { isCommitMerge, isSplit } from '../../kv/entry/codec.js';
 import { EntryVersionError } from '../../kv/entry/errors.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import { StoreFailed } from '../../storage/engine/ordered-store.js';
 import { applyConfChange } from './conf-change.js';

@@ -11,7 +11,7 @@ import {
   type OperationOf,
   type OperationResults,
 } from '../../kv/operation.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { EntryCache } from './entry-cache.js';
 import { InternalProposals } from './internal-proposals.js';

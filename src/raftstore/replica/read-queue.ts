@@ -10,10 +10,11 @@
 import { RkvError } from '../../api/errors.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
+import type { ReadResult } from '../../kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { Lock } from '../../kv/participant/lock-table.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
-import type { ReadResult, StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import type { ReadState } from '../../raft/types.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { InternalProposals } from './internal-proposals.js';

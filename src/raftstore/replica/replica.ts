@@ -17,7 +17,7 @@ import type { ApplyFailure } from '../../api/status.js';
 import { assert, must } from '../../common/assert.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import type {
   ConfChange,
   EntryId,

@@ -6,7 +6,7 @@ import type { WriteBatch } from '../../kv/entry/types.js';
 import type { WriteRequest } from '../../kv/evaluation/evaluator.js';
 import type { ShardWork } from '../../kv/operation.js';
 import type { RouteResult } from '../../kv/routing.js';
-import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
+import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { Raft, SoftState } from '../../raft/types.js';
 import type { Descriptor, Member } from '../../shard/descriptor.js';
 import type { Epoch, GroupId, LogIndex, NodeId, ReplicaId } from '../../shard/ids.js';

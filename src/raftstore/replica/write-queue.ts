@@ -34,7 +34,7 @@ import {
 } from '../../kv/operation.js';
 import type { Blocked, QueuedWaiter } from '../../kv/participant/participant.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { limitShare } from '../../shard/descriptor.js';
 import type { LogIndex, Term } from '../../shard/ids.js';

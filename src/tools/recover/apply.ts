@@ -25,7 +25,7 @@ import { toShardReport } from '../../cluster/metadata/shards.js';
 import { must } from '../../common/assert.js';
 import { epochMs } from '../../common/time.js';
 import { endedMarker, loadedDatabases } from '../../kv/evaluation/restore-operations.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import { UNREGISTER_ALL } from '../../kv/watch/history.js';
 import { effectiveReplicationFactor, INITIAL_LOG_INDEX } from '../../shard/bootstrap.js';
 import { emptyDescriptor, type Member, NOT_MERGING } from '../../shard/descriptor.js';

@@ -7,7 +7,7 @@ import { NameSet } from '../../common/map-key.js';
 import { decodeEntry } from '../../kv/entry/codec.js';
 import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/participant/intent.js';
 import { type LockTable, readStagedWrites } from '../../kv/participant/lock-table.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
 

@@ -14,7 +14,7 @@ import { assert, must } from '../../common/assert.js';
 import { decodeEntry } from '../../kv/entry/codec.js';
 import { EntryVersionError } from '../../kv/entry/errors.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
-import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { StateMachine } from '../../kv/state-machine.js';
 import { nextConfState } from '../../raft/confchange.js';
 import type { ConfChange, EntryId } from '../../raft/types.js';
 import { applyConfChange } from '../../raftstore/replica/conf-change.js';

@@ -1,9 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type {
-  AppliedEntry,
-  CommittedEntry,
-  StateMachine,
-} from '../../../src/kv/state-machine-types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine.js';
 import { Applier } from '../../../src/raftstore/replica/applier.js';
 import { type LogIndex, logIndex, term } from '../../../src/shard/ids.js';
 

@@ -5,7 +5,7 @@ import { MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { isBatchLargeEnough, PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import type { MonoMs } from '../../../src/common/time.js';
-import type { CommittedEntry } from '../../../src/kv/state-machine-types.js';
+import type { CommittedEntry } from '../../../src/kv/state-machine.js';
 import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
 import { MAX_PROPOSED_BYTES } from '../../../src/raftstore/replica/write-queue.js';
 import { groupId, logIndex } from '../../../src/shard/ids.js';

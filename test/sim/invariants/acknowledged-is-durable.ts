@@ -4,7 +4,7 @@
  * sections 3.8 and 10.2.1.
  */
 
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
 import type { Log } from '../../../src/storage/wal/log.js';

@@ -4,7 +4,7 @@
  */
 
 import type { LockTable } from '../../../src/kv/participant/lock-table.js';
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';

@@ -1,6 +1,6 @@
 /** Every slot has at most one owner per range epoch, and has an owner at the end of the run. */
 
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { GroupId, NodeId } from '../../../src/shard/ids.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
 import { BUCKETS } from '../../../src/shard/slot.js';

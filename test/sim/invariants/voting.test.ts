@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import {
   type GroupId,

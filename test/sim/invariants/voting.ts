@@ -4,7 +4,7 @@
  * the old quorum counts (Ongaro 2014, section 4.1).
  */
 
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { GroupId, NodeId, ReplicaId } from '../../../src/shard/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../../src/shard/members.js';

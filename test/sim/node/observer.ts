@@ -7,11 +7,7 @@ import type { WatchSource } from '../../../src/api/watch.js';
 import type { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
 import type { LongCommands } from '../../../src/cluster/txn/long/long-commands.js';
 import type { KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
-import type {
-  AppliedEntry,
-  CommittedEntry,
-  StateMachine,
-} from '../../../src/kv/state-machine-types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine.js';
 import type { NodeObserver } from '../../../src/node/environment.js';
 import type { RunningNode } from '../../../src/node/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
@@ -177,36 +173,20 @@ export class Observer {
     if (machine.state.descriptor.applied.index < logEnd) {
       coverage.hit('recovery: log replayed');
     }
-    return {
-      state: machine.state,
-      sessions: machine.sessions,
-      get locks() {
-        return machine.locks;
-      },
-      get watches() {
-        return machine.watches;
-      },
-      get clusterTime() {
-        return machine.clusterTime;
-      },
-      get expiringWrites() {
-        return machine.expiringWrites;
-      },
-      prefetch: (entry) => machine.prefetch(entry),
-      apply: (entry) => {
-        const result = machine.apply(entry);
-        if (running.process.alive) {
-          if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
-          if (result.split !== undefined) coverage.hit('applied: split');
-          if (result.merge !== undefined) coverage.hit('applied: merge');
-          if (result.payload?.kind === 'writes') countBatches(coverage, result.payload.batches);
-          const applied = { entry, result, machine, raftStore: running.raftStore };
-          this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
-        }
-        return result;
-      },
-      read: (command, time) => machine.read(command, time),
+    const apply = machine.apply.bind(machine);
+    machine.apply = (entry) => {
+      const result = apply(entry);
+      if (running.process.alive) {
+        if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
+        if (result.split !== undefined) coverage.hit('applied: split');
+        if (result.merge !== undefined) coverage.hit('applied: merge');
+        if (result.payload?.kind === 'writes') countBatches(coverage, result.payload.batches);
+        const applied = { entry, result, machine, raftStore: running.raftStore };
+        this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
+      }
+      return result;
     };
+    return machine;
   }
 
   /** Notifies watchers in order, stopping at the first violation. */

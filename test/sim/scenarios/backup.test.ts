@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import type { OpenedBackup } from '../../../src/api/backup.js';
 import { writeBackup } from '../../../src/cluster/backup/backup-stream.js';
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
+import type { StateMachine } from '../../../src/kv/state-machine.js';
 import { decodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { requestMerge } from '../jobs.js';

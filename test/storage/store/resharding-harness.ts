@@ -7,8 +7,11 @@ import type { EpochMs } from '../../../src/common/time.js';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
 import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
-import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
-import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
+import {
+  type AppliedEntry,
+  createStateMachine,
+  type StateMachine,
+} from '../../../src/kv/state-machine.js';
 import { type GroupId, groupId, type LogIndex, type Term } from '../../../src/shard/ids.js';
 import {
   canCommitMerge,
@@ -31,7 +34,7 @@ export const CACHE_BYTES = 64 * 1024;
 export type Logs = Map<GroupId, EntryPayload[]>;
 
 /** Leaves out dead records and sessions, which each replica drops at its own pace. */
-function liveSession({ sessions, clusterTime }: ShardStateMachine, name: string): unknown {
+function liveSession({ sessions, clusterTime }: StateMachine, name: string): unknown {
   const session = sessions.get(name);
   if (session === undefined) return null;
   const isLive = (firstAttemptAt: EpochMs) =>
@@ -51,7 +54,7 @@ function liveSession({ sessions, clusterTime }: ShardStateMachine, name: string)
 }
 
 /** What all replicas must agree on after applying the same entries. */
-export const replicatedState = (machine: ShardStateMachine): unknown => ({
+export const replicatedState = (machine: StateMachine): unknown => ({
   digest: machine.state.digest(),
   descriptor: { ...machine.state.descriptor, spans: null },
   sessions: SESSIONS.map((name) => liveSession(machine, name)),
@@ -81,7 +84,7 @@ function lagging(store: OrderedStore, turns: () => number): OrderedStore {
 
 /** One node's shards. Tests compare a node under faults with one that never flushes or restarts. */
 export class ReshardedNode {
-  readonly machines = new Map<GroupId, ShardStateMachine>();
+  readonly machines = new Map<GroupId, StateMachine>();
   readonly logs: Logs;
   readonly limits: SessionLimits;
   node: Awaited<ReturnType<typeof openState>>['state'];
@@ -125,7 +128,7 @@ export class ReshardedNode {
     return instance;
   }
 
-  machine(group: GroupId): ShardStateMachine {
+  machine(group: GroupId): StateMachine {
     const machine = this.machines.get(group);
     if (machine === undefined) throw new Error(`no shard ${group}`);
     return machine;
@@ -154,7 +157,7 @@ export class ReshardedNode {
     if (applied.merge !== undefined) this.machines.delete(applied.merge.request.source);
     const { split } = applied;
     if (split?.stateMachine)
-      this.machines.set(split.child.shard, split.stateMachine as ShardStateMachine);
+      this.machines.set(split.child.shard, split.stateMachine as StateMachine);
     return applied;
   }
 

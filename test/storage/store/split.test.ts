@@ -6,8 +6,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
-import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
-import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
+import {
+  type AppliedEntry,
+  createStateMachine,
+  type StateMachine,
+} from '../../../src/kv/state-machine.js';
 import { groupId, type LogIndex, replicaId, type Term } from '../../../src/shard/ids.js';
 import { createSplitRequest } from '../../../src/shard/split.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -33,8 +36,8 @@ type OpenState = Awaited<ReturnType<typeof openState>>['state'];
 /** A replica and its child, driven by one list of entries; the child has a log of its own. */
 class Pair {
   node: OpenState;
-  parent: ShardStateMachine;
-  child: ShardStateMachine | null = null;
+  parent: StateMachine;
+  child: StateMachine | null = null;
   split: AppliedEntry | null = null;
 
   readonly store: OrderedStore;
@@ -58,7 +61,7 @@ class Pair {
     return pair;
   }
 
-  async apply(machine: ShardStateMachine, item: EntryPayload): Promise<AppliedEntry> {
+  async apply(machine: StateMachine, item: EntryPayload): Promise<AppliedEntry> {
     const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
     const bytes = encodeEntry(item);
     const entry = { index, term: 5 as Term, kind: 'normal' as const, bytes };
@@ -66,7 +69,7 @@ class Pair {
     return machine.apply(entry);
   }
 
-  async write(machine: ShardStateMachine, step: WriteStep): Promise<string[]> {
+  async write(machine: StateMachine, step: WriteStep): Promise<string[]> {
     const { payload, outcomes } = await evaluateStep(machine, step);
     await this.apply(machine, payload);
     return outcomes;
@@ -83,7 +86,7 @@ class Pair {
     if (request === null) throw new Error('no such split');
     if (expected) this.node.expectSplitChild(CHILD);
     this.split = await this.apply(this.parent, { kind: 'split', timestamp: 0 as never, request });
-    this.child = (this.split.split?.stateMachine as ShardStateMachine | null) ?? null;
+    this.child = (this.split.split?.stateMachine as StateMachine | null) ?? null;
   }
 
   /** Reopens the child from its stored state. */
@@ -108,7 +111,7 @@ class Pair {
     await this.openChild();
   }
 
-  get all(): readonly ShardStateMachine[] {
+  get all(): readonly StateMachine[] {
     return this.child === null ? [this.parent] : [this.parent, this.child];
   }
 

@@ -2,7 +2,7 @@
 import { PipelineWindow } from '../../../../src/common/adaptive-batcher.js';
 import { createPrng } from '../../../../src/common/prng.js';
 import type { EpochMs, MonoMs } from '../../../../src/common/time.js';
-import type { CommittedEntry, StateMachine } from '../../../../src/kv/state-machine-types.js';
+import type { CommittedEntry, StateMachine } from '../../../../src/kv/state-machine.js';
 import { createRaft } from '../../../../src/raft/raw-node.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';
