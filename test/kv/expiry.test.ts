@@ -1,6 +1,7 @@
 /** Key expiry depends only on log time. */
 
 import { describe, expect, it } from 'vitest';
+import { SCAN_LIMITS } from '../../src/kv/scan.js';
 import { refFor } from '../storage/store/helpers.js';
 import { at, command, Driver } from './driver.js';
 
@@ -142,11 +143,12 @@ describe('scans', () => {
   });
 
   it('respect the page limits', async () => {
-    const scan = { maxKeys: 2, maxBytes: 100, budgetMs: 1 };
-    const driver = await Driver.open({ machine: { scan } });
-    await driver.write('mset', 'a', 1, 'b', 2, 'c', 3);
-    expect(await driver.read('rkv.scan', '', '', 'LIMIT', 50)).toBe(
-      '[b, [[a, 1, 1, null, string], [b, 2, 1, null, string]]]',
+    const driver = await Driver.open();
+    const keys = Array.from({ length: SCAN_LIMITS.maxKeys + 1 }, (_, i) => `k${10_000 + i}`);
+    await driver.write('mset', ...keys.flatMap((key) => [key, 1]));
+    const items = keys.slice(0, -1).map((key) => `[${key}, 1, 1, null, string]`);
+    expect(await driver.read('rkv.scan', '', '', 'LIMIT', 5000)).toBe(
+      `[${keys.at(-2)}, [${items.join(', ')}]]`,
     );
   });
 });

@@ -96,6 +96,11 @@ export function choiceArg<T extends string>(args: Args, index: number, choices: 
   return token;
 }
 
+/** ASYNC and SYNC behave the same: data disappears at once and is reclaimed in the background. */
+export function checkFlushMode(args: Args, error = SYNTAX_ERROR): void {
+  if (args.length > 1 || args.some((mode) => !/^A?SYNC$/.test(optionToken(mode)))) throw error;
+}
+
 /** Converts inclusive indexes, negative from the end, to `0 <= start <= end <= length`. */
 export function clampIndexes(
   first: number,

@@ -5,7 +5,7 @@ import { type Patch, toByteKey } from '../../common/bytes.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
-import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, choiceArg, int64Arg, integerArg, optionToken } from './args.js';
 import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
 
@@ -41,11 +41,8 @@ function parseBitOffset(text: Uint8Array, unitBits = 1): number {
 }
 
 /** Parses the optional BYTE or BIT argument. */
-function parseUnitBits(unit: Uint8Array | undefined): number {
-  if (unit === undefined || optionToken(unit) === 'BYTE') return 8;
-  if (optionToken(unit) === 'BIT') return 1;
-  throw SYNTAX_ERROR;
-}
+const parseUnitBits = (args: Args, index: number): number =>
+  index < args.length && choiceArg(args, index, ['BYTE', 'BIT']) === 'BIT' ? 1 : 8;
 
 /** Inclusive bit offsets. */
 interface BitRange {
@@ -248,7 +245,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
       if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
       const start = args.length > 1 ? int64Arg(args, 1) : 0n;
       const end = args.length > 1 ? int64Arg(args, 2) : -1n;
-      const unitBits = parseUnitBits(args[3]);
+      const unitBits = parseUnitBits(args, 3);
       const key = openString(txn, arg(args, 0));
       if (start < 0n && start > end) return 0;
       const range = resolveRange(key, Number(start), Number(end), unitBits);
@@ -268,7 +265,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
       if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
       if (args.length > 5) throw SYNTAX_ERROR;
       const start = args.length > 2 ? integerArg(args, 2) : 0;
-      const unitBits = parseUnitBits(args[4]);
+      const unitBits = parseUnitBits(args, 4);
       const hasEnd = args.length > 3;
       const end = hasEnd ? integerArg(args, 3) : -1;
       const key = openString(txn, arg(args, 0));
@@ -361,12 +358,8 @@ function parseOperations(txn: Txn, args: Args): Operation[] {
         throw new CommandError('ERR Invalid OVERFLOW type specified');
     } else if (name === 'GET' || (isUpdate(name) && i + 3 < args.length)) {
       const field = parseField(arg(args, ++i), arg(args, ++i));
-      operations.push({
-        name,
-        field,
-        operand: name === 'GET' ? 0n : int64Arg(args, ++i),
-        overflow,
-      });
+      const operand = name === 'GET' ? 0n : int64Arg(args, ++i);
+      operations.push({ name, field, operand, overflow });
     } else throw SYNTAX_ERROR;
   }
   return operations;

@@ -11,7 +11,7 @@ import { type Access, run, SCAN_ALL } from '../access/access.js';
 import { REDIS } from '../access/categories.js';
 import { RDB_VERSIONS } from '../encodings/rdb-object.js';
 import { encodeString, type RdbReader } from '../encodings/rdb-strings.js';
-import { BAD_FORMAT, CommandError } from '../handler/errors.js';
+import { BAD_FORMAT, CommandError, subcommandSyntaxError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import {
   type FunctionDefinition,
@@ -23,7 +23,7 @@ import {
 import { withInterpreter } from '../scripting/interpreter.js';
 import type { FindSpec } from '../scripting/invocation.js';
 import { invalidScript, parseLibraryName, sha1Hex } from '../scripting/source.js';
-import { arg, optionToken } from './args.js';
+import { arg, checkFlushMode, optionToken } from './args.js';
 import { openPayload, toPayload } from './dump.js';
 import { filterByGlob } from './scan-options.js';
 import { callSpec, SCRIPTING, splitKeys, WRITES_IN_RO } from './scripting.js';
@@ -126,11 +126,6 @@ const alreadyExists = (name: string, isSame: boolean): CommandError =>
 const badArgument = (prefix: string, token: Uint8Array): CommandError =>
   new CommandError(invalidScript(`${prefix} ${toByteKey(token)}`).message);
 
-const tooManyArguments = (subcommand: string): CommandError =>
-  new CommandError(
-    `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try FUNCTION HELP.`,
-  );
-
 function load(txn: Txn, findSpec: FindSpec, args: Args): Reply {
   const unknown = args.slice(0, -1).find((option) => optionToken(option) !== 'REPLACE');
   if (unknown !== undefined) throw badArgument('Unknown option given:', unknown);
@@ -154,7 +149,7 @@ function readSource(reader: RdbReader): Uint8Array {
 }
 
 function restore(txn: Txn, findSpec: FindSpec, args: Args): Reply {
-  if (args.length > 2) throw tooManyArguments('restore');
+  if (args.length > 2) throw subcommandSyntaxError('FUNCTION', 'restore');
   const policy = args.length === 1 ? 'APPEND' : optionToken(args[1]);
   if (!['APPEND', 'REPLACE', 'FLUSH'].includes(policy))
     throw new CommandError(
@@ -272,9 +267,8 @@ export const functionCommands = (findSpec: FindSpec): readonly CommandSpec[] => 
     summary: 'Removes all libraries.',
     usage: '[ASYNC | SYNC]',
     handler(txn, args) {
-      if (args.length > 1) throw tooManyArguments('flush');
-      if (args.length === 1 && !/^A?SYNC$/.test(optionToken(args[0])))
-        throw new CommandError('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
+      if (args.length > 1) throw subcommandSyntaxError('FUNCTION', 'flush');
+      checkFlushMode(args, new CommandError('ERR FUNCTION FLUSH only supports SYNC|ASYNC option'));
       new FunctionStore(txn).flush();
       return OK;
     },

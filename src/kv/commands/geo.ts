@@ -119,14 +119,14 @@ interface Syntax {
   readonly stores: boolean;
 }
 
-interface Search {
-  center?: Point | undefined;
-  shape?: Shape;
+class Search {
+  center: Point | undefined;
+  shape: Shape | undefined;
   /** 1 for ascending distances, -1 for descending ones, and 0 for the order of the cells. */
-  direction: number;
-  count: number;
+  direction = 0;
+  count = Infinity;
   /** Holds the options that take no arguments, and the one that gave the center. */
-  readonly flags: Set<string>;
+  readonly flags = new Set<string>();
 }
 
 const lengthArg = (args: Args, index: number, name: string): number => {
@@ -170,7 +170,7 @@ function storeIndex(args: Args, syntax: Syntax): number | null {
 
 function searchArgs(set: SortedSet, args: Args, syntax: Syntax): Search {
   const { from, stores } = syntax;
-  const search: Search = { direction: 0, count: Infinity, flags: new Set() };
+  const search = new Search();
   const { flags } = search;
   const start = optionsStart(syntax);
   if (from === 'FROMLONLAT' || (from === 'FROMMEMBER' && set.key.exists)) {

@@ -1,6 +1,5 @@
 /** HyperLogLog commands. */
 import { OK } from '../../api/reply.js';
-import { REGISTERS } from '../encodings/hll-sparse.js';
 import {
   decodeRegisters,
   emptyHyperLogLog,
@@ -9,6 +8,7 @@ import {
   invalidateCardinality,
   isDense,
   isHyperLogLog,
+  REGISTERS,
   raiseRegister,
   toDense,
 } from '../encodings/hyperloglog.js';

@@ -171,8 +171,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'memory|usage',
     arity: -3,
-    group: 'server',
-    flags: ['readonly'],
+    ...flagsAndAcl('server', 'read', 'slow'),
     keys: subcommandKey('RO'),
     since: '4.0.0',
     complexity: 'O(1)',

@@ -28,9 +28,9 @@ import { REDIS } from '../access/categories.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Txn, TYPE_NAMES } from '../handler/txn.js';
 import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
-import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
+import { arg, checkFlushMode, integerArg, optionToken, unlessInvalid } from './args.js';
 import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
-import type { Args, CommandSpec, KeyspacePlan } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, type KeyspacePlan } from './spec.js';
 
 function integerAtLeast(args: Args, index: number, min: number): number {
   const value = integerArg(args, index);
@@ -45,28 +45,22 @@ export function boundArg(args: Args, index: number): Uint8Array {
   throw new CommandError(`ERR scan bound exceeds the key limit of ${MAX_KEY_BYTES} bytes`, 'LIMIT');
 }
 
-export interface ScanOptions {
-  from: Uint8Array;
+export class ScanOptions {
+  from = EMPTY_BYTES;
   /** Exclusive; empty for no bound. */
-  to: Uint8Array;
-  reverse: boolean;
-  limit: number;
-  output: 'ITEMS' | 'KEYSONLY' | 'COUNTONLY';
-  prefix: Uint8Array;
+  to = EMPTY_BYTES;
+  reverse = false;
+  limit = Infinity;
+  output: 'ITEMS' | 'KEYSONLY' | 'COUNTONLY' = 'ITEMS';
+  prefix = EMPTY_BYTES;
   /** The last key examined by the previous page. */
-  cursor: Uint8Array | null;
+  cursor: Uint8Array | null = null;
 }
 
 export function parseScan(args: Args): ScanOptions {
-  const options: ScanOptions = {
-    from: boundArg(args, 0),
-    to: boundArg(args, 1),
-    reverse: false,
-    limit: Infinity,
-    output: 'ITEMS',
-    prefix: EMPTY_BYTES,
-    cursor: null,
-  };
+  const options = new ScanOptions();
+  options.from = boundArg(args, 0);
+  options.to = boundArg(args, 1);
   for (let i = 2; i < args.length; i++) {
     const token = optionToken(args[i]);
     if (token === 'REVERSE') options.reverse = true;
@@ -80,31 +74,24 @@ export function parseScan(args: Args): ScanOptions {
   return options;
 }
 
-export interface WalkOptions {
-  position: ScanPosition;
+export class WalkOptions {
+  position: ScanPosition = { bucket: 0, after: null };
   /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
-  hash: number;
+  hash = 0;
   /** Maximum number of keys to examine. */
-  count: number;
+  count = Infinity;
   /** Type code to match, or null for all types. */
-  type: number | null;
+  type: number | null = null;
   /** Only keys with this prefix are examined. */
-  prefix: Uint8Array;
+  prefix = EMPTY_BYTES;
   /** Slot filter. If set, the scan ends with the current bucket. */
-  slot: number | null;
+  slot: number | null = null;
 }
 
 export function parseWalk(args: Args): WalkOptions {
   const position = decodePosition(arg(args, 0));
   if (position === null) throw new CommandError('ERR invalid cursor');
-  const options: WalkOptions = {
-    position,
-    hash: 0,
-    count: Infinity,
-    type: null,
-    prefix: EMPTY_BYTES,
-    slot: null,
-  };
+  const options = { ...new WalkOptions(), position };
   for (let i = 1; i < args.length; i += 2) {
     const token = optionToken(args[i]);
     if (token === 'LIMIT') options.count = integerAtLeast(args, i + 1, 1);
@@ -237,19 +224,12 @@ function randomKey(txn: Txn): Reply {
   return fromByteKey(candidates[txn.random.below(candidates.length)] as ByteKey);
 }
 
-/** ASYNC and SYNC behave the same: keys disappear at once and are reclaimed in the background. */
-function checkFlushMode(args: Args): void {
-  const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
-  if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC')) throw SYNTAX_ERROR;
-}
-
 const USER_DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
 
 const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpec => ({
   name,
   arity: -1,
-  flags: ['write'],
-  group: 'server',
+  ...flagsAndAcl('server', 'write', 'slow'),
   since: '1.0.0',
   complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
   summary,
@@ -270,19 +250,13 @@ const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpe
   },
 });
 
-const SLOW_READ = {
-  flags: ['readonly'],
-  since: '1.0.0',
-} as const;
-
 export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
   flushCommand('flushdb', 'Deletes all keys of the database.'),
   flushCommand('flushall', 'Deletes all keys of all databases.'),
   {
     name: 'dbsize',
     arity: 1,
-    flags: ['readonly', 'fast'],
-    group: 'server',
+    ...flagsAndAcl('server', 'read', 'fast'),
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Counts the keys of a database.',
@@ -297,10 +271,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     }),
   },
   {
-    ...SLOW_READ,
     name: 'randomkey',
     arity: 1,
-    group: 'generic',
+    ...flagsAndAcl('generic', 'read', 'slow'),
+    since: '1.0.0',
     complexity: 'O(N) with N keys of a bucket, at most 4096',
     summary: 'Returns a key at random.',
     differs:
@@ -311,10 +285,9 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     plan: () => ({ kind: 'all-shards', isScan: true, merge: pickRandomKey }),
   },
   {
-    ...SLOW_READ,
     name: 'scan',
     arity: -2,
-    group: 'generic',
+    ...flagsAndAcl('generic', 'read', 'slow'),
     since: '2.8.0',
     complexity: 'O(1) for each call',
     summary: 'Iterates over the keys of a database.',
@@ -325,10 +298,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     handler: scanKeys,
   },
   {
-    ...SLOW_READ,
     name: 'keys',
     arity: 2,
-    group: 'generic',
+    ...flagsAndAcl('generic', 'read', 'slow'),
+    since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Lists the keys that match a pattern.',
     differs:
@@ -338,10 +311,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     handler: listKeys,
   },
   {
-    ...SLOW_READ,
     name: 'rkv.scan',
     arity: -3,
-    group: 'rkv',
+    ...flagsAndAcl('rkv', 'read', 'slow'),
+    since: '1.0.0',
     complexity: 'O(N) with N keys on the page, for each shard',
     summary: 'Returns a cursor and a page of the keys in a range, in byte order.',
     usage: 'from to [REVERSE] [LIMIT count] [KEYSONLY | COUNTONLY] [PREFIX prefix] [CURSOR key]',
@@ -353,10 +326,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     plan: planScan,
   },
   {
-    ...SLOW_READ,
     name: 'rkv.walk',
     arity: -2,
-    group: 'rkv',
+    ...flagsAndAcl('rkv', 'read', 'slow'),
+    since: '1.0.0',
     complexity: 'O(N) with N keys examined',
     summary:
       'Returns the next position, a page of keys in bucket order, and the number examined. SCAN is built on it.',

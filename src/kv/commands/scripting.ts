@@ -2,7 +2,7 @@
  * EVAL, EVALSHA and SCRIPT. The node that receives an EVALSHA rewrites it to EVAL (see
  * cluster/router/script-cache.ts), so a shard needs no state to run a script.
  */
-import { bulk, OK, type Reply } from '../../api/reply.js';
+import { bulk, OK } from '../../api/reply.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import type { Access } from '../access/access.js';
 import { keyAccesses } from '../access/command-accesses.js';
@@ -12,7 +12,7 @@ import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, scriptUser } from '../scripting/invocation.js';
 import { ScriptStore } from '../scripting/script-store.js';
 import { parseSha } from '../scripting/source.js';
-import { arg, integerArg, optionToken } from './args.js';
+import { arg, checkFlushMode, integerArg, optionToken } from './args.js';
 import type { Args, CommandSpec, KeyFlag } from './spec.js';
 
 export const FETCH_SCRIPTS = 'rkv.scripts';
@@ -67,7 +67,7 @@ export function callSpec(name: string) {
   } satisfies Partial<CommandSpec>;
 }
 
-function evalCommand(name: string, summary: string, findSpec: FindSpec) {
+function evalCommand(name: string, summary: string, findSpec: FindSpec): CommandSpec {
   const isReadOnly = name.endsWith('_ro');
   const takesSha = name.startsWith('evalsha');
   return {
@@ -77,7 +77,7 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
     summary,
     usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
     differs: 'A script that exceeds its time or memory limit fails and writes nothing.',
-    handler(txn: Txn, args: Args): Reply {
+    handler(txn, args) {
       const [keys, values] = splitKeys(args);
       const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();
       const body = takesSha ? scripts.get(parseSha(arg(args, 0))) : arg(args, 0);
@@ -91,11 +91,21 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
         return interpreter.run(script, keys, values);
       });
     },
-  } satisfies CommandSpec;
+  };
 }
 
-const loadCommand = (findSpec: FindSpec) =>
-  ({
+function storedBodies(txn: Txn, shas: Args): (Uint8Array | null)[] {
+  const store = new ScriptStore(txn);
+  return shas.map((sha) => store.get(parseSha(sha)));
+}
+
+/** @param findSpec - Looks up the commands that scripts call. Importing the table would be a cycle. */
+export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] => [
+  evalCommand('eval', 'Runs a Lua script atomically.', findSpec),
+  evalCommand('evalsha', 'Runs a cached Lua script atomically.', findSpec),
+  evalCommand('eval_ro', 'Runs a read-only Lua script.', findSpec),
+  evalCommand('evalsha_ro', 'Runs a cached read-only Lua script.', findSpec),
+  {
     ...SCRIPTING,
     name: 'script|load',
     arity: 3,
@@ -105,36 +115,14 @@ const loadCommand = (findSpec: FindSpec) =>
     usage: 'script',
     differs:
       'Durable and cluster-wide, so a full disk rejects it. A user that may not run SET keeps only its latest 10,000 scripts or 12 MiB.',
-    handler(txn: Txn, args: Args): Reply {
+    handler(txn, args) {
       const user = scriptUser(txn);
       const body = arg(args, 0);
       const { sha } = withInterpreter(txn, findSpec, (interpreter) => interpreter.compile(body));
       new ScriptStore(txn).add(user.name, sha, body, user.permissions?.mayWrite === false);
       return bulk(sha);
     },
-  }) satisfies CommandSpec;
-
-function storedBodies(txn: Txn, shas: Args): (Uint8Array | null)[] {
-  const store = new ScriptStore(txn);
-  return shas.map((sha) => store.get(parseSha(sha)));
-}
-
-function flushScripts(txn: Txn, args: Args): Reply {
-  const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
-  if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC'))
-    throw new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
-  new ScriptStore(txn).flush(txn.now);
-  scriptsByTxn.delete(txn);
-  return OK;
-}
-
-/** @param findSpec - Looks up the commands that scripts call. Importing the table would be a cycle. */
-export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] => [
-  evalCommand('eval', 'Runs a Lua script atomically.', findSpec),
-  evalCommand('evalsha', 'Runs a cached Lua script atomically.', findSpec),
-  evalCommand('eval_ro', 'Runs a read-only Lua script.', findSpec),
-  evalCommand('evalsha_ro', 'Runs a cached read-only Lua script.', findSpec),
-  loadCommand(findSpec),
+  },
   {
     ...SCRIPTING,
     name: 'script|exists',
@@ -153,7 +141,12 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     complexity: 'O(1)',
     summary: 'Removes all cached scripts.',
     usage: '[ASYNC | SYNC]',
-    handler: flushScripts,
+    handler(txn, args) {
+      checkFlushMode(args, new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option'));
+      new ScriptStore(txn).flush(txn.now);
+      scriptsByTxn.delete(txn);
+      return OK;
+    },
   },
   {
     ...SCRIPTING,

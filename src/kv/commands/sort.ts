@@ -18,30 +18,21 @@ const BAD_WEIGHT = new CommandError(
   'NOT_FLOAT',
 );
 
-interface SortOptions {
-  descending: boolean;
-  alpha: boolean;
-  offset: number;
-  count: number;
-  by: ByteKey | null;
+class SortOptions {
+  descending = false;
+  alpha = false;
+  offset = 0;
+  count = Infinity;
+  by: ByteKey | null = null;
   /** Set by a BY pattern without `*`. */
-  unsorted: boolean;
-  gets: ByteKey[];
+  unsorted = false;
+  gets: ByteKey[] = [];
   /** The index of the destination in the arguments. */
-  storeIndex: number | null;
+  storeIndex: number | null = null;
 }
 
 function sortOptions(args: Args, mayStore: boolean): SortOptions {
-  const options: SortOptions = {
-    descending: false,
-    alpha: false,
-    offset: 0,
-    count: Infinity,
-    by: null,
-    unsorted: false,
-    gets: [],
-    storeIndex: null,
-  };
+  const options = new SortOptions();
   for (let i = 1; i < args.length; i++) {
     const token = optionToken(args[i]);
     if (token === 'ASC' || token === 'DESC') options.descending = token === 'DESC';

@@ -357,12 +357,12 @@ const AGGREGATES = {
   MAX: (total: number, score: number) => (score > total ? score : total),
 };
 
-interface Combination {
-  keys: Key[];
-  weights: number[];
-  aggregate: keyof typeof AGGREGATES;
-  withScores: boolean;
-  limit: number;
+class Combination {
+  keys: Key[] = [];
+  weights: number[] = [];
+  aggregate: keyof typeof AGGREGATES = 'SUM';
+  withScores = false;
+  limit = Infinity;
 }
 
 /** Parses `numkeys key [key ...]` and opens the keys, which may also be plain sets. */
@@ -383,13 +383,7 @@ function combinationArgs(
   allowed: readonly string[],
 ): Combination {
   const keys = openSources(txn, args, command);
-  const parsed: Combination = {
-    keys,
-    weights: [],
-    aggregate: 'SUM',
-    withScores: false,
-    limit: Infinity,
-  };
+  const parsed = { ...new Combination(), keys };
   for (let i = 1 + keys.length; i < args.length; i++) {
     const option = choiceArg(args, i, allowed);
     if (option === 'WITHSCORES') parsed.withScores = true;
@@ -436,10 +430,7 @@ function scoredIntersection(combination: Combination): ScoredName[] {
     const [first = 0, ...others] = sources.map(
       ({ key, weight }) => weight * inputScore(combination, key.element(name) as Uint8Array),
     );
-    return {
-      name,
-      score: others.reduce(AGGREGATES[combination.aggregate], zeroIfNaN(first)),
-    };
+    return { name, score: others.reduce(AGGREGATES[combination.aggregate], zeroIfNaN(first)) };
   });
 }
 

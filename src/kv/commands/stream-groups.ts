@@ -4,7 +4,12 @@ import { bulk, mapReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { mapToReplies } from '../handler/bulk.js';
-import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../handler/errors.js';
+import {
+  CommandError,
+  NO_SUCH_KEY,
+  SYNTAX_ERROR,
+  subcommandSyntaxError,
+} from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { NODE_ENTRIES, Stream } from '../types/stream.js';
 import { type Consumer, ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
@@ -41,11 +46,6 @@ const MAX_CLAIM_COUNT = 2n ** 59n - 1n;
 const CLAIM_SCAN_FACTOR = 10;
 
 const textArg = (args: Args, index: number): ByteKey => toByteKey(arg(args, index));
-
-const subcommandSyntaxError = (container: string, subcommand: string): CommandError =>
-  new CommandError(
-    `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${container} HELP.`,
-  );
 
 /** Opens the group of a subcommand whose arguments start with `key group`. */
 function subcommandGroup(txn: Txn, args: Args, ifNoKey = KEY_REQUIRED): ConsumerGroup {
@@ -126,15 +126,22 @@ function xpending(txn: Txn, args: Args): Reply {
   return replies;
 }
 
-interface Claim {
+/** The arguments of XCLAIM or XAUTOCLAIM. */
+class Claim {
   readonly consumer: ByteKey;
   readonly minIdleMs: number;
   deliveredAt: number;
   /** Replaces the delivery count, unless it is negative. */
-  retryCount: bigint;
-  justId: boolean;
-  force: boolean;
-  lastId: StreamId;
+  retryCount = -1n;
+  justId = false;
+  force = false;
+  lastId: StreamId = 0n;
+
+  constructor(txn: Txn, args: Args, command: string) {
+    this.consumer = textArg(args, 2);
+    this.minIdleMs = Number(claimInteger(args, 3, 'min-idle-time', command));
+    this.deliveredAt = txn.now;
+  }
 }
 
 function claimInteger(args: Args, index: number, label: string, command = 'XCLAIM'): bigint {
@@ -142,16 +149,6 @@ function claimInteger(args: Args, index: number, label: string, command = 'XCLAI
   if (value === null) throw new CommandError(`ERR Invalid ${label} argument for ${command}`);
   return value;
 }
-
-const defaultClaim = (txn: Txn, args: Args, command: string): Claim => ({
-  consumer: textArg(args, 2),
-  minIdleMs: Number(claimInteger(args, 3, 'min-idle-time', command)),
-  deliveredAt: txn.now,
-  retryCount: -1n,
-  justId: false,
-  force: false,
-  lastId: 0n,
-});
 
 /** Returns the reply for a claimed entry, or null. Drops a pending entry whose entry was deleted. */
 function claimEntry(txn: Txn, group: ConsumerGroup, id: StreamId, claim: Claim): Reply {
@@ -165,12 +162,8 @@ function claimEntry(txn: Txn, group: ConsumerGroup, id: StreamId, claim: Claim):
   const { consumer, deliveredAt, retryCount, justId } = claim;
   const deliveries = (pending?.deliveryCount ?? 1n) + (justId ? 0n : 1n);
   group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
-  group.putPending({
-    id,
-    consumer,
-    deliveredAt,
-    deliveryCount: retryCount < 0n ? deliveries : retryCount,
-  });
+  const deliveryCount = retryCount < 0n ? deliveries : retryCount;
+  group.putPending({ id, consumer, deliveredAt, deliveryCount });
   return justId ? formatId(id) : entryReply(entry);
 }
 
@@ -193,7 +186,7 @@ function parseClaimOptions(txn: Txn, options: Args, claim: Claim): void {
 
 function xclaim(txn: Txn, args: Args): Reply {
   const group = requireGroup(txn, args);
-  const claim = defaultClaim(txn, args, 'XCLAIM');
+  const claim = new Claim(txn, args, 'XCLAIM');
   const ids: StreamId[] = [];
   for (const text of args.slice(4)) {
     const id = tryParseId(text);
@@ -209,7 +202,7 @@ function xclaim(txn: Txn, args: Args): Reply {
 }
 
 function xautoclaim(txn: Txn, args: Args): Reply {
-  const claim = defaultClaim(txn, args, 'XAUTOCLAIM');
+  const claim = new Claim(txn, args, 'XAUTOCLAIM');
   const start = parseBound(arg(args, 4), 'start');
   let count = DEFAULT_CLAIM_COUNT;
   for (let i = 5; i < args.length; i++) {

@@ -19,17 +19,17 @@ import { type Args, type CommandSpec, KEY_SPECS } from './spec.js';
 import { openConsumer } from './stream-groups.js';
 import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
 
-export interface StreamRead {
+class StreamRead {
   /** Null without BLOCK; 0 waits forever. */
-  blockMs: number | null;
-  count: number;
-  group: ByteKey | null;
-  consumer: ByteKey;
-  noAck: boolean;
+  blockMs: number | null = null;
+  count = Infinity;
+  group: ByteKey | null = null;
+  consumer: ByteKey = '';
+  noAck = false;
   /** With CLAIM, pending entries that have been idle this long come before new ones. */
-  minIdleMs: number | null;
-  keys: Args;
-  ids: Args;
+  minIdleMs: number | null = null;
+  keys: Args = [];
+  ids: Args = [];
 }
 
 const LAST_ID = 'rkv.xlastid';
@@ -77,16 +77,7 @@ function parseOption(name: string, args: Args, index: number, read: StreamRead):
  * @throws {CommandError} If the options are invalid. The IDs are not checked.
  */
 export function parseStreamRead(name: string, args: Args): StreamRead {
-  const read: StreamRead = {
-    blockMs: null,
-    count: Infinity,
-    group: null,
-    consumer: '',
-    noAck: false,
-    minIdleMs: null,
-    keys: [],
-    ids: [],
-  };
+  const read = new StreamRead();
   let i = 0;
   while (optionToken(args[i]) !== 'STREAMS') i += 1 + parseOption(name, args, i, read);
   const streamCount = (args.length - i - 1) / 2;
@@ -195,11 +186,8 @@ function redeliver(
   return [...group.pendingEntries({ consumer, start: after + 1n, limit: count })].map((pending) => {
     const entry = group.stream.entry(pending.id);
     if (entry === null) return [formatId(pending.id), NULL_ARRAY];
-    group.putPending({
-      ...pending,
-      deliveredAt: txn.now,
-      deliveryCount: pending.deliveryCount + 1n,
-    });
+    const deliveryCount = pending.deliveryCount + 1n;
+    group.putPending({ ...pending, deliveredAt: txn.now, deliveryCount });
     return entryReply(entry);
   });
 }

@@ -5,7 +5,14 @@ import { toByteKey } from '../../common/bytes.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from '../types/stream.js';
-import { ConsumerGroup } from '../types/stream-group.js';
+import {
+  ConsumerGroup,
+  isReferencePolicy,
+  keepReferences,
+  type ReferencePolicy,
+  releaseEntry,
+  trimEntries,
+} from '../types/stream-group.js';
 import {
   formatId,
   idTime,
@@ -15,13 +22,6 @@ import {
   type StreamId,
   streamId,
 } from '../types/stream-id.js';
-import {
-  isReferencePolicy,
-  keepReferences,
-  type ReferencePolicy,
-  releaseEntry,
-  trimEntries,
-} from '../types/stream-references.js';
 import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
 
@@ -58,15 +58,15 @@ export function openGroup(txn: Txn, args: Args): ConsumerGroup | null {
   return stream && ConsumerGroup.open(stream, toByteKey(arg(args, 1)));
 }
 
-interface TrimOptions {
-  threshold: { readonly maxLength: number } | { readonly minId: StreamId } | null;
-  isApproximate: boolean;
+class TrimOptions {
+  threshold: { readonly maxLength: number } | { readonly minId: StreamId } | null = null;
+  isApproximate = false;
   /** 0 for no limit. */
-  limit: number | null;
+  limit: number | null = null;
   policy: ReferencePolicy | undefined;
-  createsStream: boolean;
+  createsStream = true;
   /** Index of the first argument that is not an option. */
-  endIndex: number;
+  endIndex = 0;
 }
 
 function nonNegativeArg(args: Args, index: number, option: string): number {
@@ -93,14 +93,7 @@ function parseThreshold(args: Args, index: number, options: TrimOptions): number
 }
 
 function parseTrimOptions(args: Args, command: 'xadd' | 'xtrim'): TrimOptions {
-  const options: TrimOptions = {
-    threshold: null,
-    isApproximate: false,
-    limit: null,
-    policy: undefined,
-    createsStream: true,
-    endIndex: 0,
-  };
+  const options = new TrimOptions();
   let i = 1;
   for (; i < args.length; i++) {
     const token = optionToken(args[i]);
@@ -198,7 +191,7 @@ function deleteEntries(
   idTexts: Args,
   policy: ReferencePolicy,
   acknowledging?: ConsumerGroup,
-): Reply {
+): number[] {
   const oldLength = stream.length;
   const groups = (policy === 'KEEPREF' ? [] : ConsumerGroup.all(stream)).filter(
     ({ name }) => name !== acknowledging?.name,
@@ -319,14 +312,8 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const stream = openStream(txn, args);
       if (stream === null) return 0;
-      const ids = args.slice(1).map((text) => parseId(text));
-      const count = ids.filter((id) => stream.delete(id)).length;
-      if (count > 0) {
-        keepReferences(stream, ids);
-        stream.save();
-        stream.key.notify('xdel');
-      }
-      return count;
+      const outcomes = deleteEntries(stream, args.slice(1), 'KEEPREF');
+      return outcomes.filter((outcome) => outcome === DELETION.deleted).length;
     },
   },
   {
@@ -340,9 +327,8 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const stream = openStream(txn, args);
       const { policy, ids } = parseDeletion(args.slice(1));
-      return stream === null
-        ? ids.map(() => DELETION.notFound)
-        : deleteEntries(stream, ids, policy);
+      if (stream === null) return ids.map(() => DELETION.notFound);
+      return deleteEntries(stream, ids, policy);
     },
   },
   {

@@ -85,13 +85,13 @@ export function meetsCondition(
 }
 
 /** Option names are empty if absent. Indexes refer to the command's arguments. */
-interface SetOptions {
-  condition: string;
-  operandIndex: number;
-  returnsPrevious: boolean;
+class SetOptions {
+  condition = '';
+  operandIndex = 0;
+  returnsPrevious = false;
   /** A time unit, KEEPTTL or PERSIST. */
-  expiry: string;
-  timeIndex: number;
+  expiry = '';
+  timeIndex = 0;
 }
 
 /** Checks only the syntax, since Redis reports that before any invalid option value. */
@@ -100,13 +100,7 @@ function parseSetOptions(
   name: 'set' | 'rkv.set' | 'msetex' | 'getex',
   firstIndex: number,
 ): SetOptions {
-  const options: SetOptions = {
-    condition: '',
-    operandIndex: 0,
-    returnsPrevious: false,
-    expiry: '',
-    timeIndex: 0,
-  };
+  const options = new SetOptions();
   const isSet = name !== 'getex';
   let i = firstIndex;
   for (; i < args.length; i++) {
@@ -152,8 +146,7 @@ export function setWithOptions(
   const options = parseSetOptions(args, name, 2);
   const { condition, operandIndex, returnsPrevious } = options;
   const expiresAt = newExpiry(txn, args, options, 'set');
-  let previous: Uint8Array | null | undefined;
-  if (returnsPrevious) previous = key.holds(STRING) ? key.value() : null;
+  const previous = returnsPrevious ? readString(key) : undefined;
   const applied = condition === '' || meetsCondition(txn, key, condition, arg(args, operandIndex));
   if (applied) setAndNotify(key, arg(args, 1), expiresAt);
   return { applied, previous };

@@ -11,9 +11,7 @@ export interface FiniteLongDouble {
   readonly exponent: number;
 }
 
-export type LongDouble =
-  | FiniteLongDouble
-  | { readonly kind: 'infinite'; readonly negative: boolean };
+export type LongDouble = FiniteLongDouble | { readonly kind: 'infinite' };
 
 const PRECISION = 64;
 /** Exponents of the least significant bit in the smallest subnormal and the largest number. */
@@ -36,10 +34,8 @@ function bitLength(value: bigint): number {
 function divideRounded(numerator: bigint, denominator: bigint): bigint {
   const quotient = numerator / denominator;
   const twice = (numerator % denominator) * 2n;
-  if (twice > denominator || (twice === denominator && (quotient & 1n) === 1n)) {
-    return quotient + 1n;
-  }
-  return quotient;
+  const roundsUp = twice > denominator || (twice === denominator && (quotient & 1n) === 1n);
+  return roundsUp ? quotient + 1n : quotient;
 }
 
 /** The nearest long double to numerator ÷ denominator × 2^scale, both positive. */
@@ -59,7 +55,7 @@ function nearest(numerator: bigint, denominator: bigint, scale: number): LongDou
   const exponent = shift + scale;
   if (mantissa === 0n) return LONG_DOUBLE_ZERO;
   if (bitLength(mantissa) + exponent > PRECISION + MAX_EXPONENT) {
-    return { kind: 'infinite', negative: false };
+    return { kind: 'infinite' };
   }
   return { kind: 'finite', mantissa, exponent };
 }
@@ -77,7 +73,7 @@ const withSign = (value: FiniteLongDouble, negative: boolean): FiniteLongDouble 
 const DECIMAL = /^([+-]?)(?:(\d+)(?:\.(\d*))?|\.(\d+))(?:[eE]([+-]?\d+))?$/;
 const HEX =
   /^([+-]?)0[xX](?:([0-9a-fA-F]+)(?:\.([0-9a-fA-F]*))?|\.([0-9a-fA-F]+))(?:[pP]([+-]?\d+))?$/;
-const INFINITE = /^([+-]?)inf(?:inity)?$/i;
+const INFINITE = /^[+-]?inf(?:inity)?$/i;
 
 /** Returns null if the number overflows or underflows, for which strtold reports ERANGE. */
 function parseMagnitude(match: RegExpExecArray, isHex: boolean): FiniteLongDouble | null {
@@ -99,8 +95,7 @@ function parseMagnitude(match: RegExpExecArray, isHex: boolean): FiniteLongDoubl
 export function parseLongDouble(bytes: Uint8Array): LongDouble | null {
   if (bytes.length === 0 || bytes.length >= MAX_TEXT_BYTES) return null;
   const text = toByteKey(bytes);
-  const infinite = INFINITE.exec(text);
-  if (infinite !== null) return { kind: 'infinite', negative: infinite[1] === '-' };
+  if (INFINITE.test(text)) return { kind: 'infinite' };
   const decimal = DECIMAL.exec(text);
   const match = decimal ?? HEX.exec(text);
   if (match === null) return null;
@@ -123,8 +118,7 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): FiniteLongDouble |
 export function formatLongDouble({ mantissa, exponent }: FiniteLongDouble): string {
   const negative = mantissa < 0n;
   const scaled = (negative ? -mantissa : mantissa) * 10n ** BigInt(FRACTION_DIGITS);
-  const rounded =
-    exponent >= 0 ? scaled << BigInt(exponent) : divideRounded(scaled, 1n << BigInt(-exponent));
+  const rounded = shifted(scaled, 1n, -exponent);
   const digits = rounded.toString().padStart(FRACTION_DIGITS + 1, '0');
   const whole = digits.slice(0, -FRACTION_DIGITS);
   const fraction = digits.slice(-FRACTION_DIGITS).replace(/0+$/, '');

@@ -129,13 +129,17 @@ function validExpiry(time: number): number {
   return time;
 }
 
-const readPair = (reader: RdbReader) => ({ field: reader.string(), value: reader.string() });
+const readField = (reader: RdbReader): RdbField => ({
+  field: reader.string(),
+  value: reader.string(),
+  expiresAt: null,
+});
 
 /** @param baseTime - What the stored times are relative to. A stored zero means no expiry. */
 const expiringFields = (reader: RdbReader, baseTime: number): Iterable<RdbField> =>
   sequence(reader, () => {
     const time = reader.number();
-    return { ...readPair(reader), expiresAt: time === 0 ? null : validExpiry(baseTime + time) };
+    return { ...readField(reader), expiresAt: time === 0 ? null : validExpiry(baseTime + time) };
   });
 
 const packedFields = (
@@ -149,6 +153,7 @@ const packedFields = (
   });
 
 const hash = (items: Iterable<RdbField>): RdbValue => ({ type: 'hash', items });
+const zset = (items: Iterable<RdbItems['zset']>): RdbValue => ({ type: 'zset', items });
 
 /**
  * Starts to decode a value. The caller must consume its items, once, before using the reader again.
@@ -161,7 +166,7 @@ const hash = (items: Iterable<RdbField>): RdbValue => ({ type: 'hash', items });
 export function decodeValue(rdbType: number, version: number, reader: RdbReader): RdbValue | null {
   if (isValkeyVersion(version) && rdbType >= VALKEY_HASH_2)
     return rdbType === VALKEY_HASH_2
-      ? hash(sequence(reader, () => ({ ...readPair(reader), expiresAt: reader.time() })))
+      ? hash(sequence(reader, () => ({ ...readField(reader), expiresAt: reader.time() })))
       : null;
   switch (rdbType) {
     case STRING: {
@@ -169,11 +174,9 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
       return { type: 'string', items: pieces, length };
     }
     case LIST:
+      return { type: 'list', items: sequence(reader, () => reader.string()) };
     case SET:
-      return {
-        type: rdbType === LIST ? 'list' : 'set',
-        items: sequence(reader, () => reader.string()),
-      };
+      return { type: 'set', items: sequence(reader, () => reader.string()) };
     case LIST_ZIPLIST:
       return { type: 'list', items: readZiplist(reader) };
     case LIST_QUICKLIST:
@@ -184,31 +187,16 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
     case SET_LISTPACK:
       return { type: 'set', items: readListpack(reader) };
     case ZSET:
-      return {
-        type: 'zset',
-        items: sequence(reader, () => scored(reader.string(), readTextScore(reader))),
-      };
+      return zset(sequence(reader, () => scored(reader.string(), readTextScore(reader))));
     case ZSET_2:
-      return {
-        type: 'zset',
-        items: sequence(reader, () => scored(reader.string(), reader.take(8).readDoubleLE())),
-      };
+      return zset(sequence(reader, () => scored(reader.string(), reader.take(8).readDoubleLE())));
     case ZSET_ZIPLIST:
     case ZSET_LISTPACK: {
       const elements = (rdbType === ZSET_ZIPLIST ? readZiplist : readListpack)(reader);
-      return {
-        type: 'zset',
-        items: tuples(elements, (member, next) => scored(member, parseDouble(next()))),
-      };
+      return zset(tuples(elements, (member, next) => scored(member, parseDouble(next()))));
     }
     case HASH:
-      return hash(
-        sequence(reader, () => ({
-          field: reader.string(),
-          value: reader.string(),
-          expiresAt: null,
-        })),
-      );
+      return hash(sequence(reader, () => readField(reader)));
     case HASH_ZIPMAP:
       return hash(packedFields(readZipmap(reader)));
     case HASH_ZIPLIST:

@@ -6,6 +6,7 @@
  * about 40 bytes of memory per pending entry.
  */
 import { must } from '../../common/assert.js';
+import { partitionPoint } from '../../common/binary-search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
@@ -265,12 +266,8 @@ class UnassignedEntries {
   /** Finds the entry by binary search, since Redis writes them in ID order. */
   assign(id: Buffer, consumer: ByteKey): RdbStreamItem {
     const rows = this.#rows;
-    let low = 0;
-    for (let high = rows.length / ROW_BYTES; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (id.compare(rows, middle * ROW_BYTES, middle * ROW_BYTES + ID_BYTES) > 0) low = middle + 1;
-      else high = middle;
-    }
+    const isBefore = (i: number) => id.compare(rows, i * ROW_BYTES, i * ROW_BYTES + ID_BYTES) > 0;
+    const low = partitionPoint(rows.length / ROW_BYTES, isBefore);
     const row = rows.subarray(low * ROW_BYTES, (low + 1) * ROW_BYTES);
     if (!id.equals(row.subarray(0, ID_BYTES)) || row[ROW_BYTES - 1] === 1) throw BAD_FORMAT;
     row[ROW_BYTES - 1] = 1;

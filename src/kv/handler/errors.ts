@@ -58,6 +58,10 @@ export const REPLY_TOO_LARGE = new CommandError(
 export const wrongArityText = (name: string): string =>
   `ERR wrong number of arguments for '${name}' command`;
 export const wrongArity = (name: string): CommandError => new CommandError(wrongArityText(name));
+export const subcommandSyntaxError = (container: string, subcommand: string): CommandError =>
+  new CommandError(
+    `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${container} HELP.`,
+  );
 export const RESTORING = new TxnAbortedError(`ERR ${ERRORS.RESTORING.help}`, 'RESTORING');
 export const IMPORTING = new TxnAbortedError(`ERR ${ERRORS.IMPORTING.help}`, 'IMPORTING');
 export const IMPORT_ENDED = new TxnAbortedError(`ERR ${ERRORS.IMPORT_ENDED.help}`, 'IMPORT_ENDED');

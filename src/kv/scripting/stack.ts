@@ -274,12 +274,8 @@ export class LuaStack {
     // Lua does not verify bytecode. After a space, its signature is just a syntax error.
     const text = source.startsWith('\x1b') ? ` ${source}` : source;
     const pointer = this.#instance.copyIn(`${text}${chunkName}\0`);
-    const status = this.#api.luaL_loadbuffer(
-      this.#state,
-      pointer,
-      text.length,
-      pointer + text.length,
-    );
+    const namePointer = pointer + text.length;
+    const status = this.#api.luaL_loadbuffer(this.#state, pointer, text.length, namePointer);
     this.#instance.release(pointer);
     return status === 0;
   }

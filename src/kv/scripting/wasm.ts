@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import { assert } from '../../common/assert.js';
 import { putLatin1 } from '../../common/bytes.js';
 import { TxnAbortedError } from '../handler/errors.js';
+import type { Txn } from '../handler/txn.js';
 import { addMetering } from './metering.js';
 
 // TypeScript declares WebAssembly only in its DOM library.
@@ -140,11 +141,8 @@ function compileModules(): NonNullable<typeof modules> {
   return modules;
 }
 
-/** The execution budget of the running script. See `Txn`. */
-export interface Meter {
-  charge(steps: number): void;
-  checkSize(bytes: number, newBytes?: number): void;
-}
+/** The execution budget of the running script. */
+export type Meter = Pick<Txn, 'charge' | 'checkSize'>;
 
 /**
  * A JavaScript exception passes through Lua's protected calls, so a script cannot catch it. It leaves

@@ -259,19 +259,13 @@ export const HASH_TYPE: ValueType<'hash'> = {
   },
 
   mapElementTimes({ name, value }, convert) {
-    if (name >= EXPIRY_INDEX_FROM)
-      return {
-        name: expiryIndexName(convert(expiryIndexTime(name)), expiryIndexMember(name)),
-        value,
-      };
+    if (name >= EXPIRY_INDEX_FROM) {
+      const time = convert(expiryIndexTime(name));
+      return { name: expiryIndexName(time, expiryIndexMember(name)), value };
+    }
     const field = decodeField(value);
-    return {
-      name,
-      value:
-        field.expiresAt === null
-          ? value
-          : encodeField({ ...field, expiresAt: convert(field.expiresAt) }),
-    };
+    if (field.expiresAt === null) return { name, value };
+    return { name, value: encodeField({ ...field, expiresAt: convert(field.expiresAt) }) };
   },
 
   expireElements(txn, key, limit) {

@@ -1,12 +1,26 @@
 /** All data types. */
 import { must } from '../../common/assert.js';
+import { parseInteger } from '../../common/decimal.js';
+import { STRING } from '../handler/txn.js';
 import { HASH_TYPE } from './hash.js';
 import { LIST_TYPE } from './list.js';
 import { SET_TYPE } from './set.js';
 import { SORTED_SET_TYPE } from './sorted-set.js';
 import { STREAM_TYPE } from './stream-rdb.js';
-import { STRING_TYPE } from './string.js';
 import type { ValueType } from './value-type.js';
+
+const MAX_EMBSTR_BYTES = 44;
+
+const STRING_TYPE: ValueType<'string'> = {
+  code: STRING,
+  name: 'string',
+  encoding(key) {
+    if (key.size > MAX_EMBSTR_BYTES) return 'raw';
+    return parseInteger(key.value()) === null ? 'embstr' : 'int';
+  },
+  dump: (_txn, key) => [key.value()],
+  restore: (_txn, key, pieces) => key.setString(Buffer.concat([...pieces]), null),
+};
 
 export const VALUE_TYPES: readonly ValueType[] = [
   STRING_TYPE,

@@ -49,13 +49,9 @@ export const STREAM_TYPE: ValueType<'stream'> = {
         stream.entriesAdded = item.entriesAdded;
         stream.save();
       } else if (item.kind === 'group') {
-        const {
-          name,
-          lastDeliveredId,
-          entriesRead = stream.entriesAddedUpTo(lastDeliveredId),
-        } = item;
+        const { lastDeliveredId, entriesRead = stream.entriesAddedUpTo(lastDeliveredId) } = item;
         group?.save();
-        group = ConsumerGroup.create(stream, name);
+        group = ConsumerGroup.create(stream, item.name);
         group.lastDeliveredId = lastDeliveredId;
         group.entriesRead = entriesRead;
       } else if (item.kind === 'consumer') {

@@ -4,12 +4,13 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { emptySparse, raiseSparseRegister } from '../../../src/kv/encodings/hll-sparse.js';
 import {
   decodeRegisters,
   emptyHyperLogLog,
+  emptySparse,
   estimate,
   raiseRegister,
+  raiseSparseRegister,
 } from '../../../src/kv/encodings/hyperloglog.js';
 import { Driver } from '../driver.js';
 

@@ -52,14 +52,9 @@ function* parseFormat(lua: LuaStack): Iterable<Field> {
       continue;
     }
     const size = optionSize(lua, code, option.slice(1));
+    const alignment = code === 'c' ? 1 : Math.min(size || 1, maxAlignment);
     if (code === '!') maxAlignment = size;
-    else
-      yield {
-        code,
-        size,
-        littleEndian,
-        alignment: code === 'c' ? 1 : Math.min(size || 1, maxAlignment),
-      };
+    else yield { code, size, littleEndian, alignment };
   }
 }
 
