@@ -17,8 +17,13 @@ import {
   scanBucketsInTxn,
 } from './bucket-scan.js';
 import { parseScan, parseWalk } from './commands/keyspace.js';
-import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
-import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
+import {
+  type Interruption,
+  type ReadResult,
+  type ReadTime,
+  requestSeed,
+  ShardSource,
+} from './evaluation/shard-source.js';
 import { RESTORING } from './handler/errors.js';
 import {
   bucketRange,

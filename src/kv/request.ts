@@ -13,16 +13,18 @@ import { mapInSteps, runToEnd, type Steps } from '../common/steps.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { keyBucket } from '../shard/slot.js';
 import type { KeyRef } from '../storage/store/types.js';
+import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
+import { findSpec } from './commands/table.js';
 import {
   CHECKPOINT_KEY,
+  decodeExec,
+  EXEC,
   IMPORT,
   type ImportHeader,
   MISPLACED_IMPORT,
   parseImportHeader,
-} from './commands/import.js';
-import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
-import { findSpec } from './commands/table.js';
-import { decodeExec, EXEC, type Watched } from './commands/transaction.js';
+  type Watched,
+} from './commands/transaction.js';
 import { CommandError, wrongArity } from './handler/errors.js';
 import type { FunctionLibrary, ScriptIdentity } from './handler/txn.js';
 

@@ -10,6 +10,7 @@
  * has not returned instead, by the complement of its hash. Either kind of cursor works everywhere.
  */
 import { asBuffer } from '../common/bytes.js';
+import { mix32 } from '../common/integers.js';
 
 export interface ScanPosition {
   readonly bucket: number;
@@ -38,12 +39,6 @@ export function decodePosition(bytes: Uint8Array): ScanPosition | null {
 
 const HASHES = 2 ** 45;
 
-const avalanche = (bits: number): number => {
-  let h = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return h ^ (h >>> 16);
-};
-
 /** A nonzero 45-bit hash. It must never change, since cursors are valid across nodes and versions. */
 export function keyHash(key: Uint8Array): number {
   let a = 0x9e3779b9 ^ key.length;
@@ -53,8 +48,8 @@ export function keyHash(key: Uint8Array): number {
     a = Math.imul(a ^ byte, 0x9e3779b1);
     b = Math.imul((b << 5) | (b >>> 27), 0x85ebca77) + byte;
   }
-  const high = avalanche(a ^ (b >>> 16)) >>> 19;
-  const low = avalanche(b ^ (a >>> 15)) >>> 0;
+  const high = mix32(a ^ (b >>> 16)) >>> 19;
+  const low = mix32(b ^ (a >>> 15)) >>> 0;
   return high * 2 ** 32 + low || 1;
 }
 

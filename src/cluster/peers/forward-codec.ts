@@ -9,7 +9,7 @@ import type { EpochMs } from '../../common/time.js';
 import { isFunctionCall } from '../../kv/commands/functions.js';
 import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
-import { RequestIdReader, writeRequestId } from '../../kv/entry/request-ids.js';
+import { readRequestId, writeRequestId } from '../../kv/entry/request-ids.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
 import type { FunctionLibrary, ScriptIdentity } from '../../kv/handler/txn.js';
 import {
@@ -316,7 +316,7 @@ export function* decodeForwardInSteps(
   const group = groupId(reader.varint());
   const timeoutMs = reader.varint();
   if (kind === WRITE || kind === RELAYED_WRITE) {
-    const requestId = reader.flag() ? new RequestIdReader(reader).read() : null;
+    const requestId = reader.flag() ? readRequestId(reader) : null;
     const waitingSince = (reader.varint() as EpochMs) || undefined;
     const work = yield* readWork(reader, sent);
     const write = { kind: 'write', group, work, requestId, waitingSince } as const;

@@ -194,111 +194,6 @@ function combineWindows(
   return windows;
 }
 
-export const BIT_COMMANDS: readonly CommandSpec[] = [
-  {
-    name: 'setbit',
-    arity: 4,
-    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
-    keys: KEY_SPECS.READ_AND_UPDATE,
-    since: '2.2.0',
-    complexity: 'O(log N)',
-    summary: 'Sets a bit and returns its previous value.',
-    handler(txn, args) {
-      const offset = parseBitOffset(arg(args, 1));
-      const bit = integerArg(args, 2, BAD_BIT);
-      if (bit !== 0 && bit !== 1) throw BAD_BIT;
-      const key = openString(txn, arg(args, 0));
-      const index = offset >>> 3;
-      const mask = 0x80 >> (offset & 7);
-      const oldByte = byteAt(key, index);
-      const newByte = bit === 1 ? oldByte | mask : oldByte & ~mask;
-      if (newByte !== oldByte || index >= key.size) {
-        key.patchString(index, Buffer.of(newByte));
-        key.notify('setbit');
-      }
-      return Number((oldByte & mask) !== 0);
-    },
-  },
-  {
-    name: 'getbit',
-    arity: 3,
-    ...flagsAndAcl('bitmap', 'read', 'fast'),
-    keys: KEY_SPECS.READ,
-    since: '2.2.0',
-    complexity: 'O(log N)',
-    summary: 'Returns a bit.',
-    handler(txn, args) {
-      const offset = parseBitOffset(arg(args, 1));
-      const byte = byteAt(openString(txn, arg(args, 0)), offset >>> 3);
-      return (byte >> (7 - (offset & 7))) & 1;
-    },
-  },
-  {
-    name: 'bitcount',
-    arity: -2,
-    ...flagsAndAcl('bitmap', 'read', 'slow'),
-    keys: KEY_SPECS.READ,
-    since: '2.6.0',
-    complexity: 'O(N) with N bytes in the value',
-    summary: 'Counts the set bits in a string or a range of it.',
-    handler(txn, args) {
-      if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
-      const start = args.length > 1 ? int64Arg(args, 1) : 0n;
-      const end = args.length > 1 ? int64Arg(args, 2) : -1n;
-      const unitBits = parseUnitBits(args, 3);
-      const key = openString(txn, arg(args, 0));
-      if (start < 0n && start > end) return 0;
-      const range = resolveRange(key, Number(start), Number(end), unitBits);
-      return range === null ? 0 : countBits(txn, key, range);
-    },
-  },
-  {
-    name: 'bitpos',
-    arity: -3,
-    ...flagsAndAcl('bitmap', 'read', 'slow'),
-    keys: KEY_SPECS.READ,
-    since: '2.8.7',
-    complexity: 'O(N) with N bytes in the value',
-    summary: 'Finds the first set or clear bit in a string or a range of it.',
-    handler(txn, args) {
-      const bit = integerArg(args, 1);
-      if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
-      if (args.length > 5) throw SYNTAX_ERROR;
-      const start = args.length > 2 ? integerArg(args, 2) : 0;
-      const unitBits = parseUnitBits(args, 4);
-      const hasEnd = args.length > 3;
-      const end = hasEnd ? integerArg(args, 3) : -1;
-      const key = openString(txn, arg(args, 0));
-      if (!key.exists) return bit === 1 ? -1 : 0;
-      const range = resolveRange(key, start, end, unitBits);
-      if (range === null) return -1;
-      // Without an explicit end, the string counts as padded with zeros.
-      return findBit(txn, key, range, bit) ?? (bit === 0 && !hasEnd ? key.size * 8 : -1);
-    },
-  },
-  {
-    name: 'bitop',
-    arity: -4,
-    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
-    keys: { first: 2, last: -1, step: 1, flags: ['OW', 'UPDATE'], otherKeyFlags: ['RO', 'ACCESS'] },
-    since: '2.6.0',
-    complexity: 'O(N) with N bytes in the sources',
-    summary: 'Combines strings bitwise and stores the result.',
-    handler(txn, args) {
-      const operation = parseOperation(args);
-      const sources = args.slice(2).map((name) => openString(txn, name));
-      const length = sources.reduce((max, { size }) => Math.max(max, size), 0);
-      const windows = combineWindows(txn, operation, sources, length);
-      const target = txn.key(arg(args, 1));
-      target.delete();
-      if (length > 0) target.patchString(length - 1, Buffer.of(0));
-      for (const { offset, bytes } of windows) target.patchString(offset, bytes);
-      notifyStored(target, 'set');
-      return length;
-    },
-  },
-];
-
 // BITFIELD: big-endian integers of 1 to 64 bits at any bit offset in a string.
 
 const STEPS_PER_ARGUMENT = 64;
@@ -422,7 +317,109 @@ function runOperations(key: Key, operations: readonly Operation[]): Reply {
   return replies;
 }
 
-export const BITFIELD_COMMANDS: readonly CommandSpec[] = [
+export const BIT_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'setbit',
+    arity: 4,
+    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
+    keys: KEY_SPECS.READ_AND_UPDATE,
+    since: '2.2.0',
+    complexity: 'O(log N)',
+    summary: 'Sets a bit and returns its previous value.',
+    handler(txn, args) {
+      const offset = parseBitOffset(arg(args, 1));
+      const bit = integerArg(args, 2, BAD_BIT);
+      if (bit !== 0 && bit !== 1) throw BAD_BIT;
+      const key = openString(txn, arg(args, 0));
+      const index = offset >>> 3;
+      const mask = 0x80 >> (offset & 7);
+      const oldByte = byteAt(key, index);
+      const newByte = bit === 1 ? oldByte | mask : oldByte & ~mask;
+      if (newByte !== oldByte || index >= key.size) {
+        key.patchString(index, Buffer.of(newByte));
+        key.notify('setbit');
+      }
+      return Number((oldByte & mask) !== 0);
+    },
+  },
+  {
+    name: 'getbit',
+    arity: 3,
+    ...flagsAndAcl('bitmap', 'read', 'fast'),
+    keys: KEY_SPECS.READ,
+    since: '2.2.0',
+    complexity: 'O(log N)',
+    summary: 'Returns a bit.',
+    handler(txn, args) {
+      const offset = parseBitOffset(arg(args, 1));
+      const byte = byteAt(openString(txn, arg(args, 0)), offset >>> 3);
+      return (byte >> (7 - (offset & 7))) & 1;
+    },
+  },
+  {
+    name: 'bitcount',
+    arity: -2,
+    ...flagsAndAcl('bitmap', 'read', 'slow'),
+    keys: KEY_SPECS.READ,
+    since: '2.6.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Counts the set bits in a string or a range of it.',
+    handler(txn, args) {
+      if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
+      const start = args.length > 1 ? int64Arg(args, 1) : 0n;
+      const end = args.length > 1 ? int64Arg(args, 2) : -1n;
+      const unitBits = parseUnitBits(args, 3);
+      const key = openString(txn, arg(args, 0));
+      if (start < 0n && start > end) return 0;
+      const range = resolveRange(key, Number(start), Number(end), unitBits);
+      return range === null ? 0 : countBits(txn, key, range);
+    },
+  },
+  {
+    name: 'bitpos',
+    arity: -3,
+    ...flagsAndAcl('bitmap', 'read', 'slow'),
+    keys: KEY_SPECS.READ,
+    since: '2.8.7',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Finds the first set or clear bit in a string or a range of it.',
+    handler(txn, args) {
+      const bit = integerArg(args, 1);
+      if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
+      if (args.length > 5) throw SYNTAX_ERROR;
+      const start = args.length > 2 ? integerArg(args, 2) : 0;
+      const unitBits = parseUnitBits(args, 4);
+      const hasEnd = args.length > 3;
+      const end = hasEnd ? integerArg(args, 3) : -1;
+      const key = openString(txn, arg(args, 0));
+      if (!key.exists) return bit === 1 ? -1 : 0;
+      const range = resolveRange(key, start, end, unitBits);
+      if (range === null) return -1;
+      // Without an explicit end, the string counts as padded with zeros.
+      return findBit(txn, key, range, bit) ?? (bit === 0 && !hasEnd ? key.size * 8 : -1);
+    },
+  },
+  {
+    name: 'bitop',
+    arity: -4,
+    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
+    keys: { first: 2, last: -1, step: 1, flags: ['OW', 'UPDATE'], otherKeyFlags: ['RO', 'ACCESS'] },
+    since: '2.6.0',
+    complexity: 'O(N) with N bytes in the sources',
+    summary: 'Combines strings bitwise and stores the result.',
+    handler(txn, args) {
+      const operation = parseOperation(args);
+      const sources = args.slice(2).map((name) => openString(txn, name));
+      const length = sources.reduce((max, { size }) => Math.max(max, size), 0);
+      const windows = combineWindows(txn, operation, sources, length);
+      const target = txn.key(arg(args, 1));
+      target.delete();
+      if (length > 0) target.patchString(length - 1, Buffer.of(0));
+      for (const { offset, bytes } of windows) target.patchString(offset, bytes);
+      notifyStored(target, 'set');
+      return length;
+    },
+  },
   {
     name: 'bitfield',
     arity: -2,

@@ -16,7 +16,7 @@ import { Stream } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
 import { parseId } from '../types/stream-id.js';
 import { arg, choiceArg, countedKeys, multiPopArgs, optionToken, unlessInvalid } from './args.js';
-import { type Args, type CommandFlag, type CommandSpec, flagsAndAcl, KEY_SPECS } from './spec.js';
+import { type Args, type CommandFlag, type CommandSpec, KEY_SPECS, rkvCommand } from './spec.js';
 import { parseStreamRead } from './stream-reads.js';
 
 /** Each key of a blocking command costs a separate read. */
@@ -222,9 +222,8 @@ export const BLOCKING_COMMANDS: readonly CommandSpec[] = [
   {
     name: READY,
     arity: 4,
-    ...flagsAndAcl('rkv', 'read', 'fast'),
+    ...rkvCommand('readonly', 'fast'),
     keys: KEY_SPECS.READ_METADATA,
-    since: '1.0.0',
     complexity: 'O(log N)',
     summary: 'Returns the number of elements that are available to a blocking command.',
     usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group|CLAIM min-idle-time:group',

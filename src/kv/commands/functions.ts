@@ -27,7 +27,7 @@ import { arg, checkFlushMode, optionToken } from './args.js';
 import { openPayload, toPayload } from './dump.js';
 import { filterByGlob } from './scan-options.js';
 import { callSpec, SCRIPTING, splitKeys, WRITES_IN_RO } from './scripting.js';
-import type { Args, CommandSpec } from './spec.js';
+import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const FETCH_FUNCTIONS = 'rkv.functions';
 /** `libraries` is null if the store still has the given revision. */
@@ -299,12 +299,10 @@ export const functionCommands = (findSpec: FindSpec): readonly CommandSpec[] => 
   },
   FUNCTION_STATS,
   {
-    ...READ,
+    ...SCRIPTING,
     name: FETCH_FUNCTIONS,
     arity: 2,
-    flags: ['readonly', 'noscript'],
-    group: 'rkv',
-    since: '1.0.0',
+    ...rkvCommand('readonly', 'noscript'),
     complexity: 'O(1), or O(N) with N bytes of source',
     summary: 'Returns the revision of the function libraries and, if it differs, all of them.',
     usage: 'revision',

@@ -30,7 +30,7 @@ import { type Txn, TYPE_NAMES } from '../handler/txn.js';
 import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
 import { arg, checkFlushMode, integerArg, optionToken, unlessInvalid } from './args.js';
 import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
-import { type Args, type CommandSpec, flagsAndAcl, type KeyspacePlan } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, type KeyspacePlan, rkvCommand } from './spec.js';
 
 function integerAtLeast(args: Args, index: number, min: number): number {
   const value = integerArg(args, index);
@@ -313,8 +313,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.scan',
     arity: -3,
-    ...flagsAndAcl('rkv', 'read', 'slow'),
-    since: '1.0.0',
+    ...rkvCommand('readonly'),
     complexity: 'O(N) with N keys on the page, for each shard',
     summary: 'Returns a cursor and a page of the keys in a range, in byte order.',
     usage: 'from to [REVERSE] [LIMIT count] [KEYSONLY | COUNTONLY] [PREFIX prefix] [CURSOR key]',
@@ -328,8 +327,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.walk',
     arity: -2,
-    ...flagsAndAcl('rkv', 'read', 'slow'),
-    since: '1.0.0',
+    ...rkvCommand('readonly'),
     complexity: 'O(N) with N keys examined',
     summary:
       'Returns the next position, a page of keys in bucket order, and the number examined. SCAN is built on it.',

@@ -1,7 +1,7 @@
 /** The command with which a leader reclaims expired data. */
 import { CommandError } from '../handler/errors.js';
 import { valueType } from '../types/registry.js';
-import type { CommandSpec } from './spec.js';
+import { type CommandSpec, rkvCommand } from './spec.js';
 
 export const MAX_PURGE_KEYS = 256;
 /** The elements that the keys of one purge share. */
@@ -16,10 +16,8 @@ export const maxPurgedElements = (keyCount: number): number =>
 export const PURGE_COMMAND: CommandSpec = {
   name: 'rkv.purge',
   arity: -2,
-  flags: ['write'],
+  ...rkvCommand('write'),
   keys: { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] },
-  group: 'rkv',
-  since: '1.0.0',
   complexity: `O(N) with N keys, at most ${MAX_PURGE_KEYS}`,
   summary:
     'Reclaims expired keys and elements, and returns the keys that have more. Leaders run this automatically.',

@@ -6,7 +6,7 @@ import { type Key, STRING, type Txn } from '../handler/txn.js';
 import { arg, optionToken } from './args.js';
 import { toUnixTime } from './expiry.js';
 import { deleteAndNotify } from './notify.js';
-import { type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
+import { type CommandSpec, KEY_SPECS, oneKey, rkvCommand } from './spec.js';
 import { meetsCondition, setWithOptions } from './strings.js';
 
 const itemReply = (txn: Txn, key: Key): ItemReply => [
@@ -25,10 +25,9 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.get',
     arity: 2,
-    ...flagsAndAcl('rkv', 'read', 'fast'),
+    ...rkvCommand('readonly', 'fast'),
     keys: KEY_SPECS.READ,
     usage: 'key',
-    since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns the value, revision and expiry (Unix time in milliseconds) of a key.',
     handler(txn, args) {
@@ -39,10 +38,9 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.mget',
     arity: -2,
-    ...flagsAndAcl('rkv', 'read', 'fast'),
+    ...rkvCommand('readonly', 'fast'),
     keys: { ...KEY_SPECS.READ, last: -1 },
     usage: 'key [key ...]',
-    since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Like RKV.GET for several keys. Keys of other types count as missing.',
     handler: (txn, args) =>
@@ -54,10 +52,9 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.set',
     arity: -3,
-    ...flagsAndAcl('rkv', 'write-denyoom', 'slow'),
+    ...rkvCommand('write', 'denyoom'),
     keys: KEY_SPECS.READ_AND_UPDATE,
     usage: 'key value [IFREV revision] [options of SET]',
-    since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Sets a key. Returns 1 if applied, its revision, and the previous value with GET.',
     handler(txn, args) {
@@ -69,10 +66,9 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.del',
     arity: -2,
-    ...flagsAndAcl('rkv', 'write', 'fast'),
+    ...rkvCommand('write', 'fast'),
     keys: oneKey('RM', 'DELETE'),
     usage: 'key [IFEQ value | IFREV revision]',
-    since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Deletes a key if a condition holds. Replies like RKV.SET.',
     handler(txn, args) {

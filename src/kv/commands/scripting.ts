@@ -13,7 +13,7 @@ import { type FindSpec, scriptUser } from '../scripting/invocation.js';
 import { ScriptStore } from '../scripting/script-store.js';
 import { parseSha } from '../scripting/source.js';
 import { arg, checkFlushMode, integerArg, optionToken } from './args.js';
-import type { Args, CommandSpec, KeyFlag } from './spec.js';
+import { type Args, type CommandSpec, type KeyFlag, rkvCommand } from './spec.js';
 
 export const FETCH_SCRIPTS = 'rkv.scripts';
 export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];
@@ -170,9 +170,7 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     ...SCRIPTING,
     name: FETCH_SCRIPTS,
     arity: -2,
-    flags: ['readonly', 'noscript'],
-    group: 'rkv',
-    since: '1.0.0',
+    ...rkvCommand('readonly', 'noscript'),
     complexity: 'O(N) with N digests',
     summary: 'Returns the time of the last SCRIPT FLUSH and the source of loaded scripts.',
     usage: 'sha1 [sha1 ...]',

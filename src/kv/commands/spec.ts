@@ -212,3 +212,7 @@ export function flagsAndAcl(
   if (speed === 'fast') flags.push('fast');
   return { group, flags };
 }
+
+/** Like `flagsAndAcl`, for a command that Redis does not have. Its `since` is rkv's version. */
+export const rkvCommand = (...flags: CommandFlag[]) =>
+  ({ group: 'rkv', since: '1.0.0', flags }) as const;

@@ -24,7 +24,7 @@ import {
 } from '../types/stream-id.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import { toClusterTime } from './expiry.js';
-import { type Args, type CommandSpec, KEY_SPECS, subcommandKey } from './spec.js';
+import { type Args, type CommandSpec, KEY_SPECS, rkvCommand, subcommandKey } from './spec.js';
 import {
   entryReply,
   FAST_STREAM_WRITE,
@@ -230,6 +230,80 @@ function xautoclaim(txn: Txn, args: Args): Reply {
   return [formatId(candidates[examined]?.id ?? 0n), claimed, deleted];
 }
 
+// XINFO.
+
+const DEFAULT_FULL_COUNT = 10;
+const ITEM_STEPS = 24;
+
+type Properties = Record<string, Reply>;
+
+/** Property names are constants, so their encodings are shared. */
+const encodedNames = new Map<string, Buffer>();
+
+function propertiesReply(txn: Txn, properties: Properties): Reply {
+  const items: Reply[] = [];
+  for (const name in properties) {
+    if (!encodedNames.has(name)) encodedNames.set(name, bulk(name));
+    items.push(encodedNames.get(name) as Buffer, properties[name] as Reply);
+  }
+  txn.charge(items.length * ITEM_STEPS);
+  return mapReply(items);
+}
+
+const streamCounters = (stream: Stream): Properties => ({
+  length: stream.length,
+  'radix-tree-keys': Math.ceil(stream.length / NODE_ENTRIES),
+  'radix-tree-nodes': Math.ceil(stream.length / NODE_ENTRIES) + 1,
+  'last-generated-id': formatId(stream.lastId),
+  'max-deleted-entry-id': formatId(stream.maxDeletedId),
+  'entries-added': BigInt.asIntN(64, stream.entriesAdded),
+  'recorded-first-entry-id': formatId(stream.firstId),
+});
+
+const groupPosition = (group: ConsumerGroup): Properties => ({
+  'last-delivered-id': formatId(group.lastDeliveredId),
+  'entries-read': group.entriesRead,
+  lag: group.lag,
+});
+
+function groupDetails(txn: Txn, group: ConsumerGroup, limit: number): Reply {
+  const { wallOffsetMs } = txn;
+  return propertiesReply(txn, {
+    name: bulk(group.name),
+    ...groupPosition(group),
+    'pel-count': group.pendingCount,
+    pending: Array.from(group.pendingEntries({ limit }), (entry) => [
+      formatId(entry.id),
+      bulk(entry.consumer),
+      entry.deliveredAt + wallOffsetMs,
+      entry.deliveryCount,
+    ]),
+    consumers: group.consumers().map(({ name, seenAt, activeAt, pendingCount }) =>
+      propertiesReply(txn, {
+        name: bulk(name),
+        'seen-time': seenAt + wallOffsetMs,
+        'active-time': activeAt === null ? -1 : activeAt + wallOffsetMs,
+        'pel-count': pendingCount,
+        pending: Array.from(group.pendingEntries({ consumer: name, limit }), (entry) => [
+          formatId(entry.id),
+          entry.deliveredAt + wallOffsetMs,
+          entry.deliveryCount,
+        ]),
+      }),
+    ),
+  });
+}
+
+function parseFullLimit(args: Args): number {
+  const hasCount = args.length === 4 && optionToken(args[2]) === 'COUNT';
+  if (optionToken(args[1]) !== 'FULL' || (args.length > 2 && !hasCount))
+    throw subcommandSyntaxError('XINFO', 'STREAM');
+  const count = hasCount ? integerArg(args, 3) : -1;
+  return count < 0 ? DEFAULT_FULL_COUNT : count || Infinity;
+}
+
+const XINFO = { ...SLOW_STREAM_READ, keys: subcommandKey('RO', 'ACCESS') };
+
 export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
   {
     ...SLOW_STREAM_WRITE,
@@ -369,13 +443,10 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     handler: xautoclaim,
   },
   {
-    ...FAST_STREAM_WRITE,
     name: 'rkv.xsetpending',
     arity: 7,
-    flags: ['write', 'denyoom', 'fast'],
+    ...rkvCommand('write', 'denyoom', 'fast'),
     keys: KEY_SPECS.UPDATE,
-    group: 'rkv',
-    since: '1.0.0',
     complexity: 'O(log N)',
     summary: 'Sets a pending entry of a consumer group. Used by `rkv import`.',
     usage: 'key group consumer id delivered-unix-ms delivery-count',
@@ -396,83 +467,6 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
       return OK;
     },
   },
-];
-
-// XINFO.
-
-const DEFAULT_FULL_COUNT = 10;
-const ITEM_STEPS = 24;
-
-type Properties = Record<string, Reply>;
-
-/** Property names are constants, so their encodings are shared. */
-const encodedNames = new Map<string, Buffer>();
-
-function propertiesReply(txn: Txn, properties: Properties): Reply {
-  const items: Reply[] = [];
-  for (const name in properties) {
-    if (!encodedNames.has(name)) encodedNames.set(name, bulk(name));
-    items.push(encodedNames.get(name) as Buffer, properties[name] as Reply);
-  }
-  txn.charge(items.length * ITEM_STEPS);
-  return mapReply(items);
-}
-
-const streamCounters = (stream: Stream): Properties => ({
-  length: stream.length,
-  'radix-tree-keys': Math.ceil(stream.length / NODE_ENTRIES),
-  'radix-tree-nodes': Math.ceil(stream.length / NODE_ENTRIES) + 1,
-  'last-generated-id': formatId(stream.lastId),
-  'max-deleted-entry-id': formatId(stream.maxDeletedId),
-  'entries-added': BigInt.asIntN(64, stream.entriesAdded),
-  'recorded-first-entry-id': formatId(stream.firstId),
-});
-
-const groupPosition = (group: ConsumerGroup): Properties => ({
-  'last-delivered-id': formatId(group.lastDeliveredId),
-  'entries-read': group.entriesRead,
-  lag: group.lag,
-});
-
-function groupDetails(txn: Txn, group: ConsumerGroup, limit: number): Reply {
-  const { wallOffsetMs } = txn;
-  return propertiesReply(txn, {
-    name: bulk(group.name),
-    ...groupPosition(group),
-    'pel-count': group.pendingCount,
-    pending: Array.from(group.pendingEntries({ limit }), (entry) => [
-      formatId(entry.id),
-      bulk(entry.consumer),
-      entry.deliveredAt + wallOffsetMs,
-      entry.deliveryCount,
-    ]),
-    consumers: group.consumers().map(({ name, seenAt, activeAt, pendingCount }) =>
-      propertiesReply(txn, {
-        name: bulk(name),
-        'seen-time': seenAt + wallOffsetMs,
-        'active-time': activeAt === null ? -1 : activeAt + wallOffsetMs,
-        'pel-count': pendingCount,
-        pending: Array.from(group.pendingEntries({ consumer: name, limit }), (entry) => [
-          formatId(entry.id),
-          entry.deliveredAt + wallOffsetMs,
-          entry.deliveryCount,
-        ]),
-      }),
-    ),
-  });
-}
-
-function parseFullLimit(args: Args): number {
-  const hasCount = args.length === 4 && optionToken(args[2]) === 'COUNT';
-  if (optionToken(args[1]) !== 'FULL' || (args.length > 2 && !hasCount))
-    throw subcommandSyntaxError('XINFO', 'STREAM');
-  const count = hasCount ? integerArg(args, 3) : -1;
-  return count < 0 ? DEFAULT_FULL_COUNT : count || Infinity;
-}
-
-const XINFO = { ...SLOW_STREAM_READ, keys: subcommandKey('RO', 'ACCESS') };
-
-export const STREAM_INFO_COMMANDS: readonly CommandSpec[] = [
   {
     ...XINFO,
     name: 'xinfo|stream',

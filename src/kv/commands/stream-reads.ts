@@ -15,7 +15,7 @@ import { Stream } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
 import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
 import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
-import { type Args, type CommandSpec, KEY_SPECS } from './spec.js';
+import { type Args, type CommandSpec, KEY_SPECS, rkvCommand } from './spec.js';
 import { openConsumer } from './stream-groups.js';
 import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
 
@@ -262,12 +262,10 @@ export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
     handler: xreadgroup,
   },
   {
-    ...SLOW_STREAM_READ,
     name: LAST_ID,
     arity: -2,
+    ...rkvCommand('readonly'),
     keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
-    group: 'rkv',
-    since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Returns the last ID of each stream, or 0-0 if it does not exist.',
     usage: 'key [key ...]',

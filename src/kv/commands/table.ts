@@ -3,16 +3,15 @@
 import type { Command } from '../../api/request.js';
 import { assert } from '../../common/assert.js';
 import { optionToken } from './args.js';
-import { BIT_COMMANDS, BITFIELD_COMMANDS } from './bits.js';
+import { BIT_COMMANDS } from './bits.js';
 import { BLOCKING_COMMANDS } from './blocking.js';
 import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
 import { functionCommands } from './functions.js';
 import { GEO_COMMANDS } from './geo.js';
-import { HASH_COMMANDS, HASH_EXPIRY_COMMANDS } from './hashes.js';
+import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
-import { IMPORT_COMMANDS } from './import.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
@@ -25,7 +24,7 @@ import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import type { CommandSpec } from './spec.js';
-import { STREAM_GROUP_COMMANDS, STREAM_INFO_COMMANDS } from './stream-groups.js';
+import { STREAM_GROUP_COMMANDS } from './stream-groups.js';
 import { STREAM_READ_COMMANDS } from './stream-reads.js';
 import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
@@ -35,10 +34,8 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STRING_COMMANDS,
   LCS_COMMAND,
   ...BIT_COMMANDS,
-  ...BITFIELD_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
   ...HASH_COMMANDS,
-  ...HASH_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,
   ...SET_COMMANDS,
   ...SORTED_SET_COMMANDS,
@@ -56,11 +53,9 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_COMMANDS,
   ...STREAM_READ_COMMANDS,
   ...STREAM_GROUP_COMMANDS,
-  ...STREAM_INFO_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
   ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
-  ...IMPORT_COMMANDS,
 ];
 
 const byName = new Map(COMMAND_TABLE.map((spec) => [spec.name, spec]));

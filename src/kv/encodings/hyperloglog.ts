@@ -78,7 +78,7 @@ function findRun(sparse: Uint8Array, register: number) {
   let previousOffset = 0;
   while (offset < sparse.length) {
     const run = runAt(sparse, offset);
-    if (register < first + run.length) return { at: offset, first, before: previousOffset, run };
+    if (register < first + run.length) return { offset, first, previousOffset, run };
     previousOffset = offset;
     offset += run.bytes;
     first += run.length;
@@ -92,14 +92,10 @@ function mergeRuns(sparse: Buffer, from: number): Buffer {
   let offset = from;
   for (let remaining = MAX_RUNS_TO_MERGE; remaining > 0 && offset < bytes.length; remaining--) {
     const run = runAt(bytes, offset);
-    if (run.value === 0) {
-      offset += run.bytes;
-      continue;
-    }
-    const next = offset + 1 < bytes.length ? runAt(bytes, offset + 1) : null;
+    const next = run.value > 0 && offset + 1 < bytes.length ? runAt(bytes, offset + 1) : null;
     const length = run.length + (next?.length ?? 0);
-    if (next === null || next.value !== run.value || length > MAX_VALUE_RUN) {
-      offset++;
+    if (next?.value !== run.value || length > MAX_VALUE_RUN) {
+      offset += run.bytes;
       continue;
     }
     const joined = Buffer.from(encodeRun(run.value, length));
@@ -123,7 +119,7 @@ export function raiseSparseRegister(
   if (value > MAX_SPARSE_VALUE) return 'dense';
   const found = findRun(sparse, register);
   if (found === null) return null;
-  const { at: offset, first, before: previousOffset, run } = found;
+  const { offset, first, previousOffset, run } = found;
   if (run.value >= value) return sparse;
   const replacement = [
     ...encodeRun(run.value, register - first),

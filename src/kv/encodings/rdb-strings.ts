@@ -33,15 +33,10 @@ export function encodeLength(value: number | bigint): Buffer {
   const length = Number(value);
   if (length < 64) return SHORT_LENGTHS[length] as Buffer;
   if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
-  if (length < 2 ** 32) {
-    const bytes = Buffer.alloc(5);
-    bytes[0] = LENGTH_32_BIT;
-    bytes.writeUInt32BE(length, 1);
-    return bytes;
-  }
-  const bytes = Buffer.alloc(9);
-  bytes[0] = LENGTH_64_BIT;
-  bytes.writeBigUInt64BE(BigInt(value), 1);
+  const isWide = length >= 2 ** 32;
+  const bytes = Buffer.alloc(isWide ? 9 : 5, isWide ? LENGTH_64_BIT : LENGTH_32_BIT);
+  if (isWide) bytes.writeBigUInt64BE(BigInt(value), 1);
+  else bytes.writeUInt32BE(length, 1);
   return bytes;
 }
 

@@ -10,73 +10,30 @@ import { type ByteReader, type ByteWriter, MalformedRecord } from '../../rpc/cod
 
 export const SESSION_BYTES = 16;
 
-function writeNumbers(
+/** @param sessions - The numbers of the sessions that the entry has so far, if it has several IDs. */
+export function writeRequestId(
   out: ByteWriter,
-  { sequence, ackWatermark, firstAttemptAt }: RequestId,
+  { session, sequence, ackWatermark, firstAttemptAt }: RequestId,
+  sessions?: Map<string, number>,
 ): void {
+  const number = sessions?.get(session) ?? 0;
+  out.varint(number);
+  if (number === 0) {
+    assert(session.length === SESSION_BYTES, 'session ID must be 16 bytes');
+    sessions?.set(session, sessions.size + 1);
+    out.latin1(session);
+  }
   out.varint(sequence);
   out.varint(ackWatermark);
   out.varint(firstAttemptAt);
 }
 
-function writeSession(out: ByteWriter, session: string): void {
-  assert(session.length === SESSION_BYTES, 'session ID must be 16 bytes');
-  out.byte(0);
-  out.latin1(session);
-}
-
-/** Writes a single request ID in the format that `RequestIdReader` reads. */
-export function writeRequestId(out: ByteWriter, requestId: RequestId): void {
-  writeSession(out, requestId.session);
-  writeNumbers(out, requestId);
-}
-
-export class RequestIdWriter {
-  readonly #out: ByteWriter;
-  readonly #numbers = new Map<string, number>();
-
-  constructor(out: ByteWriter) {
-    this.#out = out;
-  }
-
-  write(requestId: RequestId): void {
-    const out = this.#out;
-    const number = this.#numbers.get(requestId.session);
-    if (number === undefined) {
-      this.#numbers.set(requestId.session, this.#numbers.size + 1);
-      writeSession(out, requestId.session);
-    } else {
-      out.varint(number);
-    }
-    writeNumbers(out, requestId);
-  }
-}
-
-export class RequestIdReader {
-  readonly #reader: ByteReader;
-  readonly #sessions: string[] = [];
-
-  constructor(reader: ByteReader) {
-    this.#reader = reader;
-  }
-
-  read(): RequestId {
-    const reader = this.#reader;
-    const session = this.#session(reader.varint());
-    const sequence = reader.varint();
-    const ackWatermark = reader.varint();
-    return { session, sequence, ackWatermark, firstAttemptAt: epochMs(reader.varint()) };
-  }
-
-  #session(number: number): string {
-    if (number === 0) {
-      const session = this.#reader.latin1(SESSION_BYTES);
-      this.#sessions.push(session);
-      return session;
-    }
-    const session = this.#sessions[number - 1];
-    if (session === undefined)
-      throw new MalformedRecord(`session ${number} of ${this.#sessions.length}`);
-    return session;
-  }
+/** @param sessions - The sessions that the entry has so far. A new one is appended. */
+export function readRequestId(reader: ByteReader, sessions: string[] = []): RequestId {
+  const number = reader.varint() || sessions.push(reader.latin1(SESSION_BYTES));
+  const session = sessions[number - 1];
+  if (session === undefined) throw new MalformedRecord(`session ${number} of ${sessions.length}`);
+  const sequence = reader.varint();
+  const ackWatermark = reader.varint();
+  return { session, sequence, ackWatermark, firstAttemptAt: epochMs(reader.varint()) };
 }

@@ -24,7 +24,7 @@ import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
 import { CHUNK, chunkBytes, INTENT, intentBytes } from '../participant/intent.js';
 import { editBytes, patchBytes, readEdit, writeEdits } from './edits.js';
 import { readRecorded, writeReply } from './reply.js';
-import { RequestIdReader, RequestIdWriter } from './request-ids.js';
+import { readRequestId, writeRequestId } from './request-ids.js';
 import type {
   BucketReply,
   DatabaseClear,
@@ -108,7 +108,7 @@ export function batchBytes({ replies, writes, clears, extra, watch }: WriteBatch
 }
 
 export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): void {
-  const requestIds = new RequestIdWriter(out);
+  const sessions = new Map<string, number>();
   out.varint(batches.length);
   for (const batch of batches) {
     const omitsData = batch.intentData !== undefined;
@@ -118,7 +118,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
         (batch.extra ? HAS_EXTRA : 0) |
         (batch.watch ? HAS_WATCH : 0),
     );
-    if (batch.requestId !== null) requestIds.write(batch.requestId);
+    if (batch.requestId !== null) writeRequestId(out, batch.requestId, sessions);
     const replies = omitsData ? [] : batch.replies;
     out.varint(replies.length);
     for (const { bucket, reply } of replies) {
@@ -135,13 +135,13 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
 }
 
 export function readBatches(reader: ByteReader): readonly WriteBatch[] {
-  const requestIds = new RequestIdReader(reader);
+  const sessions: string[] = [];
   return reader.list(() => {
     const flags = reader.byte();
     if (flags > (HAS_REQUEST_ID | HAS_EXTRA | HAS_WATCH | OMITS_INTENT_DATA))
       throw new MalformedRecord(`batch flags ${flags}`);
     return {
-      requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
+      requestId: flags & HAS_REQUEST_ID ? readRequestId(reader, sessions) : null,
       replies: reader.list(readBucketReply),
       revision: revision(reader.varint()),
       writes: reader.list(readKey),

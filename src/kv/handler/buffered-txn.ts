@@ -2,7 +2,10 @@
 
 import type { NameRange } from '../../api/key-range.js';
 import {
+  bulk,
   type ChannelMessage,
+  ITEM_OVERHEAD_BYTES,
+  type KeyReport,
   NULL_ARRAY,
   type Reply,
   replyBytes,
@@ -11,14 +14,13 @@ import {
 } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
-import { NameMap } from '../../common/map-key.js';
+import { NameMap, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';
 import { keyBucket } from '../../shard/slot.js';
-import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
-import { runOnce } from '../commands/transaction.js';
+import { runImport, runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
 import {
   ARGUMENT_STEPS,
@@ -32,7 +34,6 @@ import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import { mapToReplies } from './bulk.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
 import { KeyListing } from './key-listing.js';
-import { KeyReporter } from './key-report.js';
 import { Notifier } from './notifier.js';
 import type { ReplyStream } from './reply-stream.js';
 import type { Mutation, TxnSource } from './source.js';
@@ -48,6 +49,35 @@ const reportsMisses = ({ name, group, flags }: CommandSpec): boolean =>
   group === 'rkv'
     ? name === 'rkv.get' || name === 'rkv.mget'
     : flags.includes('readonly') && group !== 'scripting' && !/^(object|memory)\|/.test(name);
+
+/** A report travels with the reply, and into the log with the request's deduplication record. */
+const MAX_REPORT_BYTES = 1024 * 1024;
+
+/** Collects the keys that a request turns out to use, for a client with a cache (CLIENT TRACKING). */
+class KeyReporter {
+  readonly #reads = new NameSet();
+  #bytes = 0;
+
+  onRead(name: Uint8Array): void {
+    const key = toByteKey(name);
+    if (!this.#reads.has(key) && this.#fits(key, 1)) this.#reads.add(key);
+  }
+
+  /** Returns null if there is nothing to report. */
+  finish(mutations: readonly Mutation[], source: TxnSource): KeyReport | null {
+    if (this.#bytes === 0 && mutations.length === 0) return null;
+    const reads = this.#bytes > MAX_REPORT_BYTES ? null : Array.from(this.#reads, bulk);
+    const writes = mutations
+      .filter(({ ref }) => this.#fits(ref.key, 3))
+      .map(({ ref }) => [bulk(ref.key), ref.database] as const);
+    return { scriptReads: reads, writes, revision: writes.length === 0 ? 0 : source.revision };
+  }
+
+  #fits(key: string, items: number): boolean {
+    this.#bytes += key.length + items * ITEM_OVERHEAD_BYTES;
+    return this.#bytes <= MAX_REPORT_BYTES;
+  }
+}
 
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {

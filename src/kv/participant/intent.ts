@@ -31,7 +31,7 @@ import type { KeyRef } from '../../storage/store/types.js';
 import type { TreeEdit } from '../../storage/tree/tree.js';
 import { readEdit, writeEdits } from '../entry/edits.js';
 import { readRecorded, writeReply } from '../entry/reply.js';
-import { RequestIdReader, writeRequestId } from '../entry/request-ids.js';
+import { readRequestId, writeRequestId } from '../entry/request-ids.js';
 import { type Mutation, mutationBytes } from '../handler/source.js';
 
 /** The database as one character, followed by the key. Sorts by database, then by key. */
@@ -188,7 +188,7 @@ const KEY_RANGE = layout<KeyIdRange>(
 );
 
 const INTENT_REPLY = struct<IntentReply>({
-  requestId: layout(writeRequestId, (reader) => new RequestIdReader(reader).read()),
+  requestId: layout(writeRequestId, (reader) => readRequestId(reader)),
   bucket: byte,
   result: layout(
     (out, result) => writeReply(out, toRecorded(result)),

@@ -21,10 +21,16 @@ import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../
 import { NameMap } from '../../common/map-key.js';
 import { CommandError } from '../handler/errors.js';
 import type { Element, Key } from '../handler/txn.js';
-import type { Stream } from './stream.js';
-import { idRange } from './stream.js';
-import type { StreamId } from './stream-id.js';
-import { ID_BYTES, idInName, MAX_ID, nameWithId, readId, writeId } from './stream-id.js';
+import { idRange, type Stream } from './stream.js';
+import {
+  ID_BYTES,
+  idInName,
+  MAX_ID,
+  nameWithId,
+  readId,
+  type StreamId,
+  writeId,
+} from './stream-id.js';
 
 /** Times are in cluster time. */
 export interface Consumer {

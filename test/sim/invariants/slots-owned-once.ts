@@ -1,8 +1,7 @@
 /** Every slot has at most one owner per range epoch, and has an owner at the end of the run. */
 
 import type { StateMachine } from '../../../src/kv/state-machine.js';
-import type { GroupId, NodeId } from '../../../src/shard/ids.js';
-import { META_GROUP } from '../../../src/shard/ids.js';
+import { type GroupId, META_GROUP, type NodeId } from '../../../src/shard/ids.js';
 import { BUCKETS } from '../../../src/shard/slot.js';
 import type { Applied } from '../node/observer.js';
 import { assertInvariant, type Invariant } from './invariant.js';
