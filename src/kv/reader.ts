@@ -9,13 +9,6 @@ import { createPrng } from '../common/prng.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import type { AppliedState } from './apply.js';
-import {
-  newResumeCache,
-  type ResumeCache,
-  randomKey,
-  scanBuckets,
-  scanBucketsInTxn,
-} from './bucket-scan.js';
 import { parseScan, parseWalk } from './commands/keyspace.js';
 import {
   type Interruption,
@@ -36,7 +29,16 @@ import { fromKeyId } from './participant/intent.js';
 import { RemoteReads } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
-import { SCAN_LIMITS, scan, toScanRange } from './scan.js';
+import {
+  newResumeCache,
+  type ResumeCache,
+  randomKey,
+  SCAN_LIMITS,
+  scan,
+  scanBuckets,
+  scanBucketsInTxn,
+  toScanRange,
+} from './scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 type RangeRead =

@@ -142,7 +142,11 @@ export class StateMachine implements AppliedState {
     assert(entry.term >= applied.term, 'entry terms must not decrease');
     const payload = this.#prefetched.get(entry.index) ?? decodePayload(entry);
     this.#prefetched.delete(entry.index);
-    if (staysFrozen(this.state.descriptor, payload)) return this.#applyWhileFrozen(entry, payload);
+    if (staysFrozen(this.state.descriptor, payload)) {
+      this.state.update({ applied: { index: entry.index, term: entry.term } });
+      assert(payload?.kind !== 'writes', 'no write may be evaluated after a freeze');
+      return payload?.kind === 'digest' ? { payload, digest: this.state.digest() } : { payload };
+    }
     if (payload !== null && payload.kind !== 'config') {
       if (payload.timestamp > this.clusterTime)
         this.state.update({ clusterTime: payload.timestamp });
@@ -155,12 +159,6 @@ export class StateMachine implements AppliedState {
       sessionHorizon: this.sessions.horizon,
     });
     return result;
-  }
-
-  #applyWhileFrozen({ index, term }: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
-    this.state.update({ applied: { index, term } });
-    assert(payload?.kind !== 'writes', 'no write may be evaluated after a freeze');
-    return payload?.kind === 'digest' ? { payload, digest: this.state.digest() } : { payload };
   }
 
   /**

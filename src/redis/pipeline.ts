@@ -19,7 +19,7 @@ import type { Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { Steps } from '../common/steps.js';
 import type { MonoMs } from '../common/time.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';
-import { acceptRepeatedChange } from '../kv/commands/functions.js';
+import { acceptRepeatedChange } from '../kv/commands/scripting.js';
 import type { Args } from '../kv/commands/spec.js';
 import {
   type CommandRequest,

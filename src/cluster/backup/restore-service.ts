@@ -16,11 +16,11 @@ import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
 import { clampTime } from '../../kv/commands/expiry.js';
-import { STRING } from '../../kv/handler/txn.js';
+import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
-import { VALUE_TYPES, valueType } from '../../kv/types/registry.js';
+import { findValueType, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
@@ -69,7 +69,7 @@ const inProgress = (restore: BackupRef): RkvError =>
       });
 
 const isSupported = (key: BackupKey): boolean =>
-  VALUE_TYPES.some(({ code }) => code === key.type) &&
+  findValueType(TYPE_NAMES[key.type]) !== undefined &&
   (key.stringLength === null || key.type === STRING) &&
   (key.database <= MAX_USER_DATABASE ||
     key.database === IDEMPOTENCY_DATABASE ||

@@ -26,12 +26,10 @@ import { arg } from '../../kv/commands/args.js';
 import {
   changesLibraries,
   FETCH_FUNCTIONS,
-  type FetchedFunctions,
-  isFunctionCall,
-} from '../../kv/commands/functions.js';
-import {
   FETCH_SCRIPTS,
+  type FetchedFunctions,
   type FetchedScripts,
+  isFunctionCall,
   scriptKeyIndexes,
 } from '../../kv/commands/scripting.js';
 import { isWrite } from '../../kv/commands/spec.js';

@@ -10,7 +10,7 @@ import { decodeValue, encodeValue, RDB_VERSIONS, type RdbValue } from '../encodi
 import { RdbReader, wellFormed } from '../encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import type { Key, Txn } from '../handler/txn.js';
-import { VALUE_TYPES, valueType } from '../types/registry.js';
+import { findValueType, valueType } from '../types/registry.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { resolveExpiry } from './expiry.js';
 import { notifyStored } from './notify.js';
@@ -65,7 +65,7 @@ function deserialize(txn: Txn, key: Key, payload: Uint8Array): void {
   const { reader, version } = openPayload(txn, payload);
   const { type, items } = wellFormed(decodeValue(reader.byte(), version, reader));
   key.delete();
-  wellFormed(VALUE_TYPES.find(({ name }) => name === type)).restore(txn, key, items);
+  wellFormed(findValueType(type)).restore(txn, key, items);
   if (!reader.ended) throw BAD_FORMAT;
 }
 

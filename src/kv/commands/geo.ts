@@ -245,8 +245,8 @@ function findMatches(txn: Txn, set: SortedSet, search: Search): Match[] {
     return matches;
   };
   for (const [min, max] of coveringRanges(area)) {
-    const range = { from: scorePosition(min, 'before'), to: scorePosition(max, 'before') };
-    for (const { member, score } of set.iterate(range)) {
+    const rankOf = (score: number): number => set.rank(scorePosition(score, 'before'));
+    for (const { member, score } of set.select(rankOf(min), rankOf(max))) {
       txn.charge(CANDIDATE_STEPS);
       const meters = distanceWithin(area, toPoint(score));
       if (meters === null) continue;

@@ -189,23 +189,6 @@ function patternPrefix(txn: Txn, pattern: Uint8Array | null): ByteKey {
   return toByteKey(literalPrefix(pattern ?? EMPTY_BYTES));
 }
 
-function listKeys(txn: Txn, args: Args): Reply {
-  const pattern = arg(args, 0);
-  return matchKeys(txn, txn.scanKeys(prefixRange(patternPrefix(txn, pattern))), pattern);
-}
-
-function scanKeys(txn: Txn, args: Args): Reply {
-  const from = parseCursor(arg(args, 0));
-  const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
-  const { cursor, keys } = txn.walkKeys(patternPrefix(txn, pattern), from, count);
-  const code = type && TYPE_NAMES.indexOf(optionToken(type).toLowerCase());
-  const matching = matchKeys(txn, keys, pattern);
-  return [
-    formatInteger(cursor),
-    code === null ? matching : matching.filter((key) => txn.key(key).type === code),
-  ];
-}
-
 function scanAccesses(args: Args): readonly Access[] {
   const options = unlessInvalid(() => parseScanOptions(args.slice(1), 'TYPE'));
   return [options === null ? SCAN_ALL : scanPrefix(literalPrefix(options.pattern ?? EMPTY_BYTES))];
@@ -295,7 +278,17 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
       'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
       'examines 128 keys by default.',
     accesses: scanAccesses,
-    handler: scanKeys,
+    handler(txn, args) {
+      const from = parseCursor(arg(args, 0));
+      const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
+      const { cursor, keys } = txn.walkKeys(patternPrefix(txn, pattern), from, count);
+      const code = type && TYPE_NAMES.indexOf(optionToken(type).toLowerCase());
+      const matching = matchKeys(txn, keys, pattern);
+      return [
+        formatInteger(cursor),
+        code === null ? matching : matching.filter((key) => txn.key(key).type === code),
+      ];
+    },
   },
   {
     name: 'keys',
@@ -308,7 +301,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
       'Outside MULTI and scripts, not a point-in-time snapshot. The reply is limited by ' +
       '--memory.',
     accesses: (args) => [scanPrefix(literalPrefix(arg(args, 0)))],
-    handler: listKeys,
+    handler(txn, args) {
+      const pattern = arg(args, 0);
+      return matchKeys(txn, txn.scanKeys(prefixRange(patternPrefix(txn, pattern))), pattern);
+    },
   },
   {
     name: 'rkv.scan',

@@ -242,11 +242,8 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const count = integerArg(args, 1);
       const list = openList(txn, args);
-      const indexes = list.find(
-        arg(args, 2),
-        count < 0 ? 'RIGHT' : 'LEFT',
-        Math.abs(count) || Infinity,
-      );
+      const from = count < 0 ? 'RIGHT' : 'LEFT';
+      const indexes = list.find(arg(args, 2), from, Math.abs(count) || Infinity);
       list.remove(indexes);
       if (indexes.length > 0) list.key.notify('lrem');
       return indexes.length;
@@ -275,12 +272,9 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
         if (rank === 0) throw ZERO_RANK;
       }
       const skipped = Math.abs(rank) - 1;
-      const indexes = openList(txn, args).find(
-        arg(args, 1),
-        rank < 0 ? 'RIGHT' : 'LEFT',
-        skipped + (count ?? 1),
-        maxScanned,
-      );
+      const from = rank < 0 ? 'RIGHT' : 'LEFT';
+      const maxMatches = skipped + (count ?? 1);
+      const indexes = openList(txn, args).find(arg(args, 1), from, maxMatches, maxScanned);
       return count === null ? (indexes[skipped] ?? null) : indexes.slice(skipped);
     },
   },

@@ -36,6 +36,7 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
   since,
   complexity: 'O(N) with N nodes, subscribers and patterns',
   summary,
+  ...(name === 'spublish' && { keys: oneKey('NOT_KEY') }),
   accesses: (args) => [{ kind: 'publish', name: arg(args, 0) }],
   handler(txn, args) {
     txn.charge(KEY_STEPS);
@@ -46,12 +47,5 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
 
 export const PUBLISH_COMMANDS: readonly CommandSpec[] = [
   publishCommand('publish', '2.0.0', 'Sends a message to the subscribers of a channel.'),
-  {
-    ...publishCommand(
-      'spublish',
-      '7.0.0',
-      'Sends a message to the subscribers of a shard channel.',
-    ),
-    keys: oneKey('NOT_KEY'),
-  },
+  publishCommand('spublish', '7.0.0', 'Sends a message to the subscribers of a shard channel.'),
 ];

@@ -64,11 +64,8 @@ function lookUp(txn: Txn, pattern: ByteKey, element: Uint8Array): Uint8Array | n
   const key = txn.key(name);
   if (field === '') return key.type === STRING ? key.value() : null;
   if (key.type !== HASH) return null;
-  const value = txn.call({
-    name: 'hget',
-    database: txn.database,
-    args: [name, fromByteKey(field)],
-  });
+  const args = [name, fromByteKey(field)];
+  const value = txn.call({ name: 'hget', database: txn.database, args });
   return value instanceof Uint8Array ? value : null;
 }
 

@@ -250,7 +250,7 @@ interface RangeOptions {
 
 /** Parses the options of ZRANGE. Those in `fixed` follow from the command name and are rejected. */
 function rangeOptions(args: Args, fixed: RangeOptions): RangeOptions {
-  const options: RangeOptions = { offset: 0, count: -1, ...fixed };
+  const options: RangeOptions = { ...fixed };
   for (let i = 3; i < args.length; i++) {
     const token = optionToken(args[i]);
     if (token === 'WITHSCORES' && fixed.withScores === undefined) options.withScores = true;

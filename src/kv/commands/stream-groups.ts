@@ -24,14 +24,20 @@ import {
 } from '../types/stream-id.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import { toClusterTime } from './expiry.js';
-import { type Args, type CommandSpec, KEY_SPECS, rkvCommand, subcommandKey } from './spec.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  KEY_SPECS,
+  rkvCommand,
+  subcommandKey,
+} from './spec.js';
 import {
   entryReply,
   FAST_STREAM_WRITE,
   openGroup,
   requireStream,
   SLOW_STREAM_READ,
-  SLOW_STREAM_WRITE,
 } from './streams.js';
 
 const KEY_REQUIRED = new CommandError(
@@ -302,16 +308,19 @@ function parseFullLimit(args: Args): number {
   return count < 0 ? DEFAULT_FULL_COUNT : count || Infinity;
 }
 
+const xgroup = (change: 'INSERT' | 'UPDATE' | 'DELETE') => ({
+  ...flagsAndAcl('stream', change === 'INSERT' ? 'write-denyoom' : 'write', 'slow'),
+  keys: subcommandKey('RW', change),
+  since: '5.0.0',
+  complexity: 'O(log N)',
+});
 const XINFO = { ...SLOW_STREAM_READ, keys: subcommandKey('RO', 'ACCESS') };
 
 export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
   {
-    ...SLOW_STREAM_WRITE,
+    ...xgroup('INSERT'),
     name: 'xgroup|create',
     arity: -5,
-    flags: ['write', 'denyoom'],
-    keys: subcommandKey('RW', 'INSERT'),
-    complexity: 'O(log N)',
     summary: 'Creates a consumer group.',
     usage: 'key group id | $ [MKSTREAM] [ENTRIESREAD count]',
     handler(txn, args) {
@@ -331,11 +340,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     },
   },
   {
-    ...SLOW_STREAM_WRITE,
+    ...xgroup('UPDATE'),
     name: 'xgroup|setid',
     arity: -5,
-    keys: subcommandKey('RW', 'UPDATE'),
-    complexity: 'O(log N)',
     summary: 'Sets the ID after which a group continues reading.',
     usage: 'key group id | $ [ENTRIESREAD count]',
     handler(txn, args) {
@@ -350,11 +357,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     },
   },
   {
-    ...SLOW_STREAM_WRITE,
+    ...xgroup('DELETE'),
     name: 'xgroup|destroy',
     arity: 4,
-    keys: subcommandKey('RW', 'DELETE'),
-    complexity: 'O(log N)',
     summary: 'Deletes a consumer group.',
     usage: 'key group',
     handler(txn, args) {
@@ -365,13 +370,10 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     },
   },
   {
-    ...SLOW_STREAM_WRITE,
+    ...xgroup('INSERT'),
     name: 'xgroup|createconsumer',
     arity: 5,
-    flags: ['write', 'denyoom'],
-    keys: subcommandKey('RW', 'INSERT'),
     since: '6.2.0',
-    complexity: 'O(log N)',
     summary: 'Adds a consumer to a group.',
     usage: 'key group consumer',
     handler(txn, args) {
@@ -383,10 +385,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     },
   },
   {
-    ...SLOW_STREAM_WRITE,
+    ...xgroup('DELETE'),
     name: 'xgroup|delconsumer',
     arity: 5,
-    keys: subcommandKey('RW', 'DELETE'),
     complexity: 'O(N) with N pending entries of the consumer',
     summary: 'Deletes a consumer and its pending entries.',
     usage: 'key group consumer',

@@ -5,16 +5,13 @@ import { assert } from '../../common/assert.js';
 import { optionToken } from './args.js';
 import { BIT_COMMANDS } from './bits.js';
 import { BLOCKING_COMMANDS } from './blocking.js';
-import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
-import { functionCommands } from './functions.js';
 import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
-import { LCS_COMMAND } from './lcs.js';
 import { LIST_COMMANDS } from './lists.js';
 import { PUBLISH_COMMANDS } from './publish.js';
 import { PURGE_COMMAND } from './purge.js';
@@ -32,7 +29,6 @@ import { TRANSACTION_COMMANDS } from './transaction.js';
 
 export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STRING_COMMANDS,
-  LCS_COMMAND,
   ...BIT_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
   ...HASH_COMMANDS,
@@ -47,14 +43,12 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...EXPIRY_COMMANDS,
   ...DUMP_COMMANDS,
   ...RKV_COMMANDS,
-  ...CONDITIONAL_TXN_COMMANDS,
   ...KEYSPACE_COMMANDS,
   PURGE_COMMAND,
   ...STREAM_COMMANDS,
   ...STREAM_READ_COMMANDS,
   ...STREAM_GROUP_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
-  ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
 ];
 

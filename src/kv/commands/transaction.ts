@@ -41,13 +41,9 @@ export function encodeExec({ watched, commands }: ExecArgs, database: number): C
   const args: Uint8Array[] = [formatInteger(watched.length)];
   for (const watch of watched)
     args.push(formatInteger(watch.database), watch.key, formatInteger(watch.revision));
-  for (const command of commands) {
-    args.push(
-      formatInteger(command.database),
-      bulk(command.name),
-      formatInteger(command.args.length),
-    );
-    for (const value of command.args) args.push(value);
+  for (const { database, name, args: values } of commands) {
+    args.push(formatInteger(database), bulk(name), formatInteger(values.length));
+    for (const value of values) args.push(value);
   }
   return { name: EXEC, database, args };
 }
@@ -64,11 +60,8 @@ export function* decodeExec(args: Args): Steps<ExecArgs> {
   for (let left = number(args.length); left > 0; left--) {
     const database = number(255);
     const key = arg(args, at++);
-    watched.push({
-      database,
-      key,
-      revision: number(Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER),
-    });
+    const revision = number(Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER);
+    watched.push({ database, key, revision });
     if (watched.length % ITEMS_PER_STEP === 0) yield;
   }
   const commands: Command[] = [];

@@ -11,7 +11,7 @@ import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { BAD_FORMAT } from '../handler/errors.js';
-import { NODE_ENTRIES, type StreamEntry } from '../types/stream.js';
+import { NODE_ENTRIES, type Stream, type StreamEntry } from '../types/stream.js';
 import type { Consumer, PendingEntry } from '../types/stream-group.js';
 import {
   encodeId,
@@ -31,11 +31,7 @@ import {
   wellFormed,
 } from './rdb-strings.js';
 
-interface Counters {
-  readonly lastId: StreamId;
-  readonly maxDeletedId: StreamId;
-  readonly entriesAdded: bigint;
-}
+type Counters = Readonly<Pick<Stream, 'lastId' | 'maxDeletedId' | 'entriesAdded'>>;
 
 interface Group {
   readonly name: ByteKey;

@@ -14,10 +14,7 @@ import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
 import type { Chunk, Intent } from '../participant/intent.js';
 
 /** The new state of one key. */
-export interface KeyWrite {
-  readonly bucket: number;
-  readonly database: number;
-  readonly key: ByteKey;
+export interface KeyWrite extends KeyRef {
   /** The value's type code, or 0 to delete the key. */
   readonly type: number;
   readonly expiresAt: EpochMs | null;

@@ -101,10 +101,8 @@ export class ProposedState {
     session.pendingBatches++;
     session.watermark = Math.max(session.watermark, requestId.ackWatermark);
     // After a merge, the parts of a FLUSHDB can share a sequence number.
-    session.replies.set(
-      requestId.sequence,
-      session.replies.get(requestId.sequence)?.concat(replies) ?? replies,
-    );
+    const earlier = session.replies.get(requestId.sequence);
+    session.replies.set(requestId.sequence, earlier?.concat(replies) ?? replies);
     this.#countReplies(session, replies, 1);
   }
 

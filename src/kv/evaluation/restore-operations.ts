@@ -58,13 +58,8 @@ export class RestoreOperations {
     this.#state = state;
   }
 
-  start({
-    restoreId: id,
-    revision,
-    timeShiftMs,
-    isImport,
-    items,
-  }: OperationOf<'restore-start'>): RestoreEffects {
+  start(operation: OperationOf<'restore-start'>): RestoreEffects {
+    const { restoreId: id, revision, timeShiftMs, isImport, items } = operation;
     const all = items.map(({ bucket }) => bucket);
     if (all.some((bucket) => this.#hasEnded(bucket, id))) return effects('ended');
     const buckets = all.filter((bucket) => this.#locks.restores.get(bucket)?.id !== id);

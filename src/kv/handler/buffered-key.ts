@@ -29,22 +29,18 @@ import {
 } from './budget.js';
 import { inNameOrder } from './bulk.js';
 import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
-import type { KeyspaceEvent } from './events.js';
-import type { Notifier } from './notifier.js';
+import type { KeyspaceEvent, Notifier } from './events.js';
 import type { Mutation, SourceKey, TxnSource } from './source.js';
-import { type Element, type ElementRange, type Key, NONE, STRING } from './txn.js';
+import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } from './txn.js';
 import type { UndoLog } from './undo-log.js';
 
 /** The part of a transaction that its keys use. */
-export interface KeyOwner {
+export interface KeyOwner extends Pick<Txn, 'isExpired' | 'charge' | 'checkSize'> {
   readonly source: TxnSource;
   /** Null while keyspace notifications are off. */
   readonly notifier: Notifier | null;
   /** Null outside of a nested command. */
   readonly undoLog: UndoLog | null;
-  isExpired(expiresAt: EpochMs | null): boolean;
-  charge(steps: number): void;
-  checkSize(bytes: number, newBytes?: number): void;
   /** Accounts for a change in the size of the buffered values. */
   retain(bytes: number): void;
 }

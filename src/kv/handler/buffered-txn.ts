@@ -33,8 +33,8 @@ import {
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import { mapToReplies } from './bulk.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
+import { Notifier } from './events.js';
 import { KeyListing } from './key-listing.js';
-import { Notifier } from './notifier.js';
 import type { ReplyStream } from './reply-stream.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';

@@ -15,6 +15,7 @@
 import { PROBE_DATABASE } from '../../api/limits.js';
 import { must } from '../../common/assert.js';
 import { asBuffer, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { encodeUint } from '../../common/integers.js';
 import { type Element, HASH, type Key, type Txn } from '../handler/txn.js';
 import { SHA_LENGTH } from './source.js';
 
@@ -29,12 +30,8 @@ const NUMBER_BYTES = 6;
 const orderName = (owner: string, record: Uint8Array): string =>
   `o${owner}${toByteKey(record.subarray(0, NUMBER_BYTES))}`;
 
-function encodeNumbers(...values: number[]): Buffer {
-  const bytes = Buffer.alloc(values.length * NUMBER_BYTES);
-  for (const [i, value] of values.entries())
-    bytes.writeUIntBE(value, i * NUMBER_BYTES, NUMBER_BYTES);
-  return bytes;
-}
+const encodeNumbers = (...values: number[]): Buffer =>
+  fromByteKey(values.map((value) => encodeUint(value, NUMBER_BYTES)).join(''));
 
 const numberAt = (bytes: Uint8Array | null, index: number): number =>
   bytes?.length ? asBuffer(bytes).readUIntBE(index * NUMBER_BYTES, NUMBER_BYTES) : 0;

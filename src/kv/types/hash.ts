@@ -224,7 +224,6 @@ export class Hash {
 }
 
 export const HASH_TYPE: ValueType<'hash'> = {
-  code: HASH,
   name: 'hash',
   encoding(key) {
     if (fieldCount(key) > MAX_LISTPACK_FIELDS) return 'hashtable';

@@ -100,7 +100,6 @@ export class List {
 const MAX_LISTPACK_BYTES = 8192;
 
 export const LIST_TYPE: ValueType<'list'> = {
-  code: LIST,
   name: 'list',
   encoding: (key) => (key.elementBytes <= MAX_LISTPACK_BYTES ? 'listpack' : 'quicklist'),
   dump: (_txn, key) => new List(key).slice(0, key.elementCount),

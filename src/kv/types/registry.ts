@@ -1,7 +1,7 @@
 /** All data types. */
 import { must } from '../../common/assert.js';
 import { parseInteger } from '../../common/decimal.js';
-import { STRING } from '../handler/txn.js';
+import { TYPE_NAMES } from '../handler/txn.js';
 import { HASH_TYPE } from './hash.js';
 import { LIST_TYPE } from './list.js';
 import { SET_TYPE } from './set.js';
@@ -12,7 +12,6 @@ import type { ValueType } from './value-type.js';
 const MAX_EMBSTR_BYTES = 44;
 
 const STRING_TYPE: ValueType<'string'> = {
-  code: STRING,
   name: 'string',
   encoding(key) {
     if (key.size > MAX_EMBSTR_BYTES) return 'raw';
@@ -22,7 +21,7 @@ const STRING_TYPE: ValueType<'string'> = {
   restore: (_txn, key, pieces) => key.setString(Buffer.concat([...pieces]), null),
 };
 
-export const VALUE_TYPES: readonly ValueType[] = [
+const VALUE_TYPES: readonly ValueType[] = [
   STRING_TYPE,
   HASH_TYPE,
   LIST_TYPE,
@@ -31,9 +30,9 @@ export const VALUE_TYPES: readonly ValueType[] = [
   STREAM_TYPE,
 ];
 
+export const findValueType = (name: string | undefined): ValueType | undefined =>
+  VALUE_TYPES.find((type) => type.name === name);
+
 /** Returns the type of an existing key. */
 export const valueType = (code: number): ValueType =>
-  must(
-    VALUE_TYPES.find((type) => type.code === code),
-    `value type ${code}`,
-  );
+  must(findValueType(TYPE_NAMES[code]), `value type ${code}`);

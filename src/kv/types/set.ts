@@ -95,7 +95,6 @@ export const decodeMembers = (records: readonly Element[]): Buffer[] =>
 const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
 
 export const SET_TYPE: ValueType<'set'> = {
-  code: SET,
   name: 'set',
   encoding(key) {
     if (

@@ -239,11 +239,6 @@ export class SortedSet {
     return reverse ? [2 * size - high, 2 * size - low] : [size + low, size + high];
   }
 
-  /** Iterates lazily over the entries of a range. */
-  *iterate(range: IndexRange): Generator<ScoredMember, void> {
-    for (const record of this.key.range(range)) yield decodeIndexRecord(record);
-  }
-
   /** Reads the entries with `start <= rank < end`. If `reverse`, ranks count from the highest. */
   slice(start: number, end: number, reverse = false): ScoredMember[] {
     return this.key.slice(...this.#indexRanks(start, end, reverse), reverse).map(decodeIndexRecord);
@@ -273,7 +268,6 @@ export class SortedSet {
 }
 
 export const SORTED_SET_TYPE: ValueType<'zset'> = {
-  code: ZSET,
   name: 'zset',
   encoding: (key) => (fitsListpack(key) ? 'listpack' : 'skiplist'),
   dump: (_txn, key) => new SortedSet(key).slice(0, memberCount(key)),

@@ -303,10 +303,8 @@ export class ConsumerGroup {
     const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
     const isWholeGroup = consumer === undefined;
     const prefix = isWholeGroup ? this.#pendingPrefix : this.#indexPrefix(consumer);
-    for (const { name, value } of this.#key.range({
-      ...idRange(prefix, start, end, limit),
-      reverse,
-    })) {
+    const range = { ...idRange(prefix, start, end, limit), reverse };
+    for (const { name, value } of this.#key.range(range)) {
       this.stream.txn.charge(PENDING_STEPS);
       const id = idInName(name);
       yield isWholeGroup

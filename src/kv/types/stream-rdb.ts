@@ -1,7 +1,7 @@
 /** DUMP and RESTORE of streams. */
 import { must } from '../../common/assert.js';
 import type { RdbStreamItem } from '../encodings/rdb-stream.js';
-import { STREAM, type Txn } from '../handler/txn.js';
+import type { Txn } from '../handler/txn.js';
 import { Stream } from './stream.js';
 import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
 import type { ValueType } from './value-type.js';
@@ -32,7 +32,6 @@ function* dumpStream(txn: Txn, stream: Stream): Iterable<RdbStreamItem> {
 }
 
 export const STREAM_TYPE: ValueType<'stream'> = {
-  code: STREAM,
   name: 'stream',
   encoding: () => 'stream',
   mapElementTimes: mapGroupTimes,

@@ -7,8 +7,7 @@ import type { Element, Key, Txn } from '../handler/txn.js';
 export const RESTORED_ITEM_STEPS = 100;
 
 export interface ValueType<Name extends keyof RdbItems = keyof RdbItems> {
-  /** The type code in key metadata. */
-  readonly code: number;
+  /** As in `TYPE_NAMES`. */
   readonly name: Name;
   /** The name that OBJECT ENCODING reports. */
   encoding(key: Key): string;

@@ -11,7 +11,7 @@ import {
 import type { Router } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/time.js';
-import { FETCH_FUNCTIONS } from '../../../src/kv/commands/functions.js';
+import { FETCH_FUNCTIONS } from '../../../src/kv/commands/scripting.js';
 import { type CommandRequest, toRequest } from '../../../src/kv/request.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
 import { command, MemoryKeyspace, plain, type Token } from '../../kv/support/memory-keyspace.js';

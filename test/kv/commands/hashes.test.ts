@@ -65,7 +65,7 @@ describe('hash fields', () => {
       hvals: [],
       hscan: [0],
     };
-    for (const { name, flags } of HASH_COMMANDS) {
+    for (const { name, flags } of HASH_COMMANDS.filter(({ since }) => since < '7.4.0')) {
       const args = ['string', ...(validArgs[name] ?? ['f'])];
       const run = flags.includes('readonly')
         ? driver.read(name, ...args)

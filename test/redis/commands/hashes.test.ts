@@ -5,11 +5,14 @@
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HASH_COMMANDS, HASH_EXPIRY_COMMANDS } from '../../../src/kv/commands/hashes.js';
+import { HASH_COMMANDS } from '../../../src/kv/commands/hashes.js';
 import { hasRedis, Redis } from './redis.js';
 import { RespDriver } from './resp-driver.js';
 
 type Token = string | number | Uint8Array;
+const EXPIRY_COMMANDS = HASH_COMMANDS.filter(({ since }) => since >= '7.4.0');
+const OLDER_COMMANDS = HASH_COMMANDS.filter(({ since }) => since < '7.4.0');
+
 const bytes = (token: Token): Uint8Array =>
   token instanceof Uint8Array ? token : Buffer.from(String(token), 'latin1');
 
@@ -86,7 +89,7 @@ const command = fc.oneof(
   tokens(name('set'), key, value),
   tokens(name('get', 'type', 'del', 'exists'), key),
   tokens(name('rename', 'copy'), key, key),
-  tokens(name(...HASH_COMMANDS.map((spec) => spec.name)), many(key, 0, 2)),
+  tokens(name(...OLDER_COMMANDS.map((spec) => spec.name)), many(key, 0, 2)),
 );
 
 /** Random samples are compared by content if they include every field, and otherwise by type. */
@@ -123,7 +126,7 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
       }),
       { numRuns: 500 },
     );
-    expect(HASH_COMMANDS.filter((spec) => !exercised.has(spec.name))).toEqual([]);
+    expect(OLDER_COMMANDS.filter((spec) => !exercised.has(spec.name))).toEqual([]);
   });
 });
 
@@ -189,7 +192,7 @@ describe('newer commands on hashes', () => {
         reply,
       ]);
     }
-    const left = HASH_EXPIRY_COMMANDS.filter((spec) => !ours.exercised.has(spec.name));
+    const left = EXPIRY_COMMANDS.filter((spec) => !ours.exercised.has(spec.name));
     expect(left).toEqual([]);
   });
 

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../../common/clock.js';
 import type { MonoMs } from '../../../common/time.js';
 import type { Options } from '../../../config/options.js';
 import { arg } from '../../../kv/commands/args.js';
-import { isFunctionCall } from '../../../kv/commands/functions.js';
+import { isFunctionCall } from '../../../kv/commands/scripting.js';
 import { commandsOf, namedKeys, type Request } from '../../../kv/request.js';
 import { sha1Hex } from '../../../kv/scripting/source.js';
 import type { MemoryBudget } from '../../../memory/budget.js';

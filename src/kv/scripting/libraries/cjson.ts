@@ -44,71 +44,61 @@ function formatGeneral(value: number, precision: number): string {
   return `${mantissa}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`;
 }
 
-class Encoder {
-  readonly #lua: LuaStack;
-  readonly #settings: JsonSettings;
-
-  constructor(lua: LuaStack, settings: JsonSettings) {
-    this.#lua = lua;
-    this.#settings = settings;
-  }
-
-  encode(index: number, depth: number): string {
-    const lua = this.#lua;
+/** Encodes the first argument. */
+function encodeDocument(lua: LuaStack, settings: JsonSettings): string {
+  function encodeValue(index: number, depth: number): string {
     lua.chargeValue(VALUE_STEPS);
     const type = lua.type(index);
     if (type === 'string') return quote(lua, lua.text(index));
-    if (type === 'number') return this.#number(lua.number(index));
+    if (type === 'number') return encodeNumber(lua.number(index));
     if (type === 'boolean') return String(lua.boolean(index));
     if (type === 'nil' || type === 'userdata') return 'null';
     if (type !== 'table') lua.fail(`Cannot serialise ${type}: type not supported`);
-    if (depth > this.#settings.maxEncodeDepth)
-      lua.fail(`Cannot serialise, excessive nesting (${depth})`);
-    const length = this.#arrayLength(index);
-    return length > 0 ? this.#array(index, length, depth + 1) : this.#object(index, depth + 1);
+    if (depth > settings.maxEncodeDepth) lua.fail(`Cannot serialise, excessive nesting (${depth})`);
+    const length = arrayLength(index);
+    return length > 0 ? encodeArray(index, length, depth + 1) : encodeObject(index, depth + 1);
   }
 
-  #number(value: number): string {
-    const { precision, encodesInvalidNumbers } = this.#settings;
-    this.#lua.charge(VALUE_STEPS);
+  function encodeNumber(value: number): string {
+    const { precision, encodesInvalidNumbers } = settings;
+    lua.charge(VALUE_STEPS);
     if (Number.isFinite(value)) return formatGeneral(value, precision);
-    if (!encodesInvalidNumbers) this.#lua.fail('Cannot serialise number: must not be NaN or Inf');
+    if (!encodesInvalidNumbers) lua.fail('Cannot serialise number: must not be NaN or Inf');
     return encodesInvalidNumbers === 'null' ? 'null' : formatDouble(value);
   }
 
   /** Returns 0 for a table that is encoded as an object. */
-  #arrayLength(table: number): number {
-    const { sparseRatio, sparseSafeLength, encodesSparseAsObject } = this.#settings;
-    const { size, maxIndex } = this.#lua.tableShape(table);
+  function arrayLength(table: number): number {
+    const { sparseRatio, sparseSafeLength, encodesSparseAsObject } = settings;
+    const { size, maxIndex } = lua.tableShape(table);
     if (maxIndex === null) return 0;
     if (sparseRatio === 0 || maxIndex <= Math.max(size * sparseRatio, sparseSafeLength))
       return maxIndex;
-    return encodesSparseAsObject
-      ? 0
-      : this.#lua.fail('Cannot serialise table: excessively sparse array');
+    return encodesSparseAsObject ? 0 : lua.fail('Cannot serialise table: excessively sparse array');
   }
 
-  #array(table: number, length: number, depth: number): string {
+  function encodeArray(table: number, length: number, depth: number): string {
     let json = '';
     for (let i = 1; i <= length; i++) {
-      this.#lua.getItem(table, i);
-      json += (json && ',') + this.encode(this.#lua.top, depth);
-      this.#lua.pop();
+      lua.getItem(table, i);
+      json += (json && ',') + encodeValue(lua.top, depth);
+      lua.pop();
     }
     return `[${json}]`;
   }
 
-  #object(table: number, depth: number): string {
-    const lua = this.#lua;
+  function encodeObject(table: number, depth: number): string {
     let json = '';
     lua.forEachPair(table, (key, value) => {
       if (!lua.isStringOrNumber(key))
         lua.fail(`Cannot serialise ${lua.type(key)}: table key must be a number or string`);
-      const name = this.encode(key, depth);
-      json += `${json && ','}${lua.type(key) === 'number' ? `"${name}"` : name}:${this.encode(value, depth)}`;
+      const name = encodeValue(key, depth);
+      json += `${json && ','}${lua.type(key) === 'number' ? `"${name}"` : name}:${encodeValue(value, depth)}`;
     });
     return `{${json}}`;
   }
+
+  return encodeValue(1, 1);
 }
 
 /** The token names appear in error messages. */
@@ -281,7 +271,7 @@ export function cjsonLibrary(settings: () => JsonSettings): Library {
   return {
     encode(lua) {
       if (lua.top !== 1) lua.failArgument(1, 'expected 1 argument');
-      return lua.push(new Encoder(lua, settings()).encode(1, 1));
+      return lua.push(encodeDocument(lua, settings()));
     },
     decode(lua) {
       if (lua.top !== 1) lua.failArgument(1, 'expected 1 argument');

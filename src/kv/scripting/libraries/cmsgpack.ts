@@ -81,83 +81,70 @@ function pack(lua: LuaStack, index: number, depth: number): string {
   );
 }
 
-class Unpacker {
-  offset: number;
-  readonly #lua: LuaStack;
-  readonly #data: () => Buffer;
+/** With a limit or an offset, the first result is the next offset, or -1 at the end. */
+function unpack(lua: LuaStack, limit: number, start: number): number {
+  const data = lua.view(1);
+  let offset = start;
 
-  constructor(lua: LuaStack, data: () => Buffer, offset: number) {
-    this.#lua = lua;
-    this.#data = data;
-    this.offset = offset;
-  }
-
-  pushValue(depth: number): void {
-    const lua = this.#lua;
+  function pushValue(depth: number): void {
     lua.charge(VALUE_STEPS);
     if (depth > MAX_UNPACK_DEPTH) lua.fail('stack overflow');
-    const tag = this.#data()[this.#advance(1)] as number;
-    if (tag >= TAG.fixMap && tag < TAG.fixString)
-      this.#pushTable(tag < TAG.fixArray, tag & 0x0f, depth);
+    const tag = data()[advance(1)] as number;
+    if (tag >= TAG.fixMap && tag < TAG.fixString) pushTable(tag < TAG.fixArray, tag & 0x0f, depth);
     else if (tag >= TAG.array16 && tag < TAG.negativeFixInt)
-      this.#pushTable(tag >= TAG.map16, this.#number('unsigned', 2 << (tag & 1)), depth);
-    else lua.push(this.#scalar(tag));
+      pushTable(tag >= TAG.map16, readNumber('unsigned', 2 << (tag & 1)), depth);
+    else lua.push(readScalar(tag));
   }
 
-  #scalar(tag: number): null | boolean | number | string {
+  function readScalar(tag: number): null | boolean | number | string {
     if (tag < TAG.fixMap) return tag;
     if (tag >= TAG.negativeFixInt) return tag - 256;
-    if (tag < TAG.nil) return this.#take(tag - TAG.fixString);
+    if (tag < TAG.nil) return readText(tag - TAG.fixString);
     if (tag === TAG.nil) return null;
     if (tag === TAG.false || tag === TAG.true) return tag === TAG.true;
-    if (tag >= TAG.string8) return this.#take(this.#number('unsigned', 1 << (tag - TAG.string8)));
-    if (tag < TAG.float32 || tag > TAG.int64) return this.#lua.fail('Bad data format in input.');
-    if (tag < TAG.uint8) return this.#number('float', 4 << (tag - TAG.float32));
-    return this.#number(tag < TAG.int8 ? 'unsigned' : 'signed', 1 << (tag & 3));
+    if (tag >= TAG.string8) return readText(readNumber('unsigned', 1 << (tag - TAG.string8)));
+    if (tag < TAG.float32 || tag > TAG.int64) return lua.fail('Bad data format in input.');
+    if (tag < TAG.uint8) return readNumber('float', 4 << (tag - TAG.float32));
+    return readNumber(tag < TAG.int8 ? 'unsigned' : 'signed', 1 << (tag & 3));
   }
 
-  #pushTable(isMap: boolean, size: number, depth: number): void {
-    this.#lua.pushTable();
+  function pushTable(isMap: boolean, size: number, depth: number): void {
+    lua.pushTable();
     for (let i = 1; i <= size; i++) {
-      if (isMap) this.pushValue(depth + 1);
-      else this.#lua.push(i);
-      this.pushValue(depth + 1);
-      this.#lua.setPair(-3);
+      if (isMap) pushValue(depth + 1);
+      else lua.push(i);
+      pushValue(depth + 1);
+      lua.setPair(-3);
     }
   }
 
-  #number(kind: NumberFormat['kind'], size: number): number {
-    return decodeNumber(this.#data(), this.#advance(size), { kind, size });
+  function readNumber(kind: NumberFormat['kind'], size: number): number {
+    return decodeNumber(data(), advance(size), { kind, size });
   }
 
-  #take(length: number): string {
-    return this.#data().toString('latin1', this.#advance(length), this.offset);
+  function readText(length: number): string {
+    return data().toString('latin1', advance(length), offset);
   }
 
   /** Skips `length` bytes and returns their offset. */
-  #advance(length: number): number {
-    this.offset += length;
-    if (this.offset > this.#data().length) this.#lua.fail('Missing bytes in input.');
-    return this.offset - length;
+  function advance(length: number): number {
+    offset += length;
+    if (offset > data().length) lua.fail('Missing bytes in input.');
+    return offset - length;
   }
-}
 
-/** With a limit or an offset, the first result is the next offset, or -1 at the end. */
-function unpack(lua: LuaStack, limit: number, offset: number): number {
-  const data = lua.view(1);
   const { length } = data();
   if (limit < 0 || offset < 0)
     lua.fail(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
   if (offset > length) lua.fail(`Start offset ${offset} greater than input length ${length}.`);
   const unpacksAll = limit === 0 && offset === 0;
-  const unpacker = new Unpacker(lua, data, offset);
   lua.top = 1;
-  while (unpacker.offset < length && (unpacksAll || lua.top <= limit)) {
+  while (offset < length && (unpacksAll || lua.top <= limit)) {
     lua.reserve();
-    unpacker.pushValue(0);
+    pushValue(0);
   }
   if (unpacksAll) return lua.top - 1;
-  lua.push(unpacker.offset === length ? -1 : unpacker.offset);
+  lua.push(offset === length ? -1 : offset);
   lua.replace(1);
   return lua.top;
 }
