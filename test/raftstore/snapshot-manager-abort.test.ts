@@ -10,7 +10,7 @@ function startReceiving() {
   const manager = new SnapshotManager(
     {
       replicas: { get: () => ({ self: 3, stopped: false, offerSnapshot: offer }) },
-      store: { receive: () => incoming, encodeDescriptor: () => Buffer.alloc(0) },
+      store: { receive: () => incoming },
       clock: manualClock(),
       limits: { jobBytesPerSecond: 1 },
       logEvent: () => undefined,

@@ -1,10 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
 import type { ReceivedSnapshot } from '../../src/raftstore/replica/replica.js';
 import { SnapshotManager } from '../../src/raftstore/snapshot-manager.js';
 import type { SnapshotHeader } from '../../src/rpc/transport/transport.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../src/shard/ids.js';
+import { descriptorWith } from '../support/descriptor.js';
 
 const HEADER: SnapshotHeader = {
   group: groupId(1),
@@ -18,6 +19,7 @@ const HEADER: SnapshotHeader = {
   dataBytes: 100,
 };
 const TOTALS = { chunks: 1, records: 1, digest: 1 };
+const WAIT = { interval: 1, timeout: 4000 };
 
 /** Starts receiving a snapshot with the given free disk space and records what happens to it. */
 function receiver(spareBytes = HEADER.dataBytes) {
@@ -31,7 +33,7 @@ function receiver(spareBytes = HEADER.dataBytes) {
     finish: () =>
       new Promise((resolve, reject) => {
         fail = reject;
-        finished = () => resolve({ members: [] });
+        finished = () => resolve(descriptorWith());
       }),
     abort: async () => void events.push('deleted'),
   };
@@ -44,7 +46,7 @@ function receiver(spareBytes = HEADER.dataBytes) {
     clock: systemClock,
     limits: { jobBytesPerSecond: 1 },
     spareBytes: async () => spareBytes,
-    store: { receive: () => incoming, encodeDescriptor: () => new Uint8Array(0) },
+    store: { receive: () => incoming },
     replicas: { get: () => replica },
     logEvent: () => undefined,
   } as unknown as RaftStoreContext;
@@ -135,10 +137,10 @@ function sender(group = 1, role = 'voter') {
     yield new Uint8Array(3);
     yield new Uint8Array(4);
   }
-  const descriptor = { applied: { index: logIndex(9), term: term(7) }, formatVersion: 1 };
+  const descriptor = descriptorWith();
   const snapshot = { descriptor, chunks: chunks(), close: async () => void events.push('closed') };
   const deps = {
-    store: { snapshot: async () => snapshot, encodeDescriptor: () => new Uint8Array(0) },
+    store: { snapshot: async () => snapshot },
     wal: { hold: () => undefined },
     replicas: { get: () => replica },
     clock: {
@@ -170,7 +172,7 @@ describe('an outgoing snapshot', () => {
     ['a new replica of the metadata group', 0, 'learner', []],
   ])('is rate-limited only for shard learners: %s', async (_, group, role, expected) => {
     const { delays, sent, headers } = sender(group, role);
-    while (sent.length < 2) await nextIteration();
+    await vi.waitUntil(() => sent.length === 2, WAIT);
     expect(delays).toEqual(expected);
     expect(headers).toMatchObject([{ term: 7 }]);
   });
@@ -178,7 +180,7 @@ describe('an outgoing snapshot', () => {
   it('is abandoned if the term changes before streaming starts', async () => {
     const { headers, events, status } = sender();
     status.term = term(8);
-    while (!events.includes('closed')) await nextIteration();
+    await vi.waitUntil(() => events.includes('closed'), WAIT);
     await nextIteration();
     expect(headers).toEqual([]);
     expect(events).toEqual(['closed', 'failed to send snapshot']);
