@@ -50,8 +50,7 @@ export class BatchWriter {
   #retainedBytes: number;
   #nextNumber: number;
   #tail: Promise<void> = Promise.resolve();
-  /** The error that stopped the writer, or null. */
-  failure: { readonly error: unknown } | null = null;
+  #failure: { readonly error: unknown } | null = null;
   /** Batches written since the start. */
   written = 0;
   /** Size of the keys and values in all written batches. */
@@ -62,6 +61,11 @@ export class BatchWriter {
     this.#retained = [...options.numbers.retained];
     this.#retainedBytes = this.#retained.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#nextNumber = options.numbers.next;
+  }
+
+  /** The error that stopped the writer, or null. */
+  get failure(): { readonly error: unknown } | null {
+    return this.#failure;
   }
 
   /**
@@ -85,14 +89,14 @@ export class BatchWriter {
     });
     this.#tail = this.#tail.then(async () => {
       const error = await resumed;
-      if (error !== undefined) this.failure ??= { error };
+      if (error !== undefined) this.#failure ??= { error };
     });
     return resume;
   }
 
   /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
-    if (this.failure) throw this.failure.error;
+    if (this.#failure) throw this.#failure.error;
     await this.#options.store.makeDurable().catch((error: unknown) => this.#fail(error));
   }
 
@@ -102,15 +106,15 @@ export class BatchWriter {
   }
 
   #fail(error: unknown): never {
-    if (this.failure === null) {
-      this.failure = { error };
+    if (this.#failure === null) {
+      this.#failure = { error };
       this.#options.onFatal(error);
     }
     throw error;
   }
 
   async #run(fill: Fill, sync: boolean): Promise<void> {
-    if (this.failure) throw this.failure.error;
+    if (this.#failure) throw this.#failure.error;
     const { store, keyFilter, prefixes } = this.#options;
     const batch = store.batch();
     const tracked = new TrackedBatch(batch, keyFilter);

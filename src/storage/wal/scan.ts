@@ -11,7 +11,9 @@
  * Startup repeats the last valid frame in a new segment with the same sequence number, so it
  * survives even if the original was only in the page cache.
  */
+
 import path from 'node:path';
+import { unreachable } from '../../common/assert.js';
 import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   decodeSegmentHeader,
@@ -188,12 +190,23 @@ export class Replayer {
 }
 
 function applyDecoded(state: LogState, decoded: DecodedRecord, frame: FrameRef): void {
-  if (decoded.kind === 'meta') {
-    state.meta({ record: decoded.record, relocated: decoded.relocated, frame });
-  } else if (decoded.kind !== 'seal') {
-    const refs = decoded.entries.map((entry) => ({ ...entry, frame, bytes: null }));
-    if (decoded.kind === 'append') state.append(decoded, refs);
-    else for (const ref of refs) state.copy(decoded, ref);
+  switch (decoded.kind) {
+    case 'append':
+      state.append(
+        decoded,
+        decoded.entries.map((entry) => ({ ...entry, frame, bytes: null })),
+      );
+      return;
+    case 'copy':
+      for (const entry of decoded.entries) state.copy(decoded, { ...entry, frame, bytes: null });
+      return;
+    case 'meta':
+      state.meta({ record: decoded.record, relocated: decoded.relocated, frame });
+      return;
+    case 'seal':
+      return;
+    default:
+      unreachable(decoded);
   }
 }
 

@@ -355,6 +355,11 @@ export class FrameQueue {
     return this.#batches.length;
   }
 
+  /** Upper bound on the encoded size of what is queued. */
+  get bytes(): number {
+    return this.#queuedBytes;
+  }
+
   /** True if an earlier frame holds part of the first batch. */
   get resuming(): boolean {
     const head = this.#batches[0];

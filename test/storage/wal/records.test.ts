@@ -91,7 +91,7 @@ function frames(batches: readonly (readonly LogRecord[])[], maxPayload: number):
     expect(out.offset).toBeLessThanOrEqual(capacity);
     payloads.push(out.buffer.subarray(0, out.offset));
   }
-  expect(queue.nextCapacity()).toBe(1);
+  expect(queue.bytes).toBe(0);
   return payloads;
 }
 

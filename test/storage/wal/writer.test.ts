@@ -29,6 +29,5 @@ test('an oversized entry waits for its own frame when preceding copies are skipp
   const { capacity, used } = next(queue);
   expect(used).toBeGreaterThan(3 * MAX_PAYLOAD);
   expect(used).toBeLessThanOrEqual(capacity);
-  // An empty queue needs room only for the flag byte.
-  expect([queue.empty, queue.nextCapacity()]).toEqual([true, 1]);
+  expect([queue.empty, queue.bytes]).toEqual([true, 0]);
 });

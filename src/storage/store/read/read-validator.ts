@@ -12,11 +12,15 @@
 export class ReadValidator {
   /** The latest flush that includes records of this replica. */
   #lastSealedFlush = 0;
+  #version = 0;
+
   /** Capture this just before a read, and pass it to `isValid` before using the result. */
-  version = 0;
+  get version(): number {
+    return this.#version;
+  }
 
   isValid(version: number): boolean {
-    return version === this.version;
+    return version === this.#version;
   }
 
   onSealed(flush: number): void {
@@ -25,7 +29,7 @@ export class ReadValidator {
 
   /** Called when a flush is durable, before its records are evicted. */
   onWritten(flush: number): void {
-    if (this.#lastSealedFlush === flush) this.version++;
+    if (this.#lastSealedFlush === flush) this.#version++;
   }
 
   /** Called on receiving another replica's records, which may be part of a running flush. */
@@ -35,6 +39,6 @@ export class ReadValidator {
 
   /** Invalidates all pending reads, for example when the replica's spans change. */
   invalidate(): void {
-    this.version++;
+    this.#version++;
   }
 }
