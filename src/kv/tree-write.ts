@@ -83,6 +83,7 @@ export class PendingPages {
   readonly #pages = new Map<string, Map<number, Page>>();
 
   get({ bucket, id }: TreeRef, pageId: number): Page | undefined {
+    if (this.#pages.size === 0) return undefined;
     return this.#pages.get(treeKey(bucket, id))?.get(pageId);
   }
 

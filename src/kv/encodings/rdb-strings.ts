@@ -34,7 +34,8 @@ export function encodeLength(value: number | bigint): Buffer {
   if (length < 64) return SHORT_LENGTHS[length] as Buffer;
   if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
   const isWide = length >= 2 ** 32;
-  const bytes = Buffer.alloc(isWide ? 9 : 5, isWide ? LENGTH_64_BIT : LENGTH_32_BIT);
+  const bytes = Buffer.alloc(isWide ? 9 : 5);
+  bytes[0] = isWide ? LENGTH_64_BIT : LENGTH_32_BIT;
   if (isWide) bytes.writeBigUInt64BE(BigInt(value), 1);
   else bytes.writeUInt32BE(length, 1);
   return bytes;

@@ -30,8 +30,10 @@ export function writeRequestId(
 
 /** @param sessions - The sessions that the entry has so far. A new one is appended. */
 export function readRequestId(reader: ByteReader, sessions: string[] = []): RequestId {
-  const number = reader.varint() || sessions.push(reader.latin1(SESSION_BYTES));
-  const session = sessions[number - 1];
+  const number = reader.varint();
+  // 0 introduces a new session, and any other number refers to an earlier one.
+  if (number === 0) sessions.push(reader.latin1(SESSION_BYTES));
+  const session = number === 0 ? sessions.at(-1) : sessions[number - 1];
   if (session === undefined) throw new MalformedRecord(`session ${number} of ${sessions.length}`);
   const sequence = reader.varint();
   const ackWatermark = reader.varint();
