@@ -10,7 +10,7 @@ import { manualClock } from '../../support/manual-clock.js';
 const DISCONNECTING = 3;
 
 /** Proposes for one second to leaders that never reply, and returns the error at the deadline. */
-async function proposeInVain(leaderAt: (nowMs: number) => number | null): Promise<unknown> {
+async function failedProposal(leaderAt: (nowMs: number) => number | null): Promise<unknown> {
   const clock = manualClock();
   const replica = {
     isLeader: true,
@@ -44,15 +44,15 @@ it.each([
   ['this node', 1],
   ['another node', 2],
 ])('gives up at its deadline if %s is elected late and then hangs', async (_, leader) => {
-  const error = await proposeInVain((nowMs) => (nowMs < 500 ? null : leader));
+  const error = await failedProposal((nowMs) => (nowMs < 500 ? null : leader));
   expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
 });
 
 it('reports an unknown outcome if the leader is lost after it was sent the command', async () => {
-  const error = await proposeInVain((nowMs) => (nowMs === 0 ? DISCONNECTING : null));
+  const error = await failedProposal((nowMs) => (nowMs === 0 ? DISCONNECTING : null));
   expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
 });
 
 it('reports a refusal if there never was a leader to send the command to', async () => {
-  expect(await proposeInVain(() => null)).toMatchObject({ code: 'NO_LEADER' });
+  expect(await failedProposal(() => null)).toMatchObject({ code: 'NO_LEADER' });
 });
