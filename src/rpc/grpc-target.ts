@@ -1,6 +1,9 @@
 /**
  * Makes gRPC channels resolve names through `hostResolver`. The resolver API is experimental, so
  * package.json allows only patch updates of grpc-js.
+ *
+ * IP addresses use this resolver too. That of grpc-js still reports an IP address after its channel
+ * has been closed, which reopens the channel and makes it reconnect forever.
  */
 import { isIP } from 'node:net';
 import { experimental, status } from '@grpc/grpc-js';
@@ -14,7 +17,7 @@ const MIN_INTERVAL_MS = 500;
 class Resolver implements experimental.Resolver {
   readonly #address: string;
   readonly #listener: experimental.ResolverListener;
-  /** Identifies the scheduled or running lookup. */
+  /** Identifies the scheduled or running lookup. It stays set for an IP address, which cannot change. */
   #timer: NodeJS.Timeout | undefined;
   #nextLookupAt = 0;
 
@@ -41,7 +44,8 @@ class Resolver implements experimental.Resolver {
   async #resolve(): Promise<void> {
     const timer = this.#timer;
     const { host, port } = splitAddress(this.#address);
-    const result = await hostResolver.resolve(host).then(
+    const isName = isIP(host) === 0;
+    const result = await (isName ? hostResolver.resolve(host) : Promise.resolve([host])).then(
       (ips) =>
         experimental.statusOrFromValue(ips.map((ip) => ({ addresses: [{ host: ip, port }] }))),
       (error: Error) =>
@@ -51,7 +55,7 @@ class Resolver implements experimental.Resolver {
         }),
     );
     if (this.#timer !== timer) return;
-    this.#timer = undefined;
+    if (isName) this.#timer = undefined;
     this.#nextLookupAt = performance.now() + MIN_INTERVAL_MS;
     this.#listener(result, {}, null, '');
   }
@@ -60,8 +64,7 @@ class Resolver implements experimental.Resolver {
 experimental.registerResolver(SCHEME, Resolver);
 
 /** Converts `host:port` to the target of a gRPC channel. */
-export const grpcTarget = (address: string): string =>
-  isIP(splitAddress(address).host) === 0 ? `${SCHEME}:${address}` : address;
+export const grpcTarget = (address: string): string => `${SCHEME}:${address}`;
 
 /** Channel options for a fresh connection without proxies. The caller handles retries. */
 export const DIRECT_CONNECTION = {

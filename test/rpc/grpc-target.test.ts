@@ -1,6 +1,8 @@
-/** Clients that connect by host name. */
+/** How channels resolve their addresses. */
+import { connectivityState } from '@grpc/grpc-js';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../src/client/connect.js';
+import { openChannel } from '../../src/client/connection.js';
 import { hostResolver } from '../../src/common/host-resolver.js';
 import { startFakeNode } from '../client/support/fake-node.js';
 
@@ -22,3 +24,18 @@ it('waits for a name that resolves late only with waitForReady', async () => {
   onTestFinished(() => client.close());
   expect(await client.get('key')).toBeNull();
 });
+
+it.each(['127.0.0.1', 'localhost'])(
+  'keeps a channel to %s closed that was closed before its address resolved',
+  async (host) => {
+    const node = await startFakeNode();
+    onTestFinished(() => node.close());
+    const address = node.address.replace('127.0.0.1', host);
+    const [closed, open] = [0, 1].map(() => openChannel(address, { tls: undefined }).getChannel());
+    onTestFinished(() => open!.close());
+    closed!.getConnectivityState(true);
+    closed!.close();
+    await expect.poll(() => open!.getConnectivityState(true)).toBe(connectivityState.READY);
+    expect(closed!.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
+  },
+);

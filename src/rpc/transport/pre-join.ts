@@ -6,7 +6,7 @@ import { raceTimeout } from '../../common/abort.js';
 import { splitAddress } from '../../common/address.js';
 import { type HostResolver, hostResolver } from '../../common/host-resolver.js';
 import { joinCodec } from '../codec/peer-codec.js';
-import { DIRECT_CONNECTION } from '../grpc-target.js';
+import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import { decodeJoin, JOIN_PATH } from './channel.js';
 
@@ -21,7 +21,11 @@ export function sendPreJoin(
   timeoutMs: number,
   tls?: TlsDialOptions,
 ): Promise<unknown> {
-  const client = new Client(address, channelCredentials(address, tls), DIRECT_CONNECTION);
+  const client = new Client(
+    grpcTarget(address),
+    channelCredentials(address, tls),
+    DIRECT_CONNECTION,
+  );
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       JOIN_PATH,
