@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
@@ -9,14 +10,14 @@ import {
   ScriptCache,
 } from '../../../src/cluster/router/script-cache.js';
 import type { Router } from '../../../src/cluster/router/types.js';
-import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { FETCH_FUNCTIONS } from '../../../src/kv/commands/scripting.js';
 import { type CommandRequest, toRequest } from '../../../src/kv/request.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
 import { command, MemoryKeyspace, plain, type Token } from '../../kv/support/memory-keyspace.js';
+import { type ManualClock, manualClock } from '../../support/manual-clock.js';
 
-const clock = { ...systemClock, monotonic: () => Date.now() as MonoMs };
+let clock: ManualClock;
 let keyspace: MemoryKeyspace;
 let routed: CommandRequest[];
 /** The handlers of the nodes that invalidations reach. */
@@ -55,7 +56,7 @@ function startNode(node: number) {
   const call = (name: string, ...args: Token[]) =>
     new Promise((resolve) => {
       const work = toRequest(command(name, ...args));
-      const deadline = (Date.now() + 5000) as MonoMs;
+      const deadline = (clock.monotonic() + 5000) as MonoMs;
       cache.execute({ work, requestId: null, read: LINEARIZABLE, deadline }, (response) =>
         resolve(response instanceof RkvError ? response.code : plain(response)),
       );
@@ -76,18 +77,17 @@ let b: ReturnType<typeof startNode>;
 const fetchCount = () => routed.filter(({ name }) => name === FETCH_FUNCTIONS).length;
 
 beforeEach(async () => {
-  vi.useFakeTimers();
+  clock = manualClock();
   [keyspace, routed, reachable, store, delayed] = [new MemoryKeyspace(), [], new Map(), 'up', []];
   [a, b] = [startNode(1), startNode(2)];
   await a.load(1);
 });
-afterEach(() => vi.useRealTimers());
 
 it('reads the store once for many calls, and renews its lease without making them wait', async () => {
   expect(await Promise.all([b.fcall(), b.fcall()])).toEqual([1, 1]);
   expect([await b.fcall(), fetchCount()]).toEqual([1, 1]);
   store = 'slow';
-  vi.advanceTimersByTime(LEASE_MS - 1);
+  clock.advance(LEASE_MS - 1);
   expect([await b.fcall(), await b.fcall(), fetchCount()]).toEqual([1, 1, 2]);
 });
 
@@ -107,7 +107,11 @@ it('acknowledges a change only after the lease of an unreachable node has ended'
   reachable.delete(2);
   store = 'down';
   const afterChange = a.load(2).then(b.fcall);
-  await vi.runAllTimersAsync();
+  // In small steps, so that an early acknowledgment would find the lease still valid.
+  for (let elapsedMs = 0; elapsedMs < 2 * LEASE_MS; elapsedMs += 50) {
+    await setImmediate();
+    clock.advance(50);
+  }
   expect(await afterChange).toBe('NO_LEADER');
   store = 'up';
   expect(await b.fcall()).toBe(2);
