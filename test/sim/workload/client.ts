@@ -289,8 +289,9 @@ export class Client {
       this.#sendReply(node, REFUSED, onReply);
       return;
     }
-    // Give reads a shorter server-side deadline than the client's own, as some real clients do.
-    const remainingMs = (pending.deadline - timeline.now) / (operation.write ? 1 : 4);
+    // Some requests expire on the server before the attempt times out, so that the client sees the error.
+    const expiresEarly = !operation.write || (requestId === null && pending.call % 2 < 1);
+    const remainingMs = (pending.deadline - timeline.now) / (expiresEarly ? 4 : 1);
     const deadline = ((process?.monotonic() ?? 0) + remainingMs) as MonoMs;
     const read = this.#readMode(operation);
     grpc.router.execute(
