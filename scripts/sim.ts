@@ -64,7 +64,8 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
 
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
   const first = firstSeed + simulator.FIRST_SEED[focus ?? 'ordinary'];
-  const report = new Report(simulator.REQUIRED_COVERAGE[simulator.seedKind(first)]);
+  const required = simulator.REQUIRED_COVERAGE[simulator.seedKind(first)];
+  const report = new Report(required);
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds: Array.from({ length: seedCount }, (_, i) => first + i * step),
@@ -80,7 +81,8 @@ async function runBatch(simulator: typeof Simulator, bundlePath: string): Promis
   const requireCoverage = report.seeds >= MIN_SEEDS_FOR_COVERAGE;
   if (flags.coverage || requireCoverage) console.log(report.coverageTable());
   if (report.seeds > 0) console.log(report.summary(workers));
-  if (pickCount !== undefined) console.log(`picked: ${pickSeeds(results, pickCount).join(', ')}`);
+  if (pickCount !== undefined)
+    console.log(`picked: ${pickSeeds(results, pickCount, required).join(', ')}`);
   if (crash !== null) console.log(crash);
   if (report.failedSeeds.length > 0) console.log(`Failed seeds: ${report.failedSeeds.join(', ')}`);
   if (report.failedSeeds.length > 0 || crash !== null) return 8;
