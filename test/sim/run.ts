@@ -2,6 +2,7 @@
  * Runs one seed: a fault phase, then healing, with all invariants checked throughout. A run with
  * too little activity also fails, since it proves nothing.
  */
+import type { LongCommand } from '../../src/cluster/txn/long/long-commands.js';
 import type { BucketRange } from '../../src/shard/descriptor.js';
 import { Cluster } from './cluster.js';
 import { buggify } from './faults/buggify.js';
@@ -73,6 +74,8 @@ const POLL_MS = 250;
 const QUIET_MS = 15_000;
 /** A blocking pop whose call was dropped waits for three request timeouts. */
 const BLOCKING_ATTEMPT_MS = 15_000;
+/** A long command whose call was dropped keeps its locks for up to two request timeouts. */
+const LONG_OPERATION_MS = 10_000;
 const WATCH_CATCH_UP_MS = 15_000;
 
 export class Run {
@@ -243,12 +246,16 @@ export class Run {
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
+    // Only a timeout ends a dropped call, because its connection stays open.
+    const hasLostCall = cluster.coverage.get('network: call lost') > 0;
     const mayHaveLostPop =
-      cluster.plan.swarm?.has('blocking pops') &&
-      this.queues.busyCount > 0 &&
-      cluster.coverage.get('network: call lost') > 0;
-    const deadline =
-      started + ELECTION_TIMEOUTS * electionMs + (mayHaveLostPop ? BLOCKING_ATTEMPT_MS : 0);
+      hasLostCall && cluster.plan.swarm?.has('blocking pops') && this.queues.busyCount > 0;
+    const maybeStalled = hasLostCall ? this.#activeLongCommands() : [];
+    const lostCallMs = Math.max(
+      mayHaveLostPop ? BLOCKING_ATTEMPT_MS : 0,
+      maybeStalled.length > 0 ? LONG_OPERATION_MS : 0,
+    );
+    const deadline = started + ELECTION_TIMEOUTS * electionMs + lostCallMs;
     const { expectedErrors } = this;
     let polledAt = 0;
     const converged = (): boolean => {
@@ -257,6 +264,8 @@ export class Run {
       const problem = this.#convergenceProblem();
       if (problem !== null) return false;
       if (expectedErrors.healed) return true;
+      // A long command runs on after its client has given up, and would block the final operations.
+      if (this.#activeLongCommands().some((each) => maybeStalled.includes(each))) return false;
       // Every group has a leader. Check that they serve by writing to each shard and reading every
       // key.
       expectedErrors.healed = true;
@@ -343,6 +352,11 @@ export class Run {
         .filter(({ group, stateMachine }) => group !== 0 && stateMachine !== null)
         .map(({ descriptor }) => descriptor.range),
     );
+  }
+
+  #activeLongCommands(): LongCommand[] {
+    const { nodes } = this.cluster;
+    return nodes.flatMap(({ running }) => [...(running?.longCommands?.active.values() ?? [])]);
   }
 
   #convergenceProblem(): string | null {

@@ -29,6 +29,7 @@ const REGRESSION_SEEDS = [
   93_001_149, // A split child was never opened because its parent had left the node.
   198_257_565, // The watch model ignored the leaves that COPY appends whole.
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
+  2_000_091_276, // The final operations began while a long command waited for a dropped call.
 ];
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
