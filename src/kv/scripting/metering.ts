@@ -7,38 +7,13 @@
  */
 import { assert } from '../../common/assert.js';
 import { ByteReader } from '../../rpc/codec/byte-codec.js';
+import { NO_RESULT, OP } from './opcodes.js';
 
 const HEADER_BYTES = 8;
 const GLOBAL_SECTION = 6;
 const CODE_SECTION = 10;
 const I32 = 0x7f;
-const NO_RESULT = 0x40;
 const MUTABLE = 1;
-
-const OP = {
-  block: 0x02,
-  loop: 0x03,
-  if: 0x04,
-  end: 0x0b,
-  br: 0x0c,
-  brIf: 0x0d,
-  brTable: 0x0e,
-  call: 0x10,
-  callIndirect: 0x11,
-  localGet: 0x20,
-  globalGet: 0x23,
-  globalSet: 0x24,
-  firstLoad: 0x28,
-  lastStore: 0x3e,
-  memorySize: 0x3f,
-  i32Const: 0x41,
-  i64Const: 0x42,
-  f32Const: 0x43,
-  f64Const: 0x44,
-  i32Eqz: 0x45,
-  i32Sub: 0x6b,
-  lastNumeric: 0xc4,
-} as const;
 
 /** Skips LEB128 integers, which may be too large for `ByteReader.varint`. */
 function skipIntegers(code: ByteReader, count: number): void {

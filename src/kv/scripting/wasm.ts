@@ -10,6 +10,7 @@ import { putLatin1 } from '../../common/bytes.js';
 import { TxnAbortedError } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { addMetering } from './metering.js';
+import { PATCHES } from './patches.js';
 
 // TypeScript declares WebAssembly only in its DOM library.
 declare const WebAssembly: {
@@ -95,24 +96,15 @@ const LONGJMP = Symbol('longjmp');
 /** `(module (func (export "f") (import "e" "f") (param i32) (result i32)))` */
 const ADAPTER_HEX = '0061736d0100000001060160017f017f02070101650166000007050101660000';
 
-/** Edits to the pinned build, as hexadecimal machine code. Each must match exactly once. */
-const PATCHES = [
-  // CVE-2014-5461. A vararg call copies the named parameters, so luaD_precall must reserve
-  // `p->maxstacksize + p->numparams` slots. Inserts `local.get 11; i32.load8_u offset=73; i32.add`.
-  ['220b2d004b2206', '220b2d004b200b2d00496a2206'],
-  // Lowers the initial memory from 256 pages to 80, so that more interpreters fit in the pool.
-  ['01018002808002', '010150808002'],
-] as const;
-
 function instrument(binary: Buffer, refuelFunction: number): Buffer {
   let applied = 0;
   const instrumented = addMetering(binary, refuelFunction, (content) =>
-    PATCHES.reduce((bytes, [from, to]) => {
-      const start = bytes.indexOf(from, 0, 'hex');
+    PATCHES.reduce((bytes, { from, to }) => {
+      const start = bytes.indexOf(from);
       if (start < 0) return bytes;
       applied++;
-      const rest = bytes.subarray(start + from.length / 2);
-      return Buffer.concat([bytes.subarray(0, start), Buffer.from(to, 'hex'), rest]);
+      const rest = bytes.subarray(start + from.length);
+      return Buffer.concat([bytes.subarray(0, start), to, rest]);
     }, content),
   );
   assert(applied === PATCHES.length, 'the patches must match the build of Lua');
