@@ -47,3 +47,8 @@ it('keeps a script with values of several megabytes on the event loop', () => {
     value.length + 1,
   );
 });
+
+it('decodes JSON within a JSON string without a fixed cost for each escape', () => {
+  const decode = `t.json = t.json or cjson.encode(('"a",'):rep(500)) cjson.decode(t.json)`;
+  expect(stepsPerItem(decode, 100) / 1000).toBeLessThan(10);
+});

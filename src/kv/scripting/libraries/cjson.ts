@@ -117,8 +117,12 @@ const LITERAL = /true|false|null/y;
 const STRICT_NUMBER = /-?(?!0[\dx])\d+\.?\d*(?:e[+-]?\d+)?/iy;
 const LENIENT_NUMBER = /[+-]?(?:0x[\da-f]+|\d+\.?\d*(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy;
 const UNESCAPED = /[^"\\\0]*/y;
-const ESCAPE =
-  /\\(?:["\\/bfnrt]|u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u(?![dD][89a-fA-F])[\da-fA-F]{4})/y;
+// The repetitions are bounded, because a match cannot be interrupted.
+/** Text that `JSON.parse` decodes to the same bytes as Lua CJSON. */
+const SIMPLE_ESCAPES = /(?:\\["\\/bfnrt][ !#-[\]-\xff]{0,256}){1,256}/y;
+/** Surrogates must come in pairs. */
+const UNICODE_ESCAPES =
+  /(?:\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|\\u(?![dD][89a-fA-F])[\da-fA-F]{4}){1,256}/y;
 
 class Decoder {
   readonly #lua: LuaStack;
@@ -212,14 +216,17 @@ class Decoder {
   #scanString(): string {
     let text = this.#match(UNESCAPED);
     while (this.#json[this.#offset] !== '"') {
-      this.#lua.charge(VALUE_STEPS);
-      const sequence = this.#match(ESCAPE);
-      if (sequence === '') {
+      const isUnicode = this.#json[this.#offset + 1] === 'u';
+      const escaped = this.#match(isUnicode ? UNICODE_ESCAPES : SIMPLE_ESCAPES);
+      this.#lua.charge(VALUE_STEPS + escaped.length);
+      if (escaped === '') {
         this.#tokenOffset = this.#offset;
         if (this.#json[this.#offset] !== '\\') return 'unexpected end of string';
-        return `invalid ${this.#json[this.#offset + 1] === 'u' ? 'unicode ' : ''}escape code`;
+        return `invalid ${isUnicode ? 'unicode ' : ''}escape code`;
       }
-      text += Buffer.from(JSON.parse(`"${sequence}"`)).toString('latin1') + this.#match(UNESCAPED);
+      const decoded: string = JSON.parse(`"${escaped}"`);
+      text += isUnicode ? Buffer.from(decoded).toString('latin1') : decoded;
+      text += this.#match(UNESCAPED);
     }
     this.#offset++;
     this.#scalar = text;

@@ -14,6 +14,8 @@ const MAX_RESULTS = 8000;
 const INT32_MAX = 2 ** 31 - 1;
 const RADIX: Record<string, number> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };
 const RADIX_PREFIX: Record<string, string> = { o: '0', x: '0x', X: '0x' };
+const DECIMAL = /^-?\d+(?:\.\d+)?$/;
+const MAX_DECIMAL_LENGTH = 20;
 const DIRECTIVE = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.)/gs;
 
 export function baseOverrides(original: Originals): Library {
@@ -38,6 +40,11 @@ export function baseOverrides(original: Originals): Library {
     },
     tonumber(lua) {
       const base = lua.integer(2, 10);
+      // The C library parses in emulated 128-bit floating point, which takes ten times as long.
+      if (base === 10 && lua.type(1) === 'string' && lua.length(1) <= MAX_DECIMAL_LENGTH) {
+        const text = lua.text(1);
+        if (DECIMAL.test(text)) return lua.push(Number(text));
+      }
       tonumber(lua);
       if (base === 10 || lua.type(-1) === 'nil') return 1;
       const value = Number.parseInt(lua.text(1), base);
