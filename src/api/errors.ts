@@ -187,3 +187,7 @@ export function listenError(address: string, listener: string, thrown: unknown):
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(ERRORS, text);
 }
+
+/** The message of the `CONFLICT` for a feature that stays off until an upgrade has finished. */
+export const needsClusterVersion = (feature: string, needed: number, current: number): string =>
+  `${feature} needs cluster version ${needed}, but the cluster is at ${current}; upgrade every node, and restart any that has --hold-cluster-version without it`;

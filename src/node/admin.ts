@@ -55,7 +55,8 @@ export function createAdmin(
   return {
     async status(timeoutMs) {
       const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
-      return clusterStatus(cluster.clusterId, cluster.meta.metadata, reports);
+      const { metadata, clusterVersion } = cluster.meta;
+      return clusterStatus(cluster.clusterId, { ...metadata, clusterVersion }, reports);
     },
     topology,
     watchTopology(watcher) {

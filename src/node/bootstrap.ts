@@ -17,7 +17,7 @@ import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
 import type { GroupPlan } from '../shard/bootstrap.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
-import type { NodeContext } from './context.js';
+import { maxClusterVersion, type NodeContext } from './context.js';
 import type { Environment } from './environment.js';
 import { Joiner } from './joiner.js';
 import type { LocalState } from './local-state.js';
@@ -37,9 +37,11 @@ export async function bootstrapCluster(
 ): Promise<void> {
   const { self, dataDir, failure } = context;
   await waitForBootstrapNodes(context, link);
+  const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
+  meta.bootstrapVersion = version;
   await failure.race(createInitialGroups(self, plans, meta, storage.log, storage.state));
   // Files are written in order, so the peers' disk IDs are durable once this resolves.
-  await dataDir.update({ bootstrapped: true });
+  await dataDir.update({ bootstrapped: true, bootstrapVersion: version, clusterVersion: version });
 }
 
 async function waitForBootstrapNodes(context: NodeContext, link: PeerLink): Promise<void> {

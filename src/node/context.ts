@@ -3,6 +3,7 @@
 import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import type { DataDir } from '../cluster/membership/data-dir.js';
+import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import type { Clock } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
@@ -53,3 +54,7 @@ export async function failAsRemoved({ self, dataDir, failure }: NodeContext): Pr
     }),
   );
 }
+
+/** The highest cluster version that this node agrees to. */
+export const maxClusterVersion = ({ nodeOptions, dataDir }: NodeContext): number =>
+  nodeOptions.options.holdClusterVersion ? dataDir.identity.clusterVersion : SUPPORTED_VERSIONS.max;

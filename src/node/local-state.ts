@@ -57,6 +57,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
   const labeled = initial.nodes.map((node) => ({ ...node, labels: { ordinal: `${node.id}` } }));
   const meta = new MetadataState(hasOrdinals ? { ...initial, nodes: labeled } : initial);
   if (!dataDir.identity.bootstrapped) return { storage, diskSpace, meta, bootstrapPlans: plans };
+  meta.bootstrapVersion = dataDir.identity.bootstrapVersion ?? meta.bootstrapVersion;
   if (storage.state.descriptors.has(META_GROUP)) {
     await meta.restore(storage.state.shard(META_GROUP));
     if (!meta.hasLocalReplica)

@@ -356,7 +356,7 @@ function createRaftStore(
     seed: context.environment.random(0xffff_ffff),
     freeDiskBytes: () => diskSpace.availableBytes() ?? Infinity,
     spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
-    clusterVersion: () => meta.metadata.clusterVersion,
+    clusterVersion: () => meta.clusterVersion,
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => events.flags,
     openStateMachine: async (group, state) => {

@@ -12,7 +12,7 @@ import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId } from '../shard/ids.js';
-import { failAsRemoved, type NodeContext } from './context.js';
+import { failAsRemoved, maxClusterVersion, type NodeContext } from './context.js';
 import { fence } from './fence.js';
 import { transportLimits } from './limits.js';
 import type { LocalState } from './local-state.js';
@@ -21,6 +21,8 @@ export interface PeerLink {
   readonly transport: Transport;
   /** Peers connected in both directions, with the local wall-clock time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
+  /** The highest cluster version that each peer offered when it last connected. */
+  readonly maxVersions: ReadonlyMap<NodeId, number>;
   /** Called whenever a peer connects. */
   onPeerConnected?: () => void;
   /** Serves peer RPCs. Like join requests, they are ignored until their handler is set. */
@@ -38,8 +40,10 @@ export async function openPeerLink(
   const { nodeOptions, self, dataDir, clock, logger, environment } = context;
   const { options } = nodeOptions;
   const { clusterId, diskId, bootCount, boots, bootEnds } = dataDir.identity;
+  const maxVersions = new Map<NodeId, number>();
   const link: Omit<PeerLink, 'transport'> & { connected: Map<NodeId, EpochMs> } = {
     connected: new Map(),
+    maxVersions,
   };
   const applied = () => context.raftStore?.replicas.get(META_GROUP)?.applied ?? null;
   const validator = new PeerValidator({ self, meta, dataDir, applied });
@@ -50,6 +54,14 @@ export async function openPeerLink(
   const allowElections = (): void => {
     for (const received of heldBack ?? []) context.raftStore?.onMessages(...received);
     heldBack = null;
+  };
+  // The metadata stays behind the version in use for as long as a bootstrap node has not registered.
+  const adoptBootstrapVersion = (version: number): void => {
+    if (version <= meta.clusterVersion) return;
+    meta.bootstrapVersion = version;
+    const clusterVersion = Math.max(version, dataDir.identity.clusterVersion);
+    // If this write fails, the next start adopts the version again.
+    dataDir.update({ bootstrapVersion: version, clusterVersion }).catch(() => undefined);
   };
   const handler: TransportHandler = {
     onMessages(from, messages) {
@@ -63,6 +75,8 @@ export async function openPeerLink(
       validator.onPeerUp(peer, process);
       rejections.onPeerUp(peer);
       link.connected.set(peer, clock.wall() as EpochMs);
+      maxVersions.set(peer, process.versions.max);
+      if (dataDir.identity.bootstrapped) adoptBootstrapVersion(process.versions.min);
       link.onPeerConnected?.();
       context.raftStore?.heartbeats.onPeerUp(peer);
       if (link.connected.size >= meta.metadata.nodes.length - 1) allowElections();
@@ -103,7 +117,12 @@ export async function openPeerLink(
       bootCount,
       earlierBoots: boots.slice(1),
       earlierBootEnds: boots.slice(1).map((boot) => bootEnds?.[boot] ?? 0),
-      versions: SUPPORTED_VERSIONS,
+      get versions() {
+        return {
+          min: Math.max(meta.bootstrapVersion, SUPPORTED_VERSIONS.min),
+          max: maxClusterVersion(context),
+        };
+      },
       get metadataAt() {
         return validator.metadataAt;
       },

@@ -48,6 +48,11 @@ export interface Identity {
   readonly bootEnds?: Readonly<Record<string, number>>;
   /** The initial groups exist, so later starts do not bootstrap again. */
   readonly bootstrapped: boolean;
+  /**
+   * The highest version that all bootstrap nodes offered in their handshakes. The node uses it without
+   * waiting for the metadata, and refuses peers that do not support it.
+   */
+  readonly bootstrapVersion?: number;
   /** The options that were fixed when the cluster was created. */
   readonly immutableOptions: ImmutableOptions;
   /** For a node that joined: the peer addresses at that time, used until it has the metadata. */

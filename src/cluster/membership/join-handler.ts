@@ -17,7 +17,7 @@ import {
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import { findUpToDateNode, readLatestMetadata } from '../metadata/linearizable-read.js';
-import { findByDisk, findByOrdinal } from '../metadata/nodes.js';
+import { checkVersion, findByDisk, findByOrdinal } from '../metadata/nodes.js';
 import { hasEpochsAtLeast, includesNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { DataDir } from './data-dir.js';
@@ -135,6 +135,8 @@ async function propose(
   if (findNode(meta.metadata, raftStore.node)?.addresses.peer?.endsWith(':0') === true) {
     return notReady('this node has not registered its address yet');
   }
+  const tooOld = checkVersion(meta, node.versions.max, 'the new node');
+  if (tooOld !== null) return refuse(tooOld.code, tooOld.message);
   let id = requestedId;
   if (id === null && node.labels.ordinal !== undefined) {
     const latest = await readLatestMetadata(cluster, PROPOSE_TIMEOUT_MS);
@@ -208,7 +210,7 @@ async function findShardBlockingRejoin(cluster: MemberContext, id: number): Prom
 function membershipResponse(cluster: MemberContext, node: number, fresh: boolean): JoinResponse {
   const { clusterId, raftStore, meta } = cluster;
   const { immutableOptions } = cluster.dataDir.identity;
-  const { metadata } = meta;
+  const metadata = { ...meta.metadata, clusterVersion: meta.clusterVersion };
   const descriptor = raftStore.replicas.get(META_GROUP)?.descriptor;
   if (fresh && (descriptor === undefined || descriptor.members.length === 0)) {
     return notReady('this node has no replica of the metadata group yet');

@@ -11,12 +11,19 @@ import {
 import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { jsonCodec } from '../peers/messenger.js';
-import { type ClusterMetadata, METADATA_VERSION, type MetaReply } from './cluster-metadata.js';
+import {
+  type ClusterMetadata,
+  METADATA_VERSION,
+  type MetaReply,
+  MIN_CLUSTER_VERSION,
+} from './cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from './commands.js';
 
 const RECORD_KEY = 'metadata';
 
 export class MetadataState {
+  /** See `Identity.bootstrapVersion`. */
+  bootstrapVersion = MIN_CLUSTER_VERSION;
   #metadata: ClusterMetadata;
   #hasLocalReplica = false;
   readonly #watchers = new Set<(metadata: ClusterMetadata) => void>();
@@ -27,6 +34,11 @@ export class MetadataState {
 
   get metadata(): ClusterMetadata {
     return this.#metadata;
+  }
+
+  /** The version whose formats this node may write. In a new cluster, the metadata lags behind it. */
+  get clusterVersion(): number {
+    return Math.max(this.#metadata.clusterVersion, this.bootstrapVersion);
   }
 
   /** Whether the metadata comes from this node's own replica. */

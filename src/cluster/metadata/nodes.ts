@@ -17,7 +17,11 @@ import { ownsAllBuckets, shardsOnOrMovingTo } from './shards.js';
 const MAX_NODE_ID = 65_535;
 
 /** Rejects a node whose build does not support the cluster version. */
-function checkVersion({ clusterVersion }: ClusterMetadata, maxVersion: number, name: string) {
+export function checkVersion(
+  { clusterVersion }: Pick<ClusterMetadata, 'clusterVersion'>,
+  maxVersion: number,
+  name: string,
+) {
   if (maxVersion >= clusterVersion) return null;
   return conflict(
     `${name} supports cluster versions up to ${maxVersion}, but the cluster is at ${clusterVersion}; upgrade rkv on that node`,

@@ -93,6 +93,7 @@ export function createRouting(
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
     /** The current `notify-keyspace-events` mask. */
     keyspaceEvents: raftStore.keyspaceEvents,
+    clusterVersion: () => meta.clusterVersion,
     /** Null until there is a routing table and the cluster time, which request IDs contain, is known. */
     route: (bucket: number) =>
       raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null,

@@ -151,8 +151,13 @@ export class Attempt {
   }
 
   get settings(): SourceSettings {
-    const { wallOffsetMs, keyspaceEvents, pageBytes } = this.#deps.routing;
-    return { wallOffsetMs: wallOffsetMs(), keyspaceEvents: keyspaceEvents(), pageBytes };
+    const { wallOffsetMs, keyspaceEvents, clusterVersion, pageBytes } = this.#deps.routing;
+    return {
+      wallOffsetMs: wallOffsetMs(),
+      keyspaceEvents: keyspaceEvents(),
+      clusterVersion: clusterVersion(),
+      pageBytes,
+    };
   }
 
   /** Ends the attempt with this outcome, unless it has failed already. */

@@ -78,7 +78,10 @@ export interface Fetched extends Pick<TxnSource, 'now' | 'revision'> {
   readonly receivers?: readonly number[];
 }
 
-export type SourceSettings = Pick<TxnSource, 'wallOffsetMs' | 'keyspaceEvents' | 'pageBytes'>;
+export type SourceSettings = Pick<
+  TxnSource,
+  'wallOffsetMs' | 'keyspaceEvents' | 'clusterVersion' | 'pageBytes'
+>;
 
 /** What differs between the event loop and a worker. The methods may throw to end the run. */
 export interface SourceHost {
@@ -165,6 +168,7 @@ export class RemoteSource implements TxnSource {
   now = 0 as EpochMs;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
+  readonly clusterVersion: number;
   readonly pageBytes: number;
   /** The key queries that the attempt has sent. */
   readonly queries: KeyQuery[] = [];
@@ -194,6 +198,7 @@ export class RemoteSource implements TxnSource {
   constructor(settings: SourceSettings, host: SourceHost) {
     this.wallOffsetMs = settings.wallOffsetMs;
     this.keyspaceEvents = settings.keyspaceEvents;
+    this.clusterVersion = settings.clusterVersion;
     this.pageBytes = settings.pageBytes;
     this.#host = host;
   }

@@ -163,7 +163,7 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 9;
+export const ENTRY_VERSION = 10;
 
 /** The oldest apply version that this build supports. */
 export const MIN_ENTRY_VERSION = 9;

@@ -68,6 +68,8 @@ export interface AttemptTime {
   readonly wallOffsetMs: number;
   /** The `notify-keyspace-events` mask. Default: none. */
   readonly keyspaceEvents?: number;
+  /** Default: 0, which allows no new format. */
+  readonly clusterVersion?: number;
   /** Default: `SHORT_BUDGET`. */
   readonly budget?: Budget | undefined;
   /** For a read: log time has been advanced for it, and alone decides what has expired. */
@@ -93,6 +95,7 @@ export class ShardSource implements TxnSource {
   now = 0 as EpochMs;
   wallOffsetMs = 0;
   keyspaceEvents = 0;
+  clusterVersion = 0;
   revision = 0 as Revision;
   /** The keys to load for an operation if blocking reads are too slow. A request declares its own. */
   keysToLoad: readonly KeyRef[] = [];
@@ -136,6 +139,7 @@ export class ShardSource implements TxnSource {
     this.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
     this.wallOffsetMs = time.wallOffsetMs;
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
+    this.clusterVersion = time.clusterVersion ?? 0;
     this.revision = revision as Revision;
     this.#logTimeSynced = time.logTimeSynced === true;
     this.#budget = time.budget ?? SHORT_BUDGET;

@@ -1,5 +1,6 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
+import { needsClusterVersion } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import {
   bulk,
@@ -265,6 +266,12 @@ export class BufferedTxn implements Txn, KeyOwner {
   checkSize(bytes: number, newBytes?: number): void {
     if (bytes > this.#budget.bytes) this.#budget.onTooManyBytes();
     if (newBytes !== undefined) this.#budget.allocate?.(newBytes);
+  }
+
+  requireClusterVersion(version: number, feature: string): void {
+    const current = this.source.clusterVersion;
+    if (current < version)
+      throw new CommandError(`ERR ${needsClusterVersion(feature, version, current)}`, 'CONFLICT');
   }
 
   retain(bytes: number): void {

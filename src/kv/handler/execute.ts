@@ -137,6 +137,7 @@ class GroupOverlay implements TxnSource {
   readonly now: EpochMs;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
+  readonly clusterVersion: number;
   readonly pageBytes: number;
   readonly #source: TxnSource;
   /** By database and name. Null if deleted. */
@@ -150,6 +151,7 @@ class GroupOverlay implements TxnSource {
     this.now = source.now;
     this.wallOffsetMs = source.wallOffsetMs;
     this.keyspaceEvents = source.keyspaceEvents;
+    this.clusterVersion = source.clusterVersion;
     this.pageBytes = source.pageBytes;
   }
 

@@ -54,6 +54,8 @@ export interface TxnSource extends TreeSource {
   readonly wallOffsetMs: number;
   /** The `notify-keyspace-events` mask. */
   readonly keyspaceEvents: number;
+  /** See `Txn.requireClusterVersion`. */
+  readonly clusterVersion: number;
   /** The revision of the transaction's writes. Higher than that of any key it reads. */
   readonly revision: Revision;
   /** The `pageBytes` option, for new trees. */

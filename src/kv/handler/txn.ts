@@ -118,6 +118,15 @@ export interface Txn {
    */
   checkSize(bytes: number, newBytes?: number): void;
 
+  /**
+   * Call before writing anything that the nodes of an earlier release could not apply or read.
+   *
+   * @param feature - The subject of the error message, such as "a member of over 32768 bytes".
+   * @throws {CommandError} `CONFLICT` until the cluster version has reached `version`.
+   * @see docs/compatibility.md
+   */
+  requireClusterVersion(version: number, feature: string): void;
+
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
 

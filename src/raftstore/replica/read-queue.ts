@@ -256,6 +256,7 @@ export class ReadQueue {
         now: this.#context.clusterClock.now(),
         wallOffsetMs: this.#context.clusterClock.wallOffsetMs,
         keyspaceEvents: this.#context.keyspaceEvents(),
+        clusterVersion: this.#context.clusterVersion(),
         budget: this.#context.limits.budget,
         logTimeSynced: timeAdvanced,
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,

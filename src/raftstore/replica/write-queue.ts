@@ -227,6 +227,7 @@ export class WriteQueue {
       now: Math.max(clusterClock.now(), this.stateMachine.clusterTime) as EpochMs,
       wallOffsetMs: clusterClock.wallOffsetMs,
       keyspaceEvents: this.#context.keyspaceEvents(),
+      clusterVersion: this.#context.clusterVersion(),
       budget: this.#context.limits.budget,
     };
   }

@@ -174,14 +174,14 @@ export class Peer {
   }
 
   /** Records the peer's process, and closes connections to its predecessor if it restarted. */
-  #recordProcess({ bootId, bootCount, diskId, advertise }: HelloFrame): void {
+  #recordProcess({ bootId, bootCount, diskId, versions, advertise }: HelloFrame): void {
     if (advertise !== '' && advertise !== this.#configuredAddress)
       this.#advertisedAddress = advertise;
     if (this.lastSeen !== null && this.lastSeen.bootId !== bootId) {
       this.#disconnect('the peer restarted');
       this.#closeSendStreams();
     }
-    this.lastSeen = { bootId, bootCount, diskId };
+    this.lastSeen = { bootId, bootCount, diskId, versions };
   }
 
   /**

@@ -41,12 +41,13 @@ export interface PeerProcess {
   /** Persisted, and incremented each time a process starts on this data directory. */
   readonly bootCount: number;
   readonly diskId: string;
+  /** The cluster versions that the process accepts. */
+  readonly versions: { readonly min: number; readonly max: number };
 }
 
 /** The identity a node presents to its peers. */
 export interface Identity extends PeerProcess {
   readonly clusterId: string;
-  readonly versions: { readonly min: number; readonly max: number };
   /**
    * Applied index of this node's cluster metadata, or 0 if that metadata does not list its disk
    * yet. Re-read for each handshake.

@@ -7,7 +7,7 @@ it('lets a node repeat a join whose proposal has an unknown outcome', async () =
   const cluster = {
     dataDir: { identity: { immutableOptions: {} } },
     raftStore: { node: 1 },
-    meta: { metadata: newMetadata() },
+    meta: { clusterVersion: 1, metadata: newMetadata() },
     metaClient: { propose: () => Promise.reject(new RkvError('OUTCOME_UNKNOWN', 'no reply')) },
   };
   const node = { diskId: 'new', release: '1', labels: {}, versions: { min: 1, max: 1 } };

@@ -84,6 +84,7 @@ export function setup() {
     pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
+    clusterVersion: () => Infinity,
     route,
     firstBuckets: () => {
       if (state.merged) return [0];

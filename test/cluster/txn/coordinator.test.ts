@@ -57,6 +57,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
       budget: shortBudget(10 * SHORT_STEPS),
       wallOffsetMs: () => 0,
       keyspaceEvents: () => 0,
+      clusterVersion: () => Infinity,
       route: () => ({ group: leader.state.descriptor.shard }),
       isReadable: () => local !== null,
       local: () => findPage && { findPage },

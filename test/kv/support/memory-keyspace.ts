@@ -103,6 +103,7 @@ export class MemoryKeyspace implements TxnSource {
   now = 1_800_000_000_000 as EpochMs;
   wallOffsetMs = 0;
   keyspaceEvents = 0;
+  clusterVersion = Infinity;
   budget = SHORT_BUDGET;
   revision = 1 as Revision;
   readonly pageBytes: number;

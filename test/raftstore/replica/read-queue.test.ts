@@ -49,6 +49,7 @@ function setup() {
     clusterClock: { now: () => 0, wallOffsetMs: 0 },
     ticker: { upToDate: true },
     keyspaceEvents: () => 0,
+    clusterVersion: () => Infinity,
     scheduler: {
       postponeCommands: () => false,
       chargeCommand: () => undefined,

@@ -7,10 +7,10 @@ import { nodeId } from '../../../src/shard/ids.js';
 function validateHello(
   context: ConstructorParameters<typeof Handshaker>[0],
   hello: HelloFrame,
-  lastSeen: PeerProcess | null,
+  lastSeen: Omit<PeerProcess, 'versions'> | null,
 ) {
   const handshaker = new Handshaker(context);
-  if (lastSeen !== null) handshaker.lastConnected.set(hello.node, lastSeen);
+  if (lastSeen !== null) handshaker.lastConnected.set(hello.node, { ...hello, ...lastSeen });
   return handshaker.check(hello);
 }
 
