@@ -618,7 +618,7 @@ export class Attempt {
 }
 
 /** Returns what the shards' refusals of a prepare amount to, or null if there are none. */
-function refusalOutcome(refusals: readonly Refusal[], ownId?: RequestId): Outcome | null {
+export function refusalOutcome(refusals: readonly Refusal[], ownId?: RequestId): Outcome | null {
   let error: RkvError | null = null;
   for (const refusal of refusals) {
     if (refusal.outcome === 'refused') error = new RkvError(refusal.code, refusal.message);
@@ -627,7 +627,9 @@ function refusalOutcome(refusals: readonly Refusal[], ownId?: RequestId): Outcom
       return { kind: 'committed', result: refusal.result };
     error = new RkvError('ALREADY_COMPLETED', 'a member of the group has already been applied');
   }
-  if (error !== null) return { kind: 'failed', error };
+  // The shard with the conflict may hold the proof that this very group has applied the member.
+  const hasConflict = refusals.some(({ outcome }) => outcome === 'conflict');
+  if (error !== null && !hasConflict) return { kind: 'failed', error };
   if (refusals.some(({ outcome }) => outcome === 'key-expired')) return { kind: 'key-expired' };
   return refusals.length > 0 ? CONFLICT : null;
 }

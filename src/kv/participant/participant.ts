@@ -5,6 +5,7 @@
  * @see docs/internals/transactions.md
  */
 
+import { isGroupResult } from '../../api/reply.js';
 import { NameSet } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
@@ -94,6 +95,15 @@ function delayedBy(scope: LockScope, waiters: readonly Waiter[]): readonly Waite
       writesInRanges(scope, wants.ranges),
   );
 }
+
+/**
+ * Once a group has committed, its members are duplicates too. A prepare reports only one refusal, and
+ * only that for the group's own ID tells the coordinator that the whole group has committed.
+ */
+const groupReplyFirst = (replies: readonly IntentReply[]): IntentReply[] => [
+  ...replies.filter(({ result }) => isGroupResult(result)),
+  ...replies.filter(({ result }) => !isGroupResult(result)),
+];
 
 /** Evaluates one operation. It changes the grants itself, but only after it can no longer be interrupted. */
 export class Participant {
@@ -186,7 +196,7 @@ export class Participant {
       for (const write of item.writes) writes.push(write);
       for (const reply of item.replies) replies.push(reply);
     }
-    for (const reply of replies) {
+    for (const reply of groupReplyFirst(replies)) {
       const refusal = checkReply(reply);
       if (refusal !== null) return this.#refuse(id, refusal);
     }

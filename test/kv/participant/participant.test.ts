@@ -3,7 +3,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
-import type { Operation, PrepareItem } from '../../../src/kv/operation.js';
+import type { Operation, OperationOf, PrepareItem } from '../../../src/kv/operation.js';
 import { encodeWrites } from '../../../src/kv/participant/intent.js';
 import { revision } from '../../../src/shard/ids.js';
 import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
@@ -18,7 +18,7 @@ const prepare = (
   first: Partial<PrepareItem> = {},
   keys = KEYS,
   id = 'txn',
-): Operation => ({
+): OperationOf<'prepare'> => ({
   kind: 'prepare',
   id,
   leaseMs: 2000,
@@ -232,6 +232,26 @@ it('runs no other try of a request while its intent is undecided, and none after
   await driver.send(COMMIT);
   expect(await driver.send(command('incr', '{b}other'), requestId)).toBe('done');
   expect(await retry('third')).toMatch(/^\[duplicate, .*\[done\]\]$/);
+});
+
+it("answers the retry of a committed group with the group's result, and not a member's", async () => {
+  const requestId = driver.nextRequestId();
+  const replies = [
+    {
+      requestId: { ...requestId, session: 'c'.repeat(16) },
+      bucket: bucketOf('b'),
+      result: { reply: 2 },
+    },
+    { requestId, bucket: bucketOf('c'), result: { memberResults: ['first', 2] } },
+  ];
+  const attempt = (id: string) => {
+    const operation = prepare(driver.lock(id, KEYS), {}, KEYS, id);
+    const items = operation.items.map((item, i) => ({ ...item, replies: [replies[i]!] }));
+    return driver.send({ ...operation, items });
+  };
+  expect(await attempt('txn')).toBe('[prepared]');
+  await driver.send(COMMIT);
+  expect(await attempt('retry')).toMatch(/^\[duplicate, .*first, 2/);
 });
 
 it('stores no reply that was acknowledged before the resolve', async () => {
