@@ -3,6 +3,15 @@
  * one transaction per node then competes for a lock, and a hot key costs one commit per group instead
  * of one per request. Correctness does not depend on the queue's order.
  *
+ * A transaction takes the first of these steps that applies:
+ *
+ * 1. It joins an open group, and gets its outcome from the group's commit.
+ * 2. If others are queued for its keys, it waits for them. Meanwhile it keeps a group open for the
+ *    requests that share a key with a member.
+ * 3. If the node is under load, it waits for one iteration of the event loop. Meanwhile it keeps a
+ *    group open for the requests that span the same shards.
+ * 4. It runs at once.
+ *
  * @see docs/internals/transactions.md, "Group commit"
  */
 
@@ -76,14 +85,67 @@ function clientIdsOf({
   return [{ index: 0, requestId: clientId, bucket: request.work.primaryBucket }];
 }
 
+const keysOf = ({ footprint }: Transaction): KeyId[] =>
+  footprint.keys.slice(0, MAX_QUEUED_KEYS).map(({ id }) => id);
+
+/** A place in the FIFO queues of some keys. Each queue is represented only by its last ticket. */
+class Ticket {
+  /** Resolve when the tickets directly ahead of this one are released. */
+  readonly ahead = new Set<Promise<void>>();
+  readonly #tails: NameMap<Ticket>;
+  readonly #keys: KeyId[] = [];
+  #onReleased!: () => void;
+  readonly #released = new Promise<void>((resolve) => {
+    this.#onReleased = resolve;
+  });
+
+  /** @param tails - The last ticket for each key, shared by all tickets. */
+  constructor(tails: NameMap<Ticket>, keys: readonly KeyId[]) {
+    this.#tails = tails;
+    for (const key of keys) {
+      const tail = tails.get(key);
+      // A request may name a key twice.
+      if (tail !== undefined && tail !== this) this.ahead.add(tail.#released);
+      this.#append(key);
+    }
+  }
+
+  /** Whether no other ticket is last in the queue of any of the keys. */
+  canClaim(keys: readonly KeyId[]): boolean {
+    return keys.every((key) => (this.#tails.get(key) ?? this) === this);
+  }
+
+  /** Extends the ticket to those of the keys whose queues are empty. */
+  claim(keys: readonly KeyId[]): void {
+    for (const key of keys) if (this.#tails.get(key) === undefined) this.#append(key);
+  }
+
+  /** Idempotent. */
+  release(): void {
+    for (const key of this.#keys) if (this.#tails.get(key) === this) this.#tails.delete(key);
+    this.#onReleased();
+  }
+
+  #append(key: KeyId): void {
+    this.#tails.set(key, this);
+    this.#keys.push(key);
+  }
+}
+
 /** A group that requests can join, while its first member waits for its turn. */
 class OpenGroup {
-  /** The queue keys under which other requests can find it. */
-  readonly keys: KeyId[] = [];
+  readonly ticket: Ticket;
+  /** The shards that every member spans, or null if the members are related by their keys instead. */
+  readonly shardSet: string | null;
   readonly members: { readonly txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
   readonly #clientIds: RequestId[] = [];
   #bytes = 0;
   #items = 0;
+
+  constructor(ticket: Ticket, shardSet: string | null) {
+    this.ticket = ticket;
+    this.shardSet = shardSet;
+  }
 
   /** The group has its first member's deadline, permissions and quotas. */
   accepts(joiner: Groupable): boolean {
@@ -126,11 +188,12 @@ function memberOutcome(response: Result | RkvError, work: Request, offset: numbe
 export class TransactionQueue {
   readonly #routing: Environment & Pick<Routing, 'route'>;
   readonly #runGroup: RunGroup;
-  /** By key. Resolves when the last transaction that is queued for the key ends its turn. */
-  readonly #tails = new NameMap<Promise<void>>();
-  /** The groups that can still be joined, by key and by `#shardSetKey`. */
-  readonly #openGroups = new NameMap<OpenGroup>();
-  readonly #running = new Set<Turn>();
+  readonly #tails = new NameMap<Ticket>();
+  /** The open groups that wait for other transactions, under each key of each member. */
+  readonly #groupsByKey = new NameMap<OpenGroup>();
+  /** The open groups that start in the next iteration of the event loop. */
+  readonly #groupsByShardSet = new Map<string, OpenGroup>();
+  readonly #running = new Set<Ticket>();
 
   /** @param runGroup - Must end the turn, and must not reject. */
   constructor(routing: Environment & Pick<Routing, 'route'>, runGroup: RunGroup) {
@@ -140,42 +203,95 @@ export class TransactionQueue {
 
   /** Returns the transaction's turn, at its deadline at the latest, or its outcome in a group. */
   async wait(txn: Transaction): Promise<Turn | Outcome> {
-    // Readers share their locks, so queueing only pays off if it lets them join a group.
-    const maxKeys = txn.request.work.isWrite || isGroupable(txn) ? MAX_QUEUED_KEYS : 0;
-    const keys = txn.footprint.keys.slice(0, maxKeys).map(({ id }) => id);
-    const isUnderLoad = this.#running.size >= MIN_RUNNING_TO_COMBINE;
-    const joinKeys = isUnderLoad ? [...keys, this.#shardSetKey(txn)] : keys;
-    for (let joined = this.#join(txn, joinKeys); joined !== null; ) {
+    for (let joined = this.#join(txn); joined !== null; joined = this.#join(txn)) {
       const outcome = await joined;
-      if (typeof outcome === 'object') return outcome;
-      joined = outcome === 'not-reached' ? this.#join(txn, joinKeys) : null;
+      if (outcome === 'run-alone') break;
+      if (outcome !== 'not-reached') return outcome;
     }
-
-    const { ahead, turn, claim } = this.#enqueue(keys);
-    if (ahead.size === 0 && !isUnderLoad) return this.#start(turn);
-    const { clock } = this.#routing;
-    const group = new OpenGroup();
-    const own = isGroupable(txn) ? this.#add(group, txn, ahead.size > 0 ? keys : joinKeys) : null;
-    await new Promise<unknown>((resolve) => {
-      const timer = clock.after(txn.deadline - clock.monotonic(), () => resolve(null));
-      const ready = ahead.size > 0 ? Promise.all(ahead) : yieldToEventLoop(clock);
-      void ready.then(resolve).then(() => timer.cancel());
-    });
-    for (const key of group.keys)
-      if (this.#openGroups.get(key) === group) this.#openGroups.delete(key);
-    this.#start(turn);
-    if (own === null || group.members.length === 1) return turn;
-    // Otherwise each later request for another member's key would compete with the group by itself.
-    for (const member of group.members) claim(member.txn);
-    await this.#commit(group, txn, turn);
-    const outcome = await own;
-    // The turn has ended. The first member does not queue again, so that no group forms twice.
-    return typeof outcome === 'object' ? outcome : turn;
+    // Readers share their locks, so queueing only pays off if it lets them form a group.
+    const keys = txn.request.work.isWrite || isGroupable(txn) ? keysOf(txn) : [];
+    const ticket = new Ticket(this.#tails, keys);
+    if (ticket.ahead.size > 0 || this.#running.size >= MIN_RUNNING_TO_COMBINE) {
+      if (isGroupable(txn)) return this.#leadGroup(txn, ticket);
+      await this.#waitForTurn(txn, ticket);
+    }
+    return this.#startTurn(ticket);
   }
 
-  #start(turn: Turn): Turn {
-    this.#running.add(turn);
-    return turn;
+  /** Returns null if no open group can take the transaction. */
+  #join(txn: Transaction): Promise<MemberOutcome> | null {
+    if (!isGroupable(txn)) return null;
+    const group = this.#findGroup(txn);
+    return group?.accepts(txn) ? this.#add(group, txn) : null;
+  }
+
+  #findGroup(txn: Groupable): OpenGroup | null {
+    const keys = keysOf(txn);
+    for (const key of keys) {
+      const group = this.#groupsByKey.get(key);
+      if (group !== undefined) return group;
+    }
+    // Requests without a common key must not stall each other while a shard is down. So they combine
+    // only if they need the same shards, and no other transaction has any of their keys.
+    const group = this.#groupsByShardSet.get(this.#shardSetOf(txn));
+    return group?.ticket.canClaim(keys) ? group : null;
+  }
+
+  #add(group: OpenGroup, txn: Groupable): Promise<MemberOutcome> {
+    if (group.shardSet === null) for (const key of keysOf(txn)) this.#groupsByKey.set(key, group);
+    else {
+      this.#groupsByShardSet.set(group.shardSet, group);
+      group.ticket.claim(keysOf(txn));
+    }
+    return group.add(txn);
+  }
+
+  /** Keeps a group open until it is the transaction's turn, and commits it if others have joined. */
+  async #leadGroup(txn: Groupable, ticket: Ticket): Promise<Turn | Outcome> {
+    const group = new OpenGroup(ticket, ticket.ahead.size > 0 ? null : this.#shardSetOf(txn));
+    const ownOutcome = this.#add(group, txn);
+    await this.#waitForTurn(txn, ticket);
+    this.#close(group);
+    const turn = this.#startTurn(ticket);
+    if (group.members.length === 1) return turn;
+    await this.#commit(group, txn, turn);
+    const outcome = await ownOutcome;
+    // The turn has ended. The first member does not queue again, so that no group forms twice.
+    return outcome === 'run-alone' || outcome === 'not-reached' ? turn : outcome;
+  }
+
+  /** Stops requests from joining. A newer group may already have replaced this one in the maps. */
+  #close(group: OpenGroup): void {
+    const { shardSet, members, ticket } = group;
+    if (shardSet === null) {
+      const keys = members.flatMap(({ txn }) => keysOf(txn));
+      for (const key of keys)
+        if (this.#groupsByKey.get(key) === group) this.#groupsByKey.delete(key);
+      // Otherwise each later request for a joiner's key would compete with the group for its lock.
+      ticket.claim(keys);
+    } else if (this.#groupsByShardSet.get(shardSet) === group)
+      this.#groupsByShardSet.delete(shardSet);
+  }
+
+  /** Waits for the tickets ahead or the deadline. With none ahead, only yields to the event loop. */
+  #waitForTurn({ deadline }: Transaction, { ahead }: Ticket): Promise<unknown> {
+    const { clock } = this.#routing;
+    if (ahead.size === 0) return yieldToEventLoop(clock);
+    return new Promise((resolve) => {
+      const timer = clock.after(deadline - clock.monotonic(), () => resolve(null));
+      void Promise.all(ahead)
+        .then(resolve)
+        .then(() => timer.cancel());
+    });
+  }
+
+  #startTurn(ticket: Ticket): Turn {
+    this.#running.add(ticket);
+    const end = (): void => {
+      this.#running.delete(ticket);
+      ticket.release();
+    };
+    return { kind: 'turn', end };
   }
 
   /** Runs the members as one transaction, and gives each its outcome. */
@@ -203,57 +319,10 @@ export class TransactionQueue {
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
   }
 
-  /**
-   * Lets requests without a common key find each other if they span the same shards. No member then
-   * depends on the availability of a shard that it does not use. No `KeyId` starts with this character.
-   */
-  #shardSetKey({ footprint }: Transaction): string {
+  /** The IDs of the shards that own the transaction's keys, as a map key. */
+  #shardSetOf({ footprint }: Transaction): string {
     const shards = new Set<number>();
     for (const { bucket } of footprint.keys) shards.add(this.#routing.route(bucket)?.group ?? 0);
-    return `\u0100${[...shards].sort().join()}`;
-  }
-
-  /** Returns null if no group can take the transaction. */
-  #join(txn: Transaction, keys: readonly KeyId[]): Promise<MemberOutcome> | null {
-    const group = keys.map((key) => this.#openGroups.get(key)).find((each) => each !== undefined);
-    return group && isGroupable(txn) && group.accepts(txn) ? this.#add(group, txn, keys) : null;
-  }
-
-  #add(group: OpenGroup, txn: Groupable, keys: readonly KeyId[]): Promise<MemberOutcome> {
-    for (const key of keys) {
-      group.keys.push(key);
-      this.#openGroups.set(key, group);
-    }
-    return group.add(txn);
-  }
-
-  /** `claim` extends the turn to those keys of a transaction for which no other is queued. */
-  #enqueue(firstKeys: readonly KeyId[]) {
-    const keys = [...firstKeys];
-    let onEnded: () => void;
-    const ended = new Promise<void>((resolve) => {
-      onEnded = resolve;
-    });
-    const ahead = new Set<Promise<void>>();
-    for (const key of keys) {
-      const tail = this.#tails.get(key);
-      // A request may name a key twice.
-      if (tail !== undefined && tail !== ended) ahead.add(tail);
-      this.#tails.set(key, ended);
-    }
-    const end = (): void => {
-      this.#running.delete(turn);
-      for (const key of keys) if (this.#tails.get(key) === ended) this.#tails.delete(key);
-      onEnded();
-    };
-    const turn: Turn = { kind: 'turn', end };
-    const claim = ({ footprint }: Transaction): void => {
-      for (const { id } of footprint.keys) {
-        if (this.#tails.get(id) !== undefined) continue;
-        this.#tails.set(id, ended);
-        keys.push(id);
-      }
-    };
-    return { ahead, turn, claim };
+    return [...shards].sort().join();
   }
 }

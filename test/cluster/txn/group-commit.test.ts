@@ -1,9 +1,11 @@
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { errorReply, type Result } from '../../../src/api/reply.js';
+import type { Routing } from '../../../src/cluster/router/routing-table.js';
 import { TransactionQueue, type Turn } from '../../../src/cluster/txn/group-commit.js';
 import type { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
+import { bucketOf } from '../../kv/driver.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
 import {
@@ -141,4 +143,55 @@ it('treats a group as contended if a member is, so that it does not queue again 
   const contended = { ...REQUEUED, isContended: true };
   const { groups } = await runQueued([{}, contended], { memberResults: [1, 2, 3] });
   expect(groups).toMatchObject([{ isContended: true }]);
+});
+
+describe('under load, while a shard is down', () => {
+  /**
+   * Sends requests together, each given by its keys. A key's first letter names its shard, and a
+   * transaction that uses shard `x` never ends. One such transaction already has the key `a0`.
+   *
+   * @returns The requests that finish, and the number of their commits.
+   */
+  async function send(...requests: string[]) {
+    const clock = manualClock();
+    const route = ((bucket: number) => ({ group: bucket })) as Routing['route'];
+    const finished: string[] = [];
+    let commits = 0;
+    const run = async ({ footprint }: Transaction, turn: Turn): Promise<Result> => {
+      if (footprint.keys.some(({ bucket, id }) => bucket === bucketOf('x') || id.endsWith('{a}0')))
+        await new Promise(() => undefined);
+      commits++;
+      turn.end();
+      return { memberResults: requests.map(() => 1) };
+    };
+    const queue = new TransactionQueue({ ...environment(clock), route }, run);
+    for (const request of ['a0 x0', 'x8 x9', ...requests]) {
+      const keys = request.split(' ').map(([shard, name]) => `{${shard}}${name}`);
+      const txn = newTransaction({ work: commandRequest(command('del', ...keys)) }, clock);
+      void queue.wait(txn).then(async (waited) => {
+        if (waited.kind === 'turn') await run(txn, waited);
+        finished.push(request);
+      });
+    }
+    for (const _ of requests) {
+      clock.runDeferred();
+      await new Promise(setImmediate);
+    }
+    return { finished: finished.sort(), commits };
+  }
+
+  it('combines requests for the same shards', async () => {
+    const requests = ['a1 b1', 'a2 b2', 'a2 b3'];
+    expect(await send(...requests)).toEqual({ finished: requests, commits: 1 });
+  });
+
+  it.each([
+    ['a group that waits for a key', ['a0 x1', 'a0 b1', 'a7 b7']],
+    ['a group that has started with that shard', ['a1 x1', 'a1 b1', 'a7 b7']],
+    ['a later request for that shard', ['a7 b7', 'a1 b1', 'a1 x1']],
+    ['a later request that waits for a key', ['a7 b7', 'a0 b1']],
+    ['a later request that waits for its second key', ['a7 b7', 'a1 b1', 'b1 a0']],
+  ])('keeps an unrelated request apart from %s', async (_, requests) => {
+    expect((await send(...requests)).finished).toContain('a7 b7');
+  });
 });
