@@ -6,6 +6,7 @@
 import {
   type ChannelOptions,
   type ClientDuplexStream,
+  connectivityState,
   Client as GrpcClient,
   type Interceptor,
   type ServiceError,
@@ -64,6 +65,7 @@ const FRAME_BYTES = MIB;
 /** An unresponsive node is detected after the ping interval plus the ping timeout. */
 const KEEPALIVE_MS = 1500;
 const KEEPALIVE_TIMEOUT_MS = 2000;
+const MAX_LOGIN_WAIT_MS = 60_000;
 /** The server's deadline is this much earlier than ours, so that it can report a specific error. */
 const MARGIN_MS = 50;
 /**
@@ -134,7 +136,7 @@ export class Connection implements ServerFrameHandler {
   readonly #owner: ConnectionOwner;
   readonly #channel: GrpcClient;
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
-  readonly #connectTimer: Timer;
+  #connectTimer: Timer;
   readonly #batcher: AdaptiveBatcher;
   #queue: PendingRequest[] = [];
   readonly #inFlight = new Map<number, PendingRequest>();
@@ -157,10 +159,21 @@ export class Connection implements ServerFrameHandler {
       this.close(describeConnectionError(error.details));
     });
     this.#call.on('end', () => this.close('the node ended the stream'));
-    this.#connectTimer = setIoTimeout(owner.clock, connectMs, () => {
+    const giveUp = (): void => {
       this.connectTimedOut = true;
       this.close('connection timed out');
+    };
+    this.#connectTimer = setIoTimeout(owner.clock, connectMs, () => {
+      // Redialing would lose the login's place in the node's queue.
+      if (this.#awaitsLogin) this.#connectTimer = owner.clock.after(MAX_LOGIN_WAIT_MS, giveUp);
+      else giveUp();
     });
+  }
+
+  /** Whether a password has been sent to a node that still answers keepalive pings. */
+  get #awaitsLogin(): boolean {
+    const state = this.#channel.getChannel().getConnectivityState(false);
+    return state === connectivityState.READY && (this.#owner.interceptors?.length ?? 0) > 0;
   }
 
   /** Queues a request on a ready connection. The owner gets its response, or `onBroken`. */

@@ -9,7 +9,7 @@ import type { ByteKey } from '../common/bytes.js';
 import type { NameMap } from '../common/map-key.js';
 import type { Args } from '../kv/commands/spec.js';
 import type { BatchMember, Request } from '../kv/request.js';
-import { NOT_LOGGED_IN } from '../server/auth/access-control.js';
+import { type Credentials, NOT_LOGGED_IN } from '../server/auth/access-control.js';
 import type { Caller } from '../server/auth/caller.js';
 import type { ClientSlot } from '../server/client-pool.js';
 import type { Protocol } from './codec/reply-writer.js';
@@ -27,6 +27,8 @@ export interface ClientControl extends PushTarget {
   /** Closes the connection after sending pending replies. */
   endWhenSent(): void;
   setProtocol(protocol: Protocol): void;
+  /** Like `AccessControl.login`. The connection's time limit for logging in does not cut it short. */
+  checkPassword(credentials: Credentials): Promise<Caller>;
   /** Changes the user, and ends any wait or subscription that the new one may not have. */
   setCaller(caller: Caller): void;
   /** Whether all replies have been written to the socket. */

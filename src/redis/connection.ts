@@ -16,6 +16,7 @@ import { asBuffer } from '../common/bytes.js';
 import type { Timer } from '../common/clock.js';
 import type { Steps } from '../common/steps.js';
 import type { Request } from '../kv/request.js';
+import type { Credentials } from '../server/auth/access-control.js';
 import type { Caller } from '../server/auth/caller.js';
 import { ClientSlot } from '../server/client-pool.js';
 import { prepareInSteps } from '../server/validator.js';
@@ -97,6 +98,7 @@ export class Connection implements ClientControl {
   readonly #pipeline: Pipeline;
   #limits: RespLimits;
   #loginTimer: Timer | null = null;
+  #passwordCheck: Promise<Caller> | null = null;
   #unwatchCaller: (() => void) | null = null;
   /** The phase of the large request in progress. No later request is parsed until it completes. */
   #largeRequest: 'waiting' | 'preparing' | 'started' | null = null;
@@ -182,6 +184,26 @@ export class Connection implements ClientControl {
     this.client.protocol = protocol;
   }
 
+  checkPassword(credentials: Credentials): Promise<Caller> {
+    this.#passwordCheck = this.#context.auth.login(
+      credentials,
+      this.client.address,
+      this.#pipeline,
+    );
+    return this.#passwordCheck.finally(() => {
+      this.#passwordCheck = null;
+    });
+  }
+
+  /** A login that is waiting for its turn may finish, and its reply gets time to be sent. */
+  #onLoginTimeout(): void {
+    if (this.#passwordCheck === null) return void this.destroy();
+    void this.#passwordCheck.then(() => {
+      if (this.#isStopped || this.#loginTimer === null) return;
+      this.#loginTimer = this.#context.clock.after(LINGER_MS, () => this.destroy());
+    });
+  }
+
   setCaller(next: Caller): void {
     if (this.#isStopped) return;
     const { auth, clock, limits, monitors, tracking } = this.#context;
@@ -197,7 +219,7 @@ export class Connection implements ClientControl {
     if (caller.isAuthenticated) {
       this.#loginTimer?.cancel();
       this.#loginTimer = null;
-    } else this.#loginTimer ??= clock.after(LOGIN_TIMEOUT_MS, () => this.destroy());
+    } else this.#loginTimer ??= clock.after(LOGIN_TIMEOUT_MS, () => this.#onLoginTimeout());
     this.#limits = caller.isAuthenticated ? limits : { ...limits, ...LIMITS_BEFORE_LOGIN };
     this.#parser.limits = this.#limits;
     if (caller.user !== this.slot.user) this.#closeGates();

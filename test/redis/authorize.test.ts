@@ -153,6 +153,24 @@ describe('before login', () => {
     client.close();
   });
 
+  it('lets a login wait for longer than ten seconds, and closes only if it fails', async () => {
+    const caller = await node.auth.login({ user: 'app', password: Buffer.alloc(0) }, 'a:1');
+    const turns: (() => void)[] = [];
+    vi.spyOn(node.auth, 'login').mockImplementation(async ({ user }) => {
+      await new Promise<void>((resolve) => turns.push(resolve));
+      return user === 'app' ? caller : node.auth.anonymous();
+    });
+    const [valid, guesser] = [await open(), await open()];
+    const replies = Promise.all([run(valid, 'AUTH app any'), run(guesser, 'AUTH other any')]);
+    await expect.poll(() => turns).toHaveLength(2);
+    clock.advance(20_000);
+    for (const start of turns) start();
+    expect(await replies).toEqual(['+OK', expect.stringMatching(/^-WRONGPASS/)]);
+    clock.advance(10_000);
+    await guesser.whenClosed();
+    expect(await run(valid, 'PING')).toBe('+PONG');
+  });
+
   it('closes the connection after ten seconds, also after RESET', async () => {
     const client = await open();
     await run(client, 'PING');

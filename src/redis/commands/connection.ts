@@ -61,7 +61,7 @@ export function parseDatabase(arg: Uint8Array, mode: Mode): number | string {
 
 /** After a failure, the connection keeps its previous user. */
 async function logIn({ client, context }: LocalCall, credentials: Credentials): Promise<void> {
-  const caller = context.auth.renew(await context.auth.login(credentials, client.address));
+  const caller = context.auth.renew(await client.control.checkPassword(credentials));
   const error = caller.check([]);
   if (error?.code === 'UNAUTHENTICATED') {
     // An unknown name is not shown, because it may be a password typed into the wrong field.

@@ -7,12 +7,13 @@ import { type CommandRuleCheck, isAdministrator } from '../../api/acl-rules.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { DEFAULT_USER, NO_GRANTS, type UserRecord } from '../../api/users.js';
 import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
-import type { Routed } from '../../cluster/router/types.js';
+import type { Requester, Routed } from '../../cluster/router/types.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { RateLimitedLog, stripPort } from '../../common/logging/rate-limited-log.js';
 import type { Request } from '../../kv/request.js';
 import { Caller } from './caller.js';
+import { LoginQueue } from './login-queue.js';
 import { DUMMY_HASH, PasswordHasher, tooManyLogins } from './passwords.js';
 import { ADMIN_COMMANDS, adminCommandsIn } from './rules.js';
 import { IMPLICIT_USER, UserService, type UserStore } from './user-service.js';
@@ -51,8 +52,13 @@ interface Login {
   readonly hash: string;
 }
 
+/** An HTTP or gRPC connection, on which every request carries the password. */
+export interface LoginCache {
+  /** The last login. Reusing it keeps other clients' logins from delaying each request. */
+  login: { readonly header: unknown; readonly caller: Caller } | null;
+}
+
 export const FAILED_LOGIN_DELAY_MS = 250;
-export const MAX_PENDING_LOGINS_PER_HOST = 16;
 const MAX_CACHED_PASSWORDS = 10_000;
 /** Without a quorum, a login continues with the local copy of the users after this time. */
 const REFRESH_TIMEOUT_MS = 500;
@@ -84,8 +90,9 @@ export class AccessControl {
   /** Maps a keyed digest of correct credentials to the hash that they matched. */
   readonly #verified = new LRUCache<string, string>({ max: MAX_CACHED_PASSWORDS });
   readonly #digestKey = randomBytes(32);
-  /** Running password checks, by client host and then by digest. */
-  readonly #pending = new Map<string, Map<string, Promise<Caller>>>();
+  readonly #queue = new LoginQueue();
+  /** Running password checks, by digest. */
+  readonly #pending = new Map<string, Promise<Caller>>();
 
   constructor(deps: AccessControlDeps) {
     this.#deps = deps;
@@ -145,38 +152,63 @@ export class AccessControl {
    * Like `login`, for an `Authorization` header. The header is ignored while there are no users, so
    * that clients can be given credentials before access control is turned on.
    */
-  authenticate(header: unknown, address: string, done: (caller: Caller) => void): void {
+  authenticate(
+    header: unknown,
+    address: string,
+    requester: Requester,
+    cache: LoginCache,
+    done: (caller: Caller) => void,
+  ): void {
+    const { login } = cache;
+    if (login?.caller.isAuthenticated && login.header === header) return void done(login.caller);
+    // A proxy may share the connection with a guesser, which could otherwise compare at full speed.
+    cache.login = null;
     const credentials = this.isEnabled ? parseBasicAuth(header) : null;
-    if (credentials === null) done(this.anonymous());
-    else void this.login(credentials, address).then(done);
+    if (credentials === null) return void done(this.anonymous());
+    void this.login(credentials, address, requester).then((caller) => {
+      if (caller.isAuthenticated) cache.login = { header, caller };
+      done(caller);
+    });
   }
 
   /**
-   * Never rejects: a failed login gives a caller whose checks all return the reason.
+   * Checks a password once it is this login's turn among those of its host. Never rejects: a failed
+   * login gives a caller whose checks all return the reason.
    *
    * @param address - The client's `host:port`.
    */
-  async login(credentials: Credentials, address: string): Promise<Caller> {
+  async login(
+    credentials: Credentials,
+    address: string,
+    requester: Requester = { hasLeft: false },
+  ): Promise<Caller> {
     const { user, password } = credentials;
     if (!this.isEnabled) return user === DEFAULT_USER ? this.anonymous() : WRONG_PASSWORD;
     const host = stripPort(address);
-    const pending = this.#pending.get(host) ?? new Map<string, Promise<Caller>>();
-    // This precedes the cache lookup, which would otherwise confirm guesses at full speed.
-    if (pending.size >= MAX_PENDING_LOGINS_PER_HOST) return rejectedCaller(tooManyLogins());
+    // This precedes the lookups below, which would otherwise confirm guesses at full speed.
+    if (!(await this.#queue.acquire(host, requester))) return rejectedCaller(tooManyLogins());
     const digest = createHmac('sha256', this.#digestKey)
       .update(`${user.length}:${user}`)
       .update(password)
       .digest('base64');
-    const known = this.#callerFor({ user, hash: this.#verified.get(digest) ?? '' });
-    if (known !== null) return known;
-    const result =
-      pending.get(digest) ??
-      this.#verify(credentials, digest, address).finally(() => {
-        pending.delete(digest);
-        if (pending.size === 0) this.#pending.delete(host);
+    let result =
+      this.#callerFor({ user, hash: this.#verified.get(digest) ?? '' }) ??
+      this.#pending.get(digest);
+    if (result === undefined) {
+      // Only a new password keeps the slot, and does so even if its client leaves.
+      result = this.#verify(credentials, digest, host).finally(() => {
+        this.#pending.delete(digest);
+        this.#queue.release(host);
       });
-    this.#pending.set(host, pending.set(digest, result));
-    return result;
+      this.#pending.set(digest, result);
+    } else this.#queue.release(host);
+    const caller = await result;
+    if (!caller.isAuthenticated) {
+      // An unknown name is not logged, because it may be a password typed into the wrong field.
+      const fields = { user: this.hasUser(user) ? user : null, client: address };
+      this.#warnings.warn(address, fields, 'login failed');
+    }
+    return caller;
   }
 
   /** Logs an attempt to use the admin right. `action` must contain no secrets. */
@@ -206,7 +238,9 @@ export class AccessControl {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#pending.values()].flatMap((logins) => [...logins.values()]));
+    this.#queue.clear();
+    this.#hasher.close();
+    await Promise.all(this.#pending.values());
     this.#warnings.flush();
   }
 
@@ -217,7 +251,7 @@ export class AccessControl {
     return table;
   }
 
-  async #verify({ user, password }: Credentials, digest: string, address: string): Promise<Caller> {
+  async #verify({ user, password }: Credentials, digest: string, host: string): Promise<Caller> {
     // The user may have been created through another node a moment ago.
     await this.#refresh(REFRESH_TIMEOUT_MS).catch(() => undefined);
     if (this.#records.size === 0) return NOT_LOADED;
@@ -227,7 +261,7 @@ export class AccessControl {
       const hash = await this.#hasher.findMatch(
         password,
         hashes.length > 0 ? hashes : [DUMMY_HASH],
-        stripPort(address),
+        host,
       );
       if (hash !== null) this.#verified.set(digest, hash);
       const caller = this.#callerFor({ user, hash: hash ?? '' });
@@ -235,9 +269,6 @@ export class AccessControl {
     } catch (error) {
       failure = rejectedCaller(toRkvError(error));
     }
-    // An unknown name is not logged, because it may be a password typed into the wrong field.
-    const fields = { user: this.hasUser(user) ? user : null, client: address };
-    this.#warnings.warn(address, fields, 'login failed');
     await sleep(this.#deps.clock, FAILED_LOGIN_DELAY_MS);
     return failure;
   }

@@ -12,7 +12,7 @@ const PREFIX = 'scrypt:15:8:1:';
 const OF_DIGEST = ':sha256';
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
-const MAX_QUEUED = 64;
+const MAX_QUEUED = 1024;
 /** The host name under which changes to users wait in the fair queue. */
 const ADMIN_HOST = '';
 
@@ -37,6 +37,7 @@ export const tooManyLogins = (): RkvError =>
 /** Computes one hash at a time, because the WAL and LevelDB use the same thread pool. */
 export class PasswordHasher {
   readonly #queue = new FairQueue(1, MAX_QUEUED);
+  #isClosed = false;
 
   /** @throws {RkvError} `USAGE` for an empty or very long password, or `OVERLOADED`. */
   async hash(password: Secret): Promise<string> {
@@ -62,9 +63,16 @@ export class PasswordHasher {
     return null;
   }
 
+  /** Rejects the hashes that have not started, so that a shutdown does not wait for them. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
   async #derive(password: Uint8Array, salt: Buffer, host: string): Promise<Buffer> {
     const scryptAsync = promisify<Uint8Array, Buffer, number, typeof COST, Buffer>(scrypt);
-    const key = await this.#queue.run(host, () => scryptAsync(password, salt, KEY_BYTES, COST));
+    const key = await this.#queue.run(host, async () =>
+      this.#isClosed ? null : scryptAsync(password, salt, KEY_BYTES, COST),
+    );
     if (key === null) throw tooManyLogins();
     return key;
   }

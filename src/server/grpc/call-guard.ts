@@ -114,6 +114,16 @@ export class CallGuard {
     return this.#delivered.shift() ?? (() => undefined);
   }
 
+  /** Suspends the receive timeout, because the request is not read while its login waits. */
+  awaitLogin(): void {
+    this.#stopReceiveTimer();
+  }
+
+  /** Starts the receive timeout of a call that has a single request. */
+  expectRequest(): void {
+    if (!this.#method.requestStream && !this.#hasEnded) this.#startReceiveTimer();
+  }
+
   /** The innermost interceptor. */
   intercept(
     method: ServerMethodDefinition<unknown, unknown>,
@@ -122,7 +132,7 @@ export class CallGuard {
     this.#call = call;
     this.#method = method;
     this.#maxBytes = maxRequestBytes(method.path, this.#options.limits);
-    if (!method.requestStream) this.#startReceiveTimer();
+    this.expectRequest();
     this.#stream.removeAllListeners('data');
     this.#stream.on('data', (chunk: Buffer) => {
       this.#charge(-chunk.length - OVERHEAD_BYTES.chunk);

@@ -13,6 +13,7 @@ import { DEFAULT_USER } from '../../api/users.js';
 import type { Timer } from '../../common/clock.js';
 import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import type { LoginCache } from '../auth/access-control.js';
 import type { Caller } from '../auth/caller.js';
 import { ClientPool, ClientSlot, TransferQuota } from '../client-pool.js';
 import type { GrpcServerOptions } from './types.js';
@@ -24,10 +25,9 @@ const ANONYMOUS_INPUT = { burstBytes: 2 * 1024 * 1024, bytesPerMs: 32, checkMs: 
 /** Protocol violations, and streams reset before login, after which a connection is closed. */
 const MAX_STRIKES = 16;
 
-export class Connection {
+export class Connection implements LoginCache {
   readonly peer: string;
-  /** The last successful login. Reusing it keeps other clients' failed logins from delaying calls. */
-  login: { readonly header: unknown; readonly caller: Caller } | null = null;
+  login: LoginCache['login'] = null;
   readonly #slot: ClientSlot;
   readonly #all: Connections;
   readonly #socket: Socket;
@@ -59,8 +59,7 @@ export class Connection {
   }
 
   /** Returns an error if the user has no room for another connection. */
-  onLogin(header: unknown, caller: Caller): RkvError | null {
-    this.login = { header, caller };
+  onLogin(caller: Caller): RkvError | null {
     if (!this.isAnonymous || this.#isClosed || this.#session.destroyed) return null;
     if (!this.#setUser(caller.user)) return this.#all.pool.fullError;
     this.#session.settings({ maxConcurrentStreams: STREAMS_PER_CONNECTION });
@@ -123,7 +122,7 @@ export class Connection {
     const { peer } = this;
     this.#all.log.warn(
       peer,
-      { peer, user: this.login?.caller.user },
+      { peer, user: this.#slot.user ?? undefined },
       `closed gRPC connection: ${reason}`,
     );
     this.#socket.destroy();

@@ -144,14 +144,16 @@ function authorizeCalls(auth: AccessControl): ServerInterceptor {
         next({
           onReceiveMetadata(metadata, proceed) {
             guard = guardOf({ metadata });
+            guard.awaitLogin();
             const { connection } = guard;
-            const { peer: address, login } = connection;
+            const { peer: address } = connection;
             const [header] = metadata.get('authorization');
             const onCaller = (caller: Caller): void => {
               const isLogin = caller.isAuthenticated && auth.isEnabled;
-              const refusal = isLogin ? connection.onLogin(header, caller) : null;
+              const refusal = isLogin ? connection.onLogin(caller) : null;
               if (hasEnded) return;
               guard.caller = caller;
+              guard.expectRequest();
               const denial = enforce(refusal);
               if (rule !== 'user' && (denial !== null || !CHUNK_METHODS.has(path)))
                 auth.audit(caller, address, path, denial);
@@ -159,8 +161,7 @@ function authorizeCalls(auth: AccessControl): ServerInterceptor {
               if (responseStream) unsubscribe = caller.onRevoked(enforce);
               proceed(metadata);
             };
-            if (login?.caller.isAuthenticated && login.header === header) onCaller(login.caller);
-            else auth.authenticate(header, address, onCaller);
+            auth.authenticate(header, address, guard, connection, onCaller);
           },
           // A client could otherwise hold a request back until after its user was revoked.
           onReceiveHalfClose(proceed) {

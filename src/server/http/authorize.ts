@@ -44,7 +44,8 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
     if (rule === 'public') return done();
     const { headers, method, url, socket } = request;
     const address = auth.isEnabled ? peerAddress(socket) : '';
-    auth.authenticate(headers.authorization, address, (caller) => {
+    const connection = app.connections.requesterOf(socket);
+    auth.authenticate(headers.authorization, address, connection, connection, (caller) => {
       const action = `${method} ${url}`;
       const refusal = app.connections.setUser(socket, caller.isAuthenticated ? caller.user : null);
       const denial = refusal ?? checkRule(caller, rule, name);

@@ -12,6 +12,7 @@ import type { Requester } from '../../cluster/router/types.js';
 import { peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { formatByteSize } from '../../config/units.js';
+import type { LoginCache } from '../auth/access-control.js';
 import { ClientPool, ClientSlot } from '../client-pool.js';
 import type { RequestScheduler } from '../scheduler.js';
 import { formatJson, parseJson } from './json.js';
@@ -47,7 +48,7 @@ const HEADER_FIELD_BYTES = 32;
 const HEADER_STEP_BYTES = 1024;
 const BODY_STEP_BYTES = 8192;
 
-class Connection implements Requester {
+class Connection implements Requester, LoginCache {
   /** Node sets `_paused` while responses are backed up, and its parser must then get no input. */
   readonly socket: Socket & { readonly _paused?: boolean };
   /** Belongs to the user of the latest request that needed a login. */
@@ -62,6 +63,7 @@ class Connection implements Requester {
   bodyBytes = 0;
   isScheduled = false;
   hasLeft = false;
+  login: LoginCache['login'] = null;
 
   constructor(socket: Socket, slot: ClientSlot) {
     this.socket = socket;
@@ -127,8 +129,8 @@ export class Connections {
     this.#chargeMemory(connection);
   }
 
-  requesterOf(socket: Socket): Requester {
-    return this.#all.get(socket) ?? { hasLeft: true };
+  requesterOf(socket: Socket): Requester & LoginCache {
+    return this.#all.get(socket) ?? { hasLeft: true, login: null };
   }
 
   /** Logs at most one line per host and minute. */

@@ -5,8 +5,9 @@ import { ALL_GRANTS, type UserChange, type UserRecord } from '../../../src/api/u
 import {
   type AccessControl,
   FAILED_LOGIN_DELAY_MS,
-  MAX_PENDING_LOGINS_PER_HOST,
+  type LoginCache,
 } from '../../../src/server/auth/access-control.js';
+import { LOGIN_LIMITS } from '../../../src/server/auth/login-queue.js';
 import { PasswordHasher } from '../../../src/server/auth/passwords.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { memoryAccessControl } from './support.js';
@@ -68,39 +69,82 @@ describe('login', () => {
   it('hashes a correct password once', async () => {
     const { auth } = await withUsers();
     const findMatch = vi.spyOn(PasswordHasher.prototype, 'findMatch');
-    const results = await Promise.all(Array.from({ length: 100 }, () => login(auth, 'app')));
+    const results = await Promise.all(
+      Array.from({ length: 100 }, (_, i) => login(auth, 'app', 's3cret', `host${i % 3}:1`)),
+    );
     expect(new Set([...results, await login(auth, 'app', 's3cret', 'b:1')])).toEqual(
       new Set(['OK']),
     );
     expect(findMatch).toHaveBeenCalledTimes(1);
   });
 
-  it('delays failures, and limits the guesses of one host without blocking others', async () => {
+  it.each([1, 100])('accepts 300 users at once from %i hosts', async (hosts) => {
+    const { auth } = await withUsers();
+    const users = Array.from({ length: 300 }, (_, i) => ({ ...records[1]!, name: `user${i}` }));
+    await auth.users.import('admin', users);
+    const logins = users.map(({ name }, i) => login(auth, name, 's3cret', `host${i % hosts}:1`));
+    expect(new Set(await Promise.all(logins))).toEqual(new Set(['OK']));
+  });
+
+  it.each([
+    { guesser: 'waits', hasLeft: false, rounds: 3 },
+    { guesser: 'disconnects', hasLeft: true, rounds: 1 },
+  ])('throttles a guesser that $guesser, and only delays its host', async ({ hasLeft, rounds }) => {
     const clock = manualClock();
     const { auth } = await withUsers({ clock });
     await login(auth, 'app');
-    vi.spyOn(PasswordHasher.prototype, 'findMatch').mockResolvedValue(null);
-    const failed = vi.fn();
-    for (let i = 0; i < MAX_PENDING_LOGINS_PER_HOST; i++)
-      void login(auth, 'app', `guess${i}`).then(failed);
-    await new Promise(setImmediate);
-    expect(failed).not.toHaveBeenCalled();
-    expect(await login(auth, 'app')).toBe('OVERLOADED');
-    expect(await login(auth, 'app', 's3cret', 'b:1')).toBe('OK');
-    clock.advance(FAILED_LOGIN_DELAY_MS);
-    await vi.waitFor(() => expect(failed).toHaveBeenCalledTimes(MAX_PENDING_LOGINS_PER_HOST));
-    expect(await login(auth, 'app')).toBe('OK');
+    const findMatch = vi.spyOn(PasswordHasher.prototype, 'findMatch').mockResolvedValue(null);
+    const [failed, succeeded] = [vi.fn(), vi.fn()];
+    const { slotsPerHost } = LOGIN_LIMITS;
+    for (let i = 0; i < 3 * slotsPerHost; i++)
+      void auth.login({ user: 'app', password: Buffer.of(i) }, 'a:1', { hasLeft }).then(failed);
+    void login(auth, 'app').then(succeeded);
+    for (let round = 0; round < rounds; round++) {
+      await new Promise(setImmediate);
+      expect(findMatch).toHaveBeenCalledTimes((round + 1) * slotsPerHost);
+      expect(failed).toHaveBeenCalledTimes(round * slotsPerHost);
+      // An early answer from the cache would confirm a guess.
+      expect(succeeded).not.toHaveBeenCalled();
+      expect(await login(auth, 'app', 's3cret', 'b:1')).toBe('OK');
+      clock.advance(FAILED_LOGIN_DELAY_MS);
+    }
+    await vi.waitFor(() => expect(succeeded).toHaveBeenCalledWith('OK'));
+  });
+
+  it("reuses a connection's login until the header or the user changes", async () => {
+    const { auth } = await withUsers();
+    const logins = vi.spyOn(auth, 'login');
+    const cache: LoginCache = { login: null };
+    const request = (password: string) =>
+      new Promise((resolve) =>
+        auth.authenticate(
+          `Basic ${btoa(`app:${password}`)}`,
+          'a:1',
+          { hasLeft: false },
+          cache,
+          (caller) => resolve(caller.isAuthenticated),
+        ),
+      );
+    expect([await request('s3cret'), await request('s3cret')]).toEqual([true, true]);
+    expect(logins).toHaveBeenCalledTimes(1);
+    expect(await Promise.all([request('guess'), request('s3cret')])).toEqual([false, true]);
+    expect(logins).toHaveBeenCalledTimes(3);
+    await auth.users.update('admin', 'app', { enabled: false });
+    expect(await request('s3cret')).toBe(false);
+    await auth.close();
   });
 
   it('checks the password of one host ahead of the guesses of many others', async () => {
     const { auth } = await withUsers();
-    const guesses = Array.from({ length: 5 * MAX_PENDING_LOGINS_PER_HOST }, (_, i) =>
+    const guesses = Array.from({ length: 5 * LOGIN_LIMITS.slotsPerHost }, (_, i) =>
       login(auth, 'app', `guess${i}`, `host${i % 5}:1`),
     );
     scrypt.mockClear();
     expect(await login(auth, 'app')).toBe('OK');
     expect(scrypt).toHaveBeenCalled();
     expect(scrypt.mock.calls.length).toBeLessThan(10);
+    // Closing does not wait for the remaining hashes.
+    await auth.close();
     expect(new Set(await Promise.all(guesses))).toEqual(new Set(['OVERLOADED', 'UNAUTHENTICATED']));
   });
 

@@ -207,9 +207,9 @@ describe('before login', () => {
 describe('after login', () => {
   it('checks the same credentials once per connection, so that login throttling spares it', async () => {
     const user = await (await start()).logIn('alice');
-    const authenticate = vi.spyOn(auth, 'authenticate');
+    const login = vi.spyOn(auth, 'login');
     expect(await user.call(PUT, framed(put(1)), as('alice'))).toBe(status.OK);
-    expect(authenticate).not.toHaveBeenCalled();
+    expect(login).not.toHaveBeenCalled();
     expect(await user.call(PUT, framed(put(1)), as('alice', 'wrong'))).toBe(status.UNAUTHENTICATED);
     expect(await user.call(PUT, framed(put(1)))).toBe(status.UNAUTHENTICATED);
   });
