@@ -115,6 +115,8 @@ export default class Import extends ClientCommand<typeof Import> {
     }),
   };
 
+  protected override readonly outlastsOutages = true;
+
   #skipped = 0;
 
   async run(): Promise<void> {

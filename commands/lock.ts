@@ -36,6 +36,8 @@ export default class Lock extends ClientCommand<typeof Lock> {
     }),
   };
 
+  protected override readonly outlastsOutages = true;
+
   #commandLine: string[] = [];
 
   override async init(): Promise<void> {

@@ -45,6 +45,8 @@ export default class Watch extends ClientCommand<typeof Watch> {
     'allow-empty-key': dataFlags['allow-empty-key'],
   };
 
+  protected override readonly outlastsOutages = true;
+
   #commandLine: string[] = [];
   /** The token of the last event that was handled successfully. */
   #token: string | undefined;

@@ -141,6 +141,17 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     return resolveEndpoints(this.flags as EndpointFlags);
   }
 
+  /** Whether the command keeps running while no node can be reached. Others fail with that error. */
+  protected readonly outlastsOutages: boolean = false;
+
+  #warnOfOutage({ code, message }: RkvError): void {
+    if (!this.outlastsOutages) return;
+    const line = this.structured
+      ? JSON.stringify({ warning: { code, message } })
+      : `Warning: ${message}`;
+    process.stderr.write(`${line}\n`);
+  }
+
   /** Override to pass additional options to `connect`. */
   protected connectOptions(): Partial<ConnectOptions> {
     return {};
@@ -160,6 +171,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       tls: await tlsFromFlags(this.flags as TlsFlags, local.tls),
       ...(await credentialsFromFlags(this.flags as LoginFlags)),
       ...(hasTimeout && { timeoutMs: this.timeoutMs }),
+      onUnreachable: (error) => this.#warnOfOutage(error),
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));
     try {

@@ -387,7 +387,8 @@ export class Client {
   /**
    * Iterates over the changes to a key or prefix. Each key's events arrive in order, without gaps or
    * duplicates. The watch is established some time after iteration begins: use `initial`, or wait for
-   * the `created` marker, so as not to miss a write. From then on it reconnects indefinitely.
+   * the `created` marker, so as not to miss a write. From then on it reconnects indefinitely, and
+   * reports failures to `onRetry` and to the client's `onUnreachable`.
    *
    * @example
    * for await (const event of client.watch({ prefix: 'config/', initial: true })) console.log(event);

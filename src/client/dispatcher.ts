@@ -19,6 +19,7 @@ import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { PendingRequest } from './pending-request.js';
 import { ConnectionPool } from './pool.js';
+import { Reconnector } from './reconnector.js';
 import { RoutingTable, routingBucket } from './routing-table.js';
 import { loginInterceptors, resolveTls } from './security.js';
 import { ClientSession } from './session.js';
@@ -59,6 +60,7 @@ export class Dispatcher implements ConnectionOwner {
   /** The default timeout of calls, in milliseconds. */
   readonly timeoutMs: number;
   readonly #pool: ConnectionPool;
+  readonly #reconnector: Reconnector;
   readonly #hasOwnTimeout: boolean;
   readonly #read: ReadMode;
   readonly #maxPending: number;
@@ -90,6 +92,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#retries = new RetryQueue(this.clock, (pending) => this.#route(pending));
     this.#deadlines = new DeadlineTimer(this.clock, (now) => this.#onDeadline(now));
     this.#pool = new ConnectionPool(this.#endpoints, this.routingTable, this);
+    this.#reconnector = new Reconnector(this.clock, this.#pool, this.routingTable, options);
     validateTimeout(this.timeoutMs);
   }
 
@@ -115,7 +118,9 @@ export class Dispatcher implements ConnectionOwner {
         if (error === null) resolve();
         else reject(error);
       };
-      const timeout = setIoTimeout(this.clock, timeoutMs, () => finish(this.#unreachable()));
+      const timeout = setIoTimeout(this.clock, timeoutMs, () =>
+        finish(this.#pool.unreachableError()),
+      );
       const next = (): void => {
         stagger?.cancel();
         const address = this.#endpoints[tried++];
@@ -143,15 +148,6 @@ export class Dispatcher implements ConnectionOwner {
         },
       );
     }
-  }
-
-  #unreachable(): RkvError {
-    const reasons = this.#pool.reasons;
-    const tried = this.addresses.join(', ');
-    return new RkvError(
-      'UNREACHABLE',
-      `cannot reach any node at ${tried}${reasons === '' ? '' : ` (${reasons})`}`,
-    );
   }
 
   /**
@@ -303,7 +299,7 @@ export class Dispatcher implements ConnectionOwner {
   #timeoutError(pending: PendingRequest): RkvError {
     if (pending.lastRejection !== null && !pending.sent) return pending.lastRejection;
     if (pending.attempts > 0) return new RkvError('TIMEOUT', 'no response before the deadline');
-    if (!this.#pool.anyReady) return this.#unreachable();
+    if (!this.#pool.anyReady) return this.#pool.unreachableError();
     return new RkvError(
       'OVERLOADED',
       'the node was too busy to accept the request before the deadline',
@@ -325,6 +321,7 @@ export class Dispatcher implements ConnectionOwner {
 
   onReady(connection: Connection): void {
     this.#pool.onReady(connection);
+    this.#reconnector.onReady();
     this.#onInitialConnect?.(null);
     // Clear the timer so that the next dial starts without delay.
     this.#dialTimer?.cancel();
@@ -345,6 +342,7 @@ export class Dispatcher implements ConnectionOwner {
     if (this.routingTable.update(topology, connection.address) && connection.ready) {
       this.#retries.release((pending) => this.#mayHaveLeader(pending));
     }
+    this.#reconnector.onTopology();
   }
 
   #mayHaveLeader(pending: PendingRequest): boolean {
@@ -366,6 +364,7 @@ export class Dispatcher implements ConnectionOwner {
     this.routingTable.removeSource(connection.address);
     if (this.#closed) return;
     const { loginError } = connection;
+    this.#reconnector.onBroken(loginError);
     if (loginError !== null) {
       this.#onInitialConnect?.(loginError);
       for (const pending of this.#unrouted.splice(0))
@@ -382,7 +381,7 @@ export class Dispatcher implements ConnectionOwner {
     if (this.#onInitialConnect === null) return;
     // An overloaded node may be slow to respond. Redial it with a longer timeout.
     if (connection.connectTimedOut) this.#pool.open(connection.address);
-    else this.#onInitialConnect(this.#unreachable());
+    else this.#onInitialConnect(this.#pool.unreachableError());
   }
 
   /** Fails all pending requests and closes the connections. */
@@ -391,6 +390,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#closed = true;
     this.#onInitialConnect?.(clientClosed());
     this.#dialTimer?.cancel();
+    this.#reconnector.close();
     this.#retries.close();
     this.#deadlines.close();
     for (const pending of this.#active) this.#complete(pending, pending.finalError(clientClosed()));

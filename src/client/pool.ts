@@ -1,4 +1,5 @@
 /** Holds at most one connection per node, opened on demand and redialed with backoff. */
+import { RkvError } from '../api/errors.js';
 import { Backoff } from '../common/backoff.js';
 import { systemRandom } from '../common/prng.js';
 import { Connection, type ConnectionOwner } from './connection.js';
@@ -53,10 +54,16 @@ export class ConnectionPool {
     return pending.attempts >= this.#ready.length;
   }
 
-  /** The distinct reasons for recent connection failures. */
-  get reasons(): string {
-    const reasons = [...this.#states.values()].map((state) => state.reason);
-    return [...new Set(reasons)].filter((reason) => reason !== '').join('; ');
+  /** Names the known addresses, and the distinct reasons for their latest failures. */
+  unreachableError(): RkvError {
+    const { addresses } = this;
+    const reasons = new Set(addresses.map((address) => this.#stateFor(address).reason));
+    reasons.delete('');
+    const details = reasons.size === 0 ? '' : ` (${[...reasons].join('; ')})`;
+    return new RkvError(
+      'UNREACHABLE',
+      `cannot reach any node at ${addresses.join(', ')}${details}`,
+    );
   }
 
   #stateFor(address: string): EndpointState {

@@ -16,6 +16,11 @@ export class RoutingTable {
   /** The latest topology from each connected node, most recent last. */
   readonly #reports = new Map<string, Topology>();
 
+  /** Whether a connected node is in touch with the cluster, and so will report its changes. */
+  get isCurrent(): boolean {
+    return [...this.#reports.values()].some(({ version }) => version > 0);
+  }
+
   leaderOf(bucket: number): string | null {
     return this.#leaders[bucket] ?? null;
   }

@@ -66,6 +66,14 @@ export interface ConnectOptions {
   readonly maxPendingBytes?: number;
   /** Connect with TLS. `true` uses the default settings. Default: plaintext. */
   readonly tls?: boolean | TlsOptions | undefined;
+  /**
+   * Called once per outage, when the client has had no connection to any node for 5 seconds. After
+   * `UNREACHABLE` it keeps dialing, and after `UNAUTHENTICATED` it waits for the next call. Must not
+   * throw. Default: emits a process warning.
+   */
+  readonly onUnreachable?: ((error: RkvError) => void) | undefined;
+  /** Called when the client has a connection again after `onUnreachable`. */
+  readonly onReconnected?: (() => void) | undefined;
   /** @internal Replaces the system clock, for tests. */
   readonly clock?: Clock;
 }

@@ -16,8 +16,11 @@ export interface Clock {
   wall(): EpochMs;
   /** Returns the total milliseconds of system sleep that `monotonic` has not counted. */
   suspendedMs?(): number;
-  /** Runs `callback` once after `ms` milliseconds. Too costly to call per request. */
-  after(ms: number, callback: () => void): Timer;
+  /**
+   * Runs `callback` once after `ms` milliseconds. Too costly to call per request. With `unref`, the
+   * timer does not keep the process alive.
+   */
+  after(ms: number, callback: () => void, options?: { readonly unref: boolean }): Timer;
   /** Runs `callback` at the end of this event-loop iteration, after I/O, like `setImmediate`. */
   defer(callback: () => void): void;
 }
@@ -122,13 +125,16 @@ export const systemClock: Clock = {
   monotonic,
   wall,
   suspendedMs: trackSuspends({ monotonic, wall }, systemUptimeMs),
-  after(ms, callback) {
-    const schedule = (remainingMs: number): NodeJS.Timeout =>
-      remainingMs > MAX_TIMEOUT_MS
-        ? setTimeout(() => {
-            timer = schedule(remainingMs - MAX_TIMEOUT_MS);
-          }, MAX_TIMEOUT_MS)
-        : setTimeout(callback, remainingMs);
+  after(ms, callback, options) {
+    const schedule = (remainingMs: number): NodeJS.Timeout => {
+      const next =
+        remainingMs > MAX_TIMEOUT_MS
+          ? setTimeout(() => {
+              timer = schedule(remainingMs - MAX_TIMEOUT_MS);
+            }, MAX_TIMEOUT_MS)
+          : setTimeout(callback, remainingMs);
+      return options?.unref ? next.unref() : next;
+    };
     let timer = schedule(ms);
     return { cancel: () => clearTimeout(timer) };
   },

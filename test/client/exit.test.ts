@@ -46,3 +46,16 @@ it('exits after data calls, admin calls and a cancelled call', async () => {
     await node.close();
   }
 });
+
+it('does not stay alive only to redial', async () => {
+  const node = await startFakeNode();
+  node.setHandler((_, respond) => {
+    respond(1);
+    void node.close();
+  });
+  const done = await runScript(`
+    import { connect } from './src/index.ts';
+    const client = await connect({ endpoints: ['${node.address}'] });
+    console.log(await client.call('INCR', ['k']));`);
+  expect(done).toEqual({ code: 0, output: '1\n' });
+});

@@ -176,7 +176,11 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
     const connections: Client[] = [];
     for (const i of endpoints.keys()) {
       const rotated = [...endpoints.slice(i), ...endpoints.slice(0, i)];
-      connections.push(await connect({ endpoints: rotated, ...security, timeoutMs }));
+      // The faults cause outages on purpose.
+      const onUnreachable = (): void => undefined;
+      connections.push(
+        await connect({ endpoints: rotated, ...security, timeoutMs, onUnreachable }),
+      );
       opened.push(connections[i] as Client);
     }
     const addresses = redisAddresses(view, via);
