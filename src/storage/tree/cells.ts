@@ -6,6 +6,9 @@
  * The lengths are LEB128 varints. An out-of-line value has a page of its own, and the cell holds its
  * size (4 bytes), CRC-32 (4) and page ID (6) instead.
  *
+ * A name above `MAX_INLINE_NAME_BYTES` is truncated: the cell holds its prefix, and the CRC-32 and page
+ * ID of a value page with the rest, which is called its tail.
+ *
  * Pages are searched and edited in this form, like Redis's listpacks. One string takes a quarter of
  * the memory of an object per cell, and is read and stored without conversion.
  */
@@ -18,6 +21,19 @@ const SIZE_BYTES = 4;
 const CRC_BYTES = 4;
 /** What a cell adds to a short name and value. */
 export const CELL_OVERHEAD_BYTES = 2;
+
+/** Part of the format: the longest name that cluster version 9 could store. */
+export const MAX_INLINE_NAME_BYTES = 32 * 1024 + 64;
+export const NAME_PREFIX_BYTES = 256;
+const TRUNCATED_NAME_BYTES = NAME_PREFIX_BYTES + CRC_BYTES + PAGE_ID_BYTES;
+/** Stands for a tail. It is above every byte, so a truncated name sorts after all with its prefix. */
+const UNKNOWN_TAIL = '\u0100';
+
+export const isTruncated = (name: ByteKey): boolean =>
+  name.length === NAME_PREFIX_BYTES + 1 && name.endsWith(UNKNOWN_TAIL);
+
+/** The name as `CellCursor.name` would show it if it were truncated. */
+export const truncate = (name: ByteKey): ByteKey => name.slice(0, NAME_PREFIX_BYTES) + UNKNOWN_TAIL;
 
 function varint(value: number): string {
   if (value < 0x80) return String.fromCharCode(value);
@@ -34,6 +50,24 @@ export const valueFingerprint = (value: Uint8Array): string =>
 export function outOfLineCell(name: ByteKey, value: Uint8Array, pageId: number): string {
   const reference = valueFingerprint(value) + encodeUint(pageId, PAGE_ID_BYTES);
   return varint(name.length) + varint(2 * reference.length + 1) + name + reference;
+}
+
+/** Gives a cell with an empty name a truncated one. A separator has no tail, so its fields are zero. */
+export function withTruncatedName(
+  unnamedCell: string,
+  name: ByteKey,
+  tail: { readonly bytes: Uint8Array; readonly pageId: number } | null,
+): string {
+  const cell = new CellCursor(unnamedCell);
+  cell.next();
+  return [
+    varint(tail === null ? MAX_INLINE_NAME_BYTES + 1 : name.length),
+    unnamedCell.slice(1, cell.valueStart),
+    name.slice(0, NAME_PREFIX_BYTES),
+    encodeUint(tail === null ? 0 : crc32(tail.bytes), CRC_BYTES),
+    encodeUint(tail?.pageId ?? 0, PAGE_ID_BYTES),
+    unnamedCell.slice(cell.valueStart),
+  ].join('');
 }
 
 /** Replaces a part of a page's cells. */
@@ -54,6 +88,8 @@ export class CellCursor {
   /** Where `next` continues. May be set to the start of any cell. */
   end: number;
   isOutOfLine = false;
+  /** The length of the whole name. */
+  nameBytes = 0;
 
   /** The first call of `next` moves to the cell at `offset`. */
   constructor(cells: string, offset = 0) {
@@ -68,7 +104,9 @@ export class CellCursor {
     const nameBytes = this.#readVarint();
     const valueField = this.#readVarint();
     this.nameStart = this.end;
-    this.valueStart = this.end + nameBytes;
+    this.nameBytes = nameBytes;
+    this.valueStart =
+      this.end + (nameBytes > MAX_INLINE_NAME_BYTES ? TRUNCATED_NAME_BYTES : nameBytes);
     this.end = this.valueStart + (valueField >>> 1);
     this.isOutOfLine = (valueField & 1) === 1;
     return true;
@@ -80,8 +118,24 @@ export class CellCursor {
     return this.end;
   }
 
+  get isTruncated(): boolean {
+    return this.nameBytes > MAX_INLINE_NAME_BYTES;
+  }
+
+  /** A truncated name is only good for comparisons. See `wholeName`. */
   get name(): ByteKey {
-    return this.cells.slice(this.nameStart, this.valueStart);
+    const stored = this.cells.slice(this.nameStart, this.valueStart);
+    return this.isTruncated ? truncate(stored) : stored;
+  }
+
+  /** Only for a truncated name. */
+  get tailCrc(): number {
+    return decodeUint(this.cells, this.nameStart + NAME_PREFIX_BYTES, CRC_BYTES);
+  }
+
+  /** Only for a truncated name. */
+  get tailPageId(): number {
+    return decodeUint(this.cells, this.valueStart - PAGE_ID_BYTES, PAGE_ID_BYTES);
   }
 
   /** Only for a value that is not out of line. */
@@ -106,7 +160,7 @@ export class CellCursor {
 
   /** Size of the name and the value, wherever it is stored. */
   get elementBytes(): number {
-    return this.valueStart - this.nameStart + this.valueBytes;
+    return this.nameBytes + this.valueBytes;
   }
 
   /** FNV-1a over the cell, as a signed 32-bit integer. The finalizer makes it suitable for sums. */
@@ -120,6 +174,7 @@ export class CellCursor {
 
   /** Negative, zero or positive if the cell's name is before, equal to or after `name`. */
   compareName(name: ByteKey): number {
+    if (this.isTruncated) return this.name < name ? -1 : 1;
     const { cells, nameStart } = this;
     const length = this.valueStart - nameStart;
     const common = Math.min(length, name.length);

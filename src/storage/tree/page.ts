@@ -8,7 +8,15 @@ import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint } from '../../common/integers.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
-import { CellCursor, inlineCell, PAGE_ID_BYTES, replaceCells } from './cells.js';
+import {
+  CellCursor,
+  inlineCell,
+  isTruncated,
+  NAME_PREFIX_BYTES,
+  PAGE_ID_BYTES,
+  replaceCells,
+  withTruncatedName,
+} from './cells.js';
 
 /** Each data type defines its own names and values. The elements of a list have empty names. */
 export interface Element {
@@ -103,6 +111,25 @@ export const valueRef = (cell: CellCursor): PageRef => ({
   lowerBound: '',
 });
 
+/** The reference in a leaf's cell whose name is truncated. */
+export const tailRef = (cell: CellCursor): PageRef => ({
+  id: cell.tailPageId,
+  version: 0,
+  count: 0,
+  bytes: cell.nameBytes - NAME_PREFIX_BYTES,
+  checksum: cell.tailCrc | 0,
+  lowerBound: '',
+});
+
+/** Joins a truncated name with the contents of the page that `tailRef` names. */
+export const wholeName = (cell: CellCursor, tail: Uint8Array): ByteKey =>
+  cell.name.slice(0, NAME_PREFIX_BYTES) + toByteKey(tail);
+
+const separatorCell = (separator: ByteKey, fields: string): string =>
+  isTruncated(separator)
+    ? withTruncatedName(inlineCell('', fields), separator, null)
+    : inlineCell(separator, fields);
+
 // The fields of a child's cell, which is named by the child's lower bound.
 const NUMBER_BYTES = 6;
 const COUNT_BYTES = 5;
@@ -113,7 +140,7 @@ const CHECKSUM_AT = ID_AT + PAGE_ID_BYTES;
 const CHECKSUM_BYTES = 4;
 
 const childCell = ({ lowerBound, count, bytes, version, id, checksum }: PageRef): string =>
-  inlineCell(
+  separatorCell(
     lowerBound,
     encodeUint(count, COUNT_BYTES) +
       encodeUint(bytes, NUMBER_BYTES) +
@@ -150,12 +177,15 @@ export function childRef(cell: CellCursor): PageRef {
   };
 }
 
-/** An inner page's children, or a leaf's out-of-line values. */
+/** An inner page's children, or a leaf's tails and out-of-line values. */
 export function references(page: Page): PageRef[] {
   const refs: PageRef[] = [];
   for (const cell = new CellCursor(page.kind === 'value' ? '' : page.cells); cell.next(); ) {
     if (page.kind === 'inner') refs.push(childRef(cell));
-    else if (cell.isOutOfLine) refs.push(valueRef(cell));
+    else {
+      if (cell.isTruncated) refs.push(tailRef(cell));
+      if (cell.isOutOfLine) refs.push(valueRef(cell));
+    }
   }
   return refs;
 }
@@ -221,6 +251,8 @@ const copyString = (text: string): string => toByteKey(fromByteKey(text));
 
 /** The shortest prefix of `after` that is above `before` (Bayer and Unterauer, "Prefix B-trees"). */
 function shortestSeparator(before: ByteKey, after: ByteKey): ByteKey {
+  // Only the tail of `before` would tell the two apart, so the separator is truncated too.
+  if (isTruncated(before) && before >= after) return before;
   let length = 0;
   while (length < before.length && before[length] === after[length]) length++;
   return after.slice(0, length + 1);
@@ -238,7 +270,7 @@ export function joinPages(
   if (kind === 'inner') {
     const first = new CellCursor(cells);
     first.next();
-    cells = replaceCells(cells, 0, first.end, inlineCell(separator, first.inlineValue));
+    cells = replaceCells(cells, 0, first.end, separatorCell(separator, first.inlineValue));
   }
   return { kind, version, cells: left.cells + cells };
 }

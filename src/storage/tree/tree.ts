@@ -18,7 +18,18 @@
  */
 import { assert } from '../../common/assert.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { CellCursor, inlineCell, outOfLineCell, replaceCells, valueFingerprint } from './cells.js';
+import {
+  CellCursor,
+  inlineCell,
+  isTruncated,
+  MAX_INLINE_NAME_BYTES,
+  NAME_PREFIX_BYTES,
+  outOfLineCell,
+  replaceCells,
+  truncate,
+  valueFingerprint,
+  withTruncatedName,
+} from './cells.js';
 import {
   childCells,
   childCount,
@@ -35,8 +46,10 @@ import {
   summarize,
   type TreePage,
   TreeRoot,
+  tailRef,
   type ValuePage,
   valueRef,
+  wholeName,
 } from './page.js';
 
 /** Removes `deleteCount` elements at `index`, then inserts `element` there, like `Array.splice`. */
@@ -123,6 +136,10 @@ interface Checkpoint {
 
 const coversName = ({ lowerBound, upperBound }: OpenLeaf, name: ByteKey): boolean =>
   lowerBound <= name && (upperBound === null || name < upperBound);
+
+/** Whether a search for `name` has stopped at a name or separator only because that is truncated. */
+const needsTail = (stop: ByteKey | null, name: ByteKey): boolean =>
+  stop !== null && isTruncated(stop) && stop === truncate(name);
 
 /** Returns a cursor whose next cell is the leaf's element at `index`, and moves the hint there. */
 function cursorBefore(leaf: OpenLeaf, index: number): CellCursor {
@@ -225,6 +242,13 @@ export class Tree {
     return this.#locate(name).index;
   }
 
+  /** Returns the first `length` bytes of the name at a position. Reads its tail only if they need it. */
+  namePrefix(index: number, length: number): ByteKey {
+    const cell = this.#cellAtIndex(index);
+    if (!cell.isTruncated || length <= NAME_PREFIX_BYTES) return cell.name.slice(0, length);
+    return wholeName(cell, this.#tail(cell).subarray(0, length - NAME_PREFIX_BYTES));
+  }
+
   /** Iterates over the positions `start <= index < end`. The tree must not change meanwhile. */
   *select(start: number, end: number, reverse = false): Generator<Element, void> {
     for (const { cell, count } of this.#leaves(start, end, reverse)) {
@@ -233,20 +257,20 @@ export class Tree {
       for (const offset of reverse ? offsets.reverse() : offsets) {
         cell.end = offset;
         cell.next();
-        yield { name: cell.name, value: this.#value(cell) };
+        yield { name: this.#name(cell), value: this.#value(cell) };
       }
     }
   }
 
   /**
    * Iterates over the whole tree, for copying it. Yields each leaf as one string of cells, or
-   * element by element if the leaf has out-of-line values.
+   * element by element if the leaf refers to other pages.
    */
   *contents(): Generator<string | Element, void> {
     for (const { cell } of this.#leaves(0, this.#count, false)) {
       const { cells } = cell;
       if (references({ kind: 'leaf', version: 0, cells }).length === 0) yield cells;
-      else while (cell.next()) yield { name: cell.name, value: this.#value(cell) };
+      else while (cell.next()) yield { name: this.#name(cell), value: this.#value(cell) };
     }
   }
 
@@ -371,6 +395,14 @@ export class Tree {
     return page;
   }
 
+  #tail(cell: CellCursor): Uint8Array {
+    return (this.#load(tailRef(cell)) as ValuePage).value;
+  }
+
+  #name(cell: CellCursor): ByteKey {
+    return cell.isTruncated ? wholeName(cell, this.#tail(cell)) : cell.name;
+  }
+
   #value(cell: CellCursor): Uint8Array {
     if (cell.isOutOfLine) return (this.#load(valueRef(cell)) as ValuePage).value;
     return cell.valueStart === cell.end ? EMPTY_BYTES : fromByteKey(cell.inlineValue);
@@ -391,8 +423,35 @@ export class Tree {
     }
     leaf.hintIndex = index;
     leaf.hintOffset = cell.start;
-    this.#lastPosition = { name, index: leaf.rank + index, cell: order === 0 ? cell : null };
+    const position = { name, index: leaf.rank + index, cell: order === 0 ? cell : null };
+    const isUndecided =
+      name.length > NAME_PREFIX_BYTES && needsTail(order < 0 ? leaf.upperBound : cell.name, name);
+    this.#lastPosition = isUndecided ? this.#bisect(name, position.index) : position;
     return this.#lastPosition;
+  }
+
+  /** Finds a name among those with the same prefix. All elements before `start` are below it. */
+  #bisect(name: ByteKey, start: number): Position {
+    const tail = fromByteKey(name.slice(NAME_PREFIX_BYTES));
+    let [low, high] = [start, this.rank(`${truncate(name)}\0`)];
+    while (low < high) {
+      const index = Math.floor((low + high) / 2);
+      const cell = this.#cellAtIndex(index);
+      const order = cell.isTruncated
+        ? Buffer.compare(this.#tail(cell), tail)
+        : cell.compareName(name);
+      if (order === 0) return { name, index, cell };
+      if (order < 0) low = index + 1;
+      else high = index;
+    }
+    return { name, index: low, cell: null };
+  }
+
+  #cellAtIndex(index: number): CellCursor {
+    const leaf = this.#seek(index, null);
+    const cell = cursorBefore(leaf, index - leaf.rank);
+    cell.next();
+    return cell;
   }
 
   /**
@@ -487,6 +546,14 @@ export class Tree {
   }
 
   #toCell({ name, value }: Element): string {
+    if (name.length > MAX_INLINE_NAME_BYTES) {
+      const tail = {
+        bytes: fromByteKey(name.slice(NAME_PREFIX_BYTES)),
+        pageId: this.#nextPageId++,
+      };
+      this.#write(tail.pageId, { kind: 'value', version: 0, value: tail.bytes });
+      return withTruncatedName(this.#toCell({ name: '', value }), name, tail);
+    }
     if (!this.#isOutOfLine(value))
       return inlineCell(name, value.length === 0 ? '' : toByteKey(value));
     const id = this.#nextPageId++;
@@ -508,6 +575,7 @@ export class Tree {
     const start = cell.end;
     for (let i = 0; i < deleteCount && cell.next(); i++) {
       this.#addToTotals(-1, -cell.elementBytes, -cell.checksum);
+      if (cell.isTruncated) this.#free(cell.tailPageId);
       if (cell.isOutOfLine) this.#free(cell.valuePageId);
     }
     const added = new CellCursor(element === null ? '' : this.#toCell(element));

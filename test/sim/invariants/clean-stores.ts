@@ -8,6 +8,7 @@
  * - no chunk, intent or commit marker is left;
  * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
+
 import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
 import { getUint56 } from '../../../src/common/integers.js';
 import { HASH, LIST } from '../../../src/kv/handler/txn.js';
@@ -34,7 +35,7 @@ import {
   earliestExpiry,
   keyRecordValue,
 } from '../../../src/storage/store/encoding/records.js';
-import { CellCursor } from '../../../src/storage/tree/cells.js';
+import { CellCursor, isTruncated } from '../../../src/storage/tree/cells.js';
 import {
   decodePage,
   decodeTreeValue,
@@ -43,6 +44,7 @@ import {
   references,
   type TreePage,
   type TreeRoot,
+  wholeName,
 } from '../../../src/storage/tree/page.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
@@ -215,7 +217,13 @@ class StoreAudit {
           check(stored.kind === 'value', 'a cell refers to a tree page');
           value = stored.value;
         } else value = fromByteKey(cell.inlineValue);
-        elements.push({ name: cell.name, value });
+        let { name } = cell;
+        if (cell.isTruncated) {
+          const tail = this.#claim(tree, cell.tailPageId);
+          check(tail.kind === 'value', 'a name refers to a tree page');
+          name = wholeName(cell, tail.value);
+        }
+        elements.push({ name, value });
       }
       return elements;
     }
@@ -230,7 +238,10 @@ class StoreAudit {
       const [before, first] = [elements.at(-1), below[0] as Element];
       if (before !== undefined && tree.type !== LIST)
         check(
-          before.name < lowerBound && lowerBound <= first.name,
+          before.name < lowerBound &&
+            (isTruncated(lowerBound)
+              ? lowerBound.slice(0, -1) < first.name
+              : lowerBound <= first.name),
           `the separator of page ${id} is wrong`,
         );
       elements.push(...below);

@@ -1,6 +1,6 @@
 /** Stores a tree as encoded records, and checks its invariants after every write. */
 import assert from 'node:assert/strict';
-import { CellCursor } from '../../../src/storage/tree/cells.js';
+import { CellCursor, isTruncated } from '../../../src/storage/tree/cells.js';
 import {
   decodePage,
   decodeTreeValue,
@@ -13,6 +13,9 @@ import {
   summarize,
   type TreePage,
   type TreeRoot,
+  tailRef,
+  type ValuePage,
+  wholeName,
 } from '../../../src/storage/tree/page.js';
 import { Tree, type TreeChange } from '../../../src/storage/tree/tree.js';
 
@@ -134,10 +137,13 @@ export class StoredTree {
   #checkLeaf(cells: string, isRoot: boolean, low: string, high: string | null): void {
     let count = 0;
     for (const cell = new CellCursor(cells); cell.next(); count++) {
-      const { name } = cell;
+      const name = cell.isTruncated
+        ? wholeName(cell, (this.#page(tailRef(cell)) as ValuePage).value)
+        : cell.name;
+      const isAbove = isTruncated(low) ? low.slice(0, -1) < name : low <= name;
       // In a list, every name and separator is empty.
       const isBelow = high === null || name < high || (name === '' && high === '');
-      assert(low <= name && isBelow, 'a name is outside its separators');
+      assert(isAbove && isBelow, 'a name is outside its separators');
     }
     assert(isRoot || count === 1 || cells.length <= this.root.pageBytes, 'a leaf is overfull');
     this.leafSizes.push(cells.length);

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { createPrng } from '../../../src/common/prng.js';
+import { MAX_INLINE_NAME_BYTES, NAME_PREFIX_BYTES } from '../../../src/storage/tree/cells.js';
 import {
   DEFAULT_PAGE_BYTES,
   type Element,
@@ -21,12 +22,23 @@ const toEntries = (elements: Iterable<Element>): Entry[] =>
 
 const padded = (n: number): string => String(n).padStart(6, '0');
 
+const EDGE_LENGTHS = [NAME_PREFIX_BYTES, MAX_INLINE_NAME_BYTES + 1].flatMap((edge) => [
+  edge - 1,
+  edge,
+  edge + 1,
+]);
+
 const NAMINGS = {
   list: () => '',
   short: padded,
   /** Includes the empty name, and names that are prefixes of each other. */
   binary: (n: number) => n.toString(3).slice(1).replaceAll('0', '\0').replaceAll('2', '\xff'),
   longPrefix: (n: number) => 'p'.repeat(n % 3 === 0 ? 150 : 20) + n,
+  /** Inline and truncated names that interleave, and differ before, just after or far behind the prefix. */
+  truncated: (n: number) =>
+    `${'p'.repeat([0, 254, 256, 256, 2000][n % 5]!)}${n % 49}`
+      .padEnd(2 * MAX_INLINE_NAME_BYTES, 'p')
+      .slice(0, EDGE_LENGTHS[n % 6]),
 };
 type Naming = keyof typeof NAMINGS;
 
@@ -165,7 +177,7 @@ describe('against an array', () => {
           deepest = Math.max(deepest, stored.depth);
         }
       }),
-      { numRuns: 25, examples: [[32, 1, [[grow], ...cuts]]] },
+      { numRuns: naming === 'truncated' ? 8 : 25, examples: [[32, 1, [[grow], ...cuts]]] },
     );
     expect(deepest).toBeGreaterThan(2);
     expect(unlinked).toBeGreaterThan(0);

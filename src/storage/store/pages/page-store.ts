@@ -20,8 +20,10 @@ import {
   pageMemory,
   references,
   type TreePage,
+  tailRef,
   type ValuePage,
   valueRef,
+  wholeName,
 } from '../../tree/page.js';
 import type { TreeChange } from '../../tree/tree.js';
 import { pageKeyPrefix, pageName } from '../encoding/keys.js';
@@ -344,7 +346,7 @@ async function readPages(
   });
 }
 
-/** Yields the elements under a page in order, at most a leaf or one large value at a time. */
+/** Yields the elements under a page in order, at most a leaf or one large element at a time. */
 export async function* readElements(
   view: PageView,
   tree: StoredTree,
@@ -356,11 +358,14 @@ export async function* readElements(
     return;
   }
   const elements: Element[] = [];
+  const read = async (ref: PageRef) => ((await readPages(view, tree, [ref]))[0] as ValuePage).value;
   for (const cell = new CellCursor(page.cells); cell.next(); ) {
-    if (cell.isOutOfLine) {
-      const [stored] = await readPages(view, tree, [valueRef(cell)]);
-      yield [...elements.splice(0), { name: cell.name, value: (stored as ValuePage).value }];
-    } else elements.push({ name: cell.name, value: fromByteKey(cell.inlineValue) });
+    const { isTruncated, isOutOfLine } = cell;
+    elements.push({
+      name: isTruncated ? wholeName(cell, await read(tailRef(cell))) : cell.name,
+      value: isOutOfLine ? await read(valueRef(cell)) : fromByteKey(cell.inlineValue),
+    });
+    if (isTruncated || isOutOfLine) yield elements.splice(0);
   }
   if (elements.length > 0) yield elements;
 }
