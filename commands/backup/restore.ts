@@ -9,6 +9,9 @@ import {
   withTransferProgress,
 } from '../../src/cli/transfer.js';
 
+/** A status request waits for frozen nodes for a share of its timeout. */
+const STATUS_TIMEOUT_MS = 10_000;
+
 export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
   static override summary = 'Load a backup into an empty cluster';
   static override description =
@@ -48,11 +51,12 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
       : await withTransferProgress('verifying', (report) => verifyBackup(file, report));
     const options = { timeoutMs: this.timeoutMs, bumpRevision: this.flags['bump-revision'] };
     exitOnSignal('the restore is unfinished; run the same command again');
-    const backup = await this.withClient(({ admin }) =>
-      withTransferProgress('restoring', (onProgress) =>
-        restoreBackup(admin.backup, input, { ...options, onProgress }),
-      ),
-    );
+    const backup = await this.withClient(async ({ admin }) => {
+      const clusterVersion = (await admin.status({ timeoutMs: STATUS_TIMEOUT_MS })).cluster.version;
+      return withTransferProgress('restoring', (onProgress) =>
+        restoreBackup(admin.backup, input, { ...options, clusterVersion, onProgress }),
+      );
+    });
     for (const { name, enabled, noPassword } of backup.manifest.users) {
       if (enabled && noPassword)
         this.note(`warning: the backup's user '${name}' can log in without a password`);

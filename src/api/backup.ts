@@ -16,6 +16,8 @@ export interface BackupManifest {
   readonly keys: number;
   /** Includes password hashes. */
   readonly users: readonly UserRecord[];
+  /** The lowest cluster version that can hold the data. 1.0.0-rc.2 and earlier do not set it. */
+  readonly clusterVersion?: number | undefined;
 }
 
 /** A backup whose chunks are ready to be read. */

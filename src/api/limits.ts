@@ -6,13 +6,22 @@ export const MAX_KEY_BYTES = 32 * 1024;
 export const MAX_VALUE_BYTES = 8 * 1024 * 1024;
 /** Longest string that a command such as APPEND or SETRANGE can build. Redis's default `proto-max-bulk-len`. */
 export const MAX_PATCHED_STRING_BYTES = 512 * 1024 * 1024;
-/** Maximum length of a collection element's name, such as a hash field. */
-export const MAX_ELEMENT_BYTES = MAX_KEY_BYTES;
+/** Longest member or hash field. Whatever a list holds can therefore move to a set or sorted set. */
+export const MAX_MEMBER_BYTES = MAX_VALUE_BYTES;
+/** A hash field and its value together, which must fit in one request, log entry and backup chunk. */
+export const MAX_FIELD_AND_VALUE_BYTES = MAX_VALUE_BYTES + 2 * 1024 * 1024;
+/** Longer members and hash fields need `LARGE_MEMBERS.clusterVersion`. */
+export const MAX_SMALL_MEMBER_BYTES = 32 * 1024;
+export const LARGE_MEMBERS = {
+  clusterVersion: 10,
+  description: `a field or member of over ${MAX_SMALL_MEMBER_BYTES} bytes`,
+} as const;
 /** Room for the prefix or flags that a type adds to a user's member or value. */
 const ELEMENT_FRAMING_BYTES = 64;
 /** Size limits of a stored element's name and value, for commands, backups and restores alike. */
-export const MAX_STORED_NAME_BYTES = MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES;
+export const MAX_STORED_NAME_BYTES = MAX_MEMBER_BYTES + ELEMENT_FRAMING_BYTES;
 export const MAX_STORED_VALUE_BYTES = MAX_VALUE_BYTES + ELEMENT_FRAMING_BYTES;
+export const MAX_STORED_ELEMENT_BYTES = MAX_FIELD_AND_VALUE_BYTES + ELEMENT_FRAMING_BYTES;
 /** Latest expiry of a hash field, in Unix milliseconds. This is Redis's limit, in the year 4199. */
 export const MAX_FIELD_EXPIRY_MS = 2 ** 46 - 1;
 /** Largest reply forwarded between nodes, as measured by `replyBytes`. Must fit in one envelope. */

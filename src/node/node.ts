@@ -261,6 +261,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     messenger,
     randomBytes,
     store: storage.state,
+    dataDir: context.dataDir,
     users: auth.users,
   });
   closers.push(() => backup.close());

@@ -11,7 +11,7 @@ import { spreadLeaders } from './writers.js';
 
 const ACCOUNTS = Array.from({ length: 48 }, (_, i) => `account:${i}`);
 const DUMPED_KEYS = ['string', 'hash', 'set', 'zset', 'stream'];
-const OPTIONS = { timeoutMs: 30_000, bumpRevision: 0 };
+const OPTIONS = { timeoutMs: 30_000, bumpRevision: 0, clusterVersion: 10 };
 
 const sandbox = useSandbox('all');
 let source: LocalCluster;

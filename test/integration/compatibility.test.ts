@@ -123,7 +123,7 @@ describe('an unknown format is refused, naming both versions', () => {
       return [name, stats.mode, stats.mtimeMs, crc];
     });
 
-  const refusal = (code: number, found: number, known: number) => ({
+  const refusal = (code: number, found: number, known: number | string) => ({
     code,
     stderr: expect.stringContaining(`format ${found}, but this rkv only reads format ${known}`),
   });
@@ -161,12 +161,11 @@ describe('an unknown format is refused, naming both versions', () => {
     onTestFinished(() => client.close());
     const backup = readFileSync(join(FIXTURES, RELEASE, 'backup.rkvb'));
     const at = 'rkv.backup\n'.length;
-    const known = backup[at]!;
-    for (const format of [known - 1, known + 1]) {
+    for (const format of [2, 5]) {
       backup[at] = format;
       writeFileSync(sandbox.path('backup'), backup);
       const result = await sandbox.rkv(['backup', 'restore', 'backup', '--endpoints', node.grpc]);
-      expect(result).toMatchObject(refusal(7, format, known));
+      expect(result).toMatchObject(refusal(7, format, '3 or 4'));
       expect(readFileSync(sandbox.path('backup')).equals(backup)).toBe(true);
     }
     expect(await client.count()).toBe(0);

@@ -1,8 +1,9 @@
 /** Mixed-version clusters and rolling upgrades and rollbacks. */
 
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
@@ -42,7 +43,7 @@ async function transferAllLeaders(
 }
 
 /** Returns a function that starts one of three bootstrap nodes with either build. */
-async function threeNodes(raised: string) {
+async function threeNodes(raised = '') {
   // Saves the wrapper process of each start.
   sandbox.env.UV_THREADPOOL_SIZE = '8';
   const ports = await freePorts(6);
@@ -158,4 +159,46 @@ it('rolls back a held upgrade under writes, but not a finished one', {
     await writers.stop();
     await client.close();
   }
+});
+
+it('allows large members at once in a new cluster, and in a held one only after the hold', async () => {
+  const member = 'x'.repeat(40_000);
+  const refusal = 'needs cluster version 10, but the cluster is at 9';
+  const backup = (node: Running, ...args: string[]) =>
+    sandbox.rkv(['backup', ...args, '--endpoints', node.grpc]);
+  const formatOf = async (file: string) =>
+    (await readFile(sandbox.path(file)))['rkv.backup\n'.length];
+
+  const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
+  const fresh = await waitUntilReady(
+    sandbox.start(['serve', '--data-dir', sandbox.path('new'), ...listen]),
+  );
+  let client = await open([fresh]);
+  onTestFinished(() => client.close());
+  const add = () => client.call('ZADD', ['z', 1, member]);
+  expect(await add()).toBe(1);
+  await backup(fresh, 'create', 'new.rkvb');
+  await client.close();
+
+  const serve = await threeNodes();
+  const nodes = await Promise.all([
+    serve(1, 'this'),
+    serve(2, 'this'),
+    serve(3, 'this', { RKV_HOLD_CLUSTER_VERSION: 'true' }),
+  ]);
+  const [first, , held] = nodes;
+  client = await open(nodes);
+  await expect(add()).rejects.toThrow(refusal);
+  expect(await backup(first, 'restore', 'new.rkvb')).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining(refusal),
+  });
+  await backup(first, 'create', 'held.rkvb');
+  // 1.0.0-rc.2 reads only format 3.
+  expect([await formatOf('held.rkvb'), await formatOf('new.rkvb')]).toEqual([3, 4]);
+
+  held.child.kill('SIGTERM');
+  await held.ended;
+  await serve(3, 'this');
+  await waitFor('the cluster version to rise', async () => (await add()) === 1);
 });

@@ -4,6 +4,7 @@
  *
  * @see docs/internals/backup.md
  */
+
 import type { OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { PROBE_DATABASE } from '../../api/limits.js';
@@ -30,12 +31,14 @@ import type { NodeState } from '../../storage/store/node-state.js';
 import type { KeyView } from '../../storage/store/snapshot/key-view.js';
 import type { StoredKey } from '../../storage/store/types.js';
 import type { ClusterContext } from '../context.js';
+import type { DataDir } from '../membership/data-dir.js';
 import { BARRIER_READ } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 
 interface BackupServiceDeps extends ClusterContext {
   readonly store: Pick<NodeState, 'openKeyView'>;
+  readonly dataDir: Pick<DataDir, 'identity'>;
   readonly messenger: Messenger;
   readonly users: { records(): Promise<readonly UserRecord[]> };
   readonly randomBytes: (length: number) => Uint8Array;
@@ -159,6 +162,8 @@ export class BackupService {
         revision: Math.max(...shards.map(({ revision }) => revision)),
         keys: shards.reduce((sum, { keys }) => sum + keys, 0),
         users,
+        // Unlike this node's metadata, its directory has a version before any leader uses it.
+        clusterVersion: this.#deps.dataDir.identity.clusterVersion,
       };
       await callAll({ step: 'confirm', id });
       return { manifest, nodes, pausedMs: Math.ceil(clock.monotonic() - startedAt) };

@@ -13,7 +13,9 @@ import { compareChunks, decodeChunkHeader, MAX_CHUNK_BYTES } from '../../rpc/cod
 
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
-const FORMAT_VERSION = 3;
+const FORMAT_VERSION = 4;
+/** Has the same layout, but its readers ignore the manifest's cluster version. */
+const OLD_FORMAT = { version: 3, maxClusterVersion: 9 };
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
 const MAX_FRAME_BYTES = 2 * MAX_CHUNK_BYTES;
@@ -23,6 +25,9 @@ const RETRY_MS = 200;
 const RENEW_INTERVAL_MS = 15_000;
 /** A view keeps deleted data on disk, so a consumer that hangs must not hold it forever. */
 export const MAX_STALL_MS = 30 * 60_000;
+
+const formatOf = ({ clusterVersion }: BackupManifest): number =>
+  (clusterVersion ?? 0) > OLD_FORMAT.maxClusterVersion ? FORMAT_VERSION : OLD_FORMAT.version;
 
 const compress = promisify(deflate);
 const decompress = promisify(inflate);
@@ -117,7 +122,7 @@ export async function writeBackup(
   const { manifest } = opened;
   // The header is written with the first chunk. Before `mergeParts` renews the views, a stalled
   // write would let them expire.
-  const header = [MAGIC, Buffer.of(FORMAT_VERSION), await toFrame(JSON.stringify(manifest))];
+  const header = [MAGIC, Buffer.of(formatOf(manifest)), await toFrame(JSON.stringify(manifest))];
   try {
     for await (const { chunk, userKeys } of mergeParts(source, opened, clock, options.timeoutMs)) {
       await append(Buffer.concat([...header.splice(0), await toFrame(chunk)]));
@@ -169,10 +174,10 @@ export class BackupReader {
     if (!MAGIC.equals(await this.#read(MAGIC.length)))
       throw this.invalid("it was not written by 'rkv backup create'");
     const [version] = await this.#read(1);
-    if (version !== FORMAT_VERSION) {
+    if (version !== FORMAT_VERSION && version !== OLD_FORMAT.version) {
       throw new RkvError(
         'CONFLICT',
-        `${this.#name} has backup format ${version}, but this rkv only reads format ${FORMAT_VERSION}`,
+        `${this.#name} has backup format ${version}, but this rkv only reads format ${OLD_FORMAT.version} or ${FORMAT_VERSION}`,
         { hint: 'use the rkv release that wrote it' },
       );
     }

@@ -4,14 +4,20 @@
  *
  * @see docs/internals/backup.md
  */
+
 import {
   IMPORT_BACKUP_ID,
   isUnfinished,
   type RestoreState,
   type StartRestoreRequest,
 } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
-import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE, PROBE_DATABASE } from '../../api/limits.js';
+import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import {
+  IDEMPOTENCY_DATABASE,
+  LARGE_MEMBERS,
+  MAX_USER_DATABASE,
+  PROBE_DATABASE,
+} from '../../api/limits.js';
 import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
@@ -24,6 +30,7 @@ import { findValueType, valueType } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
+import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
@@ -86,6 +93,14 @@ function checkElements({ type, elements }: BackupKey): void {
   }
 }
 
+/** The CLI compares the versions before it starts a restore, but another client may not. */
+function checkClusterVersion(keys: readonly BackupKey[], current: number): void {
+  const { clusterVersion, description } = LARGE_MEMBERS;
+  if (current >= clusterVersion) return;
+  if (keys.some(({ elements }) => elements.some(({ name }) => name.length > MAX_INLINE_NAME_BYTES)))
+    throw new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
+}
+
 /** Whether to start over, so that a stream's unverified chunks never mix with another run's. */
 const mustRestart = (request: StartRestoreRequest, restore: RestoreState): boolean =>
   restore.phase === 'loading' &&
@@ -139,6 +154,7 @@ export class RestoreService {
     if (!keys.every(isSupported))
       throw new RkvError('CORRUPT', 'the backup contains an unknown data type or database');
     for (const key of keys) if (key.database !== PROBE_DATABASE) checkElements(key);
+    checkClusterVersion(keys, this.#deps.meta.clusterVersion);
     const outcomes = await this.#send(
       { kind: 'restore-load', restoreId: id, items: [{ bucket, chunk }] },
       deadline,

@@ -1,6 +1,6 @@
 /** The leases, timeouts and budgets of the coordinator, and the relations between them. */
 
-import { MAX_BATCH_BYTES, MAX_REPLY_BYTES } from '../../api/limits.js';
+import { MAX_BATCH_BYTES, MAX_REPLY_BYTES, MAX_STORED_ELEMENT_BYTES } from '../../api/limits.js';
 import { assert } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
 import { MAX_RESERVATION_MS } from '../../kv/participant/lock-table.js';
@@ -74,6 +74,7 @@ export const MAX_QUEUED_KEYS = EVENT_LOOP_LIMITS.keys / 2;
 assert(FORGET_DELAY_MS.max < LEASE_MS, 'a marker is forgotten before recovery would look at it');
 assert(2 * BUSY_AFTER_MS <= MAX_RESERVATION_MS, 'a reservation survives a late poll');
 assert(MAX_RESERVATION_MS < LONG_OPERATION_TIMEOUT_MS, 'a lock request outlasts a reservation');
+assert(MAX_STORED_ELEMENT_BYTES + MIB < MAX_CHUNK_BYTES, 'the largest element can end a chunk');
 assert(EVENT_LOOP_LIMITS.queries <= MAX_RANGES, 'only a long command widens its ranges');
 assert(
   Math.max(EVENT_LOOP_LIMITS.lockedBytes, MAX_CHUNK_BYTES) + INTENT_OVERHEAD_BYTES <=

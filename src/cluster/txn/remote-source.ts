@@ -27,6 +27,7 @@ import {
 import { NONE } from '../../kv/handler/txn.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
 import { type KeyId, LOCK_OVERHEAD_BYTES, toKeyId } from '../../kv/participant/intent.js';
+import { fitsReadAhead } from '../../kv/participant/remote-reads.js';
 import { type NamedKey, type Request, toKeyRef } from '../../kv/request.js';
 import type { Revision } from '../../shard/ids.js';
 import { keyBucket } from '../../shard/slot.js';
@@ -494,11 +495,13 @@ export class RemoteSource implements TxnSource {
     const refs = tree.siblings.get(ref.id) ?? references(tree.lastLeaf ?? EMPTY_LEAF);
     const at = refs.findIndex(({ id }) => id === ref.id);
     const siblings = at < 0 ? [] : [...refs.slice(at + 1), ...refs.slice(0, at).reverse()];
-    const wanted = [ref, ...siblings.filter((each) => !this.#fetchedPage(tree, each))];
     // Moving on from a sibling leaf suggests a scan, and not a lookup.
     const growth = siblings.some((each) => this.#fetchedPage(tree, each) === tree.lastLeaf) ? 8 : 1;
     const readAheadBytes = Math.min(growth * tree.readAheadBytes, MAX_READ_AHEAD_BYTES);
     tree.readAheadBytes = 2 * readAheadBytes;
-    return pagesItem(tree.key, wanted, readAheadBytes);
+    const ahead = siblings.filter(
+      (each) => fitsReadAhead(each, readAheadBytes) && !this.#fetchedPage(tree, each),
+    );
+    return pagesItem(tree.key, [ref, ...ahead], readAheadBytes);
   }
 }

@@ -8,6 +8,8 @@ export const MAX_PURGE_KEYS = 256;
 const SHARED_ELEMENTS = 256;
 /** Every key may remove this many elements, so that a large hash does not starve the keys after it. */
 const MIN_ELEMENTS = 8;
+/** Large fields count as many elements. After about 1 MiB of them, the other hashes wait for the next purge. */
+const MAX_EXCESS_ELEMENTS = 4096;
 
 /** The most elements that a purge of this many keys removes one by one. */
 export const maxPurgedElements = (keyCount: number): number =>
@@ -31,6 +33,7 @@ export const PURGE_COMMAND: CommandSpec = {
       const key = txn.key(name);
       if (!key.exists) key.delete();
       if (!txn.isExpired(key.nextElementExpiry)) return false;
+      if (remaining < -MAX_EXCESS_ELEMENTS) return true;
       const { elementCount } = key;
       const limit = Math.max(remaining, MIN_ELEMENTS);
       remaining -= valueType(key.type).expireElements?.(txn, key, limit) ?? 0;

@@ -1,7 +1,7 @@
 /** Implements `Key` by buffering changes on top of a `TxnSource`. */
 
 import {
-  MAX_ELEMENT_BYTES,
+  LARGE_MEMBERS,
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_STORED_NAME_BYTES,
@@ -13,7 +13,7 @@ import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../commo
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import { CELL_OVERHEAD_BYTES } from '../../storage/tree/cells.js';
+import { CELL_OVERHEAD_BYTES, MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
@@ -28,14 +28,15 @@ import {
   WRITE_STEPS,
 } from './budget.js';
 import { inNameOrder } from './bulk.js';
-import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
+import { CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent, Notifier } from './events.js';
 import type { Mutation, SourceKey, TxnSource } from './source.js';
 import { type Element, type ElementRange, type Key, NONE, STRING, type Txn } from './txn.js';
 import type { UndoLog } from './undo-log.js';
 
 /** The part of a transaction that its keys use. */
-export interface KeyOwner extends Pick<Txn, 'isExpired' | 'charge' | 'checkSize'> {
+export interface KeyOwner
+  extends Pick<Txn, 'isExpired' | 'charge' | 'checkSize' | 'requireClusterVersion'> {
   readonly source: TxnSource;
   /** Null while keyspace notifications are off. */
   readonly notifier: Notifier | null;
@@ -62,10 +63,6 @@ const EDIT_BYTES = 128;
 
 const KEY_TOO_LARGE = new CommandError(
   `ERR key exceeds the limit of ${MAX_KEY_BYTES} bytes`,
-  'LIMIT',
-);
-const NAME_TOO_LARGE = new CommandError(
-  `ERR field or member exceeds the limit of ${MAX_ELEMENT_BYTES} bytes`,
   'LIMIT',
 );
 
@@ -121,10 +118,6 @@ const isStorableTime = (time: number | null): boolean =>
 
 const elementBytes = ({ name, value }: Element): number => name.length + value.length;
 const elementSteps = (element: Element): number => elementBytes(element) / BYTES_PER_STEP;
-
-function checkName(name: ByteKey): void {
-  if (name.length > MAX_STORED_NAME_BYTES) throw NAME_TOO_LARGE;
-}
 
 const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
   EDIT_STEPS +
@@ -343,6 +336,12 @@ export class BufferedKey implements Key {
     return this.#tree()?.rank(name) ?? 0;
   }
 
+  namePrefix(rank: number, length: number): ByteKey {
+    const prefix = must(this.#tree(), 'the tree of the key').namePrefix(rank, length);
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(prefix));
+    return prefix;
+  }
+
   *select(start: number, end: number, reverse = false): Generator<Element, void> {
     this.#txn.charge(ELEMENT_LOOKUP_STEPS);
     for (const element of this.#tree()?.select(start, end, reverse) ?? []) {
@@ -383,7 +382,6 @@ export class BufferedKey implements Key {
   }
 
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null {
-    checkName(name);
     const old = this.element(name);
     this.#editByName(name, old !== null, value);
     return old;
@@ -402,7 +400,6 @@ export class BufferedKey implements Key {
     let lastName: ByteKey | null = null;
     for (const element of inNameOrder(this.#txn, elements)) {
       const { name } = element;
-      checkName(name);
       const isLast = lastName !== null && name > lastName;
       if (!isLast && this.element(name) !== null) continue;
       const index: number = isLast ? tree.count : tree.rank(name);
@@ -436,6 +433,7 @@ export class BufferedKey implements Key {
   }
 
   splice(index: number, deleteCount: number, value: Uint8Array): void {
+    if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
     this.#edit({ index, deleteCount, element: { name: '', value } });
   }
 
@@ -509,7 +507,7 @@ export class BufferedKey implements Key {
   }
 
   #edit(edit: TreeEdit): void {
-    if ((edit.element?.value.length ?? 0) > MAX_STORED_VALUE_BYTES) throw VALUE_TOO_LARGE;
+    if (edit.element !== null) this.#checkElement(edit.element);
     this.#txn.charge(editSteps(edit));
     const state = this.#beginTreeWrite();
     const tree = state.tree as Tree;
@@ -518,6 +516,13 @@ export class BufferedKey implements Key {
     state.editBytes += EDIT_BYTES + insertedBytes(edit);
     this.#retain(state);
     this.#txn.charge(tree.takeOversizeBytes() / BYTES_PER_STEP);
+  }
+
+  #checkElement({ name, value }: Element): void {
+    if (value.length > MAX_STORED_VALUE_BYTES) throw VALUE_TOO_LARGE;
+    if (name.length <= MAX_INLINE_NAME_BYTES) return;
+    if (name.length > MAX_STORED_NAME_BYTES) throw MEMBER_TOO_LARGE;
+    this.#txn.requireClusterVersion(LARGE_MEMBERS.clusterVersion, LARGE_MEMBERS.description);
   }
 
   #beginTreeWrite(): KeyState {

@@ -1,5 +1,7 @@
 /** The exceptions that end a command or a transaction, with Redis's error texts. */
+
 import { ERRORS, type ErrorCode } from '../../api/errors.js';
+import { MAX_MEMBER_BYTES } from '../../api/limits.js';
 import { type ErrorReply, errorReply } from '../../api/reply.js';
 
 /**
@@ -48,6 +50,10 @@ export const BAD_FORMAT = new CommandError('ERR Bad data format', 'BAD_FORMAT');
 export const VALUE_TOO_LARGE = new CommandError(
   'ERR string exceeds maximum allowed size (proto-max-bulk-len)',
   'TOO_LARGE',
+);
+export const MEMBER_TOO_LARGE = new CommandError(
+  `ERR field or member exceeds the limit of ${MAX_MEMBER_BYTES} bytes`,
+  'LIMIT',
 );
 export const REPLY_TOO_LARGE = new CommandError(
   'ERR the reply would exceed the size limit; request less data at a time',

@@ -243,6 +243,8 @@ export interface Key {
   deleteElements(elements: readonly Pick<Element, 'name'>[]): number;
   /** Counts the elements whose names are below `name`. */
   rank(name: ByteKey): number;
+  /** Up to `length` bytes of an existing element's name. A short prefix is cheap even if the name is huge. */
+  namePrefix(rank: number, length: number): ByteKey;
   /** Iterates lazily over the ranks `start <= rank < end`. Empty if the key does not exist. */
   select(start: number, end: number, reverse?: boolean): Iterable<Element>;
   /** Like `select`, but reads the whole range. A range that exceeds the budget ends the run at once. */

@@ -3,7 +3,13 @@
 import { ITEM_OVERHEAD_BYTES } from '../../api/reply.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import { encodePage, type PageVersion, references } from '../../storage/tree/page.js';
+import {
+  encodePage,
+  isValueRef,
+  type PageRef,
+  type PageVersion,
+  references,
+} from '../../storage/tree/page.js';
 import type { ShardSource } from '../evaluation/shard-source.js';
 import { NONE } from '../handler/txn.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
@@ -22,6 +28,10 @@ const MISSING = {
   tree: null,
   value: null,
 };
+
+/** Keeps the read of a small element from fetching a large neighbor. */
+export const fitsReadAhead = (ref: PageRef, readAheadBytes: number): boolean =>
+  !isValueRef(ref) || ref.bytes <= readAheadBytes;
 
 /** Builds one reply of bounded size. */
 export class RemoteReads {
@@ -58,7 +68,12 @@ export class RemoteReads {
       // A wrong reference from another node must not quarantine this replica.
       const page = source.findPage(tree, next);
       if (page === null) continue;
-      if (subtreeBytes !== undefined) stack.push(...references(page).reverse());
+      if (subtreeBytes !== undefined)
+        stack.push(
+          ...references(page)
+            .filter((child) => fitsReadAhead(child, subtreeBytes))
+            .reverse(),
+        );
       const encoded = encodePage(page);
       this.#freeBytes -= ITEM_OVERHEAD_BYTES + encoded.length;
       pages.push({ id: next.id, encoded });

@@ -5,9 +5,13 @@
  * The position is a 24-bit hash of all but the member's last two bytes, followed by those two.
  * Members that are numbered consecutively are therefore neighbors, and adding them touches few pages.
  */
+import { MAX_MEMBER_BYTES } from '../../api/limits.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
 import type { EpochMs } from '../../common/time.js';
+import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
+import { MEMBER_TOO_LARGE } from '../handler/errors.js';
 
 const POSITION_BYTES = 5;
 const POSITIONS = 256 ** POSITION_BYTES;
@@ -25,11 +29,18 @@ export const positionName = (position: number): ByteKey =>
 
 export function memberName(member: Uint8Array): ByteKey {
   const suffixAt = member.length - SUFFIX_BYTES;
-  // FNV-1a.
+  // FNV-1a, or for a large member the native CRC-32, which is many times faster.
   let hash = 0x811c9dc5 | 0;
-  for (let i = 0; i < suffixAt; i++) hash = Math.imul(hash ^ (member[i] as number), 0x01000193);
+  if (member.length > MAX_INLINE_NAME_BYTES) hash = crc32(member.subarray(0, suffixAt)) | 0;
+  else
+    for (let i = 0; i < suffixAt; i++) hash = Math.imul(hash ^ (member[i] as number), 0x01000193);
   const suffix = ((member[suffixAt] ?? 0) << 8) | (member[suffixAt + 1] ?? 0);
   return positionName((mix32(hash) >>> 8) * (1 << (8 * SUFFIX_BYTES)) + suffix) + toByteKey(member);
+}
+
+/** Call before storing a member. A script or RESTORE can exceed the limit on a client's arguments. */
+export function checkMemberName(name: ByteKey): void {
+  if (name.length > 1 + POSITION_BYTES + MAX_MEMBER_BYTES) throw MEMBER_TOO_LARGE;
 }
 
 export const memberText = (name: ByteKey): ByteKey => name.slice(1 + POSITION_BYTES);
@@ -43,6 +54,9 @@ export const expiryIndexName = (expiresAt: EpochMs, member: ByteKey): ByteKey =>
   EXPIRY_INDEX_FROM + encodeUint(expiresAt, EXPIRY_BYTES) + member;
 
 export const expiryIndexMember = (name: ByteKey): ByteKey => name.slice(1 + EXPIRY_BYTES);
+
+/** The part of an index element's name that `expiryIndexTime` needs. */
+export const EXPIRY_PREFIX_BYTES = 1 + EXPIRY_BYTES;
 
 export const expiryIndexTime = (name: ByteKey): EpochMs =>
   decodeUint(name, 1, EXPIRY_BYTES) as EpochMs;

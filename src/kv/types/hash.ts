@@ -7,7 +7,7 @@
  * An expired field is invisible, but counts toward the length until it is purged or overwritten.
  */
 
-import { MAX_ELEMENT_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import { MAX_FIELD_AND_VALUE_BYTES, MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
@@ -16,11 +16,12 @@ import { ByteReader, ByteWriter, sizeOfVarint } from '../../rpc/codec/byte-codec
 import { weightOf } from '../../storage/store/expiry-index.js';
 import { toClusterTime, toUnixTime } from '../commands/expiry.js';
 import { inNameOrder } from '../handler/bulk.js';
-import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../handler/errors.js';
+import { BAD_FORMAT, CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE } from '../handler/errors.js';
 import { type Element, HASH, type Key, type Txn } from '../handler/txn.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
+  EXPIRY_PREFIX_BYTES,
   expiryIndexMember,
   expiryIndexName,
   expiryIndexTime,
@@ -33,6 +34,11 @@ const MAX_LISTPACK_FIELDS = 512;
 /** Redis's default `hash-max-listpack-value`. */
 const MAX_LISTPACK_VALUE_BYTES = 64;
 const DECODE_STEPS = 50;
+
+const PAIR_TOO_LARGE = new CommandError(
+  `ERR a field and its value together exceed the limit of ${MAX_FIELD_AND_VALUE_BYTES} bytes`,
+  'LIMIT',
+);
 
 export interface Field {
   readonly value: Uint8Array;
@@ -119,9 +125,9 @@ export class Hash {
 
   /** Returns whether a field was added. An expiry in the past deletes the field. */
   set(field: Uint8Array, value: Uint8Array, expiresAt: EpochMs | null): boolean {
-    if (field.length > MAX_ELEMENT_BYTES)
-      throw new CommandError(`ERR field exceeds the limit of ${MAX_ELEMENT_BYTES} bytes`, 'LIMIT');
+    if (field.length > MAX_MEMBER_BYTES) throw MEMBER_TOO_LARGE;
     if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
+    if (field.length + value.length > MAX_FIELD_AND_VALUE_BYTES) throw PAIR_TOO_LARGE;
     if (this.#txn.isExpired(expiresAt)) {
       this.delete(field);
       return false;
@@ -270,19 +276,20 @@ export const HASH_TYPE: ValueType<'hash'> = {
   expireElements(txn, key, limit) {
     const { elementCount } = key;
     const length = fieldCount(key);
-    const [last] = key.slice(elementCount - 1, elementCount);
-    if (last && expiringCount(key) === length && txn.isExpired(expiryIndexTime(last.name))) {
+    const expiryAt = (rank: number) => expiryIndexTime(key.namePrefix(rank, EXPIRY_PREFIX_BYTES));
+    if (length > 0 && expiringCount(key) === length && txn.isExpired(expiryAt(elementCount - 1))) {
       key.delete();
       return 1;
     }
     const members: { name: ByteKey }[] = [];
     let weight = 0;
     let nextExpiry: EpochMs | null = null;
-    for (const { name } of key.select(length, Math.min(elementCount, length + limit + 1))) {
-      if (weight >= limit || !txn.isExpired(expiryIndexTime(name))) {
-        nextExpiry = expiryIndexTime(name);
+    for (let rank = length; rank < elementCount; rank++) {
+      if (weight >= limit || !txn.isExpired(expiryAt(rank))) {
+        nextExpiry = expiryAt(rank);
         break;
       }
+      const name = key.namePrefix(rank, Infinity);
       members.push({ name: memberName(fromByteKey(expiryIndexMember(name))) });
       weight += weightOf(name);
     }

@@ -13,7 +13,7 @@ import { mapKey } from '../../common/map-key.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { type Element, type Key, SET, type Txn } from '../handler/txn.js';
-import { decodeMember, memberName } from './element-names.js';
+import { checkMemberName, decodeMember, memberName } from './element-names.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
@@ -43,6 +43,7 @@ function withSequences(records: readonly Element[], header: Uint8Array = EMPTY_B
 /** Adds records to a set in order, creating the key if needed. Returns how many are new. */
 export function addToSet(key: Key, records: readonly Element[]): number {
   if (records.length === 0) return 0;
+  for (const { name } of records) checkMemberName(name);
   if (!key.exists) key.createCollection(SET);
   if (key.elementCount >= MAX_LISTPACK_MEMBERS || records.length > MAX_LISTPACK_MEMBERS)
     return key.addElements(records);

@@ -7,7 +7,7 @@ import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../handler/txn.js';
-import { memberName, memberText } from './element-names.js';
+import { checkMemberName, memberName, memberText } from './element-names.js';
 import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
@@ -81,17 +81,17 @@ export const indexName = ({ member, score }: ScoredMember): ByteKey =>
   scorePosition(score, 'before') + toByteKey(member);
 
 /** Stores -0 as 0. */
-const memberRecord = ({ name, score }: ScoredName): Element => ({
-  name,
-  value: encodeScore(score === 0 ? 0 : score),
-});
+function memberRecord({ name, score }: ScoredName): Element {
+  checkMemberName(name);
+  return { name, value: encodeScore(score === 0 ? 0 : score) };
+}
 
 const indexRecord = ({ name, score }: ScoredName): Element => ({
   name: scorePosition(score, 'before') + memberText(name),
   value: EMPTY_BYTES,
 });
 
-function decodeIndexRecord({ name }: Element): ScoredMember {
+function decodeIndexRecord({ name }: Pick<Element, 'name'>): ScoredMember {
   for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = name.charCodeAt(1 + i);
   flipScratch(name.charCodeAt(1) < SIGN_BIT);
   return { member: fromByteKey(name.slice(1 + SCORE_BYTES)), score: scratch.readDoubleBE() };
@@ -189,8 +189,12 @@ export class SortedSet {
 
   /** Like `ranks`, for the members with `from <= member < to`. */
   lexRanks(from: ByteKey, to: ByteKey, traversal: Traversal): Ranks {
-    const [[first], [last]] = [this.slice(0, 1), this.slice(0, 1, true)];
-    if (first === undefined || last === undefined || from >= to) return [0, 0];
+    const { size, key } = this;
+    if (size === 0 || from >= to) return [0, 0];
+    // The rest of a member, which may be large, cannot change how it compares with the bounds.
+    const prefixBytes = 1 + SCORE_BYTES + Math.max(from.length, to.length);
+    const first = decodeIndexRecord({ name: key.namePrefix(size, prefixBytes) });
+    const last = decodeIndexRecord({ name: key.namePrefix(2 * size - 1, prefixBytes) });
     if (toByteKey(last.member) < from || toByteKey(first.member) >= to) return [0, 0];
     if (first.score !== last.score) return this.#walkLexRange(from, to, traversal);
     const position = (bound: ByteKey): ByteKey =>

@@ -2,7 +2,9 @@
  * Streams. Each entry is an element named `s` + ID, whose value holds the length-prefixed fields and
  * values. Consumer groups are further elements of the same key (see stream-group.ts).
  */
+import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
+import { VALUE_TOO_LARGE } from '../handler/errors.js';
 import { type ElementRange, type Key, STREAM, type Txn } from '../handler/txn.js';
 import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
 
@@ -40,6 +42,7 @@ function encodeFields(fields: readonly Uint8Array[]): Buffer {
   );
   let offset = 0;
   for (const field of fields) {
+    if (field.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
     offset = bytes.writeUInt32BE(field.length, offset);
     bytes.set(field, offset);
     offset += field.length;

@@ -4,6 +4,7 @@ import { RkvError } from '../../api/errors.js';
 import {
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
+  MAX_STORED_ELEMENT_BYTES,
   MAX_STORED_NAME_BYTES,
   MAX_STORED_VALUE_BYTES,
   MAX_USER_DATABASE,
@@ -43,8 +44,8 @@ export interface BackupChunk extends Omit<ChunkHeader, 'userKeys'> {
   readonly keys: readonly BackupKey[];
 }
 
-/** Room for the largest value at the end of an almost full chunk. */
-export const MAX_CHUNK_BYTES = MAX_VALUE_BYTES + 1024 * 1024;
+/** Room for the largest element at the end of an almost full chunk. */
+export const MAX_CHUNK_BYTES = MAX_STORED_ELEMENT_BYTES + 1024 * 1024;
 /** Keys plus elements. Bounds the time that a shard takes to load one chunk. */
 export const MAX_CHUNK_RECORDS = 2048;
 
@@ -124,7 +125,10 @@ const precedes = (a: BackupKey | undefined, b: BackupKey): boolean =>
 const hasValidElements = ({ elements }: BackupKey): boolean =>
   elements.every(({ name, value }, i) => {
     const previous = elements[i - 1]?.name ?? '';
-    const fits = name.length <= MAX_STORED_NAME_BYTES && value.length <= MAX_STORED_VALUE_BYTES;
+    const fits =
+      name.length <= MAX_STORED_NAME_BYTES &&
+      value.length <= MAX_STORED_VALUE_BYTES &&
+      name.length + value.length <= MAX_STORED_ELEMENT_BYTES;
     return fits && (previous < name || previous + name === '');
   });
 

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type BackupManifest, revisionAfterRollback } from '../../api/backup.js';
-import { RkvError } from '../../api/errors.js';
+import { needsClusterVersion, RkvError } from '../../api/errors.js';
 import { PROBE_DATABASE } from '../../api/limits.js';
 import type { AdminClient } from '../../client/admin.js';
 import {
@@ -22,6 +22,13 @@ export interface BackupFile {
   readonly path: string;
   readonly manifest: BackupManifest;
   readonly bytes: number;
+}
+
+interface RestoreOptions extends TransferOptions {
+  /** Added to the result of `revisionAfterRollback`. */
+  readonly bumpRevision: number;
+  /** Of the target. The client compares it, because a node of 1.0.0-rc.2 would not. */
+  readonly clusterVersion: number;
 }
 
 const MAX_CHUNKS_IN_FLIGHT = 12;
@@ -127,17 +134,19 @@ async function loadChunks(
  *
  * @param backup - With a manifest, it has been verified, and an unfinished restore of it is resumed.
  *   Without one, it is a stream, which always starts over.
- * @param options - `bumpRevision` is added to the result of `revisionAfterRollback`.
- * @throws {RkvError} `CONFLICT` if the cluster has keys or is restoring another backup.
+ * @throws {RkvError} `CONFLICT` if the cluster has keys, is restoring another backup, or has too low a version.
  */
 export function restoreBackup(
   cluster: AdminClient['backup'],
   backup: { readonly path: string; readonly manifest?: BackupManifest },
-  { timeoutMs, onProgress, bumpRevision }: TransferOptions & { readonly bumpRevision: number },
+  { timeoutMs, onProgress, bumpRevision, clusterVersion }: RestoreOptions,
 ): Promise<BackupFile> {
   return readBackup(backup.path, async (reader, manifest) => {
     if (backup.manifest && manifest.id !== backup.manifest.id)
       throw reader.invalid('it changed while being read');
+    const needed = manifest.clusterVersion ?? 0;
+    if (needed > clusterVersion)
+      throw new RkvError('CONFLICT', needsClusterVersion('this backup', needed, clusterVersion));
     const request = {
       backupId: manifest.id,
       ...(backup.manifest === undefined && { streamId: randomUUID() }),

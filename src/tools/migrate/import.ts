@@ -8,9 +8,11 @@ import { createHash } from 'node:crypto';
 import { RkvError } from '../../api/errors.js';
 import { decodeBytesField } from '../../api/kv-json.js';
 import {
-  MAX_ELEMENT_BYTES,
+  MAX_FIELD_AND_VALUE_BYTES,
   MAX_FIELD_EXPIRY_MS,
   MAX_KEY_BYTES,
+  MAX_MEMBER_BYTES,
+  MAX_SMALL_MEMBER_BYTES,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
 import {
@@ -320,18 +322,27 @@ function requireMaxLength(subject: string, bytes: Buffer, maxBytes: number): Buf
 const toValue = (json: JsonBytes): Buffer =>
   requireMaxLength('an element', fromJsonBytes(json), MAX_VALUE_BYTES);
 const toName = (json: JsonBytes): Buffer =>
-  requireMaxLength('a field or member', fromJsonBytes(json), MAX_ELEMENT_BYTES);
+  requireMaxLength('a field or member', fromJsonBytes(json), MAX_MEMBER_BYTES);
 
-function hashOperations(fields: readonly HashField[]): Operation[] {
+function hashBatches(fields: readonly HashField[]): Operation[][] {
   const args: Buffer[] = [];
   const operations: Operation[] = [{ name: 'hset', args }];
   for (const { field, value, expiresAt = null } of fields) {
-    args.push(toName(field), toValue(value));
+    const [name, bytes] = [toName(field), toValue(value)];
+    const error = checkLength(
+      'a field with its value',
+      name.length + bytes.length,
+      MAX_FIELD_AND_VALUE_BYTES,
+    );
+    if (error !== null) throw error;
+    args.push(name, bytes);
     if (expiresAt === null) continue;
     const time = Math.min(parseTime(expiresAt), MAX_FIELD_EXPIRY_MS);
-    operations.push(operation('hpexpireat', time, 'FIELDS', 1, toName(field)));
+    operations.push(operation('hpexpireat', time, 'FIELDS', 1, name));
   }
-  return operations;
+  // A request may not have room for a large field twice.
+  const isLarge = fields.length === 1 && (args[0] as Buffer).length > CHUNK_BYTES;
+  return isLarge ? operations.map((each) => [each]) : [operations];
 }
 
 function streamOperation(item: StreamItem): Operation {
@@ -415,13 +426,19 @@ function isValidStream(items: readonly StreamItem[]): boolean {
   });
 }
 
+/** Overestimates the length of base64, which is harmless. */
+const isSmallMember = (json: JsonBytes): boolean =>
+  (typeof json === 'string' ? Buffer.byteLength(json) : payloadBytes(json)) <=
+  MAX_SMALL_MEMBER_BYTES;
+
 /** Whether one transaction can write the whole key. It would not roll back after a command failed. */
 function fitsOneTransaction(record: KeyRecord, { key, batches }: WritePlan): boolean {
   if (record.part || record.more || batches.length > 1) return false;
   if (record.type === 'string') return true;
-  return (
-    key.length <= MAX_DIRECT_KEY_BYTES && (record.type !== 'stream' || isValidStream(record.value))
-  );
+  if (key.length > MAX_DIRECT_KEY_BYTES) return false;
+  if (record.type === 'stream') return isValidStream(record.value);
+  // A cluster refuses large members until its upgrade has finished.
+  return record.type === 'list' || record.value.every((member) => isSmallMember(nameOf(member)));
 }
 
 function collectionBatches(record: CollectionRecord): Operation[][] {
@@ -431,7 +448,7 @@ function collectionBatches(record: CollectionRecord): Operation[][] {
     case 'set':
       return toChunks(record.value).map((chunk) => [{ name: 'sadd', args: chunk.map(toName) }]);
     case 'hash':
-      return toChunks(record.value).map(hashOperations);
+      return toChunks(record.value).flatMap(hashBatches);
     case 'zset':
       return toChunks(record.value).map((chunk) => {
         const args: Buffer[] = [];

@@ -6,8 +6,8 @@ import { setImmediate } from 'node:timers/promises';
 import { RkvError } from '../../api/errors.js';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json.js';
 import {
-  MAX_ELEMENT_BYTES,
   MAX_KEY_BYTES,
+  MAX_MEMBER_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
@@ -249,7 +249,7 @@ function* toSuspectRecords(
 ): Iterable<KeyRecord | null> {
   let count = 0;
   for (const item of items) {
-    if (type !== 'string' && payloadBytes(item) > MAX_ELEMENT_BYTES)
+    if (type !== 'string' && payloadBytes(item) > MAX_MEMBER_BYTES)
       yield* toRecords(header(), { type, items: [item] } as RdbValue);
     if (count++ % CHUNK_ITEMS === 0) yield null;
   }

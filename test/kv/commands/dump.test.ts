@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
+import { MAX_MEMBER_BYTES, MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import { crc64 } from '../../../src/common/checksum.js';
 import type { EpochMs } from '../../../src/common/time.js';
@@ -79,11 +79,12 @@ describe('value commands', () => {
     expect(payload.equals(keyspace.execute(command('dump', 'new')) as Buffer)).toBe(true);
   });
 
-  it('restore of a hash with a field that is too long', async () => {
-    const driver = await Driver.open();
-    const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), expiresAt: null }];
-    expect(await driver.write('restore', 'new', 0, dumpHash(long))).toBe('LIMIT');
-    expect(await driver.read('exists', 'new')).toBe('0');
+  it('restore of a hash with a field that is too long', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget();
+    const long = [{ field: Buffer.alloc(MAX_MEMBER_BYTES + 1), value: bytes(''), expiresAt: null }];
+    expect(keyspace.run('restore', 'new', 0, dumpHash(long))).toMatch('exceeds the limit');
+    expect(keyspace.keys()).toEqual([]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MAX_ELEMENT_BYTES } from '../../../src/api/limits.js';
+import { MAX_MEMBER_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { toRequest } from '../../../src/kv/request.js';
@@ -26,7 +26,7 @@ it('runs each command in its database and continues after an error', () => {
 it('rolls back the writes of a command that fails midway', () => {
   const keyspace = new MemoryKeyspace();
   const failing = (key: string) =>
-    command('hset', key, 'f', 'new', 'g', 'new', 'x'.repeat(2 * MAX_ELEMENT_BYTES), 'v');
+    command('hset', key, 'f', 'new', 'g', 'new', 'x'.repeat(MAX_MEMBER_BYTES + 1), 'v');
   expect(exec(keyspace, command('hset', 'h', 'f', 'old'), failing('h'), failing('other'))).toEqual([
     1,
     anError,

@@ -1,7 +1,7 @@
 /** A nested command that fails after editing a tree must leave no trace of its edits. */
 
 import { expect, it } from 'vitest';
-import { MAX_ELEMENT_BYTES } from '../../../src/api/limits.js';
+import { MAX_SMALL_MEMBER_BYTES } from '../../../src/api/limits.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import {
   command,
@@ -14,7 +14,8 @@ import {
 type Line = [string, ...Token[]];
 
 const numbers = (from: number): number[] => Array.from({ length: 200 }, (_, i) => from + i);
-const TOO_LONG = 'x'.repeat(2 * MAX_ELEMENT_BYTES);
+/** Cluster version 9 refuses this member only when it is inserted, after the command's earlier edits. */
+const TOO_LONG = 'x'.repeat(2 * MAX_SMALL_MEMBER_BYTES);
 const CALL_ALL = `
   local replies, at = {}, 1
   while at <= #ARGV do
@@ -54,8 +55,9 @@ it.each(
   ];
   const [actual, expected] = [new MemoryKeyspace(), new MemoryKeyspace()];
   for (const keyspace of [actual, expected]) keyspace.run(add, '{k}a', ...numbers(0));
+  actual.clusterVersion = 9;
   const replies = plain(actual.execute(combine(lines))) as unknown[];
-  expect(replies.map((reply) => String(reply).includes('exceeds the limit'))).toEqual(
+  expect(replies.map((reply) => String(reply).includes('needs cluster version'))).toEqual(
     lines.map((line) => line.includes(TOO_LONG)),
   );
   for (const line of lines) if (!line.includes(TOO_LONG)) expected.run(...line);
@@ -89,6 +91,7 @@ it('does not repeat the earlier edits of a script for each failed command', () =
   const [few, many] = [100, 400].map((count) => {
     const keyspace = new MemoryKeyspace();
     keyspace.budget = longBudget();
+    keyspace.clusterVersion = 9;
     expect(keyspace.run('eval', script, 0, count, TOO_LONG)).toBe(count);
     return keyspace.steps;
   });

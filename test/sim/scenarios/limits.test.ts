@@ -2,16 +2,19 @@
  * Whatever can be proposed can be applied. Sends values at and around each limit through the Redis port,
  * in random combinations of wrappers. `RKV_LIMITS_SEED` selects other combinations.
  */
+
 import { describe, expect, it } from 'vitest';
 import type { JobRequest } from '../../../src/api/jobs.js';
 import {
   MAX_BATCH_BYTES,
-  MAX_ELEMENT_BYTES,
+  MAX_FIELD_AND_VALUE_BYTES,
   MAX_FIELD_EXPIRY_MS,
   MAX_KEY_BYTES,
+  MAX_MEMBER_BYTES,
   MAX_META_ENTRY_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_REPLY_BYTES,
+  MAX_SMALL_MEMBER_BYTES,
   MAX_VALUE_BYTES,
 } from '../../../src/api/limits.js';
 import { MAX_REPLY_DEPTH } from '../../../src/api/reply.js';
@@ -30,6 +33,7 @@ import type { Admin } from '../../../src/server/admin.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { encodeMarker } from '../../../src/storage/store/pages/page-store.js';
 import { ChunkReader, ChunkWriter } from '../../../src/storage/store/snapshot/chunk-codec.js';
+import { MAX_INLINE_NAME_BYTES } from '../../../src/storage/tree/cells.js';
 import { type Argument, encodeCommand } from '../../redis/support/encode-command.js';
 import { type PlainValue, RespError, toPlain } from '../../redis/support/resp-value.js';
 import type { Watcher } from '../node/observer.js';
@@ -126,10 +130,23 @@ const LIMITS: readonly Limit[] = [
   },
   { name: 'channel length', ...upTo(MAX_KEY_BYTES), command: (_, n) => ['publish', filler(n), 1] },
   {
-    name: 'member length',
-    edges: [MAX_ELEMENT_BYTES, MAX_ELEMENT_BYTES + 55, MAX_ELEMENT_BYTES + 64],
-    max: null,
+    name: 'inline member length',
+    // The two names of a member have prefixes of 9 and 6 bytes.
+    ...around(MAX_INLINE_NAME_BYTES - 9, MAX_INLINE_NAME_BYTES - 6, MAX_INLINE_NAME_BYTES),
+    setUp: (k) => ['zadd', k, 1, filler(40_000), 1, filler(300)],
     command: (k, n) => ['zadd', k, 1, filler(n)],
+  },
+  {
+    name: 'member length',
+    isLarge: true,
+    ...upTo(MAX_MEMBER_BYTES),
+    command: lua("return redis.call('zadd', k, 1, x(n))"),
+  },
+  {
+    name: 'length of a field and its value',
+    isLarge: true,
+    ...upTo(MAX_FIELD_AND_VALUE_BYTES),
+    command: lua("return redis.call('hset', k, x(2^22), x(n - 2^22))"),
   },
   {
     name: 'element count',
@@ -356,6 +373,30 @@ it.for<Wrapper[]>([['pipeline'], ['multi', 'shards']])(
   },
 );
 
+it.for([MAX_STEPS, 1])(
+  'orders large members in transactions on a node without their pages, with %d steps',
+  async (shortCommandSteps) => {
+    const options = { shards: 3, replicas: 1, balanceMs: 0, shortCommandSteps };
+    const scenario = await Scenario.open({ seed: SEED, spreadLeaders: false, options });
+    const stored: number[] = [];
+    for (let i = 0; i < 24; i++) {
+      const n = 10 + ((7 * i) % 24);
+      const member = `${filler(40_000)}${n}`;
+      const lines = [
+        ['multi'],
+        ['mset', 'a', 1, 'b', 1],
+        ['zadd', 'z', 0, member],
+        ['zrank', 'z', member],
+        ['zlexcount', 'z', '-', `(${member}`],
+        ['exec'],
+      ];
+      const rank = stored.filter((other) => other < n).length;
+      expect((await send(scenario, 1 + (i % 3), lines)).at(-1)).toEqual(['OK', 1, rank, rank]);
+      stored.push(n);
+    }
+  },
+);
+
 it('bounds the entries of the metadata group', async () => {
   const scenario = await open();
   const { process, raftStore, transport } = scenario.node(1).running!;
@@ -419,7 +460,7 @@ it.for([
 });
 
 it('accepts the GC marker of many subtrees with long names in a snapshot', () => {
-  const lowerBound = 'x'.repeat(MAX_ELEMENT_BYTES);
+  const lowerBound = 'x'.repeat(MAX_SMALL_MEMBER_BYTES);
   const subtrees = Array.from({ length: 600 }, (_, id) => ({
     id,
     version: 1,

@@ -7,7 +7,7 @@ import type { AdminClient } from '../../../src/client/admin.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
 
-const OPTIONS = { timeoutMs: 10_000, bumpRevision: 0 };
+const OPTIONS = { timeoutMs: 10_000, bumpRevision: 0, clusterVersion: 10 };
 const manifest = {
   id: 'ab',
   clusterName: 'c',

@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
+import { MAX_MEMBER_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { importRecords } from '../../../src/tools/migrate/import.js';
 import { readNdjson } from '../../../src/tools/migrate/records.js';
@@ -93,11 +94,14 @@ it('lets the last record of a key win, also if it has expired', async () => {
 
 it('skips a whole key if one part is over a limit', async () => {
   const skipped: string[] = [];
-  const lines = [...inParts('set', 'a', 'x'.repeat(40_000), 'c'), { key: 'next', value: '' }];
+  const lines = [
+    ...inParts('set', 'a', 'x'.repeat(MAX_MEMBER_BYTES + 1), 'c'),
+    { key: 'next', value: '' },
+  ];
   expect(await run(lines, { onUnsupported: ({ message }) => skipped.push(message) })).toMatchObject(
     { keys: 1 },
   );
-  expect(skipped).toEqual([expect.stringContaining('line 2: a field or member has 40000 bytes')]);
+  expect(skipped).toEqual([expect.stringContaining('line 2: a field or member has 8388609 bytes')]);
   expect(keyspace.keys()).toEqual(['next']);
 });
 

@@ -143,7 +143,8 @@ it('accepts the end marker that redis-cli leaves in a pipe', async () => {
 
 it('finds oversized keys and members, and invalid data, when it only checks', async () => {
   const long = `8000008001${'61'.repeat(0x8001)}`;
-  const bytes = fileOf(`00${long}0176020173020161${long}01016c01${long}0b01690100`);
+  const huge = `8000800001${'61'.repeat(0x800001)}`;
+  const bytes = fileOf(`00${long}0176020173020161${huge}01016c01${long}0b01690100`);
   const found: string[] = [];
   const onUnsupported = ({ message }: RkvError) => void found.push(message);
   const records = readRdb(bytes, 'file', { ...OPTIONS, onChecked: ignore });
@@ -152,7 +153,7 @@ it('finds oversized keys and members, and invalid data, when it only checks', as
   );
   expect(found).toEqual([
     expect.stringContaining('the key has 32769 bytes'),
-    expect.stringContaining('key "s" in database 0: a field or member has 32769 bytes'),
+    expect.stringContaining('key "s" in database 0: a field or member has 8388609 bytes'),
   ]);
 });
 

@@ -137,6 +137,7 @@ const manifest = {
   clusterName: 'n',
   createdAt: 1.8e12,
   wallOffsetMs: -1,
+  clusterVersion: 10,
   revision: 2 ** 52,
   keys: 3,
   users: [record],
