@@ -45,3 +45,11 @@ it.skipIf(!canRun(PYTHON, ['-c', 'import celery, redis']))('runs Celery', async 
     killSignal: 'SIGINT',
   })`${PYTHON} celery_app.py ${ports}`;
 });
+
+it.skipIf(!canRun('sidekiq', ['--version']))(
+  'lets Sidekiq schedule and retry a job of 1 MB',
+  async ({ signal }) => {
+    const env = { REDIS_URL: `redis://127.0.0.1:${ports[1]}` };
+    await execa({ cwd, env, cancelSignal: signal })`sidekiq -r ./sidekiq_app.rb`;
+  },
+);
