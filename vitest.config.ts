@@ -45,7 +45,7 @@ const LOAD = ['test/load/**/*.test.ts'];
  */
 const NIGHTLY = [
   'test/integration/{balance,examples,jobs,launcher,temporary-cluster}.test.ts',
-  'test/integration/{import-verify,migration,rdb}.test.ts',
+  'test/integration/{import-verify,largest-elements,migration,rdb}.test.ts',
   'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
   'test/integration/{login-storm,replaced-nodes}.test.ts',
   'test/load/{hostile-clients,long-commands}.test.ts',

@@ -69,7 +69,8 @@ export const requestSizeLimits = (bytes: number) => ({
 
 export const DEFAULT_RESP_LIMITS: RespLimits = {
   maxInlineBytes: 64 * KIB,
-  maxBulkBytes: 64 * MIB,
+  // As in Redis. Only a RESTORE payload can be this long, if the limit on the request allows it.
+  maxBulkBytes: 512 * MIB,
   ...requestSizeLimits(256 * MIB),
   connections: 10_000,
   inFlight: 4096,

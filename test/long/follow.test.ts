@@ -340,7 +340,11 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
   it('names a command that it cannot apply, and aborts', async () => {
     const { redis, from } = await rkv.startRedis();
     const first = await rkv.startFollowing(from);
-    await redis.multi().incr('n').sadd('wide', 'x'.repeat(MIB)).exec();
+    await redis
+      .multi()
+      .incr('n')
+      .sadd('wide', 'x'.repeat(9 * MIB))
+      .exec();
     expect(await first.exited).toMatchObject(failed(2, 'cannot apply SADD to key \\"wide\\"'));
     expect(await rkv.target.exists('n')).toBe(0);
     expect(await rkv.import('--abort')).toMatchObject({ code: 0 });

@@ -117,11 +117,22 @@ function splitString(command: Command): Command[] {
   return parts;
 }
 
+function splitRange(command: Command): Command[] {
+  const [key, offset, value] = command.args as [Uint8Array, Uint8Array, Uint8Array];
+  const parts: Command[] = [];
+  for (let at = 0; at < value.length; at += PART_BYTES) {
+    const start = Buffer.from(`${Number(`${offset}`) + at}`);
+    parts.push({ ...command, args: [key, start, value.subarray(at, at + PART_BYTES)] });
+  }
+  return parts;
+}
+
 /** Splits a command that might not fit in a request into several with the same effect. */
 function split(command: Command): Command[] {
   const { name, args } = command;
   if (requestBytes(command) <= MAX_VALUE_BYTES) return [command];
   if (name === 'set' || name === 'setnx' || name === 'append') return splitString(command);
+  if (name === 'setrange') return splitRange(command);
   const shape = VARIADIC[name];
   if (shape === undefined) return [command];
   let [prefix, width] = shape;

@@ -7,10 +7,12 @@
  * - Whenever the streams cannot be resumed, the importer aborts the import, which deletes its keys, and
  *   starts another. It never does so after losing the import, or two importers would take turns forever.
  */
+
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
+import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { bulk, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
@@ -101,14 +103,19 @@ function takeBatch(streams: readonly CommandStream[], first: number): BatchItem[
   return batch;
 }
 
-function explainRefusal({ commands, offset }: Change, error: RkvError): Error {
+function explainRefusal({ commands, offset, bytes }: Change, error: RkvError): Error {
   const { code, message } = error;
-  const [, number = 1, reason = message] =
+  // An argument that is too long is refused before any command runs, so the error has no number.
+  const oversized = commands.findIndex(({ args }) =>
+    args.some(({ length }) => length > MAX_VALUE_BYTES),
+  );
+  const [, number = Math.max(oversized, 0) + 1, reason = message] =
     /import command (\d+) .*? failed: (.*)/.exec(message) ?? [];
   const command = commands[Number(number) - 1];
   if (command === undefined || code === 'NOT_ALLOWED' || code === 'UNAUTHENTICATED') return error;
   // The change exceeds the limits of a transaction, but a new copy can bring its result over.
-  if (code === 'REPLY_TOO_LARGE' || commands.some(({ name }) => name.startsWith('flush')))
+  const isTooLarge = code === 'REPLY_TOO_LARGE' || bytes + MAX_BATCH_BYTES > MAX_REQUEST_BYTES;
+  if (isTooLarge || commands.some(({ name }) => name.startsWith('flush')))
     return new RecopyNeeded(message);
   return cannotApply(command, offset, reason);
 }
