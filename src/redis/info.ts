@@ -1,5 +1,6 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import { totalmem } from 'node:os';
+import { type Fields, formatFields, REDIS_VERSION } from '../api/info.js';
 import { toByteKey } from '../common/bytes.js';
 import { NameSet } from '../common/map-key.js';
 import { SLOTS_PER_BUCKET } from '../shard/slot.js';
@@ -7,9 +8,7 @@ import type { Client } from './client.js';
 import type { LocalCall, RegisteredCommand, RespContext } from './registry.js';
 import { currentSlotMap, isInShare } from './slot-maps.js';
 import { connectedReplicas, redisNodeId } from './topology.js';
-import { type LocalStats, REDIS_VERSION } from './types.js';
-
-export type Fields = readonly (readonly [string, string | number])[];
+import type { LocalStats } from './types.js';
 
 interface InfoRequest extends LocalCall {
   readonly localStats: LocalStats;
@@ -286,9 +285,6 @@ const EXTRA_SECTIONS = ['Commandstats', 'Latencystats'];
 
 /** The sections that the Sentinel port has before its own. */
 export const SENTINEL_SECTIONS = { Server: server, Clients: clients, Stats: stats, CPU: cpu };
-
-export const formatFields = (fields: Fields): string =>
-  fields.map(([name, value]) => `${name}:${value}\r\n`).join('');
 
 /** Replies with the sections that the arguments name, or with the default sections. */
 export function writeInfo(call: LocalCall, available = SECTIONS): void {

@@ -168,6 +168,3 @@ export interface RespServer {
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */
   close(graceMs?: number): Promise<void>;
 }
-
-/** The Redis version that rkv emulates, reported by INFO and HELLO. */
-export const REDIS_VERSION = '7.4.0';

@@ -62,6 +62,32 @@ it('answers a pipeline with an endlessly nested reply, through every node', asyn
   }
 });
 
+it('counts the subscribers on all nodes, with patterns only for PUBLISH', async () => {
+  const [one, other] = [connectRedis(1), connectRedis(2)];
+  await Promise.all([one.subscribe('news'), other.subscribe('news')]);
+  await Promise.all([one.psubscribe('n*'), other.ssubscribe('news')]);
+  const script = `return {redis.call('pubsub', 'shardnumsub', 'news'),
+    redis.call('pubsub', 'numsub', 'none', 'news'), redis.call('publish', 'news', '')}`;
+  expect(await first.eval(script, 0)).toEqual([['news', 1], ['none', 0, 'news', 2], 3]);
+  const read = "return redis.call('pubsub', 'numsub', 'news')[2]";
+  expect(await second.call('EVAL_RO', read, 0)).toBe(2);
+  expect(await second.eval(`for i = 1, 3e6 do end ${read}`, 0)).toBe(2);
+  for (const redis of [one, other]) redis.disconnect();
+});
+
+it('decodes 50,000 similar JSON jobs within the time limit', async () => {
+  const job = (id: number) => JSON.stringify({ args: ['x'.repeat(300)], id: 100_000 + id });
+  for (let start = 0; start < 50_000; start += 1000)
+    await first.rpush('jobs', ...Array.from({ length: 1000 }, (_, i) => job(start + i)));
+  const script = `local even = 0
+    for _, job in ipairs(redis.call('lrange', KEYS[1], 0, -1)) do
+      if cjson.decode(job).id % 2 == 0 then even = even + 1 end
+    end
+    return even`;
+  expect(await second.eval(script, 1, 'jobs')).toBe(25_000);
+  await first.del('jobs');
+});
+
 it('deletes by pattern across shards', async () => {
   const keys = Array.from({ length: 500 }, (_, i) => `cache:${i}`);
   await first.mset([...keys, 'cached'].flatMap((key) => [key, 'v']));

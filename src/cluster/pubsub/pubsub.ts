@@ -49,9 +49,12 @@ const LISTING_TOO_LARGE = new CommandError(
 const messageBytes = ([, channel, payload]: ChannelMessage): number =>
   channel.length + payload.length;
 
+const isExact = (id: ChannelId): boolean => id.startsWith('exact');
+const channelName = (id: ChannelId): ByteKey => id.slice(id.indexOf(':') + 1);
+
 const emptyMessage = (id: ChannelId): ChannelMessage => [
   id.startsWith('shard') ? 'shard' : 'channel',
-  fromByteKey(id.slice(id.indexOf(':') + 1)),
+  fromByteKey(channelName(id)),
   EMPTY_BYTES,
 ];
 
@@ -107,14 +110,20 @@ export class PubSub {
     });
   }
 
-  /** Returns what `publish` would for each channel, including the matches of patterns. */
+  /** Counts the `Audience` of each channel. Unreachable nodes are left out. */
   async countReceivers(channels: readonly ChannelId[]): Promise<number[]> {
-    const counts = await Promise.all(
-      this.#nodes('cluster').map((node) =>
-        this.#countReceivers(node, channels, RECEIVERS_TIMEOUT_MS),
-      ),
+    const exact = channels.filter(isExact).map(channelName);
+    const others = channels.filter((id) => !isExact(id));
+    const askAll = <Request>(call: RemoteCall<Request, number[]>, request: Request) =>
+      Promise.all(this.#nodes('cluster').map((node) => call(node, request, RECEIVERS_TIMEOUT_MS)));
+    const [ofExact, ofOthers] = await Promise.all([
+      exact.length > 0 ? askAll(this.#count, ['channel', exact]) : [],
+      others.length > 0 ? askAll(this.#countReceivers, others) : [],
+    ]);
+    let [nextExact, nextOther] = [0, 0];
+    return channels.map((id) =>
+      isExact(id) ? sumColumn(ofExact, nextExact++) : sumColumn(ofOthers, nextOther++),
     );
-    return channels.map((_, i) => sumColumn(counts, i));
   }
 
   /** Counts the subscribers of each name in one of `nameChunks`. Unreachable nodes are left out. */

@@ -38,7 +38,7 @@ import { Notifier } from './events.js';
 import { KeyListing } from './key-listing.js';
 import type { ReplyStream } from './reply-stream.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
+import type { Audience, FunctionLibrary, Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
 import { UndoLog } from './undo-log.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
@@ -233,8 +233,10 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.undoLog?.push(() => this.#messages?.pop());
   }
 
-  countReceivers([kind, channel]: ChannelMessage): number {
-    return this.source.countReceivers(`${kind}:${toByteKey(channel)}`);
+  countReceivers(audience: Audience, channel: Uint8Array): number {
+    // The source remembers each count.
+    this.retain(replyBytes([channel]));
+    return this.source.countReceivers(`${audience}:${toByteKey(channel)}`);
   }
 
   scanKeys({ from, to }: NameRange, database = this.database, includesExpired = false) {

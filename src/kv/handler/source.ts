@@ -1,7 +1,6 @@
 /** The input and output of a transaction: the data it reads and the mutations it produces. */
 
 import type { NameRange } from '../../api/key-range.js';
-import type { ChannelMessage } from '../../api/reply.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
@@ -9,6 +8,7 @@ import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
 import { editBytes, patchBytes } from '../entry/edits.js';
+import type { Audience } from './txn.js';
 
 /** Provides the pages of collections and chunked strings. */
 export interface TreeSource {
@@ -71,7 +71,7 @@ export interface TxnSource extends TreeSource {
   countReceivers(channel: ChannelId): number;
 }
 
-export type ChannelId = `${ChannelMessage[0]}:${ByteKey}`;
+export type ChannelId = `${Audience}:${ByteKey}`;
 
 /** Asks for the live keys of a non-empty range. Queries and results go through `writeValue`. */
 export interface KeyQuery extends NameRange {

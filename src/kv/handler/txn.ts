@@ -131,7 +131,7 @@ export interface Txn {
   publish(message: ChannelMessage): void;
 
   /** Counts the subscriptions in the cluster that would receive a message now. Needs a coordinator. */
-  countReceivers(message: ChannelMessage): number;
+  countReceivers(audience: Audience, channel: Uint8Array): number;
 
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;
@@ -259,3 +259,6 @@ export interface Key {
   /** Returns the ascending ranks in `start <= rank < end` whose elements have this value. */
   indexesOf(value: Uint8Array, start: number, end: number): number[];
 }
+
+/** The receivers of a kind of message, or (`exact`) those of a channel without its matching patterns. */
+export type Audience = ChannelMessage[0] | 'exact';

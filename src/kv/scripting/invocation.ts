@@ -2,23 +2,20 @@
 
 import { LRUCache } from 'lru-cache';
 import { newStepBudget } from '../../api/glob.js';
-import { MAX_USER_DATABASE } from '../../api/limits.js';
-import { auditMessage, errorReply, isErrorReply, OK, type Reply } from '../../api/reply.js';
+import { auditMessage, errorReply, isErrorReply, type Reply } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { asBuffer } from '../../common/bytes.js';
-import { formatInteger, parseInteger } from '../../common/decimal.js';
 import type { Prng } from '../../common/prng.js';
 import type { Access } from '../access/access.js';
-import { REDIS } from '../access/categories.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import { type Denial, denialText, Permissions } from '../access/permissions.js';
-import { arg, optionToken } from '../commands/args.js';
+import { optionToken } from '../commands/args.js';
 import { isPublish, parseMessage } from '../commands/publish.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
-import { NOT_AN_INTEGER } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
+import { FORBIDDEN_COMMANDS, findServerCommand, type ServerCommand } from './server-commands.js';
 
 export type FindSpec = (name: string) => CommandSpec | undefined;
 
@@ -27,8 +24,6 @@ const WRONG_ARITY = scriptError('ERR Wrong number of args calling Redis command 
 const NOT_ALLOWED = scriptError('ERR This Redis command is not allowed from script');
 const READ_ONLY = scriptError('ERR Write commands are not allowed from read-only scripts.');
 const ABANDONED = scriptError('ERR the attempt was abandoned');
-const SERVER_COMMANDS =
-  /^(info|config|client|cluster|script|function|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
 
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;
@@ -36,11 +31,20 @@ const STEPS_PER_SECOND = 1e8;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
 
-/** For a command that `#callLocal` runs. */
-const localAccesses = (tokens: Args): Access[] =>
-  [REDIS.ping, REDIS.echo, REDIS.select, REDIS.time]
-    .filter(({ name }) => name === lowercase(tokens[0]))
-    .map((command) => ({ kind: 'run', commands: [command], firstArg: tokens[1] }));
+type Callable = CommandSpec | ServerCommand;
+
+/** Returns the tokens after the command's name, or null if their number is wrong. */
+function argumentsOf(command: Callable, tokens: Args): Args | null {
+  const args = tokens.slice(command.name.includes('|') ? 2 : 1);
+  if ('arity' in command) return fitsArity(command, args) ? args : null;
+  const [min, max] = command.argumentCount;
+  return args.length >= min && args.length <= max ? args : null;
+}
+
+const accessesOf = (command: Callable, args: Args): Iterable<Access> =>
+  'arity' in command
+    ? commandAccesses(command, args)
+    : [{ kind: 'run', commands: [command], firstArg: args[0] }];
 
 /** The user on whose behalf a script is compiled, run or stored. */
 interface ScriptUser {
@@ -72,6 +76,7 @@ export function scriptUser({ scriptIdentity }: Txn): ScriptUser {
 
 export class Invocation {
   readonly user: ScriptUser;
+  database: number;
   protocol: Protocol = 2;
   /** `none` until the script starts, because a corrupt interpreter could make calls while compiling. */
   mode: 'none' | 'read' | 'write' = 'none';
@@ -84,7 +89,6 @@ export class Invocation {
   abandonedBy: unknown = null;
   readonly #txn: Txn;
   readonly #findSpec: FindSpec;
-  #database: number;
   #seeded: Prng | null = null;
   #steps = 0;
   #unwindSteps = 0;
@@ -94,7 +98,7 @@ export class Invocation {
     this.user = scriptUser(txn);
     this.#txn = txn;
     this.#findSpec = findSpec;
-    this.#database = txn.database;
+    this.database = txn.database;
   }
 
   get random(): Prng {
@@ -123,21 +127,16 @@ export class Invocation {
 
   /** @param tokens - The command name, followed by its arguments. */
   isKnownCommand(tokens: Args): boolean {
-    return (
-      this.#resolve(tokens) !== undefined ||
-      this.#callLocal(lowercase(tokens[0]), []) !== UNKNOWN_COMMAND
-    );
+    return this.#resolve(tokens) !== undefined || FORBIDDEN_COMMANDS.has(lowercase(tokens[0]));
   }
 
   /** Whether the script's user may run a known command. */
   isPermitted(tokens: Args): boolean {
     if (this.user.permissions === null) return true;
-    const spec = this.#resolve(tokens);
-    const name = lowercase(tokens[0]);
-    if (spec === undefined)
-      return !SERVER_COMMANDS.test(name) && this.#findDenied(() => localAccesses(tokens)) === null;
-    const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
-    return fitsArity(spec, args) && this.#findDenied(() => commandAccesses(spec, args)) === null;
+    const command = this.#resolve(tokens);
+    if (command === undefined) return false;
+    const args = argumentsOf(command, tokens);
+    return args !== null && this.#findDenied(command, args) === null;
   }
 
   /**
@@ -148,29 +147,31 @@ export class Invocation {
   call(tokens: Args, isReplyUnused: boolean): Reply {
     if (this.abandonedBy !== null) return ABANDONED;
     if (this.mode === 'none') return NOT_ALLOWED;
-    const spec = this.#resolve(tokens);
-    if (spec === undefined) {
-      const denial = this.user.permissions?.findDenied(localAccesses(tokens));
-      return denial
-        ? this.#noPermission(denial)
-        : this.#callLocal(lowercase(tokens[0]), tokens.slice(1));
-    }
-    const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
-    if (!fitsArity(spec, args)) return WRONG_ARITY;
-    if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
-    if (this.mode === 'read' && (isWrite(spec) || isPublish(spec.name))) return READ_ONLY;
+    const command = this.#resolve(tokens);
+    if (command === undefined) return this.isKnownCommand(tokens) ? NOT_ALLOWED : UNKNOWN_COMMAND;
+    const args = argumentsOf(command, tokens);
+    if (args === null) return WRONG_ARITY;
     try {
-      const denied = this.#findDenied(() => commandAccesses(spec, args));
-      if (spec.name === 'flushdb' || spec.name === 'flushall')
-        this.#audit(spec.name, denied !== null);
-      if (denied !== null) return this.#noPermission(denied);
-      const reply = this.#txn.call({ name: spec.name, database: this.#database, args });
-      if (isReplyUnused || !isPublish(spec.name) || isErrorReply(reply)) return reply;
-      return this.#txn.countReceivers(parseMessage(spec.name, args));
+      if ('arity' in command) return this.#callHandler(command, args, isReplyUnused);
+      const denied = this.#findDenied(command, args);
+      return denied === null ? command.run(this.#txn, args, this) : this.#noPermission(denied);
     } catch (thrown) {
       this.abandonedBy = thrown;
       return ABANDONED;
     }
+  }
+
+  #callHandler(spec: CommandSpec, args: Args, isReplyUnused: boolean): Reply {
+    if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
+    if (this.mode === 'read' && (isWrite(spec) || isPublish(spec.name))) return READ_ONLY;
+    const denied = this.#findDenied(spec, args);
+    if (spec.name === 'flushdb' || spec.name === 'flushall')
+      this.#audit(spec.name, denied !== null);
+    if (denied !== null) return this.#noPermission(denied);
+    const reply = this.#txn.call({ name: spec.name, database: this.database, args });
+    if (isReplyUnused || !isPublish(spec.name) || isErrorReply(reply)) return reply;
+    const [kind, channel] = parseMessage(spec.name, args);
+    return this.#txn.countReceivers(kind, channel);
   }
 
   /** Once per command, so that a loop cannot flood the log. */
@@ -185,46 +186,22 @@ export class Invocation {
     return errorReply('NOT_ALLOWED', `ERR ACL failure in script: ${text}`);
   }
 
-  #findDenied(accesses: () => Iterable<Access>): Denial | null {
+  #findDenied(command: Callable, args: Args): Denial | null {
     if (this.user.permissions === null) return null;
     const budget = newStepBudget();
     const available = budget.remaining;
-    const denied = this.user.permissions.findDenied(accesses(), budget);
+    const denied = this.user.permissions.findDenied(accessesOf(command, args), budget);
     this.charge(available - budget.remaining);
     return denied;
   }
 
-  #resolve(tokens: Args): CommandSpec | undefined {
+  #resolve(tokens: Args): Callable | undefined {
     const name = lowercase(tokens[0]);
     if (name.includes('|')) return undefined;
-    return this.#findSpec(name) ?? this.#findSpec(`${name}|${lowercase(tokens[1])}`);
+    return this.#find(name) ?? this.#find(`${name}|${lowercase(tokens[1])}`);
   }
 
-  /** Handles the commands that belong to the Redis API layer instead of the command table. */
-  #callLocal(name: string, args: Args): Reply {
-    switch (name) {
-      case 'ping':
-        return args.length > 1 ? WRONG_ARITY : (args[0] ?? 'PONG');
-      case 'echo':
-        return args.length === 1 ? arg(args, 0) : WRONG_ARITY;
-      case 'select':
-        return args.length === 1 ? this.#select(parseInteger(arg(args, 0))) : WRONG_ARITY;
-      case 'time': {
-        const ms = this.#txn.now + this.#txn.wallOffsetMs;
-        return args.length > 0
-          ? WRONG_ARITY
-          : [Math.floor(ms / 1000), (ms % 1000) * 1000].map(formatInteger);
-      }
-      default:
-        return SERVER_COMMANDS.test(name) ? NOT_ALLOWED : UNKNOWN_COMMAND;
-    }
-  }
-
-  #select(database: bigint | null): Reply {
-    if (database === null) return NOT_AN_INTEGER.reply;
-    if (database < 0 || database > MAX_USER_DATABASE)
-      return scriptError('ERR DB index is out of range');
-    this.#database = Number(database);
-    return OK;
+  #find(fullName: string): Callable | undefined {
+    return this.#findSpec(fullName) ?? findServerCommand(fullName);
   }
 }

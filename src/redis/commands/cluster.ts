@@ -3,13 +3,13 @@
  * listener redirects.
  */
 
+import { type Fields, formatFields } from '../../api/info.js';
 import { mapReply, OK, type Reply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { arg } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
-import { type Fields, formatFields } from '../info.js';
 import type { LocalCall } from '../registry.js';
 import {
   type Endpoint,

@@ -1,5 +1,6 @@
 /** The connection commands, such as AUTH, HELLO and SELECT, and CLIENT for this node's connections. */
 
+import { REDIS_VERSION } from '../../api/info.js';
 import { MAX_REPLY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { bulk, errorReply, NULL_ARRAY, OK, type Reply, setReply } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
@@ -18,7 +19,6 @@ import {
 } from '../client.js';
 import type { LocalCall, LocalReply } from '../registry.js';
 import { writeReply } from '../results.js';
-import { REDIS_VERSION } from '../types.js';
 import { failure, fieldsReply, text, wrongArgumentsText } from './replies.js';
 import { container, localCommands } from './spec-builders.js';
 

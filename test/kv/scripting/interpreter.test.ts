@@ -88,6 +88,15 @@ it('counts the receivers of a message only if the script uses the reply', () => 
   expect(keyspace.countedChannels).toEqual(['channel:b', 'shard:c', 'channel:dd']);
 });
 
+it.each([
+  ['info', "'info'"],
+  ['pubsub|numsub', "'pubsub', 'numsub'"],
+])('checks the permission to call %s', (name, tokens) => {
+  const script = `redis.call(${tokens}) return 1`;
+  expect(run('bob', script, { ...READER, rights: ['read', `+${name}`] })).toBe(1);
+  expect(run('bob', script, { ...READER, rights: ['read', `-${name}`] })).toMatch(/ACL failure/);
+});
+
 it('allows no calls until the script has started', () => {
   const invocation = new Invocation(new BufferedTxn(keyspace, 0), findSpec);
   expect(plain(invocation.call(command('', 'get', 'k').args, false))).toMatch(/not allowed/);
