@@ -5,7 +5,6 @@ import { newStepBudget } from '../../api/glob.js';
 import { auditMessage, errorReply, isErrorReply, type Reply } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { asBuffer } from '../../common/bytes.js';
-import type { Prng } from '../../common/prng.js';
 import type { Access } from '../access/access.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import { type Denial, denialText, Permissions } from '../access/permissions.js';
@@ -80,6 +79,8 @@ export class Invocation {
   protocol: Protocol = 2;
   /** `none` until the script starts, because a corrupt interpreter could make calls while compiling. */
   mode: 'none' | 'read' | 'write' = 'none';
+  /** Returns a number in [0, 1). `math.randomseed` replaces it. */
+  random = (): number => this.#txn.random.below(2 ** 32) / 2 ** 32;
   readonly jsonSettings = defaultJsonSettings();
   /**
    * An exception from the transaction, such as a cache miss. These are too frequent to discard the
@@ -89,7 +90,6 @@ export class Invocation {
   abandonedBy: unknown = null;
   readonly #txn: Txn;
   readonly #findSpec: FindSpec;
-  #seeded: Prng | null = null;
   #steps = 0;
   #unwindSteps = 0;
   readonly #audited: string[] = [];
@@ -99,14 +99,6 @@ export class Invocation {
     this.#txn = txn;
     this.#findSpec = findSpec;
     this.database = txn.database;
-  }
-
-  get random(): Prng {
-    return this.#seeded ?? this.#txn.random;
-  }
-
-  set random(seeded: Prng) {
-    this.#seeded = seeded;
   }
 
   /** Estimated from the metered work, because a handler must not read a real clock. */

@@ -13,6 +13,7 @@ export const OP = {
   brTable: 0x0e,
   call: 0x10,
   callIndirect: 0x11,
+  select: 0x1b,
   localGet: 0x20,
   localSet: 0x21,
   localTee: 0x22,
@@ -29,6 +30,7 @@ export const OP = {
   f64Const: 0x44,
   i32Eqz: 0x45,
   i32GtU: 0x4b,
+  f64Gt: 0x64,
   i32Add: 0x6a,
   i32Sub: 0x6b,
   i32Xor: 0x73,
@@ -37,6 +39,7 @@ export const OP = {
   i64Xor: 0x85,
   i64Rotl: 0x89,
   i32WrapI64: 0xa7,
+  i32TruncF64S: 0xaa,
   i64ExtendI32U: 0xad,
   lastNumeric: 0xc4,
 } as const;

@@ -102,8 +102,25 @@ function hashWholeStrings(): Patch[] {
   ];
 }
 
+/**
+ * Makes `lua_tointeger` return the highest integer for a number of 2^31 or more, instead of the lowest.
+ * No string is that long, so a position such as 2^53 then means "beyond the end", as with 64 bits.
+ */
+function saturateIntegers(): Patch {
+  const [frame, number] = [2, 3];
+  const ifInRange = [get(number), OP.i32TruncF64S, OP.br, 1, OP.end];
+  const isPositive = [get(number), OP.f64Const, Array(8).fill(0), OP.f64Gt];
+  const [lowest, highest] = [i32(-(2 ** 31)), i32(2 ** 31 - 1)];
+  const epilogue = [OP.end, get(frame), i32(16)];
+  return {
+    from: assemble(ifInRange, lowest, epilogue),
+    to: assemble(ifInRange, highest, lowest, isPositive, OP.select, epilogue),
+  };
+}
+
 export const PATCHES: readonly Patch[] = [
   reserveNamedParameters(),
   LESS_INITIAL_MEMORY,
   ...hashWholeStrings(),
+  saturateIntegers(),
 ];

@@ -2,7 +2,6 @@
  * Replacements for standard functions that are unsafe, that Redis changes, or that depend on the size
  * of C's `long`, which has only 32 bits in WebAssembly.
  */
-import { createPrng, type Prng } from '../../../common/prng.js';
 import type { HostFunction, Library, LuaStack } from '../stack.js';
 import { toInt64, toUint64, VALUE_STEPS } from './binary.js';
 
@@ -109,11 +108,24 @@ export function stringOverrides(original: Originals): Library {
   };
 }
 
+/**
+ * Returns the fractions that Redis draws after `math.randomseed(seed)`.
+ *
+ * @see POSIX.1-2017, `srand48` and `lrand48`
+ */
+function seededFractions(seed: number): () => number {
+  let state = (toInt64(seed) << 16n) | 0x330en;
+  return () => {
+    state = BigInt.asUintN(48, state * 0x5deece66dn + 0xbn);
+    return (Number(state >> 17n) % INT32_MAX) / INT32_MAX;
+  };
+}
+
 /** @param script - Returns the running script, whose generator repeats when the request is rerun. */
-export const mathOverrides = (script: () => { random: Prng }): Library => ({
+export const mathOverrides = (script: () => { random: () => number }): Library => ({
   random(lua) {
     const count = lua.top;
-    const fraction = script().random.below(2 ** 32) / 2 ** 32;
+    const fraction = script().random();
     if (count === 0) return lua.push(fraction);
     if (count > 2) lua.fail('wrong number of arguments');
     const [low, high] = [count === 1 ? 1 : lua.integer(1), lua.integer(count)];
@@ -121,7 +133,7 @@ export const mathOverrides = (script: () => { random: Prng }): Library => ({
     return lua.push(low + Math.floor(fraction * (high - low + 1)));
   },
   randomseed(lua) {
-    script().random = createPrng(lua.integer(1));
+    script().random = seededFractions(lua.integer(1));
     return 0;
   },
 });
