@@ -137,7 +137,8 @@ export function commandRequest(command: Command, bytes = requestBytes(command)):
     keyIndexes: indexes,
     isWrite: isWrite(spec),
     // Readiness probes are exempt, so that a cluster can start on a full disk and have keys deleted.
-    growsData: database !== PROBE_DATABASE && spec.flags.includes('denyoom'),
+    growsData:
+      database !== PROBE_DATABASE && spec.flags.includes('denyoom') && !spec.allowsFullDisk?.(args),
     bytes,
     argumentCount: args.length,
     primaryBucket: firstKey === undefined ? 0 : keyBucket(firstKey),

@@ -25,7 +25,13 @@ import {
 import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, scriptUser } from '../scripting/invocation.js';
 import { ScriptStore } from '../scripting/script-store.js';
-import { invalidScript, parseLibraryName, parseSha, sha1Hex } from '../scripting/source.js';
+import {
+  allowsFullDisk,
+  invalidScript,
+  parseLibraryName,
+  parseSha,
+  sha1Hex,
+} from '../scripting/source.js';
 import { arg, checkFlushMode, integerArg, optionToken } from './args.js';
 import { openPayload, toPayload } from './dump.js';
 import { filterByGlob } from './scan-options.js';
@@ -93,6 +99,7 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec): Command
     summary,
     usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
     differs: 'A script that exceeds its time or memory limit fails and writes nothing.',
+    allowsFullDisk: (args) => allowsFullDisk(arg(args, 0)),
     handler(txn, args) {
       const [keys, values] = splitKeys(args);
       const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();

@@ -131,6 +131,8 @@ export interface CommandSpec extends BaseSpec {
   readonly plan?: (args: Args) => KeyspacePlan;
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;
+  /** Exempts a call of a `denyoom` command from being rejected on a nearly full disk. */
+  readonly allowsFullDisk?: (args: Args) => boolean;
   /** Limits its own work, and is exempt from the budget. */
   readonly isBounded?: true;
   /** The keys and channels needed, if they do not follow from `keys`. May throw `CommandError`. */

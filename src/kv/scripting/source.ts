@@ -7,6 +7,7 @@ export const MAX_SCRIPT_BYTES = 1024 * 1024;
 
 export const SHA_LENGTH = 40;
 const LINE_FEED = 10;
+const NUMBER_SIGN = 35;
 export const FLAGS = [
   'no-writes',
   'allow-oom',
@@ -78,4 +79,13 @@ export function parseSource(source: string): { code: string; flags: readonly str
   const unknown = flags.find((flag) => !FLAGS.includes(flag));
   if (unknown !== undefined) throw invalidScript(`Unexpected flag in script shebang: ${unknown}`);
   return { code: source.slice(lineEnd), flags };
+}
+
+const MAX_SHEBANG_BYTES = 256;
+
+/** Whether the shebang has `allow-oom` or `no-writes`. It is validated only when the script runs. */
+export function allowsFullDisk(source: Uint8Array): boolean {
+  if (source[0] !== NUMBER_SIGN) return false;
+  const start = toByteKey(source.subarray(0, MAX_SHEBANG_BYTES));
+  return /^#!lua.*[=,](?:allow-oom|no-writes)/.test(start);
 }

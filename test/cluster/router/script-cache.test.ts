@@ -252,3 +252,14 @@ it('counts the permissions of each member against the size of a forwarded group'
   expect(routed).toHaveLength(0);
   expect(done).toHaveBeenCalledWith(expect.objectContaining({ code: 'LIMIT' }));
 });
+
+it.each([
+  ['-- flags=allow-oom', true],
+  ['#!lua\n-- flags=allow-oom', true],
+  ['#!lua flags=allow-stale,allow-oom', false],
+  ['#!lua flags=no-writes', false],
+])('decides by the start %j whether a full disk rejects a script', (start, growsData) => {
+  const [call, script] = [startNode(), `${start}\n${SCRIPT}`];
+  expect([call('eval', script, 0), call('evalsha', sha1Hex(bulk(script)), 0)]).toEqual([7, 7]);
+  expect(routed).toMatchObject([{ growsData }, { growsData }]);
+});
