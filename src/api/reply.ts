@@ -53,7 +53,21 @@ export type ReplyPart = Uint8Array | readonly Reply[] | AggregateReply;
 /** A pub/sub message for a channel or a shard channel. */
 export type ChannelMessage =
   | readonly [kind: 'channel' | 'shard', channel: Uint8Array, payload: Uint8Array]
-  | readonly [kind: 'shard', channel: Uint8Array, command: Uint8Array, wasDenied: boolean];
+  | readonly [kind: 'shard', channel: Uint8Array, command: Uint8Array, wasDenied: boolean]
+  | readonly [kind: 'shard', channel: Uint8Array, text: Uint8Array, level: ScriptLogLevel];
+
+export type ScriptLogLevel = 'info' | 'warn';
+
+/** An older node would take a `logMessage` for an `auditMessage`. */
+export const LOG_MESSAGE_CLUSTER_VERSION = 10;
+
+/** A line of `redis.log`. It goes to the node's log, not to subscribers. */
+export const logMessage = (level: ScriptLogLevel, text: string): ChannelMessage => [
+  'shard',
+  bulk('__rkv@log__'),
+  bulk(text),
+  level,
+];
 
 /** Reports that a script has called an admin command. It goes to the audit log, not to subscribers. */
 export const auditMessage = (command: string, wasDenied: boolean): ChannelMessage => [

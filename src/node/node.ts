@@ -22,6 +22,7 @@ import { PubSub } from '../cluster/pubsub/pubsub.js';
 import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
 import { clusterInvalidation, ScriptCache } from '../cluster/router/script-cache.js';
+import { createScriptLog } from '../cluster/router/script-log.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
 import { LongCommandService } from '../cluster/txn/long/long-command-service.js';
@@ -214,7 +215,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   );
   closers.push(async () => longCommands.close());
   const { runCommand } = raftStore.scheduler;
-  const shardRouter = new ShardRouter({ routing, pubsub, scheduler, runCommand, longCommands });
+  const shardRouter = new ShardRouter({
+    routing,
+    pubsub,
+    scheduler,
+    runCommand,
+    longCommands,
+    scriptLog: createScriptLog(clock, logger),
+  });
   const router = new ScriptCache(
     shardRouter,
     routing,

@@ -1,4 +1,6 @@
 /** Scripts and streams on three nodes and four shards. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -86,6 +88,18 @@ it('decodes 50,000 similar JSON jobs within the time limit', async () => {
     return even`;
   expect(await second.eval(script, 1, 'jobs')).toBe(25_000);
   await first.del('jobs');
+});
+
+it('logs a line once, however the script runs and ends', async () => {
+  const log = "redis.log(redis.LOG_WARNING, 'marker', ARGV[1])";
+  await second.eval(`${log} for _, k in ipairs({'a', 'b', 'c'}) do redis.call('get', k) end`, 0, 1);
+  await second.eval(`${log} for i = 1, 3e6 do end`, 0, 2);
+  await second.call('EVAL_RO', log, 0, 3);
+  await expect(second.eval(`${log} error('failed')`, 0, 4)).rejects.toThrow('failed');
+  for (const key of KEYS) await second.multi().eval(log, 1, key, key).exec();
+  const logged = () =>
+    readFileSync(join(cluster.dir, 'node-2.log'), 'utf8').match(/(?<=marker )./g);
+  await expect.poll(logged, { timeout: 10_000 }).toEqual([...'1234', ...KEYS]);
 });
 
 it('deletes by pattern across shards', async () => {

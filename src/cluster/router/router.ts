@@ -58,6 +58,7 @@ import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
+import type { ScriptLog } from './script-log.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
 import type { Routed, RoutedResponse, Router } from './types.js';
 
@@ -74,13 +75,15 @@ export class ShardRouter implements Router {
   readonly #context: RoutingContext;
   readonly #coordinator: Coordinator;
   readonly #pubsub: AttemptDeps['pubsub'];
+  readonly #scriptLog: ScriptLog;
   readonly #scheduler: StepRunner;
   readonly #scans: Semaphore;
 
-  constructor(deps: Omit<AttemptDeps, 'operations' | 'resolver'>) {
+  constructor(deps: Omit<AttemptDeps, 'operations' | 'resolver'> & { scriptLog: ScriptLog }) {
     const { routing, pubsub, scheduler } = deps;
     this.#context = new RoutingContext(routing);
     this.#pubsub = pubsub;
+    this.#scriptLog = deps.scriptLog;
     this.#scheduler = scheduler;
     this.#scans = new Semaphore(() => routing.clock.monotonic(), SCAN_CONCURRENCY);
     this.operations = new OperationClient(this.#context, scheduler);
@@ -210,7 +213,7 @@ export class ShardRouter implements Router {
 
   /** Passes on the key report and messages, and returns the reply. For a batch, fills in the result of each PUBLISH. */
   async #publishCommitted(
-    { onAudit, onKeyReport }: Routed,
+    { onAudit, onKeyReport, user }: Routed,
     request: Request,
     indexInGroup: number,
     { reply, messages = [], keyReport }: SingleResult,
@@ -218,9 +221,10 @@ export class ShardRouter implements Router {
     if (keyReport !== undefined) onKeyReport?.(keyReport, indexInGroup);
     const counts = await Promise.all(
       messages.map((message) => {
-        const [, , payload, wasDenied] = message;
-        if (wasDenied === undefined) return this.#pubsub.publish(message);
-        onAudit?.(toByteKey(payload), wasDenied);
+        if (message.length === 3) return this.#pubsub.publish(message);
+        const [, , payload, detail] = message;
+        if (typeof detail === 'boolean') onAudit?.(toByteKey(payload), detail);
+        else this.#scriptLog(detail, payload, user);
         return 0;
       }),
     );

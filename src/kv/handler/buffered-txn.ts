@@ -7,9 +7,12 @@ import {
   type ChannelMessage,
   ITEM_OVERHEAD_BYTES,
   type KeyReport,
+  LOG_MESSAGE_CLUSTER_VERSION,
+  logMessage,
   NULL_ARRAY,
   type Reply,
   replyBytes,
+  type ScriptLogLevel,
   type SingleResult,
   toRecorded,
 } from '../../api/reply.js';
@@ -231,6 +234,11 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.#messages ??= [];
     this.#messages.push(message);
     this.undoLog?.push(() => this.#messages?.pop());
+  }
+
+  log(level: ScriptLogLevel, text: string): void {
+    if (this.source.clusterVersion >= LOG_MESSAGE_CLUSTER_VERSION)
+      this.publish(logMessage(level, text));
   }
 
   countReceivers(audience: Audience, channel: Uint8Array): number {

@@ -10,7 +10,7 @@
  */
 
 import type { NameRange } from '../../api/key-range.js';
-import type { ChannelMessage, Reply } from '../../api/reply.js';
+import type { ChannelMessage, Reply, ScriptLogLevel } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { Prng } from '../../common/prng.js';
@@ -129,6 +129,9 @@ export interface Txn {
 
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
+
+  /** Like `publish`, for a line of latin1 text in the node's log. Ignored before cluster version 10. */
+  log(level: ScriptLogLevel, text: string): void;
 
   /** Counts the subscriptions in the cluster that would receive a message now. Needs a coordinator. */
   countReceivers(audience: Audience, channel: Uint8Array): number;

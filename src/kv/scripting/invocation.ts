@@ -2,7 +2,13 @@
 
 import { LRUCache } from 'lru-cache';
 import { newStepBudget } from '../../api/glob.js';
-import { auditMessage, errorReply, isErrorReply, type Reply } from '../../api/reply.js';
+import {
+  auditMessage,
+  errorReply,
+  isErrorReply,
+  type Reply,
+  type ScriptLogLevel,
+} from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { asBuffer } from '../../common/bytes.js';
 import type { Access } from '../access/access.js';
@@ -27,6 +33,9 @@ const ABANDONED = scriptError('ERR the attempt was abandoned');
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;
 const STEPS_PER_SECOND = 1e8;
+/** Log lines are replicated with the reply, so a script's share is small. */
+const MAX_LOG_BYTES = 16 * 1024;
+const LOG_LINE_OVERHEAD_BYTES = 64;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
 
@@ -90,6 +99,7 @@ export class Invocation {
   abandonedBy: unknown = null;
   readonly #txn: Txn;
   readonly #findSpec: FindSpec;
+  #logBytesLeft = MAX_LOG_BYTES;
   #steps = 0;
   #unwindSteps = 0;
   readonly #audited: string[] = [];
@@ -151,6 +161,13 @@ export class Invocation {
       this.abandonedBy = thrown;
       return ABANDONED;
     }
+  }
+
+  /** Queues a line until the commit, so that a script that is run several times logs it once. */
+  log(level: ScriptLogLevel, text: string): void {
+    if (this.mode === 'none' || this.#logBytesLeft <= 0) return;
+    this.#txn.log(level, text.slice(0, this.#logBytesLeft));
+    this.#logBytesLeft -= LOG_LINE_OVERHEAD_BYTES + text.length;
   }
 
   #callHandler(spec: CommandSpec, args: Args, isReplyUnused: boolean): Reply {

@@ -126,6 +126,7 @@ export function setup() {
   };
   const router = new ShardRouter({
     routing: deps,
+    scriptLog: () => undefined,
     pubsub: { publish: async () => 0, countReceivers: async () => [] },
     scheduler: new RequestScheduler(systemClock),
     runCommand: async (work) => work(),

@@ -121,6 +121,28 @@ describe('values', () => {
   });
 });
 
+describe('redis.log', () => {
+  const logged = (script: string): string[] =>
+    (keyspace.resultOf(command('eval', script, 0)).messages ?? []).map(
+      ([, , text, level]) => `${level} ${plain(text)}`,
+    );
+
+  it('joins the strings and numbers of notices and warnings', () => {
+    const script = "for level = 0, 3 do redis.log(level, 'a', {}, 1.5) end";
+    expect(logged(script)).toEqual(['info a 1.5', 'warn a 1.5']);
+  });
+
+  it('sends nothing while the cluster may have older nodes', () => {
+    keyspace.clusterVersion = 9;
+    expect(logged("redis.log(3, 'a')")).toEqual([]);
+  });
+
+  it('limits the number and size of the lines', () => {
+    expect(logged("for i = 1, 1000 do redis.log(3, '') end")).toHaveLength(256);
+    expect(logged("redis.log(3, ('x'):rep(2e4))")).toEqual([`warn ${'x'.repeat(16 * 1024)}`]);
+  });
+});
+
 describe('limits', () => {
   beforeEach(() => {
     keyspace.budget = longBudget({ steps: 2 * SHORT_STEPS });

@@ -13,6 +13,9 @@ const NO_ARGUMENTS = scriptError(
 const BAD_ARGUMENT = scriptError('ERR Lua redis lib command arguments must be strings or integers');
 const BAD_REPLY_ARGUMENT = 'ERR wrong number or type of arguments';
 
+const LOG_NOTICE = 2;
+const LOG_WARNING = 3;
+
 const ARGUMENT_STEPS = 20;
 const NUMBER_STEPS = 60;
 /** A failing handler throws, and often captures a stack trace. */
@@ -87,11 +90,17 @@ export function redisLibrary(script: () => Invocation): Library {
         raise(lua, 'Invalid command passed to redis.acl_check_cmd()');
       return lua.push(isPermitted);
     },
-    // The message is discarded: an attempt may be repeated, so it must have no outside effects.
     log(lua) {
       if (lua.top < 2) raise(lua, 'redis.log() requires two arguments or more.');
       if (lua.type(1) !== 'number') raise(lua, 'First argument must be a number (log level).');
-      if (lua.integer(1) < 0 || lua.integer(1) > 3) raise(lua, 'Invalid debug level.');
+      const level = lua.integer(1);
+      if (level < 0 || level > LOG_WARNING) raise(lua, 'Invalid debug level.');
+      // As with Redis's default `loglevel`.
+      if (level < LOG_NOTICE) return 0;
+      lua.charge(lua.top * ARGUMENT_STEPS);
+      const words: string[] = [];
+      for (let i = 2; i <= lua.top; i++) if (lua.isStringOrNumber(i)) words.push(lua.text(i));
+      script().log(level === LOG_WARNING ? 'warn' : 'info', words.join(' '));
       return 0;
     },
     // Every write is replicated, whatever the script asks for.
