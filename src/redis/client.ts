@@ -76,6 +76,11 @@ export class Client {
   watched: NameMap<Watched> | null = null;
   /** Approximate memory used by `watched`. */
   watchedBytes = 0;
+  /**
+   * Set while a WATCH has failed for a reason that Redis does not have, so that EXEC must not run. It is
+   * a digest of the keys if repeating that WATCH makes up for the failure.
+   */
+  failedWatch: string | null = null;
   /** The blocking command that is running. */
   waiter: Waiter | null = null;
   /** Created by the first subscription. */
@@ -115,6 +120,7 @@ export class Client {
   unwatch(): void {
     this.watched = null;
     this.watchedBytes = 0;
+    this.failedWatch = null;
   }
 
   /** Restores the state of a new connection (RESET). */

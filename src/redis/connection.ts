@@ -163,7 +163,7 @@ export class Connection implements ClientControl {
   }
 
   get unsentBytes(): number {
-    return this.#flushedBytes + this.#out.pendingBytes + this.#pipeline.bufferedBytes;
+    return this.#flushedBytes + this.#out.pendingBytes + this.#pipeline.replies.bufferedBytes;
   }
 
   get awaitsMemory(): boolean {
@@ -393,11 +393,11 @@ export class Connection implements ClientControl {
 
   #chargeMemory(): void {
     const { transaction, watchedBytes } = this.client;
-    const { inFlight, inFlightBytes, inFlightArguments } = this.#pipeline;
+    const { inFlight, inFlightBytes, inFlightArguments } = this.#pipeline.replies;
     const parser = this.#parser;
     const { slot, unsentBytes } = this;
     slot.unshare(unsentBytes);
-    if (unsentBytes === this.#pipeline.bufferedBytes) this.#replyGate?.onIdle();
+    if (unsentBytes === this.#pipeline.replies.bufferedBytes) this.#replyGate?.onIdle();
     const isPreparing = this.#largeRequest === 'waiting' || this.#largeRequest === 'preparing';
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
@@ -448,7 +448,7 @@ export class Connection implements ClientControl {
       this.#awaitTurn();
     }
     this.#pumping = false;
-    if (this.#isBetweenPipelines) this.#pipeline.onPipelineEnd();
+    if (this.#isInputDrained) this.#pipeline.onInputDrained();
     const { error } = this.#parser;
     if (error !== null && !more && !this.#draining) {
       this.warn('closing redis connection after a protocol error', { error });
@@ -460,17 +460,18 @@ export class Connection implements ClientControl {
     this.#chargeMemory();
   }
 
-  /** Whether every command so far has been answered, and the client seems to be sending no more. */
-  get #isBetweenPipelines(): boolean {
+  /** Whether all input is parsed, all output is flushed, and the client seems to be sending no more. */
+  get #isInputDrained(): boolean {
     const unreadBytes = this.unreadBytes + this.#socket.readableLength;
-    return this.idle && unreadBytes === 0 && !this.#wasReadFull;
+    const isBusy = this.#largeRequest !== null || this.#out.pendingBytes > 0;
+    return !isBusy && unreadBytes === 0 && !this.#wasReadFull;
   }
 
   get #mayStartCommand(): boolean {
     if (this.#draining || this.#awaitsTurn || this.#largeRequest !== null) return false;
-    const { canAccept, inFlight, inFlightBytes } = this.#pipeline;
+    const { inFlight, inFlightBytes } = this.#pipeline.replies;
     const { unsentBytes } = this;
-    if (!canAccept || unsentBytes >= this.#limits.unsentBytes) return false;
+    if (!this.#pipeline.canAccept || unsentBytes >= this.#limits.unsentBytes) return false;
     const heldBytes = unsentBytes + inFlightBytes + inFlight * COMMAND_OVERHEAD_BYTES;
     return heldBytes <= LOW_MEMORY_WINDOW_BYTES || !this.#context.pool.memory.isLow;
   }

@@ -42,14 +42,19 @@ export class PendingCommand {
   request: Request | null = null;
   next: PendingCommand | null = null;
   nextInLane: PendingCommand | null = null;
-  /** Keeps the command out of groups, and has its permissions checked again when it is routed. */
-  runsAlone = false;
+  ordering: Ordering = 'barrier';
+  /** The client's permissions have changed since the command was authorized. */
+  needsAuthorization = false;
+  /** A group with this command was refused as a whole, and the command may be the reason. */
+  wasGroupRefused = false;
   wasRouted = false;
   /** For an EXEC that is pipelined like a data command, the commands of its transaction. */
   queued: readonly QueuedCommand[] | null = null;
   /** Set for a request of a client that has CLIENT TRACKING on. */
   tracked: TrackedCommand | null = null;
   completed = false;
+  /** Whether the command has left the reply queue. */
+  isReplied = false;
   /** The result of a data command, once it has one. Null is a valid reply. */
   result: RoutedResponse | undefined = undefined;
   /** The encoded reply of a local command. */
@@ -68,6 +73,16 @@ export class PendingCommand {
     this.args = args;
     this.size = size;
     this.arrivedAt = arrivedAt;
+  }
+
+  /** The bucket within which the command is ordered, or null if it is ordered with all commands. */
+  get bucket(): number | null {
+    return this.ordering === 'by-bucket' ? (this.request as Request).primaryBucket : null;
+  }
+
+  /** A command that may be refused stays out of groups, which can only be refused as a whole. */
+  get mayJoinGroup(): boolean {
+    return !this.needsAuthorization && !this.wasGroupRefused;
   }
 
   get argumentCount(): number {
@@ -137,7 +152,7 @@ export class Lane {
   /** Returns the commands to send next, which stay in the lane. The lane must not be empty. */
   nextGroup(): PendingCommand[] {
     const first = this.head as PendingCommand;
-    if (first.nextInLane === null || first.runsAlone) return [first];
+    if (first.nextInLane === null || !first.mayJoinGroup) return [first];
     const group: PendingCommand[] = [];
     let bytes = 0;
     // A group publishes after it commits, so leading publishes go separately, ahead of later writes.
@@ -145,7 +160,7 @@ export class Lane {
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
       const isFull = bytes > MAX_GROUP_BYTES || group.length === this.#maxMembers;
-      if (next !== first && (isFull || next.runsAlone)) break;
+      if (next !== first && (isFull || !next.mayJoinGroup)) break;
       if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);
     }

@@ -1,22 +1,19 @@
 /**
- * Schedules one connection's pipelined commands and writes their replies in request order.
+ * Schedules one connection's pipelined commands.
  *
  * Data commands wait in lanes (see lane.ts), which send them in groups. A barrier (a blocking,
  * keyspace-wide or multi-step local command) waits for all earlier commands and holds back later
  * ones. A command whose `Ordering` differs from that of the running commands waits in the same way,
  * and then joins its lane.
  *
- * If the cluster fails to run a command, the commands behind it are refused, since they would
- * otherwise take effect without it or before it. Commands that only change the connection's state,
- * such as SELECT, still run, so that the client and the server agree on that state.
+ * reply-queue.ts writes the replies in request order, and gaps.ts decides what may run after a failure.
  */
 
 import { RkvError } from '../api/errors.js';
-import { errorReply, isArrayReply, REPLY_LOST, type Reply } from '../api/reply.js';
+import { errorReply, isArrayReply, REPLY_LOST } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
 import { Waiter } from '../cluster/blocking/blocking-service.js';
-import type { Routed, RoutedResponse } from '../cluster/router/types.js';
-import type { Steps } from '../common/steps.js';
+import type { Requester, Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { MonoMs } from '../common/time.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';
 import { acceptRepeatedChange } from '../kv/commands/scripting.js';
@@ -38,6 +35,7 @@ import { checkCrossDatabase, checkRedirect } from './cluster-rules.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
 import { enqueue, flagTransactionError, takeSimpleTransaction } from './commands/transactions.js';
+import { Gaps, mayHaveApplied, SKIPPED } from './gaps.js';
 import { Lane, orderingOf, PendingCommand } from './lane.js';
 import { feedMonitors } from './monitor.js';
 import {
@@ -48,37 +46,17 @@ import {
   resolveCommand,
   restrictToSubscriberMode,
 } from './registry.js';
+import { ReplyQueue } from './reply-queue.js';
 import {
   errorText,
   isLargeResult,
   reportHandlerError,
   resultBytes,
   runHandler,
-  writeExecResult,
-  writeExecResultInSteps,
-  writeResult,
-  writeResultInSteps,
 } from './results.js';
-import { Spool } from './spool.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
-
-const SKIPPED = new RkvError(
-  'NOT_READY',
-  'not run, because another command of the pipeline failed',
-);
-
-/**
- * Whether a result leaves a gap in the connection's sequence of commands. A full disk does not: like
- * OOM in Redis, it rejects one command, and must let the deletes behind it run.
- */
-const leavesGap = (result: RoutedResponse): result is RkvError =>
-  result instanceof RkvError &&
-  (result.retryable ? result.code !== 'FULL' : mayHaveApplied(result));
-
-const mayHaveApplied = (result: RoutedResponse): boolean =>
-  result instanceof RkvError && (result.kind === 'unknown' || result.kind === 'fatal');
 
 const withKeyReports = (routed: Routed, commands: readonly PendingCommand[]): Routed => ({
   ...routed,
@@ -91,7 +69,10 @@ const withKeyReports = (routed: Routed, commands: readonly PendingCommand[]): Ro
 /** Cancels a blocking command whose connection is closing. This reply is never sent. */
 const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
 
-export class Pipeline {
+export class Pipeline implements Requester {
+  readonly replies: ReplyQueue;
+  readonly isPatient = true;
+  isMidPipeline = false;
   readonly #context: RespContext;
   readonly #client: Client;
   readonly #out: ReplyWriter;
@@ -101,11 +82,10 @@ export class Pipeline {
   readonly #bucketLanes = new Map<number, Lane>();
   /** The lanes that have commands but no request in flight. */
   #readyLanes: Lane[] = [];
-  /** The reply queue: every command whose reply has not been written, in request order. */
-  #head: PendingCommand | null = null;
-  #tail: PendingCommand | null = null;
-  /** Number of unfinished data commands, excluding the barrier. */
+  readonly #gaps = new Gaps();
+  /** The number of commands in lanes. */
   #runningCount = 0;
+  /** The last command, while it must wait for the earlier ones or runs alone. No other is accepted. */
   #barrier: PendingCommand | null = null;
   #barrierRunning = false;
   /** Whether the barrier is blocked by CLIENT PAUSE. */
@@ -118,20 +98,6 @@ export class Pipeline {
   #ordering: Ordering = 'sequential';
   /** Until this `sequential` command completes, `by-bucket` commands join its lane. */
   #lastSequential: PendingCommand | null = null;
-  /** Whether commands are refused after a failure. A failure in a bucket's lane affects only that lane. */
-  #hasFailed = false;
-  isMidPipeline = false;
-  readonly isPatient = true;
-  /** The first command's large reply is being encoded. No request is sent until its size is known. */
-  #isEncoding = false;
-  /** The open spools of this connection's replies, or null if there are none. */
-  #spools: Set<Spool> | null = null;
-  /** The number of commands whose replies have not been written. */
-  inFlight = 0;
-  inFlightBytes = 0;
-  inFlightArguments = 0;
-  /** Size of the results queued behind an unfinished command. */
-  bufferedBytes = 0;
   /** Immediate replies since the last clock check. */
   #immediateReplies = 0;
   /** Whether the pipeline accepts no command until the scheduler's next time slice. */
@@ -142,27 +108,33 @@ export class Pipeline {
     this.#client = client;
     this.#out = out;
     this.#connection = client.control;
+    this.replies = new ReplyQueue(context, client.control, out, () => this.#onProgress());
   }
 
   get canAccept(): boolean {
     if (this.#yielding) return false;
-    if (this.inFlight === 0) return true;
+    if (this.replies.inFlight === 0) return true;
     const { inFlight, inFlightBytes } = this.#context.limits;
-    return this.#barrier === null && this.inFlight < inFlight && this.inFlightBytes < inFlightBytes;
+    return (
+      this.#barrier === null &&
+      this.replies.inFlight < inFlight &&
+      this.replies.inFlightBytes < inFlightBytes
+    );
   }
 
   get idle(): boolean {
-    return this.#head === null;
+    return this.replies.head === null;
   }
 
   get hasLeft(): boolean {
     return this.#hasInputEnded || this.#closed;
   }
 
-  /** Call once all that the client has sent is answered. After a failure, commands then run again. */
-  onPipelineEnd(): void {
-    this.isMidPipeline = false;
-    this.#hasFailed = false;
+  /** Call when all input has been passed to `onCommand`, and all written replies have been sent. */
+  onInputDrained(): void {
+    if (this.idle) this.isMidPipeline = false;
+    // A barrier belongs to the failed pipeline, and has yet to be refused.
+    if (this.#barrier === null) this.#gaps.clearReported();
   }
 
   /**
@@ -205,14 +177,12 @@ export class Pipeline {
 
   /** Discards pending commands and any later results. */
   close(): void {
-    for (let pending = this.#head; pending !== null; pending = pending.next)
-      if (pending.request !== null && !pending.wasRouted && !pending.completed)
+    for (const pending of this.replies.unfinished())
+      if (pending.request !== null && !pending.wasRouted)
         this.#context.stats.onDropped(pending.entry);
     this.stopBlocking();
     this.#closed = true;
-    this.#closeSpools();
-    this.#head = null;
-    this.#tail = null;
+    this.replies.close();
   }
 
   /** @param prepared - What a large data command has already been parsed into. */
@@ -315,8 +285,7 @@ export class Pipeline {
    * command that is no longer allowed ends with an error.
    */
   reauthorize(): void {
-    for (let pending = this.#head; pending !== null; pending = pending.next)
-      pending.runsAlone = true;
+    for (const pending of this.replies.unfinished()) pending.needsAuthorization = true;
     const { waiter, caller } = this.#client;
     const request = waiter && this.#barrier?.request;
     const denial = request && caller.checkRequest(request);
@@ -340,14 +309,7 @@ export class Pipeline {
   #replyImmediately(write: (out: ReplyWriter) => void, silent: boolean): void {
     if (++this.#immediateReplies >= REPLIES_PER_CLOCK_CHECK) this.#maybeYield();
     if (silent) return;
-    if (this.#head === null) write(this.#out);
-    else {
-      const writer = new ReplyWriter(this.#out.protocol);
-      write(writer);
-      const pending = PendingCommand.fromEncodedReply(writer.take());
-      this.bufferedBytes += pending.resultBytes;
-      this.#append(pending);
-    }
+    this.replies.pushReply(write);
     this.#connection.onProgress();
   }
 
@@ -363,48 +325,61 @@ export class Pipeline {
     });
   }
 
-  #append(pending: PendingCommand): void {
-    if (this.#tail === null) this.#head = pending;
-    else this.#tail.next = pending;
-    this.#tail = pending;
-    this.inFlight++;
-    this.inFlightBytes += pending.size;
-    this.inFlightArguments += pending.argumentCount;
-  }
-
   #startData(pending: PendingCommand, request: Request | RkvError): void {
-    const { entry } = pending;
-    const errorMessage = this.#findRejection(pending, request);
-    if (errorMessage !== null) {
-      if (this.#hasFailed) this.#countIfDropped(pending, SKIPPED);
-      entry.stats.rejected++;
-      this.replyError(errorMessage, pending.silent);
+    if (request instanceof RkvError) {
+      this.#reject(pending, errorText(request));
       return;
     }
-    pending.request = request as Request;
-    this.#track(pending, pending.request);
-    this.#append(pending);
+    const client = this.#client;
+    const { entry, args } = pending;
+    pending.request = request;
+    pending.ordering = orderingOf(client.mode, entry, request);
+    // Before any redirect, which would make the client run the command on another node.
+    if (this.#gaps.refuses(pending)) {
+      this.replies.push(pending);
+      this.#onResult(pending, SKIPPED);
+      return;
+    }
+    const errorMessage =
+      checkRedirect(this.#context, client, entry, args) ?? checkCrossDatabase(request, client.mode);
+    if (errorMessage !== null) {
+      this.#reject(pending, errorMessage);
+      return;
+    }
+    this.#track(pending, request);
+    this.replies.push(pending);
     if (!this.#paused && this.#joinLane(pending)) return;
     this.#barrier = pending;
     this.#maybeRunBarrier();
   }
 
+  #reject({ entry, silent }: PendingCommand, errorMessage: string): void {
+    entry.stats.rejected++;
+    this.replyError(errorMessage, silent);
+  }
+
   /** Returns false if the command is a barrier, or cannot overlap the running commands. */
   #joinLane(pending: PendingCommand): boolean {
-    const request = pending.request as Request;
-    const own = orderingOf(this.#client.mode, pending.entry, request);
+    const own = pending.ordering;
     if (own === 'barrier') return false;
     // Otherwise, alternating between the two orderings would cost a round trip per command.
     const ordering = this.#lastSequential === null ? own : 'sequential';
     if (this.#runningCount > 0 && ordering !== this.#ordering) return false;
     if (own === 'sequential') this.#lastSequential = pending;
+    pending.ordering = ordering;
     this.#ordering = ordering;
     this.#runningCount++;
-    const lane =
-      ordering === 'sequential' ? this.#sequentialLane : this.#laneOf(request.primaryBucket);
+    const lane = this.#laneOf(pending.bucket);
     if (lane.head === null) this.#readyLanes.push(lane);
     lane.push(pending);
     return true;
+  }
+
+  #completeFirst(lane: Lane, result: RoutedResponse): void {
+    const pending = lane.shift();
+    this.#runningCount--;
+    if (pending === this.#lastSequential) this.#lastSequential = null;
+    this.#complete(pending, result);
   }
 
   #track(pending: PendingCommand, request: Request): void {
@@ -412,14 +387,8 @@ export class Pipeline {
     if (tracker !== null) pending.tracked = this.#context.tracking.begin(tracker, request);
   }
 
-  #findRejection({ args, entry }: PendingCommand, request: Request | RkvError): string | null {
-    if (request instanceof RkvError) return errorText(request);
-    if (this.#hasFailed) return errorText(SKIPPED);
-    const moved = checkRedirect(this.#context, this.#client, entry, args);
-    return moved ?? checkCrossDatabase(request, this.#client.mode);
-  }
-
-  #laneOf(bucket: number): Lane {
+  #laneOf(bucket: number | null): Lane {
+    if (bucket === null) return this.#sequentialLane;
     let lane = this.#bucketLanes.get(bucket);
     if (lane === undefined) {
       lane = new Lane(bucket);
@@ -429,11 +398,11 @@ export class Pipeline {
   }
 
   #maySend(lane: Lane): boolean {
-    if (this.#isEncoding || this.#connection.awaitsMemory) return false;
+    if (this.replies.isEncoding || this.#connection.awaitsMemory) return false;
     const room = this.#context.limits.unsentBytes - this.#connection.unsentBytes;
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
-    if (lane.head === this.#head) return room + this.bufferedBytes > 0;
-    return room > 0 && !lane.isThrottled && !this.#spools?.size;
+    if (lane.head === this.replies.head) return room + this.replies.bufferedBytes > 0;
+    return room > 0 && !lane.isThrottled && !this.replies.hasSpools;
   }
 
   #send(lane: Lane): void {
@@ -452,22 +421,22 @@ export class Pipeline {
     if (this.#shouldReread(lane, group, response)) lane.isThrottled = true;
     else if (group.length === 1 || response === SHED || mayHaveApplied(response)) {
       lane.onResponse(group.length, group.length);
-      if (leavesGap(response) && lane === this.#sequentialLane) this.#hasFailed = true;
+      const isGap = this.#gaps.onResult(group[0] as PendingCommand, response);
       for (const { request } of group) {
         // A read has no outcome to be unsure about, but the writes behind it may have run.
         const isRead = !request?.isWrite && !isPublishRequest(request as Request);
         const isLost = isRead && group.length > 1 && response !== SHED;
-        this.#complete(lane.shift(), isLost ? REPLY_LOST : response);
+        this.#completeFirst(lane, isLost ? REPLY_LOST : response);
       }
-      if (leavesGap(response)) while (lane.head !== null) this.#complete(lane.shift(), SKIPPED);
+      if (isGap) while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
     } else if (response instanceof RkvError || !isArrayReply(response)) {
       // The group was refused as a whole. Resend its commands singly, so that only those at fault fail.
       const isFull = response instanceof RkvError && response.code === 'FULL';
       const growing = isFull ? group.filter(({ request }) => request?.growsData) : [];
-      for (const pending of growing.length > 0 ? growing : group) pending.runsAlone = true;
+      for (const pending of growing.length > 0 ? growing : group) pending.wasGroupRefused = true;
     } else {
       lane.onResponse(group.length, response.length);
-      for (const reply of response) this.#complete(lane.shift(), reply);
+      for (const reply of response) this.#completeFirst(lane, reply);
     }
     if (lane.head !== null) this.#readyLanes.push(lane);
     else if (lane.bucket !== null) this.#bucketLanes.delete(lane.bucket);
@@ -481,7 +450,7 @@ export class Pipeline {
   #shouldReread(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
     const mayWait = this.#context.pool.memory.isLow && group.every(isPlainRead);
     if (mayWait && !this.#connection.admitReply(resultBytes(response))) return true;
-    if (lane.head === this.#head || lane.bucket === null) return false;
+    if (lane.head === this.replies.head || lane.bucket === null) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
     const bytes = this.#connection.unsentBytes + resultBytes(response);
@@ -501,10 +470,12 @@ export class Pipeline {
   /** Routes a request of a local command. */
   async #routeLocal(pending: PendingCommand, request: Request): Promise<RoutedResponse> {
     if (request.kind === 'batch') this.#track(pending, request);
-    const result = await new Promise<RoutedResponse>((done) =>
-      this.#route(request, LINEARIZABLE, [pending], done),
-    );
-    this.#failOnGap(result);
+    const result = this.#gaps.refuses(pending)
+      ? SKIPPED
+      : await new Promise<RoutedResponse>((done) =>
+          this.#route(request, LINEARIZABLE, [pending], done),
+        );
+    this.#gaps.onResult(pending, result);
     if (request.isWrite) this.#countIfDropped(pending, result);
     return result;
   }
@@ -518,9 +489,9 @@ export class Pipeline {
     const first = commands[0] as PendingCommand;
     // A local command is checked by its own name and arguments, except for the batch of an EXEC.
     const checked = work.kind === 'batch' ? work : first.request;
-    const denial = first.runsAlone ? this.#recheckAccess(first, checked) : null;
-    if (denial !== null || this.#hasFailed) {
-      done(denial ?? SKIPPED);
+    const denial = first.needsAuthorization ? this.#recheckAccess(first, checked) : null;
+    if (denial !== null) {
+      done(denial);
       return;
     }
     for (const command of commands) command.wasRouted = true;
@@ -530,7 +501,7 @@ export class Pipeline {
     const { caller, address } = this.#client;
     const onAudit = auth.scriptAuditor(caller, address);
     // A local command's handler reads the replies of its requests, so they cannot be spooled.
-    const openSink = first.request === null ? undefined : this.#openSpool;
+    const openSink = first.request === null ? undefined : this.replies.openSpool;
     const routed = caller.scope({
       work,
       requestId: null,
@@ -564,10 +535,6 @@ export class Pipeline {
     if (result.retryable && !mayHaveApplied(result)) this.#context.stats.onDropped(entry);
   }
 
-  #failOnGap(result: RoutedResponse): void {
-    if (leavesGap(result) && this.#client.mode === 'standalone') this.#hasFailed = true;
-  }
-
   #onResult(pending: PendingCommand, result: RoutedResponse): void {
     if (this.#closed) return;
     this.#complete(pending, result);
@@ -575,13 +542,9 @@ export class Pipeline {
   }
 
   #complete(pending: PendingCommand, result: RoutedResponse): void {
-    this.#failOnGap(result);
+    this.#gaps.onResult(pending, result);
     this.#countIfDropped(pending, result);
     pending.result = result;
-    // A reply that is written at once is never buffered.
-    if (pending !== this.#head) pending.resultBytes = resultBytes(result);
-    if (pending !== this.#barrier) this.#runningCount--;
-    if (pending === this.#lastSequential) this.#lastSequential = null;
     this.#finish(pending);
   }
 
@@ -589,14 +552,13 @@ export class Pipeline {
     // WATCH must be redirected to the node that will run EXEC.
     const moved = checkRedirect(this.#context, this.#client, pending.entry, pending.args);
     if (moved !== null) {
-      pending.entry.stats.rejected++;
-      this.replyError(moved, pending.silent);
+      this.#reject(pending, moved);
       return;
     }
     // Running MULTI is cheaper than queueing it, and its transaction should reach admission control at once.
     const mustWait = this.#context.scheduler.mustWait && pending.entry.fullName !== 'multi';
-    if (this.#paused || mustWait || (spec.isBarrier === true && this.#head !== null)) {
-      this.#append(pending);
+    if (this.#paused || mustWait || (spec.isBarrier === true && !this.idle)) {
+      this.replies.push(pending);
       this.#barrier = pending;
       this.#barrierRunning = false;
       this.#maybeRunBarrier();
@@ -607,7 +569,7 @@ export class Pipeline {
 
   /** @param queued - Whether the command is already at the head of the reply queue. */
   #runLocal(pending: PendingCommand, spec: LocalSpec, queued: boolean): void {
-    const direct = (queued || this.#head === null) && !pending.silent;
+    const direct = (queued || this.idle) && !pending.silent;
     const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
     const done = (): void => {
       if (this.#closed) return;
@@ -616,6 +578,7 @@ export class Pipeline {
       this.#onProgress();
     };
     const failed = (thrown: unknown): void => {
+      this.#gaps.onResult(pending, thrown);
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
       done();
     };
@@ -636,17 +599,17 @@ export class Pipeline {
     }
     if (!(completion instanceof Promise)) {
       const { scheduler, slowlog, clock } = this.#context;
-      if (!queued && this.#head === null) {
+      if (!queued && this.idle) {
         scheduler.charge(slowlog.onCompleted(this.#client, pending));
         this.#connection.onProgress();
         return;
       }
       scheduler.charge(clock.monotonic());
-      if (!queued) this.#append(pending);
+      if (!queued) this.replies.push(pending);
       done();
       return;
     }
-    if (!queued) this.#append(pending);
+    if (!queued) this.replies.push(pending);
     this.#barrier = pending;
     this.#barrierRunning = true;
     completion.then(done, failed);
@@ -654,7 +617,12 @@ export class Pipeline {
 
   #maybeRunBarrier(): void {
     const barrier = this.#barrier;
-    if (barrier === null || this.#barrierRunning || this.#paused || this.#head !== barrier) return;
+    if (barrier === null || this.#barrierRunning || this.#paused || this.replies.head !== barrier)
+      return;
+    if (barrier.request !== null && this.#gaps.refuses(barrier)) {
+      this.#onResult(barrier, SKIPPED);
+      return;
+    }
     if (barrier.request !== null && this.#joinLane(barrier)) {
       this.#barrier = null;
       this.#connection.onProgress();
@@ -670,7 +638,7 @@ export class Pipeline {
     }
     if (this.#rejectIfRevoked(barrier)) return;
     const plan = spec.flags.includes('blocking') && planWait(barrier.request as CommandRequest);
-    if (!plan || this.#hasFailed) this.#execute(barrier);
+    if (!plan) this.#execute(barrier);
     else if (this.#mayBlock) void this.#wait(barrier, plan);
     else this.#abandon(barrier);
   }
@@ -707,112 +675,18 @@ export class Pipeline {
   }
 
   #finish(pending: PendingCommand): void {
-    pending.completed = true;
     if (pending === this.#barrier) {
       this.#barrier = null;
       this.#barrierRunning = false;
     }
     this.#client.lastActiveAt = this.#context.slowlog.onCompleted(this.#client, pending);
     this.#context.scheduler.startTiming(this.#client.lastActiveAt);
-    if (pending === this.#head) this.#writeReplies();
-    else this.bufferedBytes += pending.resultBytes;
+    this.replies.complete(pending);
   }
 
   #onProgress(): void {
     this.#maybeRunBarrier();
     this.#connection.onProgress();
-  }
-
-  /** Writes replies in order, up to the first unfinished command or large reply. */
-  #writeReplies(): void {
-    const first = this.#head;
-    let head = first;
-    while (head?.completed) {
-      // The first result was never buffered: it is written as soon as it arrives.
-      if (head !== first) this.bufferedBytes -= head.resultBytes;
-      if (head.result instanceof Spool) {
-        void this.#writeSpool(head, head.result);
-        return;
-      }
-      if (head.result !== undefined && !head.silent && isLargeResult(head.result)) {
-        void this.#writeLargeReply(head, head.result);
-        return;
-      }
-      this.inFlight--;
-      this.inFlightBytes -= head.size;
-      this.inFlightArguments -= head.argumentCount;
-      const { next } = head;
-      this.#write(head);
-      if (head.tracked !== null) this.#context.tracking.onReplied(head.tracked);
-      this.#head = next;
-      head = next;
-    }
-    if (head !== null) return;
-    this.#tail = null;
-    this.#closeSpools();
-  }
-
-  readonly #openSpool = (): Spool => {
-    const { pool, spoolSpace } = this.#context;
-    const spool = new Spool(pool.memory.budget, spoolSpace, this.#out.protocol);
-    this.#spools = (this.#spools ?? new Set<Spool>()).add(spool);
-    if (this.#closed) this.#closeSpools();
-    return spool;
-  };
-
-  #closeSpools(): void {
-    if (this.#spools !== null) for (const spool of this.#spools) spool.close();
-    this.#spools = null;
-  }
-
-  async #writeSpool(pending: PendingCommand, spool: Spool): Promise<void> {
-    this.#isEncoding = true;
-    pending.result = undefined;
-    await (pending.silent || this.#connection.stream(spool.read()));
-    spool.close();
-    this.#spools?.delete(spool);
-    if (this.#closed) return;
-    this.#isEncoding = false;
-    this.#writeReplies();
-    this.#onProgress();
-  }
-
-  /** Uses a separate writer, because messages may be pushed to the client in the meantime. */
-  async #writeLargeReply(pending: PendingCommand, reply: Reply): Promise<void> {
-    const context = this.#context;
-    const { entry, queued } = pending;
-    const out = new ReplyWriter(this.#out.protocol);
-    const steps: Steps =
-      queued !== null && isArrayReply(reply)
-        ? writeExecResultInSteps(context, queued, reply, out)
-        : writeResultInSteps(context, entry, reply, out);
-    this.#isEncoding = true;
-    pending.result = undefined;
-    try {
-      while (await context.scheduler.runTimed(() => !this.#closed && !steps.next().done));
-    } catch (thrown) {
-      reportHandlerError(context, entry, thrown);
-      this.#connection.destroy();
-      return;
-    }
-    if (this.#closed) return;
-    this.#isEncoding = false;
-    this.#connection.exemptFromOutputLimit(out.pendingBytes);
-    this.#out.append(out);
-    this.#writeReplies();
-    this.#onProgress();
-  }
-
-  #write(pending: PendingCommand): void {
-    const { result, bytes, silent, entry, queued } = pending;
-    if (bytes !== null) {
-      for (const chunk of bytes) this.#out.raw(chunk);
-      return;
-    }
-    if (result === undefined) return;
-    const out = silent ? null : this.#out;
-    if (queued === null || !Array.isArray(result)) writeResult(this.#context, entry, result, out);
-    else writeExecResult(this.#context, queued, result as Reply[], out);
   }
 }
 

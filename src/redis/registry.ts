@@ -152,10 +152,13 @@ function unknownCommand(name: string, args: readonly Uint8Array[]): string {
   return `ERR unknown command '${short}', with args beginning with: ${preview}`;
 }
 
+export const tooManyArgumentsText = (name: string): string =>
+  `ERR too many arguments for '${name}' command`;
+
 function checkArity(entry: RegisteredCommand, argc: number): RegisteredCommand | string {
   if (!allowsArgc(entry.spec.arity, argc)) return wrongArityText(entry.fullName);
   const isWithinLimit = entry.spec.kind === 'data' || argc <= MAX_LOCAL_ARGUMENTS;
-  return isWithinLimit ? entry : `ERR too many arguments for '${entry.fullName}' command`;
+  return isWithinLimit ? entry : tooManyArgumentsText(entry.fullName);
 }
 
 const SUBSCRIBER_COMMANDS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;

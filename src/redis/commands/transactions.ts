@@ -4,6 +4,7 @@
  * do not reach the EXEC handler; see `takeSimpleTransaction`.
  */
 
+import { createHash } from 'node:crypto';
 import { RkvError } from '../../api/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { isArrayReply, isErrorReply, OK, type Reply, unwrapReply } from '../../api/reply.js';
@@ -18,7 +19,7 @@ import {
   TimeSlice,
 } from '../../common/steps.js';
 import type { Args } from '../../kv/commands/spec.js';
-import { wrongArityText } from '../../kv/handler/errors.js';
+import { CommandError, wrongArityText } from '../../kv/handler/errors.js';
 import {
   type BatchMember,
   type BatchRequest,
@@ -33,7 +34,13 @@ import { type Client, MultiBlock, type QueuedCommand, type Watched } from '../cl
 import { checkCrossDatabase, checkRedirect } from '../cluster-rules.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { sizeLimitText } from '../codec/request-parser.js';
-import type { LocalCall, LocalReply, RegisteredCommand, RespContext } from '../registry.js';
+import {
+  type LocalCall,
+  type LocalReply,
+  type RegisteredCommand,
+  type RespContext,
+  tooManyArgumentsText,
+} from '../registry.js';
 import {
   errorText,
   isLargeResult,
@@ -65,6 +72,11 @@ const KEYSPACE_WIDE_ERROR =
 /** Approximate memory per queued command, excluding its arguments. */
 const QUEUED_OVERHEAD_BYTES = 128;
 
+const WATCH_FAILED = new RkvError('NOT_READY', 'not run, because a WATCH before it failed');
+const WATCH_TOO_LONG = tooManyArgumentsText('watch');
+/** The value of `Client.failedWatch` if no single WATCH can make up for the failures. */
+const UNTIL_UNWATCH = '';
+
 const EXEC_ARITY_ERROR = wrongArityText('exec');
 const EXEC_DENIED = /^NOPERM .* 'exec' command$/;
 
@@ -77,6 +89,7 @@ export function flagTransactionError(client: Client, errorMessage: string): stri
     client.endTransaction();
     return `EXECABORT Transaction discarded because of: ${errorMessage.replace(/^ERR /, '')}`;
   }
+  if (errorMessage === WATCH_TOO_LONG) client.failedWatch = UNTIL_UNWATCH;
   if (client.transaction !== null) client.transaction.aborted = true;
   return errorMessage;
 }
@@ -128,6 +141,7 @@ const isCommand = (command: QueuedCommand['command']): command is BatchMember =>
 export function takeSimpleTransaction(client: Client): BatchRequest | null {
   const { transaction, watched } = client;
   if (transaction === null || transaction.aborted || watched !== null) return null;
+  if (client.failedWatch !== null) return null;
   if (transaction.argumentCount > ITEMS_PER_STEP || transaction.bytes > MAX_GROUP_BYTES)
     return null;
   const commands = transaction.queued.map(({ command }) => command);
@@ -136,10 +150,30 @@ export function takeSimpleTransaction(client: Client): BatchRequest | null {
   return batchRequest(commands);
 }
 
-/** Records the current revisions of keys in the selected database. */
+function watchDigest({ args, client }: LocalCall): string {
+  const hash = createHash('sha256').update(`${client.database}`);
+  for (const key of args) hash.update(`:${key.length}:`).update(key);
+  return hash.digest('base64');
+}
+
+/** Clients do not expect WATCH to fail, and many send EXEC without having looked at its reply. */
 async function watch(call: LocalCall): Promise<Reply> {
-  const { args, client } = call;
+  const { client } = call;
   if (client.transaction !== null) return failure('ERR WATCH inside MULTI is not allowed');
+  if (client.failedWatch !== null && client.failedWatch === watchDigest(call))
+    client.failedWatch = null;
+  try {
+    await recordRevisions(call);
+    return OK;
+  } catch (error) {
+    client.failedWatch = client.failedWatch === null ? watchDigest(call) : UNTIL_UNWATCH;
+    throw error;
+  }
+}
+
+/** Records the current revisions of keys in the selected database. */
+async function recordRevisions(call: LocalCall): Promise<void> {
+  const { args, client } = call;
   const { database } = client;
   const watched = client.watched ?? new NameMap<Watched>();
   const newKeys = args.filter((key) => !watched.has(`${database}:${toByteKey(key)}`));
@@ -148,7 +182,9 @@ async function watch(call: LocalCall): Promise<Reply> {
     client.watchedBytes,
   );
   if (bytes > MAX_REQUEST_BYTES)
-    return failure(`ERR the watched keys exceed ${MAX_REQUEST_BYTES} bytes; watch fewer keys`);
+    throw new CommandError(
+      `ERR the watched keys exceed ${MAX_REQUEST_BYTES} bytes; watch fewer keys`,
+    );
   if (newKeys.length > 0) {
     const revisions = unwrapReply<number[]>(
       await call.execute({ name: 'rkv.revision', database, args: newKeys }),
@@ -162,15 +198,15 @@ async function watch(call: LocalCall): Promise<Reply> {
   }
   client.watched = watched;
   client.watchedBytes = bytes;
-  return OK;
 }
 
 async function exec(call: LocalCall): Promise<LocalReply> {
   const { client, out } = call;
-  const { transaction, watched, tracker } = client;
+  const { transaction, watched, failedWatch, tracker } = client;
   if (transaction === null) return failure('ERR EXEC without MULTI');
   client.endTransaction();
   if (transaction.aborted) return failure(ABORTED);
+  if (failedWatch !== null) throw WATCH_FAILED;
   const { queued } = transaction;
   const commands: BatchMember[] = [];
   const collect = forEachInSteps(queued, ({ command }) => {
