@@ -27,6 +27,7 @@ import type { HttpServer, HttpServerOptions } from '../server/http/types.js';
 import { KvService } from '../server/kv-service.js';
 import { MetricsHistory } from '../server/metrics/history.js';
 import type { WatchApi } from '../server/watch-api.js';
+import type { WriteFence } from '../server/write-fence.js';
 import { META_GROUP, nodeId, shardId } from '../shard/ids.js';
 import { SLOTS_PER_BUCKET } from '../shard/slot.js';
 import type { NodeContext } from './context.js';
@@ -47,6 +48,7 @@ interface Services
   readonly longCommands: LongCommands;
   readonly messenger: Messenger;
   readonly routing: Routing;
+  readonly writeFence: WriteFence;
   readonly local: LocalState;
   readonly link: PeerLink;
   readonly memoryStatus: RespNodeView['memoryStatus'];
@@ -65,7 +67,8 @@ export async function startApiServers(
   const { blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
   const clientMemory = new ClientMemory(cluster.memory);
   const shared = { clientMemory, auth, scheduler, clock, logger };
-  const router = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
+  const admission = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
+  const router = services.writeFence.guard(admission);
   const kv = new KvService(router, clock);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
   const { tls } = environment;

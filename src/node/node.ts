@@ -44,6 +44,7 @@ import { Diagnostics } from '../redis/diagnostics.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import { RequestScheduler } from '../server/scheduler.js';
 import { WatchApi } from '../server/watch-api.js';
+import { WriteFence } from '../server/write-fence.js';
 import { type GroupId, nodeId } from '../shard/ids.js';
 import { readAdminPassword, startAccessControl } from './access-control.js';
 import { createAdmin } from './admin.js';
@@ -230,7 +231,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     memory,
   );
   const { operations } = shardRouter;
-  const blocking = new BlockingService({ ...cluster, messenger, router, routing, scheduler });
+  const writeFence = new WriteFence(clock);
+  const blocking = new BlockingService({
+    ...cluster,
+    messenger,
+    router: writeFence.guard(router),
+    routing,
+    scheduler,
+  });
   const keyChanges = new KeyChangeFeed({ clock, messenger, raftStore, routing });
   closers.push(() => keyChanges.close());
   raftStore.onWritesApplied((group, batches) => {
@@ -288,6 +296,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     messenger,
     router,
     routing,
+    writeFence,
     blocking,
     pubsub,
     keyChanges,

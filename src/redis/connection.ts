@@ -6,7 +6,8 @@
  * clients send a whole pipeline before they read, so in the second case the socket is still read
  * and the requests are buffered, which is usually far cheaper than buffering their replies.
  *
- * A connection outlives its socket until the commands that the client sent before closing have run.
+ * A connection outlives its socket until the commands that the client sent before closing have run. The write
+ * fence keeps them ahead of later writes, from the moment that the disconnect is noticed.
  */
 
 import type { Socket } from 'node:net';
@@ -21,6 +22,7 @@ import type { Caller } from '../server/auth/caller.js';
 import { ClientSlot } from '../server/client-pool.js';
 import { prepareInSteps } from '../server/validator.js';
 import { mayKeepListening } from './authorize.js';
+import { ConnectionBacklog } from './backlog.js';
 import { Client, type ClientControl, type Mode } from './client.js';
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
@@ -35,6 +37,16 @@ import type { RespLimits } from './types.js';
 
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
 const MAX_UNREAD_BYTES = 64 * 1024;
+
+/**
+ * A paused socket does not report a disconnect. So a connection that has been stuck for this long reads
+ * ahead, by about as much as a client can leave behind in the kernel's buffers.
+ */
+const READ_AHEAD = { afterMs: 100, bytes: 4 * 1024 * 1024 };
+/** The rest of the current event-loop iteration, one to read a socket's data, and one to read its end. */
+const ITERATIONS_TO_NOTICE_DISCONNECT = 3;
+/** A backlog is listed again after an AUTH in it, but each listing can take milliseconds. */
+const MAX_BACKLOG_LISTINGS = 3;
 
 /** The most that Node.js reads from a socket at once. */
 const SOCKET_READ_BYTES = 64 * 1024;
@@ -118,7 +130,7 @@ export class Connection implements ClientControl {
   #isStreaming = false;
   /** Set while a streamed reply waits for the client to read. */
   #onOutputSent: (() => void) | null = null;
-  /** Whether parsing has used up its quota, and is queued in the scheduler. */
+  /** Whether parsing is put off, because it has used up its quota or the connection is new. */
   #awaitsTurn = false;
   #arrivedAt = 0;
   /** Whether the last socket read filled its buffer, which suggests that more input follows. */
@@ -126,6 +138,11 @@ export class Connection implements ClientControl {
   #pumping = false;
   #flushScheduled = false;
   #paused = false;
+  #readAheadTimer: Timer | null = null;
+  #readsAhead = false;
+  /** Set from the end of the input until its last write has finished. */
+  #backlog: ConnectionBacklog | null = null;
+  #backlogListings = 0;
   /** The client must read its replies, because the input buffer or the output limit is exceeded. */
   #mustRead = false;
   /** No more commands are accepted; the connection closes after the pending replies. */
@@ -179,6 +196,23 @@ export class Connection implements ClientControl {
     return this.#isStopped || (!isBusy && this.#out.pendingBytes === 0);
   }
 
+  get isPreparingRequest(): boolean {
+    return this.#largeRequest === 'waiting' || this.#largeRequest === 'preparing';
+  }
+
+  /** Holds back a new connection's commands until the end of its client's previous connection is noticed. */
+  awaitEarlierDisconnects(iterations = ITERATIONS_TO_NOTICE_DISCONNECT): void {
+    this.#awaitsTurn = iterations > 0;
+    if (iterations === 0) this.resume();
+    else this.#context.atIterationEnd(() => this.awaitEarlierDisconnects(iterations - 1));
+  }
+
+  stopWaitingForReader(): void {
+    if (this.#flushedBytes === 0) return;
+    this.warn('closed redis connection: its writes hold up others, and it is not reading replies');
+    this.#socket.destroy();
+  }
+
   setProtocol(protocol: Protocol): void {
     this.#out.protocol = protocol;
     this.client.protocol = protocol;
@@ -226,6 +260,7 @@ export class Connection implements ClientControl {
     // Fails at the connection limit. The client then stays in its host's account, and can use AUTH.
     this.slot.setUser(caller.isAuthenticated ? caller.user : null);
     this.#pipeline.reauthorize();
+    this.#reportBacklog();
     if (mayKeepListening(client)) return;
     monitors.delete(client);
     this.endWhenSent();
@@ -296,9 +331,28 @@ export class Connection implements ClientControl {
   }
 
   onEnd(): void {
-    this.#halfClosed = true;
     this.#pipeline.onInputEnd();
+    if (!this.#halfClosed && !this.#isStopped) {
+      this.#backlog = new ConnectionBacklog(
+        this.#context,
+        this,
+        this.#parser,
+        this.#pipeline.replies,
+      );
+      this.#reportBacklog();
+    }
+    this.#halfClosed = true;
     this.#pump();
+  }
+
+  #reportBacklog(): void {
+    if (this.#backlog !== null && this.#backlogListings++ < MAX_BACKLOG_LISTINGS)
+      this.#context.router.abandon?.(this.#pipeline, this.#backlog);
+  }
+
+  #endBacklog(): void {
+    this.#backlog = null;
+    this.#context.router.abandon?.(this.#pipeline);
   }
 
   onWriteError(): void {
@@ -355,7 +409,9 @@ export class Connection implements ClientControl {
     this.#parser.close();
     this.#loginTimer?.cancel();
     this.#unwatchCaller?.();
+    this.#stopReadingAhead();
     this.#pipeline.close();
+    this.#endBacklog();
     const { client } = this;
     const { clients, monitors, tracking, pause } = this.#context;
     clients.remove(client);
@@ -398,10 +454,9 @@ export class Connection implements ClientControl {
     const { slot, unsentBytes } = this;
     slot.unshare(unsentBytes);
     if (unsentBytes === this.#pipeline.replies.bufferedBytes) this.#replyGate?.onIdle();
-    const isPreparing = this.#largeRequest === 'waiting' || this.#largeRequest === 'preparing';
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
-      (isPreparing ? unpackedBytes(parser.command) : 0) +
+      (this.isPreparingRequest ? unpackedBytes(parser.command) : 0) +
       inFlightBytes +
       inFlight * COMMAND_OVERHEAD_BYTES +
       (inFlightArguments + (transaction?.argumentCount ?? 0)) * ARGUMENT_OVERHEAD_BYTES +
@@ -436,6 +491,7 @@ export class Connection implements ClientControl {
       more = parser.next(hasTurn ? WORK_PER_TURN : inputQuota.remaining);
       if (!more) break;
       this.#inputGate?.onBuffered();
+      if (this.#readAheadTimer !== null) this.#stopReadingAhead();
       if (isLargeRequest(parser.command, this.client)) {
         this.#largeRequest = 'waiting';
         this.#advanceLargeRequest();
@@ -448,6 +504,7 @@ export class Connection implements ClientControl {
       this.#awaitTurn();
     }
     this.#pumping = false;
+    if (this.#backlog?.isFinished) this.#endBacklog();
     if (this.#isInputDrained) this.#pipeline.onInputDrained();
     const { error } = this.#parser;
     if (error !== null && !more && !this.#draining) {
@@ -559,12 +616,29 @@ export class Connection implements ClientControl {
       // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
       this.#socket.setTimeout(mustRead ? stallTimeoutMs : 0);
     }
-    const mustPause = this.#mustWaitForMemory() || blocked;
+    const mustPause = (this.#mustWaitForMemory() || blocked) && !this.#tryReadAhead();
     if (mustPause !== this.#paused) {
       this.#paused = mustPause;
       if (mustPause) this.#socket.pause();
       else this.#socket.resume();
     }
+  }
+
+  /** Call instead of pausing the socket. Returns false if it must be paused for now. */
+  #tryReadAhead(): boolean {
+    const { clock, pool } = this.#context;
+    this.#readAheadTimer ??= clock.after(READ_AHEAD.afterMs, () => {
+      this.#readsAhead = true;
+      this.resume();
+    });
+    const maxBytes = Math.min(READ_AHEAD.bytes, this.#limits.inputBytes);
+    return this.#readsAhead && this.unreadBytes < maxBytes && pool.memory.isPlentiful;
+  }
+
+  #stopReadingAhead(): void {
+    this.#readAheadTimer?.cancel();
+    this.#readAheadTimer = null;
+    this.#readsAhead = false;
   }
 
   #closeGates(): void {

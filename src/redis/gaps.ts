@@ -8,33 +8,41 @@
  */
 
 import { RkvError } from '../api/errors.js';
-import type { PendingCommand } from './lane.js';
+import { isErrorReply } from '../api/reply.js';
+import type { RoutedResponse } from '../cluster/router/types.js';
+import type { Lane, PendingCommand } from './lane.js';
 
 export const SKIPPED = new RkvError(
   'NOT_READY',
   'not run, because another command of the pipeline failed',
 );
 
-export const mayHaveApplied = (result: unknown): boolean =>
+export const mayHaveApplied = (result: RoutedResponse): boolean =>
   result instanceof RkvError && (result.kind === 'unknown' || result.kind === 'fatal');
 
 /** A full disk leaves no gap: like OOM in Redis, it must let the deletes behind the command run. */
-const leavesGap = (result: unknown): boolean =>
-  result instanceof RkvError &&
-  (result.retryable ? result.code !== 'FULL' : mayHaveApplied(result));
+function leavesGap(result: RoutedResponse): boolean {
+  if (result instanceof RkvError)
+    return result.retryable ? result.code !== 'FULL' : mayHaveApplied(result);
+  // A long command that the node had to stop fails with a reply.
+  return isErrorReply(result) && result.code === 'NOT_READY';
+}
 
 export class Gaps {
   /** The first failed command for each value of `PendingCommand.bucket`. */
   readonly #failed = new Map<number | null, PendingCommand>();
 
-  /**
-   * @param result - The response to a request of the command, or what its handler threw.
-   * @returns Whether it leaves a gap.
-   */
-  onResult(command: PendingCommand, result: unknown): boolean {
-    if (!leavesGap(result)) return false;
-    if (!this.#failed.has(command.bucket)) this.#failed.set(command.bucket, command);
-    return true;
+  /** @param result - The response to a request of the command, or what its handler threw. */
+  onResult(command: PendingCommand, result: RoutedResponse): void {
+    // This adds nothing, and must not stop the earlier commands that still run in the same bucket.
+    if (result === SKIPPED && this.#failed.has(null)) return;
+    if (leavesGap(result) && !this.#failed.has(command.bucket))
+      this.#failed.set(command.bucket, command);
+  }
+
+  /** Whether the commands left in a lane must be refused. A gap elsewhere is not ordered before them. */
+  isInLane({ bucket }: Lane): boolean {
+    return this.#failed.size > 0 && this.#failed.has(bucket);
   }
 
   /** Whether a command that was sent after the failed ones must be refused. */

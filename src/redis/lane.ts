@@ -47,8 +47,9 @@ export class PendingCommand {
   needsAuthorization = false;
   /** A group with this command was refused as a whole, and the command may be the reason. */
   wasGroupRefused = false;
-  wasRouted = false;
-  /** For an EXEC that is pipelined like a data command, the commands of its transaction. */
+  /** Whether a request with this command is in flight. */
+  isRouted = false;
+  /** For an EXEC, the commands of its transaction. */
   queued: readonly QueuedCommand[] | null = null;
   /** Set for a request of a client that has CLIENT TRACKING on. */
   tracked: TrackedCommand | null = null;

@@ -34,7 +34,12 @@ import { type Client, type ClientControl, RUNS_IN_MULTI, selectReadMode } from '
 import { checkCrossDatabase, checkRedirect } from './cluster-rules.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
-import { enqueue, flagTransactionError, takeSimpleTransaction } from './commands/transactions.js';
+import {
+  enqueue,
+  flagTransactionError,
+  takeSimpleTransaction,
+  UNTIL_PIPELINE_END,
+} from './commands/transactions.js';
 import { Gaps, mayHaveApplied, SKIPPED } from './gaps.js';
 import { Lane, orderingOf, PendingCommand } from './lane.js';
 import { feedMonitors } from './monitor.js';
@@ -133,8 +138,11 @@ export class Pipeline implements Requester {
   /** Call when all input has been passed to `onCommand`, and all written replies have been sent. */
   onInputDrained(): void {
     if (this.idle) this.isMidPipeline = false;
-    // A barrier belongs to the failed pipeline, and has yet to be refused.
-    if (this.#barrier === null) this.#gaps.clearReported();
+    const client = this.#client;
+    // A barrier or an open MULTI block belongs to the failed pipeline, and has yet to be refused.
+    if (this.#barrier !== null || client.transaction !== null) return;
+    this.#gaps.clearReported();
+    if (client.failedWatch === UNTIL_PIPELINE_END) client.failedWatch = null;
   }
 
   /**
@@ -178,7 +186,7 @@ export class Pipeline implements Requester {
   /** Discards pending commands and any later results. */
   close(): void {
     for (const pending of this.replies.unfinished())
-      if (pending.request !== null && !pending.wasRouted)
+      if (pending.request !== null && !pending.isRouted)
         this.#context.stats.onDropped(pending.entry);
     this.stopBlocking();
     this.#closed = true;
@@ -236,7 +244,7 @@ export class Pipeline implements Requester {
     const size = parsed.end(parsed.argc - 1) - parsed.start(0);
     const block = request === null ? null : transaction;
     const pending = new PendingCommand(entry, args, size + (block?.bytes ?? 0), arrivedAt);
-    pending.queued = block?.queued ?? null;
+    if (name === 'exec') pending.queued = transaction?.queued ?? null;
     // These commands can turn replies back on, in which case they reply themselves.
     const reenablesReplies =
       entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
@@ -421,14 +429,13 @@ export class Pipeline implements Requester {
     if (this.#shouldReread(lane, group, response)) lane.isThrottled = true;
     else if (group.length === 1 || response === SHED || mayHaveApplied(response)) {
       lane.onResponse(group.length, group.length);
-      const isGap = this.#gaps.onResult(group[0] as PendingCommand, response);
+      this.#gaps.onResult(group[0] as PendingCommand, response);
       for (const { request } of group) {
         // A read has no outcome to be unsure about, but the writes behind it may have run.
         const isRead = !request?.isWrite && !isPublishRequest(request as Request);
         const isLost = isRead && group.length > 1 && response !== SHED;
         this.#completeFirst(lane, isLost ? REPLY_LOST : response);
       }
-      if (isGap) while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
     } else if (response instanceof RkvError || !isArrayReply(response)) {
       // The group was refused as a whole. Resend its commands singly, so that only those at fault fail.
       const isFull = response instanceof RkvError && response.code === 'FULL';
@@ -438,6 +445,7 @@ export class Pipeline implements Requester {
       lane.onResponse(group.length, response.length);
       for (const reply of response) this.#completeFirst(lane, reply);
     }
+    if (this.#gaps.isInLane(lane)) while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
     if (lane.head !== null) this.#readyLanes.push(lane);
     else if (lane.bucket !== null) this.#bucketLanes.delete(lane.bucket);
     this.#onProgress();
@@ -494,7 +502,7 @@ export class Pipeline implements Requester {
       done(denial);
       return;
     }
-    for (const command of commands) command.wasRouted = true;
+    for (const command of commands) command.isRouted = true;
     const { router, clock, limits, auth } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
@@ -514,6 +522,7 @@ export class Pipeline implements Requester {
     router.execute(
       this.#client.tracker === null ? routed : withKeyReports(routed, commands),
       (result) => {
+        for (const command of commands) command.isRouted = false;
         if (result !== SHED) this.isMidPipeline = true;
         // Resends under the user's new permissions. Not for a group, which `#onResponse` splits, or
         // for a local command inside an EXEC, which the permission check above would not cover.
@@ -552,6 +561,7 @@ export class Pipeline implements Requester {
     // WATCH must be redirected to the node that will run EXEC.
     const moved = checkRedirect(this.#context, this.#client, pending.entry, pending.args);
     if (moved !== null) {
+      if (pending.entry.fullName === 'watch') this.#client.failedWatch ??= UNTIL_PIPELINE_END;
       this.#reject(pending, moved);
       return;
     }
@@ -578,7 +588,7 @@ export class Pipeline implements Requester {
       this.#onProgress();
     };
     const failed = (thrown: unknown): void => {
-      this.#gaps.onResult(pending, thrown);
+      if (thrown instanceof RkvError) this.#gaps.onResult(pending, thrown);
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
       done();
     };
@@ -650,6 +660,7 @@ export class Pipeline implements Requester {
       plan,
       client.caller.user,
       () => client.caller,
+      this,
     );
     if (!(waiter instanceof Waiter)) return this.#onResult(pending, waiter);
     client.waiter = waiter;

@@ -70,6 +70,7 @@ function accept(
   }
   const connection = new Connection(context, socket, mode, () => connections.delete(connection));
   surviveWriteErrors(socket, () => connection.onWriteError());
+  connection.awaitEarlierDisconnects();
   connections.add(connection);
   clients.add(connection.client);
   socket.once('data', (chunk: Buffer) => {

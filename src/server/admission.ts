@@ -69,7 +69,7 @@ const PROBE_AFTER_MS = 5000;
 const REFUSAL_DELAY_MS = { min: 20, perPending: 0.25, max: 500 };
 const LOG_INTERVAL_MS = 60_000;
 /** The heap that an argument can take up while its request is routed, queued and locked. */
-const ROUTED_ARGUMENT_BYTES = 512;
+export const ROUTED_ARGUMENT_BYTES = 512;
 /** Ordinary requests have fewer arguments, and do not wait for the memory that others hold. */
 const MIN_COUNTED_ARGUMENTS = 64;
 
@@ -109,7 +109,7 @@ const isTimeout = (response: RoutedResponse): boolean =>
 const isPatient = (requester: Requester | undefined): boolean =>
   requester?.isPatient === true && !requester.hasLeft;
 
-/** A disconnected client gets no extension: its write could run after those sent on a new connection. */
+/** A disconnected client gets no extension: later writes to its keys are waiting. */
 function extendDeadline(routed: Routed, waitedMs: number): void {
   if (isPatient(routed.requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
 }
@@ -408,12 +408,13 @@ export class AdmissionControl implements Router {
     return limiters[workClass];
   }
 
-  #refuse(shard: Scope, workClass: WorkClass, { done, arrivedAt }: Arrival): void {
+  #refuse(shard: Scope, workClass: WorkClass, { done, arrivedAt, requester }: Arrival): void {
     const { routing, metrics, logger } = this.#deps;
     const now = routing.clock.monotonic();
     const { min, perPending, max } = REFUSAL_DELAY_MS;
     const delayMs = Math.min(max, min + perPending * this.#pendingRefusals++) - (now - arrivedAt);
-    routing.clock.after(Math.max(0, Math.floor(delayMs)), () => {
+    // A client that has left does not retry, and later writes to its keys wait for this response.
+    routing.clock.after(requester.hasLeft ? 0 : Math.max(0, Math.floor(delayMs)), () => {
       this.#pendingRefusals--;
       done(SHED);
     });

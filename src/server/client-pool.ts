@@ -137,6 +137,11 @@ export class ClientMemory {
     return this.users.bytes > this.#limitBytes / 2;
   }
 
+  /** Whether there is room for buffering that could also be put off. */
+  get isPlentiful(): boolean {
+    return this.users.bytes < this.#limitBytes / 4;
+  }
+
   enforceLimit(): void {
     if (this.users.bytes > this.#limitBytes)
       this.evictions += this.users.shrinkBelow(this.#limitBytes, 'their share of --memory');

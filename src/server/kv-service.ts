@@ -103,6 +103,11 @@ export class KvService {
     this.#clock = clock;
   }
 
+  /** See {@link Router.abandon}. */
+  abandon(requester: Requester): void {
+    this.#router.abandon?.(requester);
+  }
+
   /** @throws {RkvError} `NOT_FOUND`, or `WRONG_TYPE` if the key does not hold a string. */
   async get(context: CallContext, key: Uint8Array): Promise<StoredValue> {
     const stored = await this.#run(context, getCall(key));
@@ -318,13 +323,16 @@ export class KvService {
     if (denial !== null) throw denial;
     const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
     const response = await new Promise<RoutedResponse>((resolve) => {
+      const { requester } = context;
       let timer: Timer | undefined;
       const onLong = (): void => {
         if (context.isTimeoutStrict !== true) return;
         const remainingMs = Math.max(0, deadline - this.#clock.monotonic());
-        timer ??= this.#clock.after(remainingMs, () => resolve(stillRunning(work.isWrite)));
+        timer ??= this.#clock.after(remainingMs, () => {
+          if (requester !== undefined) this.abandon(requester);
+          resolve(stillRunning(work.isWrite));
+        });
       };
-      const { requester } = context;
       const routed = caller.scope({ work, requestId: null, read, deadline, onLong, requester });
       this.#router.execute(routed, (result) => {
         timer?.cancel();

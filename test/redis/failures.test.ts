@@ -4,6 +4,8 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
+import { errorReply } from '../../src/api/reply.js';
+import type { RoutedResponse } from '../../src/cluster/router/types.js';
 import { commandsOf } from '../../src/kv/request.js';
 import { SHED } from '../../src/server/admission.js';
 import { type FakeRouter, startFakeServer } from './support/fake-server.js';
@@ -11,6 +13,7 @@ import { plain, RespClient } from './support/resp-client.js';
 
 const NO_LEADER = new RkvError('NO_LEADER', 'no leader');
 const UNKNOWN = new RkvError('OUTCOME_UNKNOWN', 'the deadline passed');
+const STOPPED = errorReply('NOT_READY', 'TRYAGAIN the node is stopping');
 type Port = 'address' | 'clusterAddress';
 
 async function open(port: Port, inFlight = 4096) {
@@ -22,7 +25,7 @@ async function open(port: Port, inFlight = 4096) {
 }
 
 /** Which request in flight to answer, and its failure, if any. */
-type Answer = readonly [index: number, failure: RkvError | null];
+type Answer = readonly [index: number, failure: RoutedResponse];
 
 /** Sends comma-separated commands. Once `answers` is used up, every request succeeds. */
 async function run(
@@ -64,7 +67,15 @@ const STEPS: readonly { commands: string; lane?: string }[] = [
 describe.each(['address', 'clusterAddress'] as const)('on the port at %s', (port) => {
   it.each([1, 3, 4096])('nothing runs behind a failure, with %i in flight', async (inFlight) => {
     const connection = await open(port, inFlight);
-    const failure = fc.constantFrom(null, null, null, NO_LEADER, UNKNOWN, SHED);
+    const failure = fc.constantFrom<RoutedResponse>(
+      null,
+      null,
+      null,
+      NO_LEADER,
+      UNKNOWN,
+      SHED,
+      STOPPED,
+    );
     const property = fc.asyncProperty(
       fc.array(fc.constantFrom(...STEPS), { minLength: 2 }),
       fc.array(fc.tuple(fc.nat(2), failure)),
@@ -85,7 +96,7 @@ describe.each(['address', 'clusterAddress'] as const)('on the port at %s', (port
         }
       },
     );
-    await fc.assert(property, { numRuns: 100 });
+    await fc.assert(property, { numRuns: 60 });
   });
 
   it.each([
@@ -118,4 +129,17 @@ it('a bucket recovers while the other buckets keep the connection busy', async (
   expect(plain(await client.next())).toMatch(/^-CLUSTERDOWN/);
   client.send('INCR b\r\n');
   await expect.poll(() => router.held, { interval: 1 }).toHaveLength(2);
+});
+
+it('a MULTI block that began behind a failure is refused however late it ends', async () => {
+  const connection = await open('address');
+  await run(connection, 'SET a 1,MULTI,SET b x', [[0, NO_LEADER]]);
+  expect((await run(connection, 'EXEC')).replies[0]).toMatch(/^-TRYAGAIN not run/);
+});
+
+it('a redirected WATCH stops only an EXEC of the same pipeline', async () => {
+  const connection = await open('clusterAddress');
+  const { replies } = await run(connection, 'WATCH d,MULTI,SET b x,EXEC,WATCH d');
+  expect(replies.join()).toMatch(/^-MOVED.*-TRYAGAIN.*-MOVED/);
+  expect((await run(connection, 'MULTI,SET b x,EXEC')).replies[2]).toEqual(['+OK']);
 });

@@ -32,7 +32,12 @@ import { type MemoryBudget, UserQuota } from '../../memory/budget.js';
 import type { NodeId } from '../../shard/ids.js';
 import { keyBucket } from '../../shard/slot.js';
 import type { RemoteCall } from '../peers/messenger.js';
-import { type Authority, executeCommand, type RoutedResponse } from '../router/types.js';
+import {
+  type Authority,
+  executeCommand,
+  type Requester,
+  type RoutedResponse,
+} from '../router/types.js';
 import {
   type BlockingDeps,
   RENEW_MS,
@@ -85,6 +90,7 @@ export class BlockingService {
     plan: WaitPlan,
     user = DEFAULT_USER,
     authority?: () => Authority,
+    requester?: Requester,
   ): Waiter | ErrorReply {
     if (plan.conditions.length > MAX_WAIT_KEYS) return TOO_MANY_KEYS;
     let bytes = 0;
@@ -98,7 +104,14 @@ export class BlockingService {
       );
     }
     const waiterId = this.#deps.routing.newSession();
-    const waiter = new Waiter(this.#deps, { id: waiterId, user, command, plan, authority });
+    const waiter = new Waiter(this.#deps, {
+      id: waiterId,
+      user,
+      command,
+      plan,
+      authority,
+      requester,
+    });
     this.#waiters.set(waiterId, waiter);
     void waiter.result.finally(() => {
       this.#waiters.delete(waiterId);
@@ -152,6 +165,7 @@ interface BlockingRequest {
   readonly command: Command;
   readonly plan: WaitPlan;
   readonly authority: (() => Authority) | undefined;
+  readonly requester: Requester | undefined;
 }
 
 const isEmpty = (response: RoutedResponse): boolean =>
@@ -334,8 +348,8 @@ export class Waiter {
   #execute(command: Command): Promise<RoutedResponse> {
     const { clock, router, options } = this.#deps;
     const deadline = (clock.monotonic() + ATTEMPT_TIMEOUTS * options.requestTimeoutMs) as MonoMs;
-    const { user, authority } = this.#request;
-    return executeCommand(router, command, deadline, user, authority?.());
+    const { user, authority, requester } = this.#request;
+    return executeCommand(router, command, deadline, user, authority?.(), requester);
   }
 
   #leaderOf(key: Uint8Array): NodeId | null {

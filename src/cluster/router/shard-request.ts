@@ -316,7 +316,7 @@ export class ShardRequest {
     if (window === null || routing.leader(group) === null) return false;
     const laterWrites = new Map<ShardRequest, Timer>();
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
-    // A disconnected client's write gets no extra time: it could overwrite that client's newer writes.
+    // A disconnected client's write gets no extra time: later writes to its keys are waiting.
     const isPatient = (): boolean => requester?.isPatient === true && !requester.hasLeft;
     const queuedAt = routing.clock.monotonic();
     window.acquire(

@@ -29,6 +29,18 @@ export interface Requester {
   readonly isPatient?: boolean;
 }
 
+/** The requests that a client sent before it left, and that its connection has yet to finish. */
+export interface Backlog {
+  /** As in `Routed.user`. */
+  readonly user: string | undefined;
+  /** Whether all of the remaining writes have been passed to the router. */
+  readonly isRouted: boolean;
+  /** Null stands for requests that are too many or too large to list. */
+  requests(): Iterable<Request | null>;
+  /** Called when another client's write has timed out waiting for the backlog. */
+  onOverdue(): void;
+}
+
 /**
  * Receives a long read's reply in parts, and then takes its place in the response. It is an error reply,
  * so that code which does not expect it cannot mistake it for data.
@@ -54,12 +66,12 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly scriptPermissions?: Uint8Array | undefined;
   /** Absent for the node's own requests. */
   readonly authority?: Authority | undefined;
-  /** If absent, the request is exempt from admission control. */
+  /** If absent, the request is exempt from admission control and the write fence. */
   readonly requester?: Requester | undefined;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called whenever the request becomes or waits for a long command, which suspends `deadline`. */
-  readonly onLong?: (() => void) | undefined;
+  onLong?: (() => void) | undefined;
   /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */
   readonly openSink?: (() => ReplySink) | undefined;
   /** Called before the response, for a write or script that used keys. `member` is its index in a group. */
@@ -71,6 +83,13 @@ export type RoutedResponse = Reply | RkvError;
 export interface Router {
   /** Routes the request and calls `done` exactly once. */
   execute(routed: Routed, done: (response: RoutedResponse) => void): void;
+  /**
+   * Call when a client stops waiting for its replies. Its unfinished writes then run before later writes
+   * to their keys, or not at all. Only a router that a `WriteFence` guards has this method.
+   *
+   * @param backlog - Holds up later writes until the next call without one.
+   */
+  abandon?(requester: Requester, backlog?: Backlog): void;
 }
 
 /** The promise form of `Router.execute`. Never rejects. */
@@ -84,6 +103,7 @@ export const executeCommand = (
   deadline: MonoMs,
   user?: string,
   authority?: Authority,
+  requester?: Requester,
 ): Promise<RoutedResponse> =>
   executeAsync(router, {
     work: commandRequest(command),
@@ -92,4 +112,5 @@ export const executeCommand = (
     deadline,
     user,
     authority,
+    requester,
   });

@@ -151,6 +151,15 @@ export class RequestParser {
     return false;
   }
 
+  /** Returns an independent parser for the unread input. */
+  fork(): RequestParser {
+    const fork = new RequestParser(this.limits);
+    fork.push(this.#partial.subarray(0, this.#partialBytes));
+    fork.push(this.#chunk.subarray(this.#offset));
+    for (const chunk of this.#queuedChunks) fork.push(chunk);
+    return fork;
+  }
+
   /** Frees all input, including the current request. */
   close(): void {
     this.#fail('the connection is closed');

@@ -75,7 +75,9 @@ const QUEUED_OVERHEAD_BYTES = 128;
 const WATCH_FAILED = new RkvError('NOT_READY', 'not run, because a WATCH before it failed');
 const WATCH_TOO_LONG = tooManyArgumentsText('watch');
 /** The value of `Client.failedWatch` if no single WATCH can make up for the failures. */
-const UNTIL_UNWATCH = '';
+const UNTIL_UNWATCH = 'until-unwatch';
+/** Its value after a redirect. The client moves to another node, and will not send UNWATCH here. */
+export const UNTIL_PIPELINE_END = 'until-pipeline-end';
 
 const EXEC_ARITY_ERROR = wrongArityText('exec');
 const EXEC_DENIED = /^NOPERM .* 'exec' command$/;

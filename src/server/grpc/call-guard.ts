@@ -324,6 +324,7 @@ export class CallGuard {
     if (this.#stream.destroyed) this.#stallTimer?.cancel();
     if (this.#hasEnded) return;
     this.#hasEnded = true;
+    this.#options.router.abandon?.(this);
     this.#stopReceiveTimer();
     this.connection.cancelWait(this.#read);
     this.#input = null;

@@ -394,12 +394,14 @@ export class SessionStream {
     if (this.#closed) return;
     this.#writeOutbox();
     this.#closed = true;
+    this.#options.router.abandon?.(this);
     this.#call.end();
   }
 
   /** Discards queued work and any later replies. */
   onClose(): void {
     this.#closed = true;
+    this.#options.router.abandon?.(this);
     this.#dropFrame();
     this.#chargeUnsent(-this.#unsentBytes);
     this.#outbox = [];

@@ -80,6 +80,8 @@ export class Connections {
   readonly #options: HttpServerOptions;
   readonly #log: RateLimitedLog;
   readonly #all = new Map<Socket, Connection>();
+  /** Includes closed connections, whose requests may still be on their way to the router. */
+  readonly #requesters = new WeakMap<Socket, Connection>();
   readonly #pool: ClientPool;
 
   constructor(options: HttpServerOptions) {
@@ -130,7 +132,7 @@ export class Connections {
   }
 
   requesterOf(socket: Socket): Requester & LoginCache {
-    return this.#all.get(socket) ?? { hasLeft: true, login: null };
+    return this.#requesters.get(socket) ?? { hasLeft: true, login: null };
   }
 
   /** Logs at most one line per host and minute. */
@@ -148,11 +150,16 @@ export class Connections {
     const slot = new ClientSlot(this.#pool, peerAddress(socket), onEvicted);
     const connection = new Connection(socket, slot);
     this.#all.set(socket, connection);
+    this.#requesters.set(socket, connection);
     const onInput = (): void => this.#schedule(connection);
     // With a `readable` listener, Node's parser receives only what `#parse` reads.
     socket.on('readable', onInput).on('resume', onInput);
-    socket.once('close', () => {
+    const onLeft = (): void => {
       connection.hasLeft = true;
+      this.#options.kv.abandon(connection);
+    };
+    socket.once('end', onLeft).once('close', () => {
+      onLeft();
       this.#forget(socket);
     });
   }

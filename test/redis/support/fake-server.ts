@@ -26,6 +26,7 @@ import type {
 } from '../../../src/redis/types.js';
 import { ClientMemory } from '../../../src/server/client-pool.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
+import { WriteFence } from '../../../src/server/write-fence.js';
 import type { NodeId } from '../../../src/shard/ids.js';
 import { longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../server/auth/support.js';
@@ -199,6 +200,11 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
   };
 }
 
+function fencedServices(inner: Router) {
+  const router = new WriteFence(systemClock).guard(inner);
+  return { router, ...isolatedServices(router) };
+}
+
 /** Slot maps of a node whose peers are all reachable, and have advertised the same maps. */
 export function slotMapsOf(node: RespNodeView): SlotMaps {
   const messenger: Messenger = new Messenger(node.nodeId as NodeId, {
@@ -218,8 +224,7 @@ export const serverOptions = (
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',
   listenSentinel: null,
-  router,
-  ...isolatedServices(router),
+  ...fencedServices(router),
   keyChanges: { follow: async () => undefined, unfollow: () => undefined },
   scheduler: new RequestScheduler(systemClock),
   clock: systemClock,

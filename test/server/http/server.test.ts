@@ -31,7 +31,7 @@ it('logs no error when a client leaves before the first byte of a streamed respo
     auth: {
       authenticate: (_: unknown, __: unknown, done: (caller: Caller) => void) => done(caller),
     },
-    kv: { batchGet: async () => [stored] },
+    kv: { batchGet: async () => [stored], abandon: () => undefined },
     logger,
     scheduler,
   } as unknown as HttpServerOptions);
