@@ -29,7 +29,7 @@ it('logs no error when a client leaves before the first byte of a streamed respo
     clientMemory: new ClientMemory(new MemoryBudget()),
     limits: { connections: 8, receiveTimeoutMs: 60_000, bufferedBytes: 1e8, defaultTimeoutMs: 1 },
     auth: {
-      authenticate: (_: unknown, __: unknown, done: (caller: Caller) => void) => done(caller),
+      authenticate: (...args: unknown[]) => (args.at(-1) as (caller: Caller) => void)(caller),
     },
     kv: { batchGet: async () => [stored], abandon: () => undefined },
     logger,
