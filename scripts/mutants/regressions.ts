@@ -3,6 +3,36 @@ import type { Mutant } from './mutant.js';
 /** Real bugs that have been fixed. Each mutant reverts one fix, and has a row in docs/internals/safety-bugs.md. */
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
+    name: 'regression: a run stands although it got a lock after its time',
+    edits: [
+      {
+        file: 'src/cluster/txn/attempt-clock.ts',
+        find: 'return this.#now < this.#lockedAt;',
+        replace: 'return this.#now === 0;',
+      },
+    ],
+    caughtBy: [
+      { file: 'test/sim/scenarios/instants.test.ts', test: 'a long script sees one instant in' },
+      { seeds: 200, focus: 'swarm', invariant: 'atomic reads' },
+    ],
+  },
+  {
+    name: 'regression: a listed key may expire before the prepare',
+    edits: [
+      {
+        file: 'src/cluster/txn/attempt-clock.ts',
+        find: 'if (firstListed > now)',
+        replace: 'if (false)',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/instants.test.ts',
+        test: 'a MULTI does not commit a listing after a reader has seen a listed key expire',
+      },
+    ],
+  },
+  {
     name: 'regression: a request that may have committed joins a group',
     edits: [
       {

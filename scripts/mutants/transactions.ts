@@ -9,6 +9,11 @@ const shardTest = (test: string): TestDetector => ({
   test,
 });
 
+const instantTest = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/instants.test.ts',
+  test,
+});
+
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
@@ -130,5 +135,27 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       shardTest('refuses a prepare if a reader may have seen'),
       scenario('does not revive a key'),
     ],
+  },
+  {
+    name: "transactions: keys are listed at the shard's time",
+    edits: [
+      {
+        file: 'src/kv/reader.ts',
+        find: "'asOf' in work ? work.asOf : undefined",
+        replace: 'undefined',
+      },
+    ],
+    caughtBy: [instantTest('KEYS and SCAN')],
+  },
+  {
+    name: 'transactions: an attempt ends before its time',
+    edits: [
+      {
+        file: 'src/cluster/txn/attempt-clock.ts',
+        find: 'if (now > this.#latest) return true;',
+        replace: '',
+      },
+    ],
+    caughtBy: [instantTest('names its keys by the time')],
   },
 ];

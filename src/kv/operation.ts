@@ -15,6 +15,7 @@ import type { BucketRange } from '../shard/descriptor.js';
 import type { Revision } from '../shard/ids.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
+import type { ListedExpiries } from './expiry-filter.js';
 import type { Absence, SourceKey } from './handler/source.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './participant/intent.js';
 import type { Request } from './request.js';
@@ -118,6 +119,8 @@ export type Operation =
       readonly database: number;
       readonly options: ScanOptions;
       readonly includesExpired?: boolean;
+      /** The transaction's time, which decides what has expired. 1.0.0-rc.2 omits and ignores it. */
+      readonly asOf?: EpochMs;
       readonly buckets: BucketRange;
     }
   /** Like `scan-keys`, for RKV.WALK. `buckets` is the bucket at which the walk starts. */
@@ -125,6 +128,7 @@ export type Operation =
       readonly kind: 'walk-keys';
       readonly database: number;
       readonly options: WalkOptions;
+      readonly asOf?: EpochMs;
       readonly buckets: BucketRange;
     }
   /** Like `scan-keys`, for DBSIZE. */
@@ -209,8 +213,9 @@ export interface OperationResults {
     /** By item. Empty if the shard has no locks, and has not changed since any item's `readAt`. */
     readonly results: readonly ReadItemResult[];
   } | null;
-  'scan-keys': ScanReply;
-  'walk-keys': WalkReply;
+  /** 1.0.0-rc.2 omits and ignores the expiries of a scan or walk. */
+  'scan-keys': readonly [...ScanReply, expiries?: ListedExpiries];
+  'walk-keys': readonly [...WalkReply, expiries?: ListedExpiries];
   'count-keys': number;
   /** Null if the grant has been lost. */
   stage: { readonly logTime: EpochMs } | null;

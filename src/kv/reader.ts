@@ -34,10 +34,12 @@ import {
   type ResumeCache,
   randomKey,
   SCAN_LIMITS,
+  type ScanTime,
   scan,
   scanBuckets,
   scanBucketsInTxn,
   toScanRange,
+  toScanTime,
 } from './scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
@@ -71,7 +73,10 @@ export class Reader {
 
   read(work: ShardWork, time: ReadTime): ReadResult | Promise<ReadResult> {
     const seed = requestSeed(time.now, this.#requestCount++);
-    if (isRangeRead(work)) return this.#readRange(work, time, seed);
+    if (isRangeRead(work)) {
+      const asOf = 'asOf' in work ? work.asOf : undefined;
+      return this.#readRange(work, toScanTime(this.#state, time, asOf), seed);
+    }
     const source = new ShardSource(this.#state, null, work, seed);
     const result = this.#attempt(source, time);
     return result.kind === 'loading' ? this.#retry(source, time, result) : result;
@@ -123,7 +128,7 @@ export class Reader {
     return result;
   }
 
-  #readRange(read: RangeRead, time: ReadTime, seed: number): ReadResult | Promise<ReadResult> {
+  #readRange(read: RangeRead, time: ScanTime, seed: number): ReadResult | Promise<ReadResult> {
     const state = this.#state;
     const buckets = coveredBuckets(bucketRange(read), state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
@@ -135,7 +140,7 @@ export class Reader {
       const held = time.hasWaitedForLocks ? [] : table.all();
       const now = Math.max(time.now, state.descriptor.clusterTime);
       const locks = held
-        .filter(({ state, keys }) => state !== 'chunk' && keys.length > 0)
+        .filter(({ state, keys, ranges }) => state !== 'chunk' && keys.length + ranges.length > 0)
         .concat(table.chunkedIntents(), table.locksOnExpiredKeys(now));
       if (locks.length > 0) return { kind: 'locked', locks };
     }
@@ -143,7 +148,9 @@ export class Reader {
     if (read.kind === 'scan-keys') {
       const range = toScanRange(read.database, read.options, buckets, time.deadline);
       return scan(state, range, time, read.includesExpired).then((result) =>
-        result.kind === 'reply' ? completed(read, replyOf(result) as ScanReply) : result,
+        result.kind === 'reply'
+          ? completed(read, [...(replyOf(result) as ScanReply), time.filter.expiries])
+          : result,
       );
     }
     if (read.kind === 'count-keys')
@@ -152,7 +159,9 @@ export class Reader {
       this.#walks ??= newResumeCache();
       const request = { ...read.options, database: read.database };
       return scanBucketsInTxn(state, request, time, this.#walks).then((result) =>
-        result.kind === 'reply' ? completed(read, replyOf(result) as WalkReply) : result,
+        result.kind === 'reply'
+          ? completed(read, [...(replyOf(result) as WalkReply), time.filter.expiries])
+          : result,
       );
     }
     const { query } = read;
@@ -167,7 +176,7 @@ export class Reader {
   #readKeyspace(
     { name, database, args }: CommandRequest,
     buckets: BucketRange,
-    time: ReadTime,
+    time: ScanTime,
     seed: number,
   ): ReadResult | Promise<ReadResult> {
     const state = this.#state;

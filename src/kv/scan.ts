@@ -9,12 +9,13 @@ import { replyOf, type ShardScanItem, type WalkReply } from '../api/reply.js';
 import { must } from '../common/assert.js';
 import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import type { Prng } from '../common/prng.js';
-import type { MonoMs } from '../common/time.js';
+import type { EpochMs, MonoMs } from '../common/time.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket, keySlot } from '../shard/slot.js';
 import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { RandomKeyReply, ScanOptions, WalkOptions } from './commands/keyspace.js';
 import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
+import { ExpiryFilter } from './expiry-filter.js';
 import { STRING, TYPE_NAMES } from './handler/txn.js';
 import { complementHash, encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
 
@@ -69,22 +70,37 @@ export function nextCursor(page: ScanPage): Uint8Array | null {
 export const hasExpired = (state: ShardState, { expiresAt }: KeyMeta): boolean =>
   expiresAt !== null && expiresAt <= state.descriptor.clusterTime;
 
+export interface ScanTime extends ReadTime {
+  readonly filter: ExpiryFilter;
+}
+
+/**
+ * Fixes the time of a scan. Log time advances while the scan reads, and could pass the expiry of a key
+ * whose staged lock the scan has not waited for.
+ *
+ * @param asOf - A transaction's time. Default: the current log time.
+ */
+export const toScanTime = (state: ShardState, time: ReadTime, asOf?: EpochMs): ScanTime =>
+  asOf === undefined
+    ? { ...time, filter: new ExpiryFilter(state.descriptor.clusterTime) }
+    : { ...time, filter: new ExpiryFilter(asOf), logTimeSynced: true };
+
 /** Whether a key has expired on the clock, so that log time must advance before the read decides. */
 const needsTime = ({ logTimeSynced, now }: ReadTime, { expiresAt }: KeyMeta): boolean =>
   !logTimeSynced && expiresAt !== null && expiresAt <= now;
 
-/** Reads a page. By default, omits keys that have expired in log time. See `StateMachine.read`. */
+/** Reads a page. By default, omits keys that have expired. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
   range: ScanRange | null,
-  time: ReadTime,
+  time: ScanTime,
   includesExpired = false,
 ): Promise<ReadResult> {
   if (range === null) return { kind: 'reply', reply: [null, []] };
   const page = await state.scan(range);
   const items: ShardScanItem[] = [];
   for (const { key, meta, value } of page.items) {
-    if (!includesExpired && hasExpired(state, meta)) continue;
+    if (!includesExpired && time.filter.omits(meta.expiresAt)) continue;
     if (!includesExpired && needsTime(time, meta)) return NEEDS_TIME;
     const { expiresAt, revision, type } = meta;
     const found = type === STRING && !range.keysOnly ? value : EMPTY_BYTES;
@@ -142,7 +158,7 @@ async function readPage(
 async function seekToHash(
   state: ShardState,
   request: BucketScan,
-  time: ReadTime,
+  time: ScanTime,
 ): Promise<ScanPosition> {
   const { database, prefix } = request;
   const { bucket } = request.position;
@@ -164,7 +180,7 @@ async function seekToHash(
 export async function scanBuckets(
   state: ShardState,
   request: BucketScan,
-  time: ReadTime,
+  time: ScanTime,
 ): Promise<ReadResult> {
   const { database, hash, position, type, prefix, slot } = request;
   const count = Math.min(request.count, SCAN_LIMITS.maxKeys);
@@ -180,12 +196,12 @@ export async function scanBuckets(
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.mayHaveLiveKeys(bucket, database)) {
+    if (state.mayHaveLiveKeys(bucket, database, time.filter.asOf)) {
       const page = await readPage(state, database, cursor, remaining, time, prefix);
-      const expired = page.items.filter(({ meta }) => hasExpired(state, meta)).length;
+      const expired = page.items.filter(({ meta }) => time.filter.omits(meta.expiresAt)).length;
       remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
       for (const { key, meta } of page.items) {
-        if (hasExpired(state, meta)) continue;
+        if (time.filter.omits(meta.expiresAt)) continue;
         if (needsTime(time, meta)) return NEEDS_TIME;
         if (type !== null && meta.type !== type) continue;
         if (slot !== null && keySlot(key) !== slot) continue;
@@ -221,7 +237,7 @@ export const newResumeCache = (): ResumeCache =>
 export async function scanBucketsInTxn(
   state: ShardState,
   request: BucketScan,
-  time: ReadTime,
+  time: ScanTime,
   resumeAfter: ResumeCache,
 ): Promise<ReadResult> {
   // With the prefix in the ID, a forged cursor reveals nothing about keys outside it.
@@ -273,7 +289,7 @@ function pick(
 export async function randomKey(
   state: ShardState,
   { database, random, buckets, lastPicks }: RandomKeyRequest,
-  time: ReadTime,
+  time: ScanTime,
 ): Promise<ReadResult> {
   const { keys } = state.counts(database, buckets);
   const toResult = (key: Uint8Array | null): ReadResult => ({
@@ -284,7 +300,7 @@ export async function randomKey(
   const { bucket, skip } = pick(state, database, buckets, random.below(keys));
   const pickId = `${database}:${bucket}`;
   let cursor: ScanPosition = { bucket, after: lastPicks.get(pickId) ?? null };
-  let remaining = state.mayHaveLiveKeys(bucket, database) ? skip : 0;
+  let remaining = state.mayHaveLiveKeys(bucket, database, time.filter.asOf) ? skip : 0;
   while (remaining > 0) {
     const limit = Math.min(remaining, SEARCH_PAGE_KEYS);
     const page = await readPage(state, database, cursor, limit, time);
@@ -299,10 +315,10 @@ export async function randomKey(
   const count = last - first + 1;
   let pageKeys = FIRST_PAGE_KEYS;
   for (let i = 0; i <= count; i++) {
-    while (state.mayHaveLiveKeys(cursor.bucket, database)) {
+    while (state.mayHaveLiveKeys(cursor.bucket, database, time.filter.asOf)) {
       const page = await readPage(state, database, cursor, pageKeys, time);
       for (const { key, meta } of page.items) {
-        if (hasExpired(state, meta)) continue;
+        if (time.filter.omits(meta.expiresAt)) continue;
         if (needsTime(time, meta)) return NEEDS_TIME;
         return toResult(key);
       }

@@ -1,7 +1,7 @@
 /**
  * One attempt at a transaction, whether its handler runs on the event loop or in a worker. It owns the
- * grants (locks in the leaders' memory), picks the handler's time and revision, and sends every
- * operation up to the prepare.
+ * grants (locks in the leaders' memory), picks the handler's revision, and sends every operation up
+ * to the prepare. Its `AttemptClock` decides everything that depends on time.
  *
  * Its methods do not throw. The first failure is kept in `failure`, and later calls send nothing.
  *
@@ -14,12 +14,13 @@ import { isSameRequest, type RequestId } from '../../api/request.js';
 import { must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
-import { NameSet } from '../../common/map-key.js';
+import { NameMap } from '../../common/map-key.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
-import { fenceRole } from '../../kv/evaluation/fence.js';
+import { fenceRole, isImportRole } from '../../kv/evaluation/fence.js';
+import { ExpiryFilter } from '../../kv/expiry-filter.js';
 import type { Execution } from '../../kv/handler/execute.js';
-import { firstExpiry, type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
+import { type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
 import type {
   FenceRole,
   LockItem,
@@ -37,6 +38,7 @@ import {
   type KeyId,
   type KeyIdRange,
 } from '../../kv/participant/intent.js';
+import { inRanges } from '../../kv/participant/lock-table.js';
 import type { Refusal } from '../../kv/participant/participant.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Revision } from '../../shard/ids.js';
@@ -52,6 +54,7 @@ import {
 } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/routing-table.js';
 import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
+import { AttemptClock, type RerunReason, type Staging } from './attempt-clock.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
 import type { LongCommands } from './long/long-commands.js';
@@ -87,15 +90,9 @@ export interface AttemptOptions {
 interface BucketState {
   /** Identifies the bucket's grant. Empty without locks. */
   readonly token: string;
-  /** The shard's log time up to which the bucket's keys are known to be unchanged. */
-  logTime: EpochMs;
   /** Without locks, the lowest revision of the shard at which any of the bucket's keys was read. */
   readAt: Revision;
   keyCount: number;
-  /** The earliest expiry that the shard had not logged when it read the key. */
-  pendingExpiry: number;
-  /** The earliest expiry of anything that the handler sees alive, unless its lock is staged. */
-  validUntil: number;
 }
 
 type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };
@@ -118,18 +115,15 @@ export class Attempt {
   readonly #options: AttemptOptions;
   readonly #isLong: boolean;
   readonly #role: FenceRole;
-  readonly #stagesLocks: boolean = false;
+  readonly #staging: Staging = 'none';
+  readonly #clock: AttemptClock;
   readonly #buckets = new Map<number, BucketState>();
   /** Includes the buckets whose lock request failed, since it may still have been granted. */
   readonly #requestedBuckets = new Set<number>();
-  /** The `rangeId` of each key range that the attempt has asked to lock. */
-  readonly #ranges = new NameSet();
-  /** The handler's time. Follows the shards' log times until the attempt has started. */
-  #now = 0 as EpochMs;
+  /** The key ranges that the attempt has asked to lock, by `rangeId`. */
+  readonly #ranges = new NameMap<KeyIdRange>();
   /** When the attempt finished acquiring the keys that were known in advance. */
   #startedAt: MonoMs | null = null;
-  /** The log time at which the latest lock was acquired. */
-  #lockedAt = 0;
   /** The revision of the writes: above that of each shard at the time it granted a lock. */
   #revision = 0 as Revision;
   #chunkCount = 0;
@@ -142,12 +136,18 @@ export class Attempt {
     const { kind } = txn.mode;
     this.#isLong = kind === 'worker';
     this.#role = fenceRole(txn.request.work);
-    if (kind === 'local-read' || kind === 'read') this.#now = deps.routing.clusterNow();
-    else {
-      this.#stagesLocks =
-        !this.#ignoresExpiry && (txn.stagesLocks || (this.#isLong && options.logsIntent));
-      this.lockMode = options.logsIntent || this.#stagesLocks ? 'exclusive' : 'shared';
+    const takesLocks = kind !== 'local-read' && kind !== 'read';
+    if (takesLocks) {
+      this.#staging = this.#chooseStaging();
+      this.lockMode = options.logsIntent || this.#staging !== 'none' ? 'exclusive' : 'shared';
     }
+    this.#clock = new AttemptClock({
+      // A leader answers a lock with its current time, but an idle replica's log time may be old.
+      notBefore: takesLocks ? (0 as EpochMs) : deps.routing.clusterNow(),
+      takesLocks,
+      staging: this.#staging,
+      horizonMs: options.stagingHorizonMs,
+    });
   }
 
   get settings(): SourceSettings {
@@ -168,16 +168,16 @@ export class Attempt {
 
   /** Gets data for the handler. Returns null if the attempt has failed. */
   async fetch(fetch: Fetch): Promise<Fetched | null> {
+    this.#clock.onObserved(fetch.stableUntil ?? Infinity);
     const data = await this.#fetch(fetch).catch((thrown) => this.#onError(thrown));
-    return this.failure === null ? { now: this.#now, revision: this.#revision, ...data } : null;
+    return this.failure === null ? this.#toFetched(data) : null;
   }
 
   /** Like `fetch` for one key, while the handler runs. Returns null if it would have to wait. */
-  fetchLocally(item: ReadItem, access: Access): Fetched | null {
+  fetchLocally(item: ReadItem, access: Access, stableUntil: number): Fetched | null {
     const shard = this.#localShard(item.bucket);
-    if (shard === null || this.#stagesLocks || this.failure !== null) return null;
+    if (shard === null || this.#staging !== 'none' || this.failure !== null) return null;
     const items = [item];
-    const oldRevision = this.#revision;
     let result: ReadItemResult | null | undefined;
     if (this.lockMode !== null) {
       const answer = shard.lockNow(this.#lockOperation(items, [], access));
@@ -186,13 +186,13 @@ export class Attempt {
       const answer = shard.readNow({ kind: 'read-keys', onLocked: 'wait', items });
       if (answer) [result] = this.#onRead(answer, items);
     }
-    if (!result) return null;
-    const results = [access === 'acquire' ? this.#reconcileExpiry(item, result, 0) : result];
-    if (this.failure === null && !this.#hasUnloggedExpiry(this.#bucket(item.bucket)))
-      return { now: this.#now, revision: this.#revision, results };
-    // A prefix of a group may commit without this key, under the revision that the handler has seen.
-    this.#revision = oldRevision;
-    return null;
+    if (!result || this.failure !== null) return null;
+    if (access === 'acquire') {
+      this.#clock.onObserved(stableUntil);
+      this.#recordKey(item, result, false);
+      if (!this.#wereAlreadyProtected(items)) this.#clock.onLocked(false);
+    }
+    return this.#toFetched({ results: [result] });
   }
 
   /**
@@ -233,6 +233,20 @@ export class Attempt {
   }
 
   /**
+   * Waits until the shards have reached the handler's time, as far as its result depends on that. Call it
+   * after the last run, and before `validate` or `prepare`.
+   */
+  async awaitLogTimes(): Promise<void> {
+    const { clock } = this.#deps.routing;
+    const deadline = this.#options.deadline() + this.#clock.remainingLeadMs;
+    for (let polls = 0; this.failure === null && this.#clock.isAheadOfShards(); polls++) {
+      if (this.lockMode === null || clock.monotonic() >= deadline) this.fail(CONFLICT);
+      else if (polls > 0) await sleep(clock, LOG_TIME_BACKOFF.delayMs(polls - 1));
+      await this.renew();
+    }
+  }
+
+  /**
    * Reads the keys of an attempt without locks again. If none has changed, expired or been locked for
    * writing, they all had these values at one moment between the two reads.
    */
@@ -248,10 +262,11 @@ export class Attempt {
       })),
     };
     const check = (answer: OperationResults['read-keys'], items: readonly ReadItem[]): void => {
+      const buckets = [...new Set(items.map(({ bucket }) => bucket))];
       const isValid =
         answer?.results.every(({ snapshot }, i) =>
           source.isUnchanged((items[i] as ReadItem).key, snapshot),
-        ) && items.every(({ bucket }) => answer.logTime < this.#bucket(bucket).validUntil);
+        ) && buckets.every((bucket) => answer.logTime < this.#clock.validUntil(bucket, false));
       if (!isValid) this.fail(CONFLICT);
     };
     return this.#send(operation, check, { read: this.#txn.request.read });
@@ -278,7 +293,8 @@ export class Attempt {
     const { resolver } = this.#deps;
     const { id, logsIntent, progress } = this.#options;
     const identity = logsIntent ? this.#identityForPrepare() : null;
-    const items = this.#prepareItems(writes, identity ? this.#replies(identity, result) : []);
+    const replies = identity ? this.#replies(identity, result) : [];
+    const items = this.#prepareItems(writes, replies, hasWrites);
     const buckets = items.map(({ bucket }) => bucket);
     const participants = logsIntent ? Uint8Array.from(buckets) : null;
     const refusals: Refusal[] = [];
@@ -297,7 +313,7 @@ export class Attempt {
     else if (this.failure === null) resolved = resolver.commit(id, items, progress);
     else resolved = resolver.recover(id, participants);
 
-    let outcome = refusalOutcome(refusals, identity?.requestId) ??
+    let outcome = refusalOutcome(refusals, identity?.requestId, this.#ranges.size > 0) ??
       this.failure ?? { kind: 'committed', result };
     // Even a refusal proves nothing after a lost answer: recovery may have committed the attempt and
     // forgotten it before the prepare was sent again. Without writes, that makes no difference.
@@ -311,7 +327,19 @@ export class Attempt {
 
   /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
   get #ignoresExpiry(): boolean {
-    return typeof this.#role === 'number';
+    return isImportRole(this.#role);
+  }
+
+  #chooseStaging(): Staging {
+    if (this.#ignoresExpiry) return 'none';
+    const { staging } = this.#txn;
+    // A long write is too costly to repeat, so it does not wait for its first `key-expired`.
+    return staging === 'none' && this.#isLong && this.#options.logsIntent ? 'expiring' : staging;
+  }
+
+  #toFetched(data: Partial<Fetched> | null): Fetched {
+    const { now, isOutdated } = this.#clock;
+    return { now, isOutdated, revision: this.#revision, ...data };
   }
 
   async #fetch(fetch: Fetch): Promise<Partial<Fetched> | null> {
@@ -323,51 +351,107 @@ export class Attempt {
         return { results: await this.#lockOrRead(fetch.items, 'reread') };
       case 'count-receivers':
         return { receivers: await this.#deps.pubsub.countReceivers(fetch.channels) };
-      case 'query': {
-        await this.#lockOrRead([], 'acquire', [], this.#newRanges([fetch.query]));
-        if (this.failure !== null) return null;
-        const { deadline, onListed } = this.#options;
-        const listed = await runQuery(this.#deps.operations, fetch.query, deadline, (keys) => {
-          onListed(keys);
-          return this.failure === null;
-        });
-        return { listed };
-      }
+      case 'query':
+        return this.#query(fetch.query);
+      case 'rerun':
+        return this.#beginRerun(fetch.reason);
     }
+  }
+
+  async #beginRerun(reason: RerunReason): Promise<null> {
+    // The next run's time is derived from the log times, which have aged during a long run.
+    if (reason === 'outdated' && this.#isLong) await this.renew(this.#oneBucketPerShard());
+    this.#clock.onRerun(reason);
+    return null;
+  }
+
+  async #query(query: KeyQuery) {
+    const ranges = this.#newRanges([query]);
+    if (ranges.length > 0) {
+      await this.#lockOrRead([], 'acquire', [], ranges);
+      await this.#advanceClock();
+    }
+    if (this.failure !== null) return null;
+    const { deadline, onListed } = this.#options;
+    const filter = new ExpiryFilter(this.#clock.now);
+    const result = await runQuery(this.#deps.operations, query, filter, deadline, (keys) => {
+      onListed(keys);
+      return this.failure === null;
+    });
+    if (!this.#ignoresExpiry) this.#clock.onListing(filter.expiries);
+    return { listed: { ...result, expiresAt: filter.expiries.firstListed } };
   }
 
   async #acquire(fetch: Extract<Fetch, { kind: 'start' | 'acquire' }>) {
     const { items } = fetch;
-    const { stagingHorizonMs, progress } = this.#options;
+    const { progress } = this.#options;
     const isStart = fetch.kind === 'start';
     const primary = isStart ? [this.#txn.request.work.primaryBucket] : [];
     const ranges = isStart ? this.#newRanges(fetch.queries) : [];
-    const raw = await this.#lockOrRead(items, 'acquire', primary, ranges);
-    const horizon = this.#stagesLocks ? this.#lockedAt + stagingHorizonMs : 0;
-    if (this.#stagesLocks && this.failure === null) await this.#stageLocks(items, raw, horizon);
+    const results = await this.#lockOrRead(items, 'acquire', primary, ranges);
+    if (this.failure !== null) return null;
+    const staged = this.#staging === 'none' ? null : await this.#stageLocks(items, results);
     if (this.failure !== null) return null;
     if (progress) progress.lockedKeys += items.length;
-    const results = items.map((item, i) =>
-      this.#reconcileExpiry(item, raw[i] as ReadItemResult, horizon),
-    );
+    for (const [i, item] of items.entries())
+      this.#recordKey(item, results[i] as ReadItemResult, staged?.has(item) ?? false);
+    if (isStart || !this.#wereAlreadyProtected(items)) await this.#advanceClock();
     if (isStart) this.#startedAt = this.#deps.routing.clock.monotonic();
-    if (this.#startedAt !== null) await this.#awaitLogTimes();
     return { results };
   }
 
-  /** Logs chunks without writes, which lock the keys that expire by `horizon` against readers. */
-  #stageLocks(items: readonly ReadItem[], results: readonly ReadItemResult[], horizon: number) {
+  #recordKey({ bucket }: ReadItem, { snapshot }: ReadItemResult, isStaged: boolean): void {
+    this.#bucket(bucket).keyCount++;
+    if (!this.#ignoresExpiry) this.#clock.onKey(bucket, snapshot, isStaged);
+  }
+
+  /**
+   * Whether the attempt's range locks have kept writes and purges away from these keys, so that locking
+   * them need not advance its time. That is not enough if it relies on keeping all readers away too.
+   */
+  #wereAlreadyProtected(items: readonly ReadItem[]): boolean {
+    if (this.#ranges.size === 0 || this.#staging === 'all') return false;
+    const ranges = [...this.#ranges.values()];
+    return items.every(({ key }) => inRanges(ranges, key));
+  }
+
+  /**
+   * Tells the clock about new locks. If something is likely to expire before the prepare, it first asks
+   * all shards for their log times, which can spare the attempt a retry. See `AttemptClock.validUntil`.
+   */
+  async #advanceClock(): Promise<void> {
+    const expectsExpiry = this.#ranges.size > 0 || (this.#isLong && this.#clock.hasUnstagedExpiry);
+    const shards = expectsExpiry ? this.#oneBucketPerShard() : [];
+    // A single shard has just reported its log time with the lock.
+    if (shards.length > 1) await this.renew(shards);
+    this.#clock.onLocked(expectsExpiry);
+  }
+
+  /** The buckets of one shard have the same grant, and therefore the same token. */
+  #oneBucketPerShard(): number[] {
+    const byToken = new Map<string, number>();
+    for (const [bucket, { token }] of this.#buckets) byToken.set(token, bucket);
+    return [...byToken.values()];
+  }
+
+  /** Logs chunks without writes, which lock keys against readers. Returns the items that needed it. */
+  async #stageLocks(items: readonly ReadItem[], results: readonly ReadItemResult[]) {
+    const staged = new Set<ReadItem>();
     const chunks = new Map<number, ChunkDraft>();
-    for (const [i, { bucket, key }] of items.entries()) {
+    for (const [i, item] of items.entries()) {
+      const { bucket, key } = item;
       const { snapshot } = results[i] as ReadItemResult;
-      const expiresAt = snapshot.expiresAt ?? (Infinity as EpochMs);
-      if (firstExpiry(snapshot) > horizon || expiresAt <= this.#bucket(bucket).logTime) continue;
+      const blocksScansAt = this.#clock.planStaging(bucket, snapshot);
+      if (blocksScansAt === null) continue;
+      staged.add(item);
       const chunk = chunks.get(bucket) ?? { bucket, keys: [], weight: 0, writes: NO_WRITES };
       chunks.set(bucket, chunk);
       chunk.weight = chunk.keys.push(key);
-      if (expiresAt <= (chunk.firstKeyExpiry ?? horizon)) chunk.firstKeyExpiry = expiresAt;
+      if (blocksScansAt < (chunk.firstKeyExpiry ?? Infinity))
+        chunk.firstKeyExpiry = blocksScansAt as EpochMs;
     }
-    return this.stage([...chunks.values()]);
+    await this.stage([...chunks.values()]);
+    return staged;
   }
 
   /** Returns the ranges that the queries need and that the attempt has not locked yet. */
@@ -377,7 +461,7 @@ export class Attempt {
       const bounds = isExact ? query : (this.#txn.request.authority?.widen(query) ?? ALL_NAMES);
       const range = lockedRange({ ...query, ...bounds });
       if (this.#ranges.has(rangeId(range))) return [];
-      this.#ranges.add(rangeId(range));
+      this.#ranges.set(rangeId(range), range);
       if (this.#ranges.size > MAX_TOTAL_RANGES)
         this.fail({ kind: 'stopped', reply: TOO_MANY_RANGES });
       return [range];
@@ -455,10 +539,8 @@ export class Attempt {
     const { logTime, grant } = answer;
     if (grant === null) this.fail(CONFLICT);
     else for (const { bucket } of items) this.#updateBucket(bucket, grant.token, logTime);
-    if (grant !== null && access === 'acquire') {
+    if (grant !== null && access === 'acquire')
       this.#revision = Math.max(this.#revision, grant.revision + 1) as Revision;
-      this.#lockedAt = Math.max(this.#lockedAt, logTime);
-    }
     return grant?.results ?? [];
   }
 
@@ -471,73 +553,12 @@ export class Attempt {
   }
 
   #updateBucket(bucket: number, token: string, logTime: EpochMs, readAt = 0 as Revision): void {
-    if (this.#startedAt === null && logTime > this.#now) this.#now = logTime;
+    this.#clock.onLogTime(bucket, logTime);
     const state = this.#buckets.get(bucket);
-    if (state === undefined) {
-      const first = {
-        token,
-        logTime,
-        readAt,
-        keyCount: 0,
-        pendingExpiry: Infinity,
-        validUntil: Infinity,
-      };
-      this.#buckets.set(bucket, first);
-    } else if (state.token !== token) {
-      // The grant has been issued again, so the bucket's earlier locks were lost.
-      this.fail(CONFLICT);
-    } else {
-      // Without locks, a later answer says nothing about the keys that were read earlier.
-      const pick = this.lockMode === null ? Math.min : Math.max;
-      state.logTime = pick(state.logTime, logTime) as EpochMs;
-      state.readAt = Math.min(state.readAt, readAt) as Revision;
-    }
-  }
-
-  /**
-   * Returns a newly acquired key as the handler must see it, and notes when it expires.
-   *
-   * @param horizon - The lock has been staged if the key expires by this time.
-   * @see docs/internals/transactions.md, "Expiry"
-   */
-  #reconcileExpiry({ bucket }: ReadItem, result: ReadItemResult, horizon: number): ReadItemResult {
-    const now = this.#now;
-    const state = this.#bucket(bucket);
-    const { snapshot } = result;
-    const expiresAt = snapshot.expiresAt ?? Infinity;
-    state.keyCount++;
-    if (this.#ignoresExpiry || expiresAt <= Math.min(now, state.logTime)) return result;
-    // Readers may have seen an expiry that is still ahead of the handler's time. The next attempt locks
-    // the key before it fixes its time. A long command avoids starting over by treating the key as
-    // already expired, which is not possible for a single element.
-    if (this.#isLong && expiresAt <= state.logTime)
-      return { ...result, snapshot: { ...snapshot, expiresAt: now } };
-    const expiry = firstExpiry(snapshot);
-    if (expiry <= state.logTime && now < state.logTime) this.fail(CONFLICT);
-    state.pendingExpiry = Math.min(state.pendingExpiry, expiry);
-    if (expiresAt > now && expiry > horizon)
-      state.validUntil = Math.min(state.validUntil, Math.max(expiry, now + 1));
-    return result;
-  }
-
-  /** Whether the handler would see an expiry that the bucket's shard has not reached yet. */
-  #hasUnloggedExpiry({ logTime, pendingExpiry }: BucketState): boolean {
-    return logTime < this.#now && pendingExpiry <= this.#now;
-  }
-
-  /** Waits for the shards to reach each expiry that the handler sees, so no key comes back alive. */
-  async #awaitLogTimes(): Promise<void> {
-    const { clock } = this.#deps.routing;
-    const deadline = this.#options.deadline();
-    for (let polls = 0; this.failure === null; polls++) {
-      const behind: number[] = [];
-      for (const [bucket, state] of this.#buckets)
-        if (this.#hasUnloggedExpiry(state)) behind.push(bucket);
-      if (behind.length === 0) return;
-      if (this.lockMode === null || clock.monotonic() >= deadline) this.fail(CONFLICT);
-      else if (polls > 0) await sleep(clock, LOG_TIME_BACKOFF.delayMs(polls - 1));
-      await this.renew(behind);
-    }
+    if (state === undefined) this.#buckets.set(bucket, { token, readAt, keyCount: 0 });
+    else if (state.token === token) state.readAt = Math.min(state.readAt, readAt) as Revision;
+    // The grant has been issued again, so the bucket's earlier locks were lost.
+    else this.fail(CONFLICT);
   }
 
   /** The identity under which the reply is stored. The request keeps it if the outcome is unknown. */
@@ -561,16 +582,17 @@ export class Attempt {
     return replies;
   }
 
-  #prepareItems(writes: Execution['writes'], replies: readonly IntentReply[]): PrepareItem[] {
-    const isLongRead = this.#isLong && !this.#options.logsIntent;
+  #prepareItems(
+    writes: Execution['writes'],
+    replies: readonly IntentReply[],
+    hasWrites: boolean,
+  ): PrepareItem[] {
     const items = new Map<number, PrepareDraft>();
-    for (const [bucket, { token, keyCount, validUntil }] of this.#buckets) {
+    for (const [bucket, { token, keyCount }] of this.#buckets) {
       // A long command's keys are in its chunks instead.
       const weight = this.#isLong ? 0 : keyCount;
-      const item = { bucket, token, weight, validUntil, writes: [], replies: [] };
-      // A long read takes effect with its last lock. 0 makes the shard refuse it as `key-expired`.
-      if (isLongRead) item.validUntil = validUntil <= this.#lockedAt ? 0 : Infinity;
-      items.set(bucket, item);
+      const validUntil = this.#clock.validUntil(bucket, hasWrites);
+      items.set(bucket, { bucket, token, weight, validUntil, writes: [], replies: [] });
     }
     const itemOf = (bucket: number) => must(items.get(bucket), 'a locked bucket');
     for (const [i, mutations] of writes.entries()) {
@@ -618,7 +640,11 @@ export class Attempt {
 }
 
 /** Returns what the shards' refusals of a prepare amount to, or null if there are none. */
-export function refusalOutcome(refusals: readonly Refusal[], ownId?: RequestId): Outcome | null {
+export function refusalOutcome(
+  refusals: readonly Refusal[],
+  ownId?: RequestId,
+  hasListedKeys = false,
+): Outcome | null {
   let error: RkvError | null = null;
   for (const refusal of refusals) {
     if (refusal.outcome === 'refused') error = new RkvError(refusal.code, refusal.message);
@@ -630,6 +656,7 @@ export function refusalOutcome(refusals: readonly Refusal[], ownId?: RequestId):
   // The shard with the conflict may hold the proof that this very group has applied the member.
   const hasConflict = refusals.some(({ outcome }) => outcome === 'conflict');
   if (error !== null && !hasConflict) return { kind: 'failed', error };
-  if (refusals.some(({ outcome }) => outcome === 'key-expired')) return { kind: 'key-expired' };
+  if (refusals.some(({ outcome }) => outcome === 'key-expired'))
+    return { kind: 'key-expired', hasListedKeys };
   return refusals.length > 0 ? CONFLICT : null;
 }

@@ -169,7 +169,7 @@ export class EventLoopRunner {
       inlineValueBytes: INLINE_VALUE_BYTES,
       firstReadAheadBytes: 1024,
       baseMissedKeyLimit: 64,
-      fetchLocally: (item, access) => this.#chargeFetched(this.#attempt.fetchLocally(item, access)),
+      fetchLocally: (...args) => this.#chargeFetched(this.#attempt.fetchLocally(...args)),
       findLocalPage: (tree, ref) => this.#attempt.findLocalPage(tree, ref),
     });
     const now = deps.routing.clock.monotonic();
@@ -233,7 +233,8 @@ export class EventLoopRunner {
 
   async #commit(execution: Execution | null): Promise<Outcome> {
     const attempt = this.#attempt;
-    if (execution === null) void attempt.abort();
+    await attempt.awaitLogTimes();
+    if (execution === null || attempt.failure !== null) void attempt.abort();
     else if (attempt.lockMode !== null)
       return attempt.prepare(execution, execution.writes.length > 0, this.#txn.deadline);
     else if (this.#txn.needsSnapshot) await attempt.validate(this.#source);

@@ -1,11 +1,12 @@
 /** Answers a handler's `KeyQuery`, once its transaction has locked the range in every bucket. */
 
 import { prefixRange } from '../../api/key-range.js';
-import type { ScanReply, WalkReply } from '../../api/reply.js';
+import type { ScanReply } from '../../api/reply.js';
 import { MAX_PATTERN_BYTES } from '../../api/users.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/time.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
+import type { ExpiryFilter } from '../../kv/expiry-filter.js';
 import type { KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/handler/source.js';
 import type { OperationResults } from '../../kv/operation.js';
 import { type KeyIdRange, toKeyId } from '../../kv/participant/intent.js';
@@ -37,6 +38,7 @@ type Broadcast = <Op extends RangeOperation>(work: Op) => Promise<OperationResul
 type Pages = AsyncGenerator<{ readonly names: readonly Uint8Array[]; readonly hasMore: boolean }>;
 
 /**
+ * @param filter - Gives the time of the listing, and collects the expiry times that the shards report.
  * @param deadline - Returns the deadline of the next operation.
  * @param onPage - Receives each page of the result. Returns false to abandon the query.
  * @throws {RkvError} If a shard is unavailable.
@@ -44,6 +46,7 @@ type Pages = AsyncGenerator<{ readonly names: readonly Uint8Array[]; readonly ha
 export async function runQuery(
   operations: OperationClient,
   query: KeyQuery,
+  filter: ExpiryFilter,
   deadline: () => MonoMs,
   onPage: (keys: readonly ByteKey[]) => boolean,
 ): Promise<KeyQueryResult> {
@@ -54,7 +57,8 @@ export async function runQuery(
     return { keys: [], count: counts.reduce((sum, count) => sum + count, 0) };
   }
   const result = { keys: [] as ByteKey[], hasMore: false };
-  for await (const page of walk ? walkKeys(send, query, walk) : listKeys(send, query)) {
+  const pages = walk ? walkKeys(send, query, walk, filter) : listKeys(send, query, filter);
+  for await (const page of pages) {
     const keys = page.names.map((name) => toByteKey(name));
     if (!onPage(keys)) break;
     result.keys.push(...keys);
@@ -64,15 +68,27 @@ export async function runQuery(
 }
 
 /** Visits one shard at a time. */
-async function* walkKeys(send: Broadcast, { database, from }: KeyQuery, walk: KeyWalk): Pages {
+async function* walkKeys(
+  send: Broadcast,
+  { database, from }: KeyQuery,
+  walk: KeyWalk,
+  filter: ExpiryFilter,
+): Pages {
   const after = walk.after === null ? null : fromByteKey(walk.after);
   const prefix = fromByteKey(from);
   let position: ScanPosition | null = { bucket: walk.bucket, after };
   for (let { hash, limit: count } = walk; position !== null && count > 0; hash = 0) {
     const options: WalkOptions = { position, hash, count, prefix, type: null, slot: null };
     const buckets = { first: position.bucket, last: position.bucket };
-    const [reply] = await send({ kind: 'walk-keys', database, options, buckets });
-    const [next, names] = reply as WalkReply;
+    const [reply] = await send({
+      kind: 'walk-keys',
+      database,
+      options,
+      asOf: filter.asOf,
+      buckets,
+    });
+    const [next, names, , expiries] = reply as OperationResults['walk-keys'];
+    if (expiries) filter.merge(expiries);
     yield { names, hasMore: next !== null };
     position = next && decodePosition(next);
     count -= names.length;
@@ -80,7 +96,7 @@ async function* walkKeys(send: Broadcast, { database, from }: KeyQuery, walk: Ke
 }
 
 /** Merges the pages of all shards. */
-async function* listKeys(send: Broadcast, query: KeyQuery): Pages {
+async function* listKeys(send: Broadcast, query: KeyQuery, filter: ExpiryFilter): Pages {
   const { database, from, to, includesExpired = false } = query;
   const options: ScanOptions = {
     from: fromByteKey(from),
@@ -92,8 +108,12 @@ async function* listKeys(send: Broadcast, query: KeyQuery): Pages {
     cursor: null,
   };
   do {
-    const scan = { database, options, includesExpired, buckets: ALL_BUCKETS };
-    const pages = await send({ kind: 'scan-keys', ...scan });
+    const scan = { database, options, includesExpired, asOf: filter.asOf, buckets: ALL_BUCKETS };
+    const pages: ScanReply[] = [];
+    for (const [next, found, expiries] of await send({ kind: 'scan-keys', ...scan })) {
+      pages.push([next, found]);
+      if (expiries) filter.merge(expiries);
+    }
     const [cursor, items] = mergePages(options, pages) as ScanReply;
     yield { names: items.map(([key]) => key), hasMore: cursor !== null };
     options.cursor = cursor;

@@ -55,6 +55,12 @@ export const EVENT_LOOP_LIMITS = {
 } as const;
 /** After this many runs, a group commits the prefix of its members that has all its data. */
 export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
+/** An attempt's time follows its new locks after this many incomplete runs, which repeat anyway. */
+export const FREE_RERUNS = 3;
+/** A time in the future is this many times as far ahead as the last run would have needed. */
+export const LEAD_GROWTH = 2;
+/** The runs that a long command repeats because time has passed share this many time limits. */
+export const MAX_TIME_LIMITS = 4;
 /** Every write checks each locked range. Beyond this many, a query locks its whole ACL key pattern. */
 export const MAX_RANGES = 32;
 /** Limit on exact and widened ranges together, which keeps an intent within a log entry. */

@@ -44,6 +44,7 @@ import {
   type PageRef,
   references,
 } from '../../storage/tree/page.js';
+import type { RerunReason } from './attempt-clock.js';
 import { queryId } from './key-query.js';
 
 export interface BucketKey {
@@ -63,18 +64,32 @@ export interface Footprint {
 export type Access = 'acquire' | 'reread';
 
 /** What a source asks of its attempt. It is plain data, so that a worker can send it. */
-export type Fetch =
+export type Fetch = FetchTarget & {
+  /** What the handler has seen so far holds only before this cluster time. Default: forever. */
+  readonly stableUntil?: number;
+};
+
+type FetchTarget =
   | { readonly kind: 'acquire'; readonly items: readonly ReadItem[] }
   | { readonly kind: 'reread'; readonly items: readonly ReadItem[] }
-  /** The last `acquire` before the first run. Also locks the queries' ranges, and fixes the time. */
+  /** The last `acquire` before the first run. Also locks the queries' ranges. */
   | { readonly kind: 'start'; readonly items: readonly ReadItem[]; readonly queries: KeyQuery[] }
   | { readonly kind: 'query'; readonly query: KeyQuery }
+  /** The first fetch between two runs. Gets the time of the next one. */
+  | { readonly kind: 'rerun'; readonly reason: RerunReason }
   | { readonly kind: 'count-receivers'; readonly channels: readonly ChannelId[] };
 
+interface Listing extends KeyQueryResult {
+  /** When the first of the keys expires, or Infinity. */
+  readonly expiresAt: number;
+}
+
 export interface Fetched extends Pick<TxnSource, 'now' | 'revision'> {
+  /** See `AttemptClock.isOutdated`. */
+  readonly isOutdated: boolean;
   /** One for each item of the fetch. */
   readonly results?: readonly ReadItemResult[];
-  readonly listed?: KeyQueryResult;
+  readonly listed?: Listing;
   /** The number of subscribers for each channel of the fetch. */
   readonly receivers?: readonly number[];
 }
@@ -95,7 +110,7 @@ export interface SourceHost {
   /** A speculative run ends after missing this many keys, plus some for each acquired key. */
   readonly baseMissedKeyLimit: number;
   /** See `Attempt.fetchLocally` and `Attempt.findLocalPage`. */
-  fetchLocally?(item: ReadItem, access: Access): Fetched | null;
+  fetchLocally?(item: ReadItem, access: Access, stableUntil: number): Fetched | null;
   findLocalPage?(tree: TreeRef, ref: PageRef): Page | null;
   /** Blocks until the data has arrived. Returns null to continue speculatively instead. */
   fetchBlocking?(fetch: Fetch): Fetched | null;
@@ -166,7 +181,6 @@ class Misses {
 }
 
 export class RemoteSource implements TxnSource {
-  now = 0 as EpochMs;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
   readonly clusterVersion: number;
@@ -184,12 +198,16 @@ export class RemoteSource implements TxnSource {
   /** By bucket and tree ID. */
   readonly #trees = new Map<string, RemoteTree>();
   /** By `queryId`. */
-  readonly #listings = new NameMap<KeyQueryResult>();
+  readonly #listings = new NameMap<Listing>();
   /** The keys that queries have returned, and the position of each in that list. */
   readonly #listed: KeyId[] = [];
   readonly #listedAt = new NameMap<number>();
   /** By `ChannelId`. */
   readonly #receivers = new NameMap<number>();
+  #now = 0 as EpochMs;
+  /** See `Fetch.stableUntil`. Covers the current or last run. */
+  #stableUntil = Infinity;
+  #isOutdated = false;
   #revision = 0 as Revision;
   #runCount = 0;
   /** The revision that the current run has seen first. Acquiring a key can raise it afterward. */
@@ -202,6 +220,16 @@ export class RemoteSource implements TxnSource {
     this.clusterVersion = settings.clusterVersion;
     this.pageBytes = settings.pageBytes;
     this.#host = host;
+  }
+
+  get now(): EpochMs {
+    this.#dependUntil(this.#now + 1);
+    return this.#now;
+  }
+
+  /** Whether the current run will be discarded, because it has got a lock after its time. */
+  get isOutdated(): boolean {
+    return this.#isOutdated;
   }
 
   get revision(): Revision {
@@ -236,9 +264,10 @@ export class RemoteSource implements TxnSource {
 
   /** Returns what to fetch before the next run. */
   nextFetches(): Fetch[] {
-    if (this.#misses === null) return [];
+    const reason = this.#isOutdated && this.#misses === null ? 'outdated' : 'incomplete';
+    const fetches: Fetch[] = [{ kind: 'rerun', reason, stableUntil: this.#stableUntil }];
+    if (this.#misses === null) return fetches;
     const { keys, values, trees, channels, query } = this.#misses;
-    const fetches: Fetch[] = [];
     if (channels.size > 0)
       fetches.push({ kind: 'count-receivers', channels: [...channels.values()] });
     const items = Array.from(values, (key) => toItem(key, MAX_BATCH_BYTES));
@@ -250,16 +279,19 @@ export class RemoteSource implements TxnSource {
     if (items.length > 0) return [...fetches, { kind: 'reread', items }];
     if (keys.size > 0) fetches.push(this.#acquireFetch([...keys]));
     if (query !== null) {
-      this.queries.push(query);
+      this.#recordQuery(query);
       fetches.push({ kind: 'query', query });
     }
     return fetches;
   }
 
   /** Stores an answer. Returns false if a key has changed, which can only happen without locks. */
-  add(fetch: Fetch, { now, revision, results = [], listed, receivers }: Fetched): boolean {
-    this.now = now;
-    this.#revision = revision;
+  add(fetch: Fetch, fetched: Fetched): boolean {
+    const { results = [], listed, receivers } = fetched;
+    this.#now = fetched.now;
+    this.#isOutdated = fetched.isOutdated;
+    this.#revision = fetched.revision;
+    if (fetch.kind === 'rerun') return true;
     if (fetch.kind === 'count-receivers') {
       for (const [i, id] of fetch.channels.entries()) this.#receivers.set(id, receivers?.[i] ?? 0);
     } else if (fetch.kind === 'query') {
@@ -287,6 +319,7 @@ export class RemoteSource implements TxnSource {
     this.#runCount++;
     this.#misses = null;
     this.#usedRevision = null;
+    this.#stableUntil = Infinity;
     const hasMissed = (): boolean => this.#misses !== null;
     let execution: Execution;
     try {
@@ -298,7 +331,11 @@ export class RemoteSource implements TxnSource {
     const { result } = execution;
     const hasPrefix = acceptsPrefix && isGroupResult(result) && result.memberResults.length > 0;
     const isRevisionCurrent = (this.#usedRevision ?? this.#revision) === this.#revision;
-    return isRevisionCurrent && (hasPrefix || !hasMissed()) ? execution : { kind: 'incomplete' };
+    // The misses belong to the member after the prefix.
+    if (hasPrefix) this.#misses = null;
+    return isRevisionCurrent && !this.#isOutdated && !hasMissed()
+      ? execution
+      : { kind: 'incomplete' };
   }
 
   /** The acquired keys that the last run has read or written. */
@@ -314,7 +351,9 @@ export class RemoteSource implements TxnSource {
   }
 
   isExpired(expiresAt: EpochMs): boolean {
-    return expiresAt <= this.now;
+    if (expiresAt <= this.#now) return true;
+    this.#dependUntil(expiresAt);
+    return false;
   }
 
   meta(ref: KeyRef): SourceKey | null {
@@ -358,10 +397,14 @@ export class RemoteSource implements TxnSource {
 
   scanKeys(query: KeyQuery): KeyQueryResult {
     const id = queryId(query);
-    if (this.#listings.has(id) || (!this.#misses && this.#fetchBlocking({ kind: 'query', query })))
-      return this.#listings.get(id) as KeyQueryResult;
-    this.#miss().query = query;
-    throw INTERRUPTED;
+    const isCurrent = this.#now < (this.#listings.get(id)?.expiresAt ?? 0);
+    if (!isCurrent && (this.#misses || !this.#fetchBlocking({ kind: 'query', query }))) {
+      this.#miss().query = query;
+      throw INTERRUPTED;
+    }
+    const listing = this.#listings.get(id) as Listing;
+    this.#dependUntil(listing.expiresAt);
+    return listing;
   }
 
   countReceivers(channel: ChannelId): number {
@@ -369,6 +412,16 @@ export class RemoteSource implements TxnSource {
     if (!this.#receivers.has(channel) && !this.#fetchBlocking(fetch))
       this.#miss().channels.set(channel, channel);
     return this.#receivers.get(channel) ?? 0;
+  }
+
+  /** Notes that the run would have seen something else from this time on. */
+  #dependUntil(time: number): void {
+    if (time < this.#stableUntil) this.#stableUntil = time;
+  }
+
+  /** A query that is repeated because one of its keys has expired counts only once. */
+  #recordQuery(query: KeyQuery): void {
+    if (!this.#listings.has(queryId(query))) this.queries.push(query);
   }
 
   #key(id: KeyId, bucket: number): RemoteKey {
@@ -410,13 +463,13 @@ export class RemoteSource implements TxnSource {
   }
 
   #fetchLocally(item: ReadItem, access: Access): boolean {
-    const fetched = this.#host.fetchLocally?.(item, access);
+    const fetched = this.#host.fetchLocally?.(item, access, this.#stableUntil);
     return fetched ? this.add({ kind: 'reread', items: [item] }, fetched) : false;
   }
 
   #fetchBlocking(fetch: Fetch): boolean {
-    if (this.#host.fetchBlocking && fetch.kind === 'query') this.queries.push(fetch.query);
-    const fetched = this.#host.fetchBlocking?.(fetch);
+    if (this.#host.fetchBlocking && fetch.kind === 'query') this.#recordQuery(fetch.query);
+    const fetched = this.#host.fetchBlocking?.({ ...fetch, stableUntil: this.#stableUntil });
     return fetched ? this.add(fetch, fetched) : false;
   }
 

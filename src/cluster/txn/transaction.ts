@@ -13,6 +13,7 @@ import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
+import type { Staging } from './attempt-clock.js';
 import {
   BUSY_BACKOFF,
   BUSY_POLLS_PER_DOUBLING,
@@ -60,7 +61,9 @@ export type Mode =
 export type Outcome =
   /** This attempt, or an earlier try with the same request ID. */
   | { readonly kind: 'committed'; readonly result: Result }
-  | { readonly kind: 'conflict' | 'key-expired' | 'lease-expired' | 'busy' | 'over-budget' }
+  | { readonly kind: 'conflict' | 'lease-expired' | 'busy' | 'over-budget' }
+  /** Something that the handler saw alive expired before the prepare. */
+  | { readonly kind: 'key-expired'; readonly hasListedKeys: boolean }
   /** A long command was canceled or exceeded a limit. */
   | { readonly kind: 'stopped'; readonly reply: ErrorReply }
   | { readonly kind: 'unknown'; readonly identity: InDoubt }
@@ -98,8 +101,8 @@ export class Transaction {
   leaseMs: number;
   /** Whether to lock in bucket order and wait, instead of trying all shards in parallel. */
   isContended = false;
-  /** Whether to stage the locks of keys that are about to expire. */
-  stagesLocks = false;
+  /** Which locks the next attempt stages, at least. */
+  staging: Staging = 'none';
   /** When the request first waited for a long command, or became one. Leaders rank waiters by it. */
   waitingSince: EpochMs | undefined;
   readonly #environment: Environment;
@@ -165,7 +168,8 @@ export class Transaction {
       case 'conflict':
         return this.#retryConflict();
       case 'key-expired':
-        this.stagesLocks = true;
+        // Listed keys have no locks of their own to stage, so the retry hides its writes instead.
+        this.staging = outcome.hasListedKeys ? 'all' : 'expiring';
         return this.#retryConflict();
       case 'lease-expired':
         this.leaseMs = LONG_LEASE_MS;

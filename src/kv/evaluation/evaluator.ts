@@ -59,7 +59,7 @@ import { recordBytes } from '../sessions/table.js';
 import type { StateMachine } from '../state-machine.js';
 import { leafBytesFor, toTreeResult } from '../tree-write.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
-import { checkFence, fenceRole } from './fence.js';
+import { checkFence, fenceRole, isImportRole } from './fence.js';
 import { ProposedState } from './proposed-state.js';
 import { RestoreOperations } from './restore-operations.js';
 import {
@@ -219,7 +219,7 @@ export class Evaluator {
 
   /** Whether a write to the key would have to wait. False before the first evaluation. */
   isLocked(ref: KeyRef): boolean {
-    return this.#lockTables?.proposed.findBlocker(ref, 'write') !== undefined;
+    return this.#lockTables?.proposed.findBlocker(ref) !== undefined;
   }
 
   /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */
@@ -435,7 +435,7 @@ export class Evaluator {
     const { restores } = this.#locks;
     for (const item of items) {
       const marker = restores.get(item.bucket);
-      if (marker?.hasEnded !== false && typeof role !== 'number') continue;
+      if (marker?.hasEnded !== false && !isImportRole(role)) continue;
       const key = hasKey(item) ? fromKeyId(item.bucket, item.key) : 'no-key';
       const error = checkFence(marker, role, ranges.length > 0 ? 'all-keys' : key);
       if (error !== null) return refused(error.reply.code);

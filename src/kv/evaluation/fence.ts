@@ -17,6 +17,9 @@ export function fenceRole(request: Request): FenceRole {
   return request.isWrite && mayWrite(request) ? 'writer' : 'reader';
 }
 
+/** Whether the request is a batch of an import. Its role is then the import's ID. */
+export const isImportRole = (role: FenceRole): role is number => typeof role === 'number';
+
 /**
  * Returns the error for a request that may not access `target`, or null.
  *
@@ -28,7 +31,7 @@ export function checkFence(
   target: KeyRef | 'all-keys' | 'no-key',
 ): TxnAbortedError | null {
   const isOpen = marker?.hasEnded === false;
-  if (typeof role === 'number')
+  if (isImportRole(role))
     return isOpen && marker.isImport && marker.id === role ? null : IMPORT_ENDED;
   if (!isOpen || target === 'no-key') return null;
   // Readiness probes must pass so that the cluster can restart. A restore loads scripts and functions

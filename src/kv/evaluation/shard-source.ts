@@ -262,7 +262,7 @@ export class ShardSource implements TxnSource {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
     if (this.#locks?.restores.size) this.#checkFence(this.#locks, ref);
-    const lock = this.#locks?.findBlocker(ref, this.#proposed === null ? 'read' : 'write');
+    const lock = this.#locks?.findBlocker(ref);
     if (lock === undefined) return this.#read(ref);
     if (this.#proposed === null && onlyReads(lock, ref)) {
       // A reader that saw the key expire would have to see the holder's writes in all shards.

@@ -134,7 +134,6 @@ class WrittenKey implements SourceKey {
 /** Shows a member the writes of the earlier ones. */
 class GroupOverlay implements TxnSource {
   readonly writes: (readonly Mutation[])[] = [];
-  readonly now: EpochMs;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
   readonly clusterVersion: number;
@@ -148,11 +147,14 @@ class GroupOverlay implements TxnSource {
 
   constructor(source: TxnSource) {
     this.#source = source;
-    this.now = source.now;
     this.wallOffsetMs = source.wallOffsetMs;
     this.keyspaceEvents = source.keyspaceEvents;
     this.clusterVersion = source.clusterVersion;
     this.pageBytes = source.pageBytes;
+  }
+
+  get now(): EpochMs {
+    return this.#source.now;
   }
 
   get revision(): Revision {

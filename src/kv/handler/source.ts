@@ -50,6 +50,7 @@ export const UNKNOWN_ABSENCE: Absence = { since: Infinity, asOf: 0 };
  * throw to abandon the attempt, for example because data must be fetched first.
  */
 export interface TxnSource extends TreeSource {
+  /** Read it only if needed: a coordinator can advance its time for free until a handler has. */
   readonly now: EpochMs;
   readonly wallOffsetMs: number;
   /** The `notify-keyspace-events` mask. */
@@ -65,7 +66,7 @@ export interface TxnSource extends TreeSource {
   meta(ref: KeyRef): SourceKey | null;
   /** For a key that is missing or expired. `since` need not cover an expired key's own revision. */
   absence(ref: KeyRef): Absence;
-  /** The same query yields the same result throughout an attempt. */
+  /** The same query yields the same result throughout a run. */
   scanKeys(query: KeyQuery): KeyQueryResult;
   /** See `Txn.countReceivers`. Yields the same count throughout an attempt. */
   countReceivers(channel: ChannelId): number;

@@ -54,7 +54,7 @@ const CHUNKS = 'c';
 const RESTORE = 'r';
 const NONE: readonly never[] = [];
 
-const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
+export const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
   ranges.some(([from, to]) => from <= key && key < to);
 
 /** Whether the scope has an exclusive lock on a key in one of the ranges. */
@@ -322,10 +322,10 @@ export class LockTable {
     return undefined;
   }
 
-  /** Returns a lock that a single-shard command must wait for before it opens the key. */
-  findBlocker(ref: KeyRef, access: 'read' | 'write'): Lock | undefined {
+  /** Returns a lock on the key, or else on a range that contains it. A reader may pass if it `onlyReads`. */
+  findBlocker(ref: KeyRef): Lock | undefined {
     if (this.#locks.size === 0) return undefined;
-    return this.#findHolder(toKeyId(ref), access === 'read', null);
+    return this.#findHolder(toKeyId(ref), false, null);
   }
 
   /** Returns another attempt's lock that conflicts with `scope`. */

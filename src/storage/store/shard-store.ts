@@ -305,8 +305,9 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.counters.keyCount(bucket, database);
   }
 
-  mayHaveLiveKeys(bucket: number, database: number): boolean {
-    return this.counters.mayHaveLiveKeys(bucket, database, this.descriptor.clusterTime);
+  mayHaveLiveKeys(bucket: number, database: number, asOf: EpochMs): boolean {
+    const time = Math.min(asOf, this.descriptor.clusterTime);
+    return this.counters.mayHaveLiveKeys(bucket, database, time);
   }
 
   digest(): string {

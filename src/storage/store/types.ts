@@ -196,8 +196,8 @@ export interface ShardState {
   expiringKeyCount(database: number): number;
   /** Number of keys in a bucket and database, including expired keys that are not yet deleted. */
   keyCount(bucket: number, database: number): number;
-  /** False only if every key in a bucket and database has expired in log time. Reads nothing. */
-  mayHaveLiveKeys(bucket: number, database: number): boolean;
+  /** False only if every key in a bucket and database has expired, by `asOf` and in log time. Reads nothing. */
+  mayHaveLiveKeys(bucket: number, database: number, asOf: EpochMs): boolean;
   digest(): string;
 }
 

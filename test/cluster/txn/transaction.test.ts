@@ -22,7 +22,7 @@ const CANCELED = errorReply('CANCELLED', 'ERR canceled');
 const OUTCOMES = {
   committed: { kind: 'committed', result: { reply: 'OK' } },
   conflict: { kind: 'conflict' },
-  'key-expired': { kind: 'key-expired' },
+  'key-expired': { kind: 'key-expired', hasListedKeys: false },
   'lease-expired': { kind: 'lease-expired' },
   busy: { kind: 'busy' },
   'over-budget': { kind: 'over-budget' },
@@ -120,11 +120,13 @@ it('retries a conflict at once and in bucket order, and backs off from then on',
 
 it('stages its locks after a key has expired, and takes a long lease after a lease has', () => {
   const txn = newTransaction();
-  expect(txn).toMatchObject({ stagesLocks: false, leaseMs: LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'none', leaseMs: LEASE_MS });
   txn.next(OUTCOMES['key-expired']);
-  expect(txn).toMatchObject({ stagesLocks: true, leaseMs: LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: LEASE_MS });
   txn.next(OUTCOMES['lease-expired']);
-  expect(txn).toMatchObject({ stagesLocks: true, leaseMs: LONG_LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: LONG_LEASE_MS });
+  txn.next({ kind: 'key-expired', hasListedKeys: true });
+  expect(txn.staging).toBe('all');
 });
 
 it("gives a stopped pipeline's error to its first member, and time to commit it", () => {

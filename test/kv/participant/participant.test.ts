@@ -149,6 +149,17 @@ it.each([
   },
 );
 
+it('hides the expiry of a key in a range that an intent has listed', async () => {
+  await driver.write('pexpire', 'b', '100');
+  const token = driver.lock('txn', [], { items: ITEMS });
+  await driver.send(lockOperation('txn', [], { items: ITEMS, ranges: [['\0b', '\0c']] }));
+  await driver.send(prepare(token, { writes: [] }, ['c']));
+  expect(await driver.read('get', 'b')).toBe('old');
+  driver.time += 100;
+  expect(await driver.read('get', 'b')).toBe('locked');
+  expect(await driver.read('randomkey')).toBe('locked');
+});
+
 it('validates a read without its keys only if it owns them, has not changed and has no intent', async () => {
   const readAt = driver.state.descriptor.revision;
   const validate = (key: string) => {

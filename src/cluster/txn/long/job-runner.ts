@@ -116,6 +116,8 @@ class RunningJob implements Budget {
   #uncheckedBytes = 0;
   /** The steps that the current run took before it became speculative. */
   #usedSteps = 0;
+  /** The value of `#usedSteps` when the current run last waited for a lock. */
+  #stepsAtLastLock = 0;
   /** The keys on which the current run has blocked one at a time. */
   #blockingKeys = 0;
 
@@ -149,6 +151,7 @@ class RunningJob implements Budget {
         source.add(fetch, fetched);
       }
       this.#usedSteps = 0;
+      this.#stepsAtLastLock = 0;
       // After a run that missed many keys, the next one probably will too, and does not block on them.
       this.#blockingKeys = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
       const run = source.run(request, this.#job.seed, this);
@@ -193,10 +196,8 @@ class RunningJob implements Budget {
   }
 
   extend(usedSteps: number): number {
-    const missed = this.source.missedKeyCount;
-    if (missed === 0) this.#usedSteps = usedSteps;
-    else if (usedSteps > 2 * this.#usedSteps + (MIN_BLOCKING_KEYS + missed) * STEPS_PER_MISSED_KEY)
-      throw OVER_BUDGET;
+    if (this.source.missedKeyCount === 0) this.#usedSteps = usedSteps;
+    if (usedSteps > this.#stepLimit()) throw OVER_BUDGET;
     this.allocate(BYTES_PER_MEMORY_CHECK);
     return usedSteps + STEPS_PER_MEMORY_CHECK;
   }
@@ -209,9 +210,21 @@ class RunningJob implements Budget {
   }
 
   onTooManyBytes(bytes = this.bytes): never {
-    // A speculative run is repeated instead, since it may need less with the real data.
-    if (this.source.missedKeyCount === 0) this.#call({ kind: 'out-of-memory', bytes });
+    // A speculative or outdated run is repeated instead, since it may need less with the real data.
+    const { missedKeyCount, isOutdated } = this.source;
+    if (missedKeyCount === 0 && !isOutdated) this.#call({ kind: 'out-of-memory', bytes });
     throw OVER_BUDGET;
+  }
+
+  /**
+   * A speculative or outdated run will be discarded, and continues only to find more keys. It ends once
+   * that search has cost about as much as repeating the run would.
+   */
+  #stepLimit(): number {
+    const { missedKeyCount, isOutdated } = this.source;
+    const searchSteps = (MIN_BLOCKING_KEYS + missedKeyCount) * STEPS_PER_MISSED_KEY;
+    if (missedKeyCount > 0) return 2 * this.#usedSteps + searchSteps;
+    return isOutdated ? 2 * this.#stepsAtLastLock + searchSteps : Infinity;
   }
 
   readonly #sendPart = (part: ReplyPart, isFirst: boolean): void => {
@@ -246,7 +259,9 @@ class RunningJob implements Budget {
     return Math.ceil((1 + headroom) * this.#thread.usedBytes()) + this.#outputBytes + newBytes;
   }
 
+  /** Blocks for the data, or returns null if it is cheaper to collect more keys speculatively. */
   #fetchDuringRun(fetch: Fetch): Fetched | null {
+    if (fetch.kind === 'acquire' || fetch.kind === 'query') this.#stepsAtLastLock = this.#usedSteps;
     const isSingleKey = fetch.kind === 'acquire' && fetch.items.length === 1;
     const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#usedSteps / ROUND_TRIP_STEPS;
     if (isSingleKey && this.#blockingKeys++ >= maxBlockingKeys) return null;

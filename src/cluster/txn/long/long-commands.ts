@@ -4,6 +4,7 @@
  *
  * @see docs/internals/long-commands.md
  */
+
 import { getHeapStatistics } from 'node:v8';
 import { type ErrorCode, RkvError } from '../../../api/errors.js';
 import { type ErrorReply, errorReply } from '../../../api/reply.js';
@@ -19,6 +20,7 @@ import type { MemoryBudget } from '../../../memory/budget.js';
 import type { NodeId } from '../../../shard/ids.js';
 import type { Messenger } from '../../peers/messenger.js';
 import type { Authority } from '../../router/types.js';
+import { MAX_TIME_LIMITS } from '../limits.js';
 import { type CommandWorker, ITEM_HEAP_BYTES, MIN_WORKER_BYTES } from './protocol.js';
 
 /** `queued` holds no locks. From `committing` on, the command cannot be stopped. */
@@ -83,6 +85,8 @@ export class LongCommand {
   onStop: ((reply: ErrorReply) => void) | null = null;
   /** Set at the time limit. An attempt that is already staging may finish, but none may follow. */
   overdueReply: ErrorReply | null = null;
+  /** The monotonic time after which `renewTimeLimit` does nothing. Null until the command runs. */
+  renewableUntil: number | null = null;
 
   constructor(id: number, request: Request, user: string, now: MonoMs, authority?: Authority) {
     this.id = id;
@@ -377,6 +381,18 @@ export class LongCommands {
     return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
   }
 
+  /**
+   * Restarts the time limit of a command that must run again only because time has passed. A script that
+   * needs over half of its limit could otherwise never finish.
+   */
+  renewTimeLimit(command: LongCommand): void {
+    const timer = this.#admitted.get(command);
+    if (timer === undefined || this.#clock.monotonic() > (command.renewableUntil ?? 0)) return;
+    timer.cancel();
+    command.overdueReply = null;
+    this.#startTimeLimit(command);
+  }
+
   #releaseWorker(command: LongCommand): Promise<void> | null {
     const freed = command.worker && this.workers.putIdle(command.worker);
     if (this.#isClosed) void this.workers.endIdle();
@@ -449,14 +465,19 @@ export class LongCommands {
     if (bytes < MIN_WORKER_BYTES) throw this.memory.refusal('the command', MIN_WORKER_BYTES);
     command.worker = workers.take(bytes);
     if (command.worker === null) return false;
+    this.#startTimeLimit(command);
+    command.phase = 'running';
+    return true;
+  }
+
+  #startTimeLimit(command: LongCommand): void {
     const [limitMs, reply] = this.timeLimit(command);
+    command.renewableUntil ??= this.#clock.monotonic() + (MAX_TIME_LIMITS - 1) * limitMs;
     const timer = this.#clock.after(limitMs, () => {
       command.overdueReply = reply;
       if (command.phase === 'running') command.stop(reply);
     });
     this.#admitted.set(command, timer);
-    command.phase = 'running';
-    return true;
   }
 }
 

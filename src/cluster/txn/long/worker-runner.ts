@@ -106,6 +106,7 @@ export class WorkerRunner {
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
     const outcome = await this.#run(id, request);
+    if (outcome.kind === 'key-expired') longCommands.renewTimeLimit(command);
     if (outcome.kind !== 'committed') {
       this.#sink?.close();
       command.restart();
@@ -181,6 +182,8 @@ export class WorkerRunner {
         inFlight.stage = attempt.stage(call.chunks);
       } else {
         this.#listedBytes = 0;
+        if (call.kind === 'rerun' && call.reason === 'outdated')
+          longCommands.renewTimeLimit(command);
         if (call.kind === 'acquire' || call.kind === 'start') {
           const keys = call.items.map(({ key }) => key);
           await this.#chargeLocks(attempt, 'acquired', keys);
@@ -203,6 +206,7 @@ export class WorkerRunner {
       if (attempt.failure === null) {
         result = await this.#resultToStore(id, must(output, "the handler's output"), job);
         await inFlight.stage;
+        await attempt.awaitLogTimes();
       }
     } catch (thrown) {
       attempt.fail({ kind: 'failed', error: toRkvError(thrown) });

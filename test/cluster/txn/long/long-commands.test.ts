@@ -193,6 +193,18 @@ describe('time limits', () => {
     expect(queue.ended.limit).toBe(1);
   });
 
+  it('can be renewed, up to four limits in total', async () => {
+    const { start, clock, queue } = fakeLongCommands(LIMITS);
+    const command = start(script());
+    await settle();
+    let elapsedMs = 0;
+    for (; command.stoppedBy === null && elapsedMs < 10_000; elapsedMs += 100) {
+      queue.renewTimeLimit(command);
+      clock.advance(100);
+    }
+    expect(elapsedMs).toBe(4 * LIMITS.scriptTimeoutMs);
+  });
+
   it.each(['staging', 'committing'] as const)('spare a command that is %s', async (phase) => {
     const { start, clock } = fakeLongCommands(LIMITS);
     const command = start(script());
