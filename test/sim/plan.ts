@@ -34,6 +34,7 @@ const FEATURE_RATES = {
   'two hot keys': 500,
   'tiny limits': 200,
   nemesis: 400,
+  instants: 250,
 };
 export type Feature = keyof typeof FEATURE_RATES;
 export const FEATURES = Object.keys(FEATURE_RATES) as Feature[];

@@ -18,6 +18,7 @@ import {
   readAllHotKeys,
   shortScript,
 } from './hot-keys.js';
+import { instants } from './instants.js';
 import type { Operation } from './operation.js';
 import { locateAllRenamed, renames } from './renames.js';
 import { readAllRewrites, rewrites } from './rewrites.js';
@@ -159,6 +160,7 @@ const SWARM_WORKLOADS: readonly {
   { feature: 'long scripts', generate: longScript },
   { feature: 'long reads', generate: longRead },
   { feature: 'expiring keys', generate: expiringExec },
+  { feature: 'instants', generate: instants },
 ];
 
 const swarmWorkloads = (features: ReadonlySet<Feature>) =>
