@@ -366,9 +366,12 @@ export class Attempt {
   }
 
   async #query(query: KeyQuery) {
-    const ranges = this.#newRanges([query]);
-    if (ranges.length > 0) {
-      await this.#lockOrRead([], 'acquire', [], ranges);
+    // Like a key, a range inside one that is already locked has not changed since.
+    const [from, to] = lockedRange(query);
+    const held = [...this.#ranges.values()];
+    const wasProtected = held.some(([start, end]) => start <= from && to <= end);
+    if (!wasProtected) {
+      await this.#lockOrRead([], 'acquire', [], this.#newRanges([query]));
       await this.#advanceClock();
     }
     if (this.failure !== null) return null;
