@@ -13,7 +13,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/sim/scenarios/instants.test.ts', test: 'a long script sees one instant in' },
-      { seeds: 200, focus: 'swarm', invariant: 'atomic reads' },
+      { seeds: 800, focus: 'swarm', invariant: 'atomic reads' },
     ],
   },
   {
