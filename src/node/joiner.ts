@@ -146,6 +146,7 @@ export class Joiner {
       kind: 'join',
       ...fields,
       ...(ordinal !== undefined && fields.fresh ? { clusterName: options.clusterName } : {}),
+      ...(options.holdClusterVersion ? { holdsVersion: true } : {}),
       immutableOptions: join?.immutableOptions ?? {},
       node: { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS },
     };

@@ -55,9 +55,10 @@ export async function openPeerLink(
     for (const received of heldBack ?? []) context.raftStore?.onMessages(...received);
     heldBack = null;
   };
-  // The metadata stays behind the version in use for as long as a bootstrap node has not registered.
+  // The metadata's version cannot rise until every bootstrap node has registered, and one may be down.
+  // A node that has joined therefore learns the version in use from its peers' handshakes.
   const adoptBootstrapVersion = (version: number): void => {
-    if (version <= meta.clusterVersion) return;
+    if (version <= meta.bootstrapVersion) return;
     meta.bootstrapVersion = version;
     const clusterVersion = Math.max(version, dataDir.identity.clusterVersion);
     // If this write fails, the next start adopts the version again.

@@ -123,7 +123,7 @@ async function replaceDisk(
 
 async function propose(
   cluster: MemberContext,
-  { id: requestedId, fresh, node }: MemberRequest,
+  { id: requestedId, fresh, holdsVersion, node }: MemberRequest,
 ): Promise<JoinResponse> {
   const { clock, raftStore, meta, metaClient } = cluster;
   // A restarting member needs no proposal. After a full restart there may be no quorum without it.
@@ -150,7 +150,9 @@ async function propose(
   if (unreported !== null)
     return notReady(`shard ${unreported} has not reported its current members yet`);
   const { diskId, release, labels } = node;
-  const versions = { min: node.versions.min, max: node.versions.max };
+  // Record the hold at once. If only the node's lost disk was holding the version, it would rise now.
+  const heldAt = holdsVersion ? cluster.dataDir.identity.clusterVersion : Infinity;
+  const versions = { min: node.versions.min, max: Math.min(node.versions.max, heldAt) };
   const info = { diskId, release, labels, versions, addresses: NO_ADDRESSES };
   const reply = await metaClient.propose({ op: 'join-node', id, node: info }, PROPOSE_TIMEOUT_MS);
   if (!reply.ok) return refuse(reply.code, reply.message);
