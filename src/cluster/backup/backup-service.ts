@@ -162,7 +162,7 @@ export class BackupService {
         revision: Math.max(...shards.map(({ revision }) => revision)),
         keys: shards.reduce((sum, { keys }) => sum + keys, 0),
         users,
-        // Unlike this node's metadata, its directory has a version before any leader uses it.
+        // This node's metadata may lag, but every directory records a version before any leader uses it.
         clusterVersion: this.#deps.dataDir.identity.clusterVersion,
       };
       await callAll({ step: 'confirm', id });

@@ -14,7 +14,7 @@ import { compareChunks, decodeChunkHeader, MAX_CHUNK_BYTES } from '../../rpc/cod
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
 const FORMAT_VERSION = 4;
-/** Has the same layout, but its readers ignore the manifest's cluster version. */
+/** The format of 1.0.0-rc.2. Only the number differs, which makes that release refuse newer data. */
 const OLD_FORMAT = { version: 3, maxClusterVersion: 9 };
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */

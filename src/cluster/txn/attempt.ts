@@ -410,7 +410,8 @@ export class Attempt {
 
   /**
    * Whether the attempt's range locks have kept writes and purges away from these keys, so that locking
-   * them need not advance its time. That is not enough if it relies on keeping all readers away too.
+   * them need not advance its time. Never true when it stages all locks: it then relies on blocking
+   * readers from its time on, which a range lock does not do.
    */
   #wereAlreadyProtected(items: readonly ReadItem[]): boolean {
     if (this.#ranges.size === 0 || this.#staging === 'all') return false;

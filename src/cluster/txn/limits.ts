@@ -55,11 +55,11 @@ export const EVENT_LOOP_LIMITS = {
 } as const;
 /** After this many runs, a group commits the prefix of its members that has all its data. */
 export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
-/** An attempt's time follows its new locks after this many incomplete runs, which repeat anyway. */
+/** How many of an attempt's first incomplete runs let its time advance. See `AttemptClock.onRerun`. */
 export const FREE_RERUNS = 3;
-/** A time in the future is this many times as far ahead as the last run would have needed. */
+/** An attempt that picks a future time allows this multiple of what its last run took to get its locks. */
 export const LEAD_GROWTH = 2;
-/** The runs that a long command repeats because time has passed share this many time limits. */
+/** A long command's total running time, as a multiple of its time limit. See `renewTimeLimit`. */
 export const MAX_TIME_LIMITS = 4;
 /** Every write checks each locked range. Beyond this many, a query locks its whole ACL key pattern. */
 export const MAX_RANGES = 32;

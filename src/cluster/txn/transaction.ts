@@ -168,7 +168,8 @@ export class Transaction {
       case 'conflict':
         return this.#retryConflict();
       case 'key-expired':
-        // Listed keys have no locks of their own to stage, so the retry hides its writes instead.
+        // A key that was only listed has no lock to stage, so readers can still see it expire. The retry
+        // instead blocks readers from every key that it might write.
         this.staging = outcome.hasListedKeys ? 'all' : 'expiring';
         return this.#retryConflict();
       case 'lease-expired':

@@ -8,7 +8,10 @@ export const MAX_PURGE_KEYS = 256;
 const SHARED_ELEMENTS = 256;
 /** Every key may remove this many elements, so that a large hash does not starve the keys after it. */
 const MIN_ELEMENTS = 8;
-/** Large fields count as many elements. After about 1 MiB of them, the other hashes wait for the next purge. */
+/**
+ * How far a purge may overdraw `SHARED_ELEMENTS` before it leaves the remaining hashes to the next one.
+ * A large field counts as many elements, so this is about 1 MiB.
+ */
 const MAX_EXCESS_ELEMENTS = 4096;
 
 /** The most elements that a purge of this many keys removes one by one. */

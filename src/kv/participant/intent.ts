@@ -97,7 +97,7 @@ export interface Chunk extends LockScope {
   /** Estimates the work of applying it. A full chunk weighs `FULL_CHUNK_WEIGHT`. */
   readonly weight: number;
   readonly expiresAt: EpochMs;
-  /** For staged locks: at the latest, when the first of the keys expires. Scans wait for the chunk from then on. */
+  /** For staged locks: scans wait for the chunk from this time on. None of its live keys expires earlier. */
   readonly firstKeyExpiry?: EpochMs | undefined;
   /** See `encodeWrites`. Has one revision, and no key twice. */
   readonly writes: Uint8Array;

@@ -433,6 +433,7 @@ export class Tree {
   /** Finds a name among those with the same prefix. All elements before `start` are below it. */
   #bisect(name: ByteKey, start: number): Position {
     const tail = fromByteKey(name.slice(NAME_PREFIX_BYTES));
+    // This bound sorts just after every name with the prefix, so finding its rank reads no tail.
     let [low, high] = [start, this.rank(`${truncate(name)}\0`)];
     while (low < high) {
       const index = Math.floor((low + high) / 2);
