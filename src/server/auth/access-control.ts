@@ -161,7 +161,7 @@ export class AccessControl {
   ): void {
     const { login } = cache;
     if (login?.caller.isAuthenticated && login.header === header) return void done(login.caller);
-    // A proxy may share the connection with a guesser, which could otherwise compare at full speed.
+    // Behind a proxy, a guesser may share this connection, and must not test guesses against the cache.
     cache.login = null;
     const credentials = this.isEnabled ? parseBasicAuth(header) : null;
     if (credentials === null) return void done(this.anonymous());
@@ -185,12 +185,13 @@ export class AccessControl {
     const { user, password } = credentials;
     if (!this.isEnabled) return user === DEFAULT_USER ? this.anonymous() : WRONG_PASSWORD;
     const host = stripPort(address);
-    // This precedes the lookups below, which would otherwise confirm guesses at full speed.
-    if (!(await this.#queue.acquire(host, requester))) return rejectedCaller(tooManyLogins());
     const digest = createHmac('sha256', this.#digestKey)
       .update(`${user.length}:${user}`)
       .update(password)
       .digest('base64');
+    // This precedes the lookups below, which would otherwise confirm guesses at full speed.
+    if (!(await this.#queue.acquire(host, digest, requester)))
+      return rejectedCaller(tooManyLogins());
     let result =
       this.#callerFor({ user, hash: this.#verified.get(digest) ?? '' }) ??
       this.#pending.get(digest);

@@ -15,6 +15,7 @@ export const LOGIN_LIMITS = {
 
 interface Waiter {
   readonly host: string;
+  readonly digest: string;
   readonly requester: Requester;
   resolve(hasSlot: boolean): void;
 }
@@ -27,16 +28,17 @@ export class LoginQueue {
   /**
    * Waits for a slot, which the caller must `release`.
    *
+   * @param digest - Equal for logins with equal credentials.
    * @returns False if the login was dropped instead, because the queue is full or was cleared.
    */
-  async acquire(host: string, requester: Requester): Promise<boolean> {
+  async acquire(host: string, digest: string, requester: Requester): Promise<boolean> {
     const used = this.#usedSlots.get(host) ?? 0;
     if (used < LOGIN_LIMITS.slotsPerHost) {
       this.#usedSlots.set(host, used + 1);
       return true;
     }
     return new Promise((resolve) => {
-      this.#waiting.push({ host, requester, resolve });
+      this.#waiting.push({ host, digest, requester, resolve });
       this.#enforceLimits();
     });
   }
@@ -56,13 +58,19 @@ export class LoginQueue {
 
   /**
    * Abandoned logins go last, so that a guesser needs a connection for each place in the queue. They
-   * still run, because a Redis client may send AUTH and a write, and close without waiting.
+   * still run, because a Redis client may send AUTH and a write, and close without waiting. That write
+   * must stay ahead of the client's next connection, so logins with equal credentials keep their order.
    */
   #nextWaiter(host: string): Waiter | undefined {
-    return (
-      this.#waiting.find((waiter) => waiter.host === host && !waiter.requester.hasLeft) ??
-      this.#waiting.find((waiter) => waiter.host === host)
-    );
+    const abandoned: Waiter[] = [];
+    for (const waiter of this.#waiting) {
+      if (waiter.host !== host) continue;
+      if (!waiter.requester.hasLeft)
+        return abandoned.find(({ digest }) => digest === waiter.digest) ?? waiter;
+      // An early turn confirms a guess. Only the oldest can get one, and they leave at the throttled rate.
+      if (abandoned.length < LOGIN_LIMITS.abandoned) abandoned.push(waiter);
+    }
+    return abandoned[0];
   }
 
   #enforceLimits(): void {

@@ -5,11 +5,11 @@ import { LOGIN_LIMITS, LoginQueue } from '../../../src/server/auth/login-queue.j
 function busyQueue() {
   const queue = new LoginQueue();
   for (const host of 'ab'.repeat(LOGIN_LIMITS.slotsPerHost))
-    void queue.acquire(host, { hasLeft: false });
+    void queue.acquire(host, 'running', { hasLeft: false });
   const events: string[] = [];
-  const wait = (host: string, name: string | number, hasLeft = false) =>
+  const wait = (host: string, name: string | number, hasLeft = false, digest = `${name}`) =>
     void queue
-      .acquire(host, { hasLeft })
+      .acquire(host, digest, { hasLeft })
       .then((hasSlot) => events.push(`${hasSlot ? 'run' : 'drop'} ${name}`));
   const takeEvents = () => new Promise(setImmediate).then(() => events.splice(0));
   return { queue, wait, takeEvents };
@@ -27,6 +27,17 @@ it("passes a slot to its host's logins in order, and to abandoned ones last", as
   }
   queue.clear();
   expect(await takeEvents()).toEqual(['drop other']);
+});
+
+it('keeps an abandoned login ahead of a later one with the same credentials', async () => {
+  const { queue, wait, takeEvents } = busyQueue();
+  wait('a', 'guess', true);
+  wait('a', 'abandoned', true, 'same');
+  wait('a', 'reconnected', false, 'same');
+  for (const name of ['abandoned', 'reconnected', 'guess']) {
+    queue.release('a');
+    expect(await takeEvents()).toEqual([`run ${name}`]);
+  }
 });
 
 it.each(['waiting', 'abandoned'] as const)(
