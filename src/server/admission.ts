@@ -389,7 +389,7 @@ export class AdmissionControl implements Router {
       requester,
       done,
       arrivedAt,
-      wasConnected: !requester.hasLeft,
+      wasConnected: routed.wasConnected ?? !requester.hasLeft,
       hasSeenProgress: false,
     };
     const shard = workClass === 'crossShard' ? ALL_SHARDS : route.group;

@@ -39,6 +39,11 @@ import { WriteSet } from './write-set.js';
 
 /** How often the deadlines of waiting writes are checked. */
 const CHECK_INTERVAL_MS = 50;
+/**
+ * The least time that a write gets after its wait, unless its client has set the deadline. A write that
+ * timed out in flight would have an unknown outcome, and could still be applied after later ones.
+ */
+const MIN_RUN_MS = 1000;
 /** A waiting write can outlive its connection, and then counts toward no client's memory. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
@@ -51,6 +56,8 @@ const DROPPED = new RkvError('TIMEOUT', 'the client left before the write could 
 class Client {
   /** The unanswered writes, both waiting and routed. */
   readonly writes = new Set<Write>();
+  /** Those of `writes` that are long commands or wait for one. */
+  readonly longWrites = new Set<Write>();
   waitingCount = 0;
   /** The position of the disconnect. */
   leftAt = Infinity;
@@ -60,11 +67,6 @@ class Client {
   get hasLeft(): boolean {
     return this.leftAt !== Infinity;
   }
-
-  get waitsForLongCommand(): boolean {
-    for (const { isLong } of this.writes) if (isLong) return true;
-    return false;
-  }
 }
 
 interface Write {
@@ -73,8 +75,6 @@ interface Write {
   readonly router: Router;
   readonly routed: Routed;
   readonly done: (response: RoutedResponse) => void;
-  /** Whether the write is a long command or waits for one. */
-  isLong: boolean;
 }
 
 interface Waiter {
@@ -93,7 +93,7 @@ const isBlockingPop = (work: Request): boolean =>
 const heapBytes = ({ routed: { work } }: Write): number =>
   work.bytes + work.argumentCount * ROUTED_ARGUMENT_BYTES;
 
-/** A group has no request ID, key report or audit log for each client. */
+/** A group is one `Routed`, so its members cannot have their own request IDs or callbacks. */
 function isGroupable({ work, requestId, onKeyReport, onAudit }: Routed): boolean {
   if (requestId !== null || onKeyReport !== undefined) return false;
   if (work.bytes > MAX_GROUP_BYTES || isImportBatch(work)) return false;
@@ -139,7 +139,7 @@ export class WriteFence {
   readonly #waiters = new Set<Waiter>();
   #waitingBytes = 0;
   #position = 0;
-  /** The highest position of any write, of one with several keys, and of the others by bucket. */
+  /** For `#mayBeOvertaken`: the position of the latest write, multi-key write, and single-key write per bucket. */
   readonly #latest = { any: 0, multiKey: 0, byBucket: new Float64Array(BUCKETS) };
   #timer: Timer | null = null;
   #isCheckDeferred = false;
@@ -180,10 +180,10 @@ export class WriteFence {
       this.#claim(client, new WriteSet(user).add(work));
     }
     this.#recordPosition(work, position);
-    const write: Write = { client, position, router, routed, done, isLong: false };
+    const write: Write = { client, position, router, routed, done };
     client.writes.add(write);
     routed.onLong = () => {
-      write.isLong = true;
+      if (client.writes.has(write)) client.longWrites.add(write);
       onLong?.();
     };
     if (this.#claims.size === 0 && client.waitingCount === 0) this.#route(write);
@@ -219,7 +219,7 @@ export class WriteFence {
 
   #abandon(requester: Requester, backlog: Backlog | undefined): void {
     const client = this.#clientOf(requester);
-    // The connection is still open, and its next writes must wait like any others.
+    // A request has timed out, but its connection stays open. Its next writes count as a new client's.
     if (!requester.hasLeft) this.#clients.delete(requester);
     if (!client.hasLeft) {
       client.leftAt = ++this.#position;
@@ -260,10 +260,13 @@ export class WriteFence {
   }
 
   #enqueue(waiter: Waiter): void {
+    const { routed, client } = waiter.write;
+    // Admission control detects overload by the clients that give up, including those that do so here.
+    routed.wasConnected ??= !client.hasLeft;
     this.#waiters.add(waiter);
     this.#waitingBytes += heapBytes(waiter.write);
     // Only `#check` can tell whether the write must stay behind the client's other waiting writes.
-    if (waiter.write.client.waitingCount++ > 0) this.#checkSoon();
+    if (client.waitingCount++ > 0) this.#checkSoon();
     else this.#checkLater();
   }
 
@@ -271,7 +274,6 @@ export class WriteFence {
     this.#waiters.delete(waiter);
     this.#waitingBytes -= heapBytes(waiter.write);
     waiter.write.client.waitingCount--;
-    waiter.write.isLong = false;
   }
 
   #checkSoon(): void {
@@ -299,8 +301,10 @@ export class WriteFence {
     for (const waiter of [...this.#waiters].sort((a, b) => a.write.position - b.write.position)) {
       const { write, writeSet } = waiter;
       const { client, routed } = write;
+      // Decided anew below. Otherwise a write that waits for its own client would keep itself long.
+      const wasLong = client.longWrites.delete(write);
       // As everywhere, waiting for a long command does not count against the timeout.
-      if (write.isLong) routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
+      if (wasLong) routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
       waiter.checkedAt = now;
       if (this.#failIfOver(waiter, now)) continue;
       const own = held.get(client);
@@ -308,11 +312,10 @@ export class WriteFence {
         own !== undefined && [...writeSet.conflicts].some((label) => own.has(label));
       const blocker = followsOwn ? client : this.#tryRelease(waiter, groups);
       if (blocker === null) continue;
-      const wasLong = write.isLong;
-      // Cleared first, because the blocker may be the write's own client.
-      write.isLong = false;
-      write.isLong = blocker.waitsForLongCommand;
-      if (write.isLong && !wasLong) routed.onLong?.();
+      if (blocker.longWrites.size > 0) {
+        client.longWrites.add(write);
+        if (!wasLong) routed.onLong?.();
+      }
       if (client.waitingCount === 1) continue;
       const labels = own ?? new Set<string>();
       for (const label of writeSet.labels) labels.add(label);
@@ -340,6 +343,9 @@ export class WriteFence {
     const blocker = this.#findBlocker(waiter, group);
     if (blocker !== null) return blocker;
     this.#dequeue(waiter);
+    const { routed } = waiter.write;
+    if (routed.requester?.isPatient)
+      routed.deadline = Math.max(routed.deadline, waiter.checkedAt + MIN_RUN_MS) as MonoMs;
     if (label === null || group === undefined) this.#route(waiter.write);
     else {
       group.add(waiter);
@@ -392,7 +398,7 @@ export class WriteFence {
       if (own.length > 0)
         this.#finish(waiter.write, routed.work.kind === 'group' ? own : (own[0] as Reply));
       else {
-        // The time may have gone into another member's unavailable shard.
+        // Gives back the time spent in the group, which may have waited for another member's shard.
         routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
         this.#enqueue({ ...waiter, mayJoinGroup, checkedAt: now });
       }
@@ -402,6 +408,7 @@ export class WriteFence {
 
   #finish(write: Write, response: RoutedResponse): void {
     write.client.writes.delete(write);
+    write.client.longWrites.delete(write);
     write.done(response);
     this.#releaseIfFinished(write.client);
   }

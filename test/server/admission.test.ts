@@ -2,10 +2,12 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import type { ShardRoute } from '../../src/cluster/router/routing-table.js';
 import type { Routed, RoutedResponse } from '../../src/cluster/router/types.js';
+import type { Clock } from '../../src/common/clock.js';
 import { commandRequest } from '../../src/kv/request.js';
 import { MemoryBudget } from '../../src/memory/budget.js';
 import { startRespServer } from '../../src/redis/server.js';
 import { AdmissionControl, SHED } from '../../src/server/admission.js';
+import { WriteFence } from '../../src/server/write-fence.js';
 import type { NodeId } from '../../src/shard/ids.js';
 import { command } from '../kv/support/memory-keyspace.js';
 import { FakeRouter, serverOptions } from '../redis/support/fake-server.js';
@@ -31,6 +33,14 @@ class Model {
   readonly metrics = { shedRequests: 0 };
   readonly warn = vi.fn();
   #timers: { at: number; run: () => void }[] = [];
+  readonly clock: Clock = {
+    ...manualClock(),
+    monotonic: () => this.now as never,
+    // The manual clock is too slow for thousands of timers.
+    after: (ms, run) => this.#timers.push({ at: this.now + ms, run }) as never,
+    defer: (run) => void this.#timers.push({ at: this.now, run }),
+  };
+  capacity = CAPACITY;
   readonly admission = new AdmissionControl({
     router: {
       execute: (routed, done) => {
@@ -41,13 +51,7 @@ class Model {
       },
     },
     routing: {
-      clock: {
-        ...manualClock(),
-        monotonic: () => this.now as never,
-        // The manual clock is too slow for thousands of timers.
-        after: (ms, run) => this.#timers.push({ at: this.now + ms, run }) as never,
-        defer: (run) => void this.#timers.push({ at: this.now, run }),
-      },
+      clock: this.clock,
       route: (bucket) => ({ group: bucket < 128 ? 1 : 2 }) as ShardRoute,
       firstBuckets: () => [0, 128],
       leader: () => this.leader,
@@ -84,7 +88,8 @@ class Model {
     this.metrics.shedRequests = 0;
     for (const end = this.now + 1000 * seconds; this.now < end; ) {
       this.now += TICK_MS;
-      for (const done of this.queue.splice(0, (CAPACITY * TICK_MS) / 1000)) done(this.response);
+      for (const done of this.queue.splice(0, (this.capacity * TICK_MS) / 1000))
+        done(this.response);
       const due = this.#timers.filter(({ at }) => at <= this.now);
       this.#timers = this.#timers.filter(({ at }) => at > this.now);
       for (const { run } of due) run();
@@ -105,6 +110,45 @@ class Model {
     return this.routed.length > before;
   }
 }
+
+describe('behind the write fence', () => {
+  const capacity = 200;
+
+  /** Writes to `keyCount` keys in turn, and tells the fence when a client gives up. */
+  class FencedModel extends Model {
+    readonly #router = new WriteFence(this.clock).guard(this.admission);
+    keyCount = 1;
+    #sent = 0;
+
+    override send(patienceMs: number): void {
+      const requester = { hasLeft: false, isPatient: true };
+      const work = commandRequest(command('incr', `{k}${this.#sent++ % this.keyCount}`));
+      // Distinct authorities prevent groups, which this model would serve at the cost of one write.
+      const authority = {} as Routed['authority'];
+      const routed = { work, requestId: null, requester, authority, deadline: this.now + 5000 };
+      let isAnswered = false;
+      this.#router.execute(routed as Routed, (response) => {
+        isAnswered = true;
+        if (!(response instanceof RkvError) && !requester.hasLeft) this.answeredInTime++;
+      });
+      this.clock.after(patienceMs, () => {
+        if (!isAnswered) this.#router.abandon(Object.assign(requester, { hasLeft: true }));
+      });
+    }
+  }
+
+  it.each([1, 300])(
+    'recovers from an outage while overloaded with writes to %i keys',
+    (keyCount) => {
+      const model = Object.assign(new FencedModel(), { keyCount, capacity: 0 });
+      model.leader = null;
+      model.run(4, 1.5 * capacity);
+      Object.assign(model, { capacity, leader: 1 });
+      model.run(4, 1.5 * capacity);
+      expect(model.run(5, 1.5 * capacity).answered).toBeGreaterThan(0.7 * capacity);
+    },
+  );
+});
 
 describe('the limit on arguments in flight', () => {
   const exists = (keys: number) =>

@@ -68,6 +68,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly authority?: Authority | undefined;
   /** If absent, the request is exempt from admission control and the write fence. */
   readonly requester?: Requester | undefined;
+  /** Set if the request has waited in the write fence: whether its client was connected before that. */
+  wasConnected?: boolean;
   /** Called after the commit, for each admin command that a script has called or was denied. */
   readonly onAudit?: ((command: string, wasDenied: boolean) => void) | undefined;
   /** Called whenever the request becomes or waits for a long command, which suspends `deadline`. */
