@@ -104,6 +104,13 @@ it('orders the write of a client that was killed', async () => {
   expect(value()).toBe('new');
 });
 
+it('orders a script in unparsed input', async () => {
+  const { sendAndClose, overwrite, router } = await open('address');
+  await sendAndClose('WATCH f,EVAL script 1 b');
+  await overwrite();
+  expect(router.held).toHaveLength(1);
+});
+
 it('does not hold up writes to other keys', async () => {
   const { sendAndClose, overwrite, router } = await open('address');
   await sendAndClose('SET f 1,WATCH f,GET b,SET a 1');

@@ -16,7 +16,11 @@ function setUp() {
   });
   const send = (line: string, options: Partial<Routed> = {}) => {
     const [name = '', ...args] = line.split(' ');
-    const work = commandRequest({ name, database: 0, args: args.map((arg) => Buffer.from(arg)) });
+    const work = commandRequest({
+      name,
+      database: 0,
+      args: args.map((arg) => Buffer.from(arg, 'latin1')),
+    });
     const { requester = { hasLeft: false } } = options;
     const deadline = (clock.monotonic() + 1000) as MonoMs;
     const responses: RoutedResponse[] = [];
@@ -94,6 +98,13 @@ it.each([
   ['eval s 0', 'script|load s', 'same', false],
   ['eval s 1 {q}a', 'set {q}b 1', 'other', true],
   ['eval s 1 {q}a', 'set {r}b 1', 'same', false],
+  ['eval s 1 bull:q:wait bull:q:', 'set bull:q:7:lock 1', 'same', true],
+  ['eval s 1 bull:q:wait \x99bull:q:\xa0', 'eval t 1 bull:q:7', 'same', true],
+  ['eval s 2 bull:q:meta bull:q:', 'del bull:q:7', 'same', true],
+  ['eval s 1 bull:q:wait bull:q:', 'del bull:r:7', 'same', false],
+  ['eval s 1 bull:q:wait bull:q:', 'del bull:q:7', 'other', false],
+  ['eval s 2 user:1 user:2 user:1', 'del user:3', 'same', false],
+  ['eval s 1 user:\xc3\xa9', 'del user:3', 'same', false],
   ['set {q}a 1', 'set {q}b 1', 'same', false],
 ])('orders %s and %s of the %s user: %s', (one, other, user, waits) => {
   for (const [first, second] of [
@@ -115,6 +126,25 @@ it('times out a waiting write without running it', () => {
   respond();
   expect(responses).toMatchObject([{ code: 'TIMEOUT' }]);
   expect(held).toEqual([]);
+});
+
+it('treats an absent user as the default one', () => {
+  const { send, held } = setUp();
+  send('eval s 0').leave();
+  send('blpop q 0', { user: 'default' });
+  expect(held).toHaveLength(1);
+});
+
+it.each([
+  { isPatient: true, remainingMs: 1000 },
+  { isPatient: false, remainingMs: 1 },
+])('leaves a write $remainingMs ms after a long wait if isPatient is $isPatient', (example) => {
+  const { send, clock, respond, held } = setUp();
+  send('set a 1').leave();
+  send('set a 2', { requester: { hasLeft: false, isPatient: example.isPatient } }).leave();
+  clock.advance(999);
+  respond();
+  expect(held[0]?.routed.deadline).toBe(clock.monotonic() + example.remainingMs);
 });
 
 it('suspends the timeouts of a chain of writes behind a long command', () => {
