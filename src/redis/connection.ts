@@ -43,9 +43,9 @@ const MAX_UNREAD_BYTES = 64 * 1024;
  * ahead, by about as much as a client can leave behind in the kernel's buffers.
  */
 const READ_AHEAD = { afterMs: 100, bytes: 4 * 1024 * 1024 };
-/** The rest of the current event-loop iteration, one to read a socket's data, and one to read its end. */
+/** Event-loop iterations until a FIN is reported: the current one, one for the data, and one for the FIN. */
 const ITERATIONS_TO_NOTICE_DISCONNECT = 3;
-/** A backlog is listed again after an AUTH in it, but each listing can take milliseconds. */
+/** Each AUTH in a backlog has its keys listed again for the new user, which can take milliseconds. */
 const MAX_BACKLOG_LISTINGS = 3;
 
 /** The most that Node.js reads from a socket at once. */

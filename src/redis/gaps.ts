@@ -34,7 +34,7 @@ export class Gaps {
 
   /** @param result - The response to a request of the command, or what its handler threw. */
   onResult(command: PendingCommand, result: RoutedResponse): void {
-    // This adds nothing, and must not stop the earlier commands that still run in the same bucket.
+    // All later commands are refused already. A gap in this bucket would also stop its lane's earlier ones.
     if (result === SKIPPED && this.#failed.has(null)) return;
     if (leavesGap(result) && !this.#failed.has(command.bucket))
       this.#failed.set(command.bucket, command);
