@@ -17,6 +17,7 @@ import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
+import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
@@ -43,6 +44,7 @@ const SCENARIOS = [
   ...BULLMQ_SCENARIOS,
   ...GROWTH_SCENARIOS,
   TRANSACTION_SCENARIO,
+  COMMAND_SCENARIO,
   LONG_COMMAND_SCENARIO,
   WATCH_SCENARIO,
   ZONE_SCENARIO,
@@ -55,7 +57,7 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--keys N] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--keys N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
@@ -63,11 +65,16 @@ const flags = parseOptions(USAGE, {
   chart: { type: 'string' },
   rounds: { type: 'string' },
   keys: { type: 'string' },
+  cases: { type: 'string' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
 });
 const selected = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
-const rounds = parseInteger(USAGE, 'rounds', flags.rounds ?? (flags.quick ? '1' : '3'), 1);
+const givenRounds =
+  flags.rounds === undefined ? undefined : parseInteger(USAGE, 'rounds', flags.rounds, 1);
+const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
+  givenRounds ?? (flags.quick ? 1 : defaultRounds);
+const cases = flags.cases === undefined ? undefined : new RegExp(flags.cases);
 const keys = flags.keys === undefined ? undefined : parseInteger(USAGE, 'keys', flags.keys, 1000);
 if (keys !== undefined && keys % 1000 !== 0)
   exitWithUsage(USAGE, '--keys must be a multiple of 1000.');
@@ -98,7 +105,8 @@ async function runScenario(
   parent: Scope,
   scenario: Scenario,
   baseline?: Baseline,
-): Promise<string> {
+): Promise<Results> {
+  const rounds = roundsOf(scenario);
   const references = baseline && flags.chart === undefined ? [] : (scenario.references ?? []);
   const systems = [{ name: 'rkv', run: scenario.run }, ...references].map((system) => ({
     ...system,
@@ -113,7 +121,7 @@ async function runScenario(
       const runs = new Map(
         systems.map(({ name, root, run }) => [
           name,
-          run({ scope, root, keys, quick: flags.quick }),
+          run({ scope, root, keys, cases, quick: flags.quick }),
         ]),
       );
       for await (const [system, sample] of interleave(runs)) {
@@ -133,7 +141,7 @@ async function runScenario(
     const caption = 'Operations per second (higher is better; each workload has its own scale)';
     writeFileSync(flags.chart, barChart(caption, results.toBarGroups('ops/s', charted)));
   }
-  return results.toMarkdown();
+  return results;
 }
 
 await runMain(async (scope) => {
@@ -144,16 +152,23 @@ await runMain(async (scope) => {
   const baseline =
     flags.against === undefined ? undefined : await buildBaseline(scope, flags.against);
   const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GiB`;
-  console.log(`Medians of ${rounds} round(s) on ${machine}, Node ${process.versions.node}.`);
+  console.log(`Medians on ${machine}, Node ${process.versions.node}.`);
   let completed = 0;
   for (const scenario of selected) {
-    console.log(`\n## ${scenario.name}: ${scenario.description}\n`);
+    console.log(
+      `\n## ${scenario.name}: ${scenario.description} (${roundsOf(scenario)} round(s))\n`,
+    );
     const missing = scenario.requires?.find((program) => !isInstalled(program));
     if (missing !== undefined) {
       console.log(`Skipped: install ${missing} to run this scenario.`);
       continue;
     }
-    console.log(await runScenario(scope, scenario, baseline));
+    const results = await runScenario(scope, scenario, baseline);
+    console.log(scenario.report?.(results) ?? results.toMarkdown());
+    if (results.disagreements.size > 0) {
+      console.error(`The systems' replies differ in: ${[...results.disagreements].join('; ')}`);
+      return 1;
+    }
     completed += 1;
   }
   return completed > 0 ? 0 : 1;

@@ -1,7 +1,14 @@
 /** Interleaves the systems under comparison and summarizes their samples. */
 import { markdownTable } from '../lib/markdown.js';
 import type { BarGroup } from './chart.js';
-import type { Sample } from './scenario.js';
+
+export interface Sample {
+  readonly workload: string;
+  /** Keyed by metric name, including the unit. */
+  readonly metrics: Readonly<Record<string, number>>;
+  /** Must be the same in all samples of the workload. */
+  readonly replyDigest?: string;
+}
 
 /** Advances the iterators round-robin, one at a time, until all are exhausted. */
 export async function* interleave<T>(
@@ -32,24 +39,39 @@ function formatNumber(value: number): string {
 
 /** Collects samples, and reports their medians and the ratio of the first system to each other. */
 export class Results {
-  readonly #systems: readonly string[];
+  readonly systems: readonly string[];
+  /** The workloads whose samples had different replies. */
+  readonly disagreements = new Set<string>();
+  readonly #replyDigests = new Map<string, string | undefined>();
   readonly #rows = new Map<string, { workload: string; metric: string; bySystem: number[][] }>();
 
   constructor(systems: readonly string[]) {
-    this.#systems = systems;
+    this.systems = systems;
   }
 
-  add(system: string, { workload, metrics }: Sample): void {
+  get workloads(): string[] {
+    return [...this.#replyDigests.keys()];
+  }
+
+  add(system: string, { workload, metrics, replyDigest }: Sample): void {
+    if (replyDigest !== (this.#replyDigests.get(workload) ?? replyDigest))
+      this.disagreements.add(workload);
+    this.#replyDigests.set(workload, replyDigest);
     for (const [metric, value] of Object.entries(metrics)) {
       const key = `${workload}\n${metric}`;
       const row = this.#rows.get(key) ?? {
         workload,
         metric,
-        bySystem: this.#systems.map((): number[] => []),
+        bySystem: this.systems.map((): number[] => []),
       };
-      row.bySystem[this.#systems.indexOf(system)]!.push(value);
+      row.bySystem[this.systems.indexOf(system)]!.push(value);
       this.#rows.set(key, row);
     }
+  }
+
+  median(workload: string, metric: string, system: string): number {
+    const row = this.#rows.get(`${workload}\n${metric}`);
+    return median(row?.bySystem[this.systems.indexOf(system)] ?? []);
   }
 
   /** Returns the medians of one metric for the given systems, grouped by workload. */
@@ -60,13 +82,13 @@ export class Results {
         title: workload,
         bars: systems.map((label) => ({
           label,
-          value: median(bySystem[this.#systems.indexOf(label)]!),
+          value: median(bySystem[this.systems.indexOf(label)]!),
         })),
       }));
   }
 
   toMarkdown(): string {
-    const [first, ...others] = this.#systems;
+    const [first, ...others] = this.systems;
     const rows = [...this.#rows.values()].map(({ workload, metric, bySystem }) => {
       // A median would hide errors that occur in only one round.
       const summaries = bySystem.map((values) =>
@@ -76,6 +98,6 @@ export class Results {
       return [workload, metric, ...[...summaries, ...ratios].map(formatNumber)];
     });
     const ratioTitles = others.map((other) => `${first} / ${other}`);
-    return markdownTable(['Workload', 'Metric', ...this.#systems, ...ratioTitles], rows);
+    return markdownTable(['Workload', 'Metric', ...this.systems, ...ratioTitles], rows);
   }
 }

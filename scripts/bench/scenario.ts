@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import type { LoadResult } from '../../src/tools/bench/load.js';
 import type { Scope } from '../lib/scope.js';
+import type { Results, Sample } from './compare.js';
 
 export interface BenchContext {
   /** Closed at the end of the round. */
@@ -10,15 +11,13 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `ten-million` and `import` scenarios. */
+  /** Overrides the number of keys in the `ten-million`, `import` and `commands` scenarios. */
   readonly keys?: number | undefined;
+  /** Selects cases of the `commands` scenario by name. */
+  readonly cases?: RegExp | undefined;
 }
 
-export interface Sample {
-  readonly workload: string;
-  /** Keyed by metric name, including the unit. */
-  readonly metrics: Readonly<Record<string, number>>;
-}
+export type { Sample };
 
 /** Runs one round. At each `yield` the driver switches to the next system under comparison. */
 type Round = (context: BenchContext) => AsyncGenerator<Sample>;
@@ -31,6 +30,9 @@ export interface Scenario {
   readonly run: Round;
   /** Other systems that run the same workloads. */
   readonly references?: readonly { readonly name: string; readonly run: Round }[];
+  readonly defaultRounds?: number;
+  /** Replaces the standard Markdown table. */
+  readonly report?: (results: Results) => string;
 }
 
 export const countErrors = (result: LoadResult): number =>

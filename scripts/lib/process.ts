@@ -95,12 +95,12 @@ export function cpuTimeMs(pids: readonly number[], of: 'self' | 'children' = 'se
   }, 0);
 }
 
-/** Waits until the processes together use almost no CPU time. Linux only. */
-export async function waitUntilIdle(pids: readonly number[]): Promise<void> {
+/** Waits until the processes together use almost no CPU time for `windowMs`. Linux only. */
+export async function waitUntilIdle(pids: readonly number[], windowMs = 1000): Promise<void> {
   const isIdle = async () => {
     const before = cpuTimeMs(pids);
-    await sleep(1_000);
-    return cpuTimeMs(pids) - before <= IDLE_CPU_MS_PER_SECOND;
+    await sleep(windowMs);
+    return cpuTimeMs(pids) - before <= (IDLE_CPU_MS_PER_SECOND * windowMs) / 1000;
   };
-  await waitFor('the servers to become idle', isIdle, { timeoutMs: 600_000 });
+  await waitFor('the servers to become idle', isIdle, { timeoutMs: 600_000, intervalMs: 0 });
 }
