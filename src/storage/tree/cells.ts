@@ -15,6 +15,7 @@
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
+import { ByteWriter, sizeOfVarint } from '../../rpc/codec/byte-codec.js';
 
 export const PAGE_ID_BYTES = 6;
 const SIZE_BYTES = 4;
@@ -42,6 +43,43 @@ function varint(value: number): string {
 
 export const inlineCell = (name: ByteKey, value: ByteKey): string =>
   varint(name.length) + varint(2 * value.length) + name + value;
+
+interface CellContents {
+  readonly name: ByteKey;
+  readonly value: Uint8Array;
+}
+
+const scratch = new ByteWriter();
+
+export const inlineCellBytes = ({ name, value }: CellContents): number =>
+  sizeOfVarint(name.length) + sizeOfVarint(2 * value.length) + name.length + value.length;
+
+/** Like `inlineCell` for each element, without the intermediate strings. */
+export function inlineCells(elements: readonly CellContents[]): string {
+  scratch.reset();
+  for (const { name, value } of elements) {
+    scratch.varint(name.length);
+    scratch.varint(2 * value.length);
+    scratch.latin1(name);
+    const at = scratch.advance(value.length);
+    scratch.buffer.set(value, at);
+  }
+  return scratch.buffer.toString('latin1', 0, scratch.offset);
+}
+
+/** Copies cells to the start of a reused buffer, which V8 reads several times faster than a string. */
+export function toScratch(cells: string): Uint8Array {
+  scratch.reset();
+  scratch.latin1(cells);
+  return scratch.buffer;
+}
+
+/** FNV-1a over a cell, as a signed 32-bit integer. The finalizer makes it suitable for sums. */
+export function cellChecksum(cells: Uint8Array, start: number, end: number): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (cells[at] as number), 0x01000193);
+  return mix32(hash);
+}
 
 /** The start of an out-of-line value's reference, which depends only on the value. */
 export const valueFingerprint = (value: Uint8Array): string =>
@@ -163,13 +201,9 @@ export class CellCursor {
     return this.nameBytes + this.valueBytes;
   }
 
-  /** FNV-1a over the cell, as a signed 32-bit integer. The finalizer makes it suitable for sums. */
   get checksum(): number {
-    const { cells, end } = this;
-    let hash = 0x811c9dc5 | 0;
-    for (let at = this.start; at < end; at++)
-      hash = Math.imul(hash ^ cells.charCodeAt(at), 0x01000193);
-    return mix32(hash);
+    const { cells, start, end } = this;
+    return cellChecksum(toScratch(cells.slice(start, end)), 0, end - start);
   }
 
   /** Negative, zero or positive if the cell's name is before, equal to or after `name`. */

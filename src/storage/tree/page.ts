@@ -10,11 +10,13 @@ import { decodeUint, encodeUint } from '../../common/integers.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import {
   CellCursor,
+  cellChecksum,
   inlineCell,
   isTruncated,
   NAME_PREFIX_BYTES,
   PAGE_ID_BYTES,
   replaceCells,
+  toScratch,
   withTruncatedName,
 } from './cells.js';
 
@@ -190,22 +192,25 @@ export function references(page: Page): PageRef[] {
   return refs;
 }
 
+const EMPTY_SUMMARY: Summary = { count: 0, bytes: 0, checksum: 0 };
+
+export const addSummaries = (a: Summary, b: Summary, sign: 1 | -1 = 1): Summary => ({
+  count: a.count + sign * b.count,
+  bytes: a.bytes + sign * b.bytes,
+  checksum: (a.checksum + sign * b.checksum) | 0,
+});
+
 /** Computes the totals that a reference to the page must hold. */
 export function summarize(page: Page): Summary {
   if (page.kind === 'value')
     return { count: 0, bytes: page.value.length, checksum: crc32(page.value) | 0 };
+  if (page.kind === 'inner')
+    return references(page).reduce((sum, child) => addSummaries(sum, child), EMPTY_SUMMARY);
   let [count, bytes, checksum] = [0, 0, 0];
-  if (page.kind === 'inner') {
-    for (const child of references(page)) {
-      count += child.count;
-      bytes += child.bytes;
-      checksum = (checksum + child.checksum) | 0;
-    }
-  } else {
-    for (const cell = new CellCursor(page.cells); cell.next(); count++) {
-      bytes += cell.elementBytes;
-      checksum = (checksum + cell.checksum) | 0;
-    }
+  const encoded = toScratch(page.cells);
+  for (const cell = new CellCursor(page.cells); cell.next(); count++) {
+    bytes += cell.elementBytes;
+    checksum = (checksum + cellChecksum(encoded, cell.start, cell.end)) | 0;
   }
   return { count, bytes, checksum };
 }
@@ -217,33 +222,40 @@ const PAGE_OVERHEAD_BYTES = 200;
 export const pageMemory = (page: Page): number =>
   PAGE_OVERHEAD_BYTES + (page.kind === 'value' ? page.value : page.cells).length;
 
-/**
- * Where to split a page: in half, next to a new first or last element of the tree, or at the offset
- * in the last leaf from which cells were appended.
- */
-export type SplitPoint = 'middle' | 'first' | 'last' | number;
+/** Cells that were appended to those of the last leaf. */
+interface Appended {
+  readonly before: string;
+  readonly cells: string;
+  readonly summary: Summary;
+}
+
+/** Where to split a page: in half, next to a new first or last element of the tree, or before appended cells. */
+export type SplitPoint = 'middle' | 'first' | 'last' | Appended;
 
 /** Splits a page that has at least two cells. `separator` bounds the right half. */
 export function splitPage(
-  page: TreePage,
+  { kind, version, cells }: TreePage,
   point: SplitPoint,
-): [left: TreePage, separator: ByteKey, right: TreePage] {
-  const { cells } = page;
+): { left: TreePage; separator: ByteKey; right: TreePage; rightSummary: Summary } {
   const offsets = { first: 0, middle: cells.length / 2, last: cells.length };
-  const target =
-    typeof point === 'string' ? offsets[point] : page.kind === 'leaf' ? point : offsets.last;
+  const appended = typeof point === 'object' && kind === 'leaf' ? point : null;
+  const target = typeof point === 'string' ? offsets[point] : (appended?.before ?? cells).length;
   const cell = new CellCursor(cells);
-  let previous: ByteKey;
+  const previous = new CellCursor(cells);
   cell.next();
   do {
-    previous = cell.name;
+    previous.end = cell.start;
     cell.next();
   } while (cell.start < target && cell.end < cells.length);
-  return [
-    { ...page, cells: copyString(cells.slice(0, cell.start)) },
-    page.kind === 'leaf' ? shortestSeparator(previous, cell.name) : cell.name,
-    { ...page, cells: copyString(cells.slice(cell.start)) },
-  ];
+  previous.next();
+  const halves = cell.start === target ? appended : null;
+  const right = { kind, version, cells: halves?.cells ?? copyString(cells.slice(cell.start)) };
+  return {
+    left: { kind, version, cells: halves?.before ?? copyString(cells.slice(0, cell.start)) },
+    separator: kind === 'leaf' ? shortestSeparator(previous.name, cell.name) : cell.name,
+    right,
+    rightSummary: halves?.summary ?? summarize(right),
+  };
 }
 
 /** Copies a substring, which V8 would otherwise keep as a view of its whole parent. */

@@ -6,9 +6,9 @@
  * edit. Only the edits are replicated: the same edits on the same root always yield the same pages.
  * The algorithm is therefore part of the log format, and changing it needs a new entry version.
  *
- * All operations work on one open leaf. Its ancestors are updated only when it is closed, so a run of
- * operations on neighboring elements descends once. Splits and merges are never put off, which keeps
- * the result independent of what was read between the edits.
+ * All operations work on one open leaf, whose ancestors are open too. A page's parent is updated only
+ * when the page is closed, so operations in ascending order visit and rewrite each page once. Splits and
+ * merges are never put off, which keeps the result independent of what was read between the edits.
  *
  * Pages are merged only when the result fits, and never share elements with a sibling. The height
  * stays logarithmic in the number of insertions (Sen and Tarjan, "Deletion Without Rebalancing in
@@ -21,6 +21,8 @@ import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/
 import {
   CellCursor,
   inlineCell,
+  inlineCellBytes,
+  inlineCells,
   isTruncated,
   MAX_INLINE_NAME_BYTES,
   NAME_PREFIX_BYTES,
@@ -31,6 +33,7 @@ import {
   withTruncatedName,
 } from './cells.js';
 import {
+  addSummaries,
   childCells,
   childCount,
   childRef,
@@ -57,7 +60,7 @@ export interface TreeEdit {
   readonly index: number;
   readonly deleteCount: number;
   readonly element: Element | null;
-  /** Instead of an element: cells from `Tree.contents`, to append at the end. */
+  /** Instead of an element: cells from `Tree.contents` or `Tree.pack`, to append at the end. */
   readonly cells?: string;
 }
 
@@ -92,28 +95,29 @@ interface Position {
   readonly cell: CellCursor | null;
 }
 
-/** An inner page on the way to the open leaf. */
+/** Where an open page is in its parent. */
 interface PathStep {
-  readonly cells: string;
-  /** The child that leads to the leaf, and the rank of its first element. */
+  readonly parent: OpenPage;
+  /** The reference to the page when it was opened. */
   readonly child: PageRef;
-  readonly rank: number;
   /** Offsets of the child's cell, and of the cell before it. */
   readonly start: number;
   readonly end: number;
   readonly previousStart: number | null;
 }
 
-interface OpenLeaf {
-  /** From the root down. Empty if the leaf is the root. */
-  readonly path: readonly PathStep[];
-  /** The rank of the leaf's first element. */
+interface OpenPage {
+  readonly kind: TreePage['kind'];
+  /** Null for the root. */
+  readonly step: PathStep | null;
+  /** The rank of the page's first element. */
   readonly rank: number;
-  /** The leaf covers the names with `lowerBound <= name < upperBound`. */
+  /** The page covers the names with `lowerBound <= name < upperBound`. */
   readonly lowerBound: ByteKey;
   readonly upperBound: ByteKey | null;
-  /** The tree's totals when the leaf was opened. */
+  /** The tree's totals when the page was opened. All changes since then are in its subtree. */
   readonly totals: Summary;
+  /** Like `count`, does not reflect the changes of an open child. */
   cells: string;
   count: number;
   isChanged: boolean;
@@ -129,20 +133,36 @@ interface Checkpoint {
   readonly root: TreePage;
   readonly nextPageId: number;
   readonly totals: Summary;
-  readonly leaf: OpenLeaf | null;
+  readonly open: OpenPage | null;
   /** Undo log: the earlier value of each changed entry of `#written`, or undefined for a new one. */
   readonly overwritten: Map<number, Page | null | undefined>;
 }
 
-const coversName = ({ lowerBound, upperBound }: OpenLeaf, name: ByteKey): boolean =>
+const coversName = ({ lowerBound, upperBound }: OpenPage, name: ByteKey): boolean =>
   lowerBound <= name && (upperBound === null || name < upperBound);
 
 /** Whether a search for `name` has stopped at a name or separator only because that is truncated. */
 const needsTail = (stop: ByteKey | null, name: ByteKey): boolean =>
   stop !== null && isTruncated(stop) && stop === truncate(name);
 
+/** Whether a descent from the root, as described for `Tree.#seek`, would reach the page. */
+function covers(page: OpenPage, index: number | null, name: ByteKey | null): boolean {
+  if (index === null) return coversName(page, name as ByteKey);
+  const end = page.rank + page.count;
+  if (index < page.rank) return false;
+  return name === null
+    ? index < end
+    : (index > page.rank || page.lowerBound <= name) &&
+        (index < end || (index === end && coversName(page, name)));
+}
+
+const copyPath = (page: OpenPage): OpenPage => ({
+  ...page,
+  step: page.step && { ...page.step, parent: copyPath(page.step.parent) },
+});
+
 /** Returns a cursor whose next cell is the leaf's element at `index`, and moves the hint there. */
-function cursorBefore(leaf: OpenLeaf, index: number): CellCursor {
+function cursorBefore(leaf: OpenPage, index: number): CellCursor {
   const { cells, count, hintIndex, hintOffset } = leaf;
   if (index === count) return new CellCursor(cells, cells.length);
   const usesHint = hintIndex <= index;
@@ -162,13 +182,15 @@ const MAX_INNER_BYTES = 1024;
 const UNSPLITTABLE_CELLS = { leaf: 1, inner: 3 };
 /** A root leaf may be larger than other leaves, so that more collections are a single record. */
 const MAX_ROOT_BYTES = 4096;
+/** Larger leaves are filled by several edits. */
+const MAX_PACKED_BYTES = 4096;
 /** Bounds the memory of a command that reads a whole tree. Changed pages are always kept. */
 const MAX_RETAINED_PAGES = 4096;
 
 /** A page below this share of its limit is merged with a sibling if they fit together. */
 const MIN_FILL = 1 / 4;
 
-const isOverfull = ({ kind, cells }: TreePage, limits: PageLimits): boolean =>
+const isOverfull = ({ kind, cells }: Omit<TreePage, 'version'>, limits: PageLimits): boolean =>
   cells.length > limits[kind] &&
   new CellCursor(cells).skip(UNSPLITTABLE_CELLS[kind]) < cells.length;
 
@@ -198,7 +220,8 @@ export class Tree {
   readonly #read = new Map<number, Page>();
   readonly #written = new Map<number, Page | null>();
   readonly #unlinked: PageRef[] = [];
-  #leaf: OpenLeaf | null = null;
+  /** The lowest open page. */
+  #open: OpenPage | null = null;
   /** The result of the last `#locate`, cached because most writes look their element up first. */
   #lastPosition: Position | null = null;
   #checkpoint: Checkpoint | null = null;
@@ -314,6 +337,32 @@ export class Tree {
   }
 
   /**
+   * Groups elements into leaves, for `appendEdit`. That is much cheaper than an edit for each, here
+   * and on every replica. Large elements, and those that do not fill a leaf, are passed through.
+   */
+  *pack(elements: Iterable<Element>): Generator<string | Element, void> {
+    const maxBytes = Math.min(this.#limits.leaf, MAX_PACKED_BYTES);
+    const pending: Element[] = [];
+    let pendingBytes = 0;
+    for (const element of elements) {
+      const bytes = inlineCellBytes(element);
+      if (bytes > maxBytes || this.#isOutOfLine(element.value)) {
+        yield* pending.splice(0);
+        yield element;
+        pendingBytes = 0;
+        continue;
+      }
+      if (pendingBytes + bytes > maxBytes) {
+        yield inlineCells(pending.splice(0));
+        pendingBytes = 0;
+      }
+      pending.push(element);
+      pendingBytes += bytes;
+    }
+    yield* pending;
+  }
+
+  /**
    * Returns the bytes that edits have copied beyond the usual size of a page since the last call.
    * Long separators can make every page on a path that large, however short the edit is.
    */
@@ -332,7 +381,7 @@ export class Tree {
       root: this.#root,
       nextPageId: this.#nextPageId,
       totals: { count: this.#count, bytes: this.#bytes, checksum: this.#checksum },
-      leaf: this.#leaf && { ...this.#leaf },
+      open: this.#open && copyPath(this.#open),
       overwritten: new Map(),
     };
   }
@@ -357,7 +406,7 @@ export class Tree {
     this.#count = count;
     this.#bytes = bytes;
     this.#checksum = checkpoint?.totals.checksum ?? 0;
-    this.#leaf = checkpoint?.leaf ? { ...checkpoint.leaf } : null;
+    this.#open = checkpoint?.open ? copyPath(checkpoint.open) : null;
     this.#root = checkpoint?.root ?? this.#base.page;
     this.#nextPageId = (checkpoint ?? this.#base).nextPageId;
     this.#unlinked.length = checkpoint?.unlinkedCount ?? 0;
@@ -368,7 +417,7 @@ export class Tree {
 
   /** Returns the result of the edits. The tree must not be edited afterwards. */
   finish(): TreeChange {
-    this.#closeLeaf();
+    this.#closeAll();
     const base = this.#base;
     const version = this.edits.length === 0 ? base.version : this.#version;
     return {
@@ -410,8 +459,7 @@ export class Tree {
 
   #locate(name: ByteKey): Position {
     if (this.#lastPosition?.name === name) return this.#lastPosition;
-    const leaf =
-      this.#leaf !== null && coversName(this.#leaf, name) ? this.#leaf : this.#openLeaf(null, name);
+    const leaf = this.#seek(null, name);
     const cell = new CellCursor(leaf.cells, leaf.hintOffset);
     const usesHint = leaf.hintIndex > 0 && cell.next() && cell.compareName(name) <= 0;
     let index = usesHint ? leaf.hintIndex : 0;
@@ -458,32 +506,23 @@ export class Tree {
   /**
    * Opens the leaf that has the element at `index`. With a name, opens the leaf where that name is
    * inserted at `index` instead: between two leaves, the one where a search will look for it.
+   * Descends by name alone if `index` is null.
    */
-  #seek(index: number, name: ByteKey | null): OpenLeaf {
-    const leaf = this.#leaf;
-    if (leaf === null || index < leaf.rank) return this.#openLeaf(index, name);
-    const end = leaf.rank + leaf.count;
-    const isInside =
-      name === null
-        ? index < end
-        : (index > leaf.rank || leaf.lowerBound <= name) &&
-          (index < end || (index === end && coversName(leaf, name)));
-    return isInside ? leaf : this.#openLeaf(index, name);
+  #seek(index: number | null, name: ByteKey | null): OpenPage {
+    while (this.#open !== null && !covers(this.#open, index, name)) this.#closePage();
+    return this.#descend(index, name);
   }
 
   /**
-   * Descends by name alone if `index` is null, and otherwise as described for `#seek`.
+   * Continues a `#seek` from the lowest open page, or from the root.
    *
    * @param maxUnread - The path ends at a subtree of up to this many elements that starts at `index`.
    *   The result then has no cells.
    */
-  #openLeaf(index: number | null, name: ByteKey | null, maxUnread = 0): OpenLeaf {
-    this.#closeLeaf();
-    const path: PathStep[] = [];
-    let page = this.#root;
-    let [rank, count, lowerBound] = [0, this.#count, ''];
-    let upperBound: ByteKey | null = null;
+  #descend(index: number | null, name: ByteKey | null, maxUnread = 0): OpenPage {
+    let page = this.#open ?? this.#openPage(this.#root, null, 0, '', null);
     while (page.kind === 'inner') {
+      let { rank, count, lowerBound, upperBound } = page;
       const { cells } = page;
       const cell = cellAt(cells, 0);
       let start = 0;
@@ -500,29 +539,36 @@ export class Tree {
       }
       const child = childRef(cellAt(cells, start));
       if (start > 0) lowerBound = child.lowerBound;
-      path.push({ cells, child, rank, start, end: cell.start, previousStart });
-      page = rank === index && count <= maxUnread ? EMPTY_LEAF : (this.#load(child) as TreePage);
+      const step = { parent: page, child, start, end: cell.start, previousStart };
+      const loaded = rank === index && count <= maxUnread ? EMPTY_LEAF : this.#load(child);
+      page = this.#openPage(loaded as TreePage, step, rank, lowerBound, upperBound);
     }
-    this.#leaf = {
-      path,
+    return page;
+  }
+
+  #openPage({ kind, cells }: TreePage, step: PathStep | null, rank: number, lowerBound: ByteKey, upperBound: ByteKey | null): OpenPage {
+    this.#open = {
+      kind,
+      step,
       rank,
       lowerBound,
       upperBound,
       totals: { count: this.#count, bytes: this.#bytes, checksum: this.#checksum },
-      cells: page.cells,
-      count,
+      cells,
+      count: step?.child.count ?? this.#count,
       isChanged: false,
       hintIndex: 0,
       hintOffset: 0,
     };
-    return this.#leaf;
+    return this.#open;
   }
 
-  #closeLeaf(hasShrunk = false, splitPoint: SplitPoint = 'middle'): void {
-    const leaf = this.#leaf;
-    this.#leaf = null;
-    if (leaf?.isChanged)
-      this.#ascend(leaf.path, this.#page('leaf', leaf.cells), leaf.totals, hasShrunk, splitPoint);
+  #closeLeaf(hasShrunk: boolean, splitPoint?: SplitPoint): void {
+    if (this.#open?.kind === 'leaf') this.#closePage(hasShrunk, splitPoint);
+  }
+
+  #closeAll(): void {
+    while (this.#open !== null) this.#closePage();
   }
 
   /**
@@ -588,7 +634,7 @@ export class Tree {
     leaf.isChanged = true;
     leaf.hintIndex = index - leaf.rank;
     leaf.hintOffset = start;
-    const limit = (leaf.path.length === 0 ? this.#rootLimits : this.#limits).leaf;
+    const limit = (leaf.step === null ? this.#rootLimits : this.#limits).leaf;
     if (cells.length > limit || (hasShrunk && cells.length <= MIN_FILL * limit))
       this.#closeLeaf(hasShrunk, splitPoint);
   }
@@ -604,12 +650,12 @@ export class Tree {
       return;
     }
     const leaf = this.#seek(this.#count, cellAt(cells, 0).name);
-    const { count, bytes, checksum } = summarize({ kind: 'leaf', version: 0, cells });
-    const offset = leaf.cells.length;
-    this.#addToTotals(count, bytes, checksum);
+    const appended = summarize({ kind: 'leaf', version: 0, cells });
+    const splitPoint = { before: leaf.cells, cells, summary: appended };
+    this.#addToTotals(appended.count, appended.bytes, appended.checksum);
     leaf.cells += cells;
     leaf.isChanged = true;
-    this.#closeLeaf(false, offset);
+    this.#closeLeaf(false, splitPoint);
   }
 
   #deleteRange(index: number, count: number): void {
@@ -632,10 +678,11 @@ export class Tree {
 
   /** Unlinks the largest whole subtrees from `index` on. Returns their number of elements. */
   #unlinkAt(index: number, maxCount: number): number {
-    const { path, totals, count: first } = this.#openLeaf(index, null, maxCount);
-    const step = path.at(-1);
-    if (step === undefined || first > maxCount) return 0;
-    const cell = new CellCursor(step.cells, step.start);
+    this.#closeAll();
+    const { step, count: first } = this.#descend(index, null, maxCount);
+    if (step === null || first > maxCount) return 0;
+    const { parent } = step;
+    const cell = new CellCursor(parent.cells, step.start);
     let count = 0;
     while (cell.next() && count + childCount(cell) <= maxCount) {
       const child = childRef(cell);
@@ -643,37 +690,41 @@ export class Tree {
       this.#addToTotals(-child.count, -child.bytes, -child.checksum);
       count += child.count;
     }
-    this.#leaf = null;
-    const cells = replaceCells(step.cells, step.start, cell.start, '');
-    this.#ascend(path.slice(0, -1), this.#page('inner', cells), totals, false, 'middle');
+    parent.cells = replaceCells(parent.cells, step.start, cell.start, '');
+    parent.isChanged = true;
+    this.#closeAll();
     return count;
   }
 
   /**
-   * Stores a changed page and its ancestors, splitting, merging and freeing them as needed.
+   * Stores the lowest open page if it has changed, splitting, merging or freeing it as needed. Also
+   * closes the ancestors that may then have to split or merge.
+   */
+  #closePage(hasShrunk = false, splitPoint: SplitPoint = 'middle'): void {
+    const { kind, step, totals, cells, isChanged } = this.#open as OpenPage;
+    this.#open = step?.parent ?? null;
+    if (!isChanged) return;
+    let page = this.#page(kind, cells);
+    if (step === null) {
+      while (isOverfull(page, this.#rootLimits))
+        page = this.#page('inner', childCells(this.#store(page, summarize(page), '', undefined, splitPoint)));
+      this.#root = hasShrunk ? this.#collapse(page) : page;
+      return;
+    }
+    const { parent } = step;
+    const children = this.#replaceChild(step.child, page, totals, splitPoint);
+    parent.cells = replaceCells(parent.cells, step.start, step.end, childCells(children));
+    parent.count += this.#count - totals.count;
+    parent.isChanged = true;
+    if (hasShrunk) parent.cells = this.#mergeIfUnderfull(parent.cells, step);
+    if (hasShrunk || isOverfull(parent, this.#limits)) this.#closePage(hasShrunk, splitPoint);
+  }
+
+  /**
+   * Returns the children that take the place of a changed one.
    *
    * @param before - The tree's totals before the page was changed.
    */
-  #ascend(
-    path: readonly PathStep[],
-    changed: TreePage,
-    before: Summary,
-    hasShrunk: boolean,
-    splitPoint: SplitPoint,
-  ): void {
-    let page = changed;
-    for (let level = path.length - 1; level >= 0; level--) {
-      const step = path[level] as PathStep;
-      const children = this.#replaceChild(step.child, page, before, splitPoint);
-      const cells = replaceCells(step.cells, step.start, step.end, childCells(children));
-      page = this.#page('inner', hasShrunk ? this.#mergeIfUnderfull(cells, step) : cells);
-    }
-    while (isOverfull(page, this.#rootLimits))
-      page = this.#page('inner', childCells(this.#store(page, '', undefined, splitPoint)));
-    this.#root = hasShrunk ? this.#collapse(page) : page;
-  }
-
-  /** Returns the children that take the place of a changed one. */
   #replaceChild(
     { id, count, bytes, checksum, lowerBound }: PageRef,
     page: TreePage,
@@ -684,33 +735,31 @@ export class Tree {
       this.#free(id);
       return [];
     }
-    if (isOverfull(page, this.#limits)) return this.#store(page, lowerBound, id, splitPoint);
-    this.#write(id, page);
-    return [
-      {
-        id,
-        version: this.#version,
-        count: count + this.#count - before.count,
-        bytes: bytes + this.#bytes - before.bytes,
-        checksum: (checksum + this.#checksum - before.checksum) | 0,
-        lowerBound,
-      },
-    ];
+    const summary = {
+      count: count + this.#count - before.count,
+      bytes: bytes + this.#bytes - before.bytes,
+      checksum: (checksum + this.#checksum - before.checksum) | 0,
+    };
+    return this.#store(page, summary, lowerBound, id, splitPoint);
   }
 
   /** Writes a page, split into as many as its size requires. The first of them gets `id`. */
   #store(
     page: TreePage,
+    summary: Summary,
     lowerBound: ByteKey,
     id = this.#nextPageId++,
     splitPoint: SplitPoint = 'middle',
   ): PageRef[] {
     if (isOverfull(page, this.#limits)) {
-      const [left, separator, right] = splitPage(page, splitPoint);
-      return [...this.#store(left, lowerBound, id), ...this.#store(right, separator)];
+      const { left, separator, right, rightSummary } = splitPage(page, splitPoint);
+      return [
+        ...this.#store(left, addSummaries(summary, rightSummary, -1), lowerBound, id),
+        ...this.#store(right, rightSummary, separator),
+      ];
     }
     this.#write(id, page);
-    const { count, bytes, checksum } = summarize(page);
+    const { count, bytes, checksum } = summary;
     return [{ id, version: this.#version, count, bytes, checksum, lowerBound }];
   }
 
@@ -744,7 +793,7 @@ export class Tree {
       while (last.end < leftPage.cells.length) last.next();
       joined = { ...joined, cells: this.#mergeWithNext(joined.cells, last.start) ?? joined.cells };
     }
-    const merged = this.#store(joined, left.lowerBound, left.id);
+    const merged = this.#store(joined, addSummaries(left, right), left.lowerBound, left.id);
     return replaceCells(cells, start, cell.end, childCells(merged));
   }
 
