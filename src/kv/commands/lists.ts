@@ -67,7 +67,7 @@ const pushCommand = (name: string, end: ListEnd, condition?: 'if-exists'): Comma
   handler(txn, args) {
     const list = openList(txn, args);
     if (condition === 'if-exists' && list.length === 0) return 0;
-    for (let i = 1; i < args.length; i++) list.push(end, arg(args, i));
+    list.pushAll(end, args.slice(1));
     list.key.notify(PUSH_EVENTS[end]);
     return list.length;
   },

@@ -130,8 +130,7 @@ const sort =
     if (storeIndex === null) return values;
     const destination = txn.key(arg(args, storeIndex));
     destination.delete();
-    const list = new List(destination);
-    for (const value of values) list.push('RIGHT', value ?? EMPTY_BYTES);
+    new List(destination).pushAll('RIGHT', values.map((value) => value ?? EMPTY_BYTES));
     notifyStored(destination, 'sortstore');
     return values.length;
   };

@@ -57,7 +57,8 @@ const MAX_VISITED_CELLS = 2048;
 /** Larger values are out of line, so searching a leaf does not pass over them. */
 const MAX_CELL_BYTES = 2048;
 /** The cost of adding a leaf to a tree, apart from its bytes. */
-const LEAF_COPY_STEPS = 2000;
+const LEAF_COPY_STEPS = 500;
+const LEAF_BYTES_PER_STEP = 4;
 /** The memory of a buffered edit, apart from its name and value. */
 const EDIT_BYTES = 128;
 
@@ -123,7 +124,7 @@ const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
   EDIT_STEPS +
   Math.min(deleteCount, MAX_VISITED_CELLS) +
   (element ? 2 * elementSteps(element) : 0) +
-  (cells ? LEAF_COPY_STEPS + 2 * cells.length : 0);
+  (cells ? LEAF_COPY_STEPS + cells.length / LEAF_BYTES_PER_STEP : 0);
 
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
@@ -396,17 +397,27 @@ export class BufferedKey implements Key {
   addElements(elements: readonly Element[]): number {
     const tree = must(this.#tree(), 'the tree of the key');
     const oldCount = tree.count;
-    /** The last name of the tree, once it is known. Any higher one is appended without a search. */
-    let lastName: ByteKey | null = null;
-    for (const element of inNameOrder(this.#txn, elements)) {
-      const { name } = element;
-      const isLast = lastName !== null && name > lastName;
-      if (!isLast && this.element(name) !== null) continue;
-      const index: number = isLast ? tree.count : tree.rank(name);
-      if (index === tree.count) lastName = name;
+    const sorted = inNameOrder(this.#txn, elements);
+    for (const [i, element] of sorted.entries()) {
+      if (this.element(element.name) !== null) continue;
+      const index = tree.rank(element.name);
+      if (index === tree.count) {
+        const isNew = ({ name }: Element, at: number) => at === i || (at > i && name !== sorted[at - 1]?.name);
+        this.appendElements(sorted.filter(isNew));
+        break;
+      }
       this.#edit({ index, deleteCount: 0, element });
     }
     return tree.count - oldCount;
+  }
+
+  appendElements(elements: Iterable<Element>): void {
+    const tree = must(this.#tree(), 'the tree of the key');
+    for (const item of tree.pack(elements)) {
+      const oldCount = tree.count;
+      this.#edit(appendEdit(item, oldCount));
+      this.#txn.charge((tree.count - oldCount - 1) * ELEMENT_SCAN_STEPS);
+    }
   }
 
   deleteElements(elements: readonly Pick<Element, 'name'>[]): number {

@@ -242,6 +242,8 @@ export interface Key {
    * @returns How many were inserted. Of several with the same name, only the first is.
    */
   addElements(elements: readonly Element[]): number;
+  /** Adds elements at the end of an existing collection. Their names must keep its order. */
+  appendElements(elements: Iterable<Element>): void;
   /** Deletes elements by name, given in any order. Returns how many existed. */
   deleteElements(elements: readonly Pick<Element, 'name'>[]): number;
   /** Counts the elements whose names are below `name`. */

@@ -1,6 +1,7 @@
 /** Lists. Elements have no names, and are addressed by their position in the tree. */
-import { BAD_FORMAT } from '../handler/errors.js';
-import { type Key, LIST } from '../handler/txn.js';
+import { MAX_VALUE_BYTES } from '../../api/limits.js';
+import { BAD_FORMAT, VALUE_TOO_LARGE } from '../handler/errors.js';
+import { type Element, type Key, LIST } from '../handler/txn.js';
 import type { ValueType } from './value-type.js';
 
 export type ListEnd = 'LEFT' | 'RIGHT';
@@ -8,6 +9,13 @@ export type ListEnd = 'LEFT' | 'RIGHT';
 /** A search reads windows that double in size between these, so that an early match reads little. */
 const MIN_WINDOW = 16;
 const MAX_WINDOW = 4096;
+
+function* toElements(values: Iterable<Uint8Array>): Iterable<Element> {
+  for (const value of values) {
+    if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
+    yield { name: '', value };
+  }
+}
 
 /** A view of a key as a list. A missing key is an empty list. Indexes must be in range. */
 export class List {
@@ -54,6 +62,14 @@ export class List {
   push(end: ListEnd, value: Uint8Array): void {
     if (!this.key.exists) this.key.createCollection(LIST);
     this.insert(end === 'LEFT' ? 0 : this.length, value);
+  }
+
+  /** Like `push` for each value in turn. */
+  pushAll(end: ListEnd, values: readonly Uint8Array[]): void {
+    if (values.length > 0 && end === 'RIGHT') {
+      if (!this.key.exists) this.key.createCollection(LIST);
+      this.key.appendElements(toElements(values));
+    } else for (const value of values) this.push(end, value);
   }
 
   /** Removes up to `count` elements and returns them, outermost first. */
@@ -104,8 +120,8 @@ export const LIST_TYPE: ValueType<'list'> = {
   encoding: (key) => (key.elementBytes <= MAX_LISTPACK_BYTES ? 'listpack' : 'quicklist'),
   dump: (_txn, key) => new List(key).slice(0, key.elementCount),
   restore(_txn, key, values) {
-    const list = new List(key);
-    for (const value of values) list.push('RIGHT', value);
-    if (!key.exists) throw BAD_FORMAT;
+    key.createCollection(LIST);
+    key.appendElements(toElements(values));
+    if (key.elementCount === 0) throw BAD_FORMAT;
   },
 };

@@ -117,6 +117,12 @@ export function replaceCells(cells: string, start: number, end: number, inserted
   return [cells.slice(0, start), inserted, cells.slice(end)].join('');
 }
 
+export function countCells(cells: string): number {
+  let count = 0;
+  for (const cell = new CellCursor(cells); cell.next(); ) count++;
+  return count;
+}
+
 /** Visits a page's cells in order. The fields are offsets of the current cell in `cells`. */
 export class CellCursor {
   readonly cells: string;

@@ -34,7 +34,8 @@ import {
 import { type GroupMember, namedKeys } from '../../../kv/request.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import type { Revision } from '../../../shard/ids.js';
-import { type Page, pageMemory, summarize } from '../../../storage/tree/page.js';
+import { countCells } from '../../../storage/tree/cells.js';
+import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../../storage/tree/tree.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
@@ -467,6 +468,6 @@ function* shortestEdits({ base, edits, change }: TreeMutation): Generator<TreeEd
   for (const item of tree.contents()) {
     yield appendEdit(item, count);
     count +=
-      typeof item === 'string' ? summarize({ kind: 'leaf', version: 0, cells: item }).count : 1;
+      typeof item === 'string' ? countCells(item) : 1;
   }
 }
