@@ -13,7 +13,7 @@ import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../commo
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import { CELL_OVERHEAD_BYTES, MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
+import { CELL_OVERHEAD_BYTES, countCells, MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
@@ -56,8 +56,9 @@ const NO_PATCHES: readonly Patch[] = [];
 const MAX_VISITED_CELLS = 2048;
 /** Larger values are out of line, so searching a leaf does not pass over them. */
 const MAX_CELL_BYTES = 2048;
-/** The cost of adding a leaf to a tree, apart from its bytes. */
-const LEAF_COPY_STEPS = 500;
+/** The cost of adding a leaf to a tree, apart from its cells and bytes. */
+const LEAF_COPY_STEPS = 300;
+const CELL_COPY_STEPS = 6;
 const LEAF_BYTES_PER_STEP = 4;
 /** The memory of a buffered edit, apart from its name and value. */
 const EDIT_BYTES = 128;
@@ -124,7 +125,7 @@ const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
   EDIT_STEPS +
   Math.min(deleteCount, MAX_VISITED_CELLS) +
   (element ? 2 * elementSteps(element) : 0) +
-  (cells ? LEAF_COPY_STEPS + cells.length / LEAF_BYTES_PER_STEP : 0);
+  (cells ? LEAF_COPY_STEPS + countCells(cells) * CELL_COPY_STEPS + cells.length / LEAF_BYTES_PER_STEP : 0);
 
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
@@ -295,8 +296,12 @@ export class BufferedKey implements Key {
     this.#txn.checkSize(from.elementBytes);
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
-    for (const item of (from.#tree() as Tree).contents())
-      this.#edit(appendEdit(item, this.elementCount));
+    // Paying for the leaves first ends a run that is over budget before it has built a tree in vain.
+    const items = Array.from((from.#tree() as Tree).contents(), (item) => {
+      this.#txn.charge(editSteps(appendEdit(item, 0)) - EDIT_STEPS);
+      return item;
+    });
+    for (const item of items) this.#edit(appendEdit(item, this.elementCount), EDIT_STEPS);
   }
 
   moveFrom(source: Key): void {
@@ -517,9 +522,9 @@ export class BufferedKey implements Key {
     this.#edit({ index, deleteCount: Number(exists), element: value && { name, value } });
   }
 
-  #edit(edit: TreeEdit): void {
+  #edit(edit: TreeEdit, steps = editSteps(edit)): void {
     if (edit.element !== null) this.#checkElement(edit.element);
-    this.#txn.charge(editSteps(edit));
+    this.#txn.charge(steps);
     const state = this.#beginTreeWrite();
     const tree = state.tree as Tree;
     tree.edit(edit);
