@@ -184,6 +184,8 @@ const UNSPLITTABLE_CELLS = { leaf: 1, inner: 3 };
 const MAX_ROOT_BYTES = 4096;
 /** Larger leaves are filled by several edits. */
 const MAX_PACKED_BYTES = 4096;
+/** Up to this length, V8 searches for a string without building tables first. */
+const SEARCHED_BYTES = 6;
 /** Bounds the memory of a command that reads a whole tree. Changed pages are always kept. */
 const MAX_RETAINED_PAGES = 4096;
 
@@ -301,11 +303,13 @@ export class Tree {
   indexesOf(value: Uint8Array, start: number, end: number): number[] {
     const isOutOfLine = this.#isOutOfLine(value);
     const text = isOutOfLine ? valueFingerprint(value) : toByteKey(value);
+    // Searching for the whole text is slow if the values share a prefix, as JSON documents do.
+    const ending = text.slice(-SEARCHED_BYTES);
     const indexes: number[] = [];
     for (const { cell, index, count } of this.#leaves(start, end, false)) {
-      if (!cell.cells.includes(text)) continue;
+      if (!cell.cells.includes(ending)) continue;
       for (let i = 0; i < count && cell.next(); i++) {
-        if (cell.valueBytes !== value.length || !cell.cells.startsWith(text, cell.valueStart))
+        if (cell.valueBytes !== value.length || cell.cells.slice(cell.valueStart, cell.valueStart + text.length) !== text)
           continue;
         if (!isOutOfLine || Buffer.compare(this.#value(cell), value) === 0) indexes.push(index + i);
       }
