@@ -14,12 +14,13 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;
 
-const HIGH = new Uint32Array(256);
-const LOW = new Uint32Array(256);
-for (let byte = 0; byte < 256; byte++) {
+/** Entry `256 * n + byte` is the CRC of the byte followed by n zeros ("slicing-by-4", Kounavis and Berry). */
+const HIGH = new Int32Array(4 * 256);
+const LOW = new Int32Array(4 * 256);
+for (let entry = 0; entry < HIGH.length; entry++) {
   let high = 0;
-  let low = byte;
-  for (let bit = 0; bit < 8; bit++) {
+  let low = entry & 0xff;
+  for (let bit = 0; bit < 8 * (1 + (entry >> 8)); bit++) {
     const odd = (low & 1) === 1;
     low = (low >>> 1) | ((high & 1) << 31);
     high >>>= 1;
@@ -28,15 +29,28 @@ for (let byte = 0; byte < 256; byte++) {
       high ^= POLYNOMIAL_HIGH;
     }
   }
-  HIGH[byte] = high;
-  LOW[byte] = low;
+  HIGH[entry] = high;
+  LOW[entry] = low;
 }
+
+const lookUpWord = (table: Int32Array, word: number): number =>
+  (table[768 + (word & 0xff)] as number) ^
+  (table[512 + ((word >>> 8) & 0xff)] as number) ^
+  (table[256 + ((word >>> 16) & 0xff)] as number) ^
+  (table[word >>> 24] as number);
 
 /** CRC-64/Jones, continued from `seed`. */
 export function crc64(bytes: Uint8Array, seed = 0n): bigint {
   let high = Number(seed >> 32n) | 0;
   let low = Number(seed & 0xffffffffn) | 0;
-  for (let i = 0; i < bytes.length; i++) {
+  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let i = 0;
+  for (const last = bytes.length - 4; i <= last; i += 4) {
+    const word = low ^ words.getInt32(i, true);
+    low = high ^ lookUpWord(LOW, word);
+    high = lookUpWord(HIGH, word);
+  }
+  for (; i < bytes.length; i++) {
     const index = (low ^ (bytes[i] as number)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);
     high = (high >>> 8) ^ (HIGH[index] as number);

@@ -4,6 +4,7 @@
  * text, and throw `BAD_FORMAT`.
  */
 import { formatInteger } from '../../common/decimal.js';
+import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { RdbReader, wellFormed } from './rdb-strings.js';
 
@@ -135,27 +136,37 @@ export function* readIntset(reader: RdbReader): Iterable<Buffer> {
 
 type Item = Uint8Array | number | bigint;
 
-function encodeElement(item: Item): Uint8Array[] {
+const out = new ByteWriter();
+
+function writeElement(item: Item): void {
   if (typeof item === 'object') {
-    if (item.length < 64) return [Buffer.of(0x80 | item.length), item];
-    const header = Buffer.alloc(5, STRING_32);
-    header.writeUInt32LE(item.length, 1);
-    return [header, item];
+    if (item.length < 64) out.byte(0x80 | item.length);
+    else {
+      out.byte(STRING_32);
+      const at = out.advance(4);
+      out.buffer.writeUInt32LE(item.length, at);
+    }
+    const at = out.advance(item.length);
+    out.buffer.set(item, at);
+  } else if (item >= 0 && item < 0x80) out.byte(Number(item));
+  else {
+    out.byte(INT_64);
+    const at = out.advance(8);
+    out.buffer.writeBigInt64LE(BigInt(item), at);
   }
-  if (item >= 0 && item < 0x80) return [Buffer.of(Number(item))];
-  const bytes = Buffer.alloc(9, INT_64);
-  bytes.writeBigInt64LE(BigInt(item), 1);
-  return [bytes];
 }
 
 /** Encodes strings and signed 64-bit integers, not always in their shortest form. */
 export function encodeListpack(items: readonly Item[]): Buffer {
-  const elements = items.flatMap((item) => {
-    const chunks = encodeElement(item);
-    const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
-    return [...chunks, Buffer.from(encodeBacklen(bytes))];
-  });
-  const pack = Buffer.concat([Buffer.alloc(HEADER_BYTES), ...elements, Buffer.of(END)]);
+  out.reset();
+  out.advance(HEADER_BYTES);
+  for (const item of items) {
+    const start = out.offset;
+    writeElement(item);
+    for (const byte of encodeBacklen(out.offset - start)) out.byte(byte);
+  }
+  out.byte(END);
+  const pack = out.finish();
   pack.writeUInt32LE(pack.length, 0);
   pack.writeUInt16LE(Math.min(items.length, UNKNOWN_COUNT), 4);
   return pack;

@@ -2,11 +2,13 @@
 import { must } from '../../common/assert.js';
 import type { RdbStreamItem } from '../encodings/rdb-stream.js';
 import type { Txn } from '../handler/txn.js';
-import { Stream } from './stream.js';
+import { Stream, type StreamEntry } from './stream.js';
 import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
 import type { ValueType } from './value-type.js';
 
 const LISTPACK_ITEM_STEPS = 60;
+/** Entries are appended in batches that fill many leaves, but take little memory. */
+const RESTORED_BATCH_BYTES = 64 * 1024;
 
 function* dumpStream(txn: Txn, stream: Stream): Iterable<RdbStreamItem> {
   const toUnix = (time: number): number => time + txn.wallOffsetMs;
@@ -40,9 +42,17 @@ export const STREAM_TYPE: ValueType<'stream'> = {
     const fromUnix = (time: number): number => Math.min(time, 2 ** 52) - txn.wallOffsetMs;
     const stream = Stream.create(txn, key);
     let group: ConsumerGroup | null = null;
+    const batch: StreamEntry[] = [];
+    let batchBytes = 0;
     for (const item of items) {
-      if (item.kind === 'entry') stream.append(item.id, item.fields);
-      else if (item.kind === 'counters') {
+      if (item.kind === 'entry') {
+        batch.push(item);
+        for (const { length } of item.fields) batchBytes += 1 + length;
+        if (batchBytes < RESTORED_BATCH_BYTES) continue;
+        stream.appendAll(batch.splice(0));
+        batchBytes = 0;
+      } else if (item.kind === 'counters') {
+        stream.appendAll(batch);
         stream.lastId = item.lastId;
         stream.maxDeletedId = item.maxDeletedId;
         stream.entriesAdded = item.entriesAdded;

@@ -96,10 +96,19 @@ export class Stream {
 
   /** `id` must be greater than `lastId`. */
   append(id: StreamId, fields: readonly Uint8Array[]): void {
-    this.key.putElement(nameWithId(ENTRY_PREFIX, id), encodeFields(fields));
-    if (this.length++ === 0) this.firstId = id;
-    this.lastId = id;
-    this.entriesAdded++;
+    this.appendAll([{ id, fields }]);
+  }
+
+  /** Like `append` for each entry in turn. */
+  appendAll(entries: readonly StreamEntry[]): void {
+    this.key.addElements(
+      entries.map(({ id, fields }) => ({ name: nameWithId(ENTRY_PREFIX, id), value: encodeFields(fields) })),
+    );
+    for (const { id } of entries) {
+      if (this.length++ === 0) this.firstId = id;
+      this.lastId = id;
+      this.entriesAdded++;
+    }
   }
 
   entry(id: StreamId): StreamEntry | null {
