@@ -1,5 +1,6 @@
 /** HyperLogLog commands. */
 import { OK } from '../../api/reply.js';
+import { partitionPoint } from '../../common/binary-search.js';
 import {
   decodeRegisters,
   emptyHyperLogLog,
@@ -47,10 +48,11 @@ function writeSketch(key: Key, sketch: Buffer): void {
     key.setString(sketch, key.expiresAt);
     return;
   }
-  let start = 0;
-  let end = sketch.length;
-  while (start < end && sketch[start] === old[start]) start++;
-  while (start < end && sketch[end - 1] === old[end - 1]) end--;
+  // A few native comparisons are much faster than a loop over 12 KiB.
+  const { length } = sketch;
+  const isSame = (from: number, to: number) => sketch.compare(old, from, to, from, to) === 0;
+  const start = partitionPoint(length, (at) => isSame(0, at + 1));
+  const end = partitionPoint(length, (at) => at < start || !isSame(at, length));
   key.patchString(start, sketch.subarray(start, end));
 }
 
