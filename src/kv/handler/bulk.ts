@@ -9,15 +9,10 @@ interface Named {
   readonly name: ByteKey;
 }
 
-/** The most bytes that a double holds exactly. Such prefixes compare much faster than strings. */
-const PREFIX_BYTES = 6;
-
-function namePrefix(name: ByteKey): number {
-  let prefix = 0;
-  for (let i = 0; i < PREFIX_BYTES; i++)
-    prefix = 256 * prefix + (i < name.length ? name.charCodeAt(i) : 0);
-  return prefix;
-}
+/** The bits of an integer that a double holds exactly. */
+const SAFE_BITS = 53;
+/** Fewer items are sorted by comparing them. */
+const MIN_NUMERIC_SORT = 64;
 
 const compareNames = (a: Named, b: Named): number =>
   a.name === b.name ? 0 : a.name < b.name ? -1 : 1;
@@ -36,10 +31,47 @@ export function inNameOrder<T extends Named>(
   if (items.every(({ name }, i) => i === 0 || (items[i - 1] as T).name <= name)) return items;
   const longNameSteps = items.reduce((sum, { name }) => sum + nameSteps(name), 0);
   txn.charge((items.length / runCount) * sortSteps(runCount) + longNameSteps);
-  return items
-    .map((item) => ({ prefix: namePrefix(item.name), item }))
-    .sort((a, b) => a.prefix - b.prefix || compareNames(a.item, b.item))
-    .map(({ item }) => item);
+  return items.length < MIN_NUMERIC_SORT ? items.toSorted(compareNames) : sortNumerically(items);
+}
+
+function commonPrefixLength(items: readonly Named[]): number {
+  let prefix = (items[0] as Named).name;
+  for (const { name } of items) {
+    if (name.slice(0, prefix.length) === prefix) continue;
+    let length = 0;
+    while (name[length] === prefix[length]) length++;
+    prefix = prefix.slice(0, length);
+  }
+  return prefix.length;
+}
+
+/**
+ * Packs the first distinguishing bytes of each name and its index into a number, like PostgreSQL's
+ * abbreviated keys. A typed array sorts those natively, and only ties need their names compared.
+ */
+function sortNumerically<T extends Named>(items: readonly T[]): T[] {
+  const indexBits = Math.ceil(Math.log2(items.length));
+  const scale = 2 ** indexBits;
+  const from = commonPrefixLength(items);
+  const to = from + Math.floor((SAFE_BITS - indexBits) / 8);
+  const keys = new Float64Array(items.length);
+  for (let i = 0; i < items.length; i++) {
+    const { name } = items[i] as T;
+    let key = 0;
+    for (let at = from; at < to; at++) key = 256 * key + (at < name.length ? name.charCodeAt(at) : 0);
+    keys[i] = key * scale + i;
+  }
+  keys.sort();
+  const sorted: T[] = [];
+  while (sorted.length < items.length) {
+    const start = sorted.length;
+    const base = Math.floor((keys[start] as number) / scale) * scale;
+    for (let i = start; i < keys.length && (keys[i] as number) < base + scale; i++)
+      sorted.push(items[(keys[i] as number) - base] as T);
+    if (sorted.length > start + 1)
+      for (const item of sorted.splice(start).sort(compareNames)) sorted.push(item);
+  }
+  return sorted;
 }
 
 /** Like `map`, but ends the run as soon as the replies are too large together. */
