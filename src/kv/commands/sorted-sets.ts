@@ -81,8 +81,14 @@ const toScoredMember = ({ name, score }: ScoredName): ScoredMember => ({
 
 const scoreReply = (score: number | null): Reply => (score === null ? null : doubleReply(score));
 const entryReply = ({ member, score }: ScoredMember): Reply[] => [member, doubleReply(score)];
-const entriesReply = (entries: readonly ScoredMember[], withScores: boolean): Reply =>
-  withScores ? pairsReply(entries.flatMap(entryReply)) : entries.map(({ member }) => member);
+
+function entriesReply(entries: readonly ScoredMember[], withScores: boolean): Reply {
+  if (!withScores) return entries.map(({ member }) => member);
+  // `flatMap` would take a third of the time of a large ZRANGE.
+  const items: Reply[] = [];
+  for (const { member, score } of entries) items.push(member, doubleReply(score));
+  return pairsReply(items);
+}
 
 // Individual members.
 
