@@ -308,6 +308,30 @@ it('copies a tree leaf by leaf, also to another page size and in several writes'
   fc.assert(property, { numRuns: 40 });
 });
 
+it('appends packed elements of any size to a tree of any size', () => {
+  const valueSizes = fc.array(fc.oneof({ arbitrary: fc.nat(70), weight: 20 }, fc.nat(3000)), { maxLength: 100, size: 'max' });
+  const pageSizes = fc.constantFrom(32, 256, 4096);
+  const property = fc.property(pageSizes, fc.nat(40), valueSizes, (pageBytes, count, sizes) => {
+    const stored = filled(pageBytes, count);
+    const added = sizes.map((size, i) => ({ name: padded(count + i), value: Buffer.alloc(size, i) }));
+    stored.write((tree) => {
+      for (const item of tree.pack(added)) tree.edit(appendEdit(item, tree.count));
+    });
+    expect(toEntries(stored.open().select(count, Infinity))).toEqual(toEntries(added));
+  });
+  fc.assert(property, { numRuns: 30 });
+});
+
+it('packs small elements into full leaves, with an edit for each leaf', () => {
+  const stored = new StoredTree(256);
+  const elements = Array.from({ length: 2000 }, (_, i) => ({ name: padded(i), value: VALUE }));
+  stored.write((tree) => {
+    for (const item of tree.pack(elements)) tree.edit(appendEdit(item, tree.count));
+    expect(tree.edits.length).toBeLessThan(200);
+  });
+  expect(meanFill(stored)).toBeGreaterThan(0.9);
+});
+
 it('keeps the leaves of a copy full', () => {
   const copy = new StoredTree(256);
   copy.write((tree) => {
