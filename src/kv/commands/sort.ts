@@ -130,7 +130,10 @@ const sort =
     if (storeIndex === null) return values;
     const destination = txn.key(arg(args, storeIndex));
     destination.delete();
-    new List(destination).pushAll('RIGHT', values.map((value) => value ?? EMPTY_BYTES));
+    new List(destination).pushAll(
+      'RIGHT',
+      values.map((value) => value ?? EMPTY_BYTES),
+    );
     notifyStored(destination, 'sortstore');
     return values.length;
   };

@@ -125,7 +125,9 @@ const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
   EDIT_STEPS +
   Math.min(deleteCount, MAX_VISITED_CELLS) +
   (element ? 2 * elementSteps(element) : 0) +
-  (cells ? LEAF_COPY_STEPS + countCells(cells) * CELL_COPY_STEPS + cells.length / LEAF_BYTES_PER_STEP : 0);
+  (cells
+    ? LEAF_COPY_STEPS + countCells(cells) * CELL_COPY_STEPS + cells.length / LEAF_BYTES_PER_STEP
+    : 0);
 
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
@@ -407,7 +409,8 @@ export class BufferedKey implements Key {
       if (this.element(element.name) !== null) continue;
       const index = tree.rank(element.name);
       if (index === tree.count) {
-        const isNew = ({ name }: Element, at: number) => at === i || (at > i && name !== sorted[at - 1]?.name);
+        const isNew = ({ name }: Element, at: number) =>
+          at === i || (at > i && name !== sorted[at - 1]?.name);
         this.appendElements(sorted.filter(isNew));
         break;
       }

@@ -58,7 +58,8 @@ function sortNumerically<T extends Named>(items: readonly T[]): T[] {
   for (let i = 0; i < items.length; i++) {
     const { name } = items[i] as T;
     let key = 0;
-    for (let at = from; at < to; at++) key = 256 * key + (at < name.length ? name.charCodeAt(at) : 0);
+    for (let at = from; at < to; at++)
+      key = 256 * key + (at < name.length ? name.charCodeAt(at) : 0);
     keys[i] = key * scale + i;
   }
   keys.sort();

@@ -102,7 +102,10 @@ export class Stream {
   /** Like `append` for each entry in turn. */
   appendAll(entries: readonly StreamEntry[]): void {
     this.key.addElements(
-      entries.map(({ id, fields }) => ({ name: nameWithId(ENTRY_PREFIX, id), value: encodeFields(fields) })),
+      entries.map(({ id, fields }) => ({
+        name: nameWithId(ENTRY_PREFIX, id),
+        value: encodeFields(fields),
+      })),
     );
     for (const { id } of entries) {
       if (this.length++ === 0) this.firstId = id;

@@ -309,7 +309,10 @@ export class Tree {
     for (const { cell, index, count } of this.#leaves(start, end, false)) {
       if (!cell.cells.includes(ending)) continue;
       for (let i = 0; i < count && cell.next(); i++) {
-        if (cell.valueBytes !== value.length || cell.cells.slice(cell.valueStart, cell.valueStart + text.length) !== text)
+        if (
+          cell.valueBytes !== value.length ||
+          cell.cells.slice(cell.valueStart, cell.valueStart + text.length) !== text
+        )
           continue;
         if (!isOutOfLine || Buffer.compare(this.#value(cell), value) === 0) indexes.push(index + i);
       }
@@ -550,7 +553,13 @@ export class Tree {
     return page;
   }
 
-  #openPage({ kind, cells }: TreePage, step: PathStep | null, rank: number, lowerBound: ByteKey, upperBound: ByteKey | null): OpenPage {
+  #openPage(
+    { kind, cells }: TreePage,
+    step: PathStep | null,
+    rank: number,
+    lowerBound: ByteKey,
+    upperBound: ByteKey | null,
+  ): OpenPage {
     this.#open = {
       kind,
       step,
@@ -613,8 +622,12 @@ export class Tree {
   }
 
   #page(kind: TreePage['kind'], cells: string): TreePage {
-    this.#oversizeBytes += Math.max(cells.length - 2 * this.#rootLimits.leaf, 0);
+    this.#countCopy(cells);
     return { kind, version: this.#version, cells };
+  }
+
+  #countCopy(cells: string): void {
+    this.#oversizeBytes += Math.max(cells.length - 2 * this.#rootLimits.leaf, 0);
   }
 
   /** Makes an edit that lies within one leaf. */
@@ -711,13 +724,17 @@ export class Tree {
     let page = this.#page(kind, cells);
     if (step === null) {
       while (isOverfull(page, this.#rootLimits))
-        page = this.#page('inner', childCells(this.#store(page, summarize(page), '', undefined, splitPoint)));
+        page = this.#page(
+          'inner',
+          childCells(this.#store(page, summarize(page), '', undefined, splitPoint)),
+        );
       this.#root = hasShrunk ? this.#collapse(page) : page;
       return;
     }
     const { parent } = step;
     const children = this.#replaceChild(step.child, page, totals, splitPoint);
     parent.cells = replaceCells(parent.cells, step.start, step.end, childCells(children));
+    this.#countCopy(parent.cells);
     parent.count += this.#count - totals.count;
     parent.isChanged = true;
     if (hasShrunk) parent.cells = this.#mergeIfUnderfull(parent.cells, step);

@@ -309,11 +309,17 @@ it('copies a tree leaf by leaf, also to another page size and in several writes'
 });
 
 it('appends packed elements of any size to a tree of any size', () => {
-  const valueSizes = fc.array(fc.oneof({ arbitrary: fc.nat(70), weight: 20 }, fc.nat(3000)), { maxLength: 100, size: 'max' });
+  const valueSizes = fc.array(fc.oneof({ arbitrary: fc.nat(70), weight: 20 }, fc.nat(3000)), {
+    maxLength: 100,
+    size: 'max',
+  });
   const pageSizes = fc.constantFrom(32, 256, 4096);
   const property = fc.property(pageSizes, fc.nat(40), valueSizes, (pageBytes, count, sizes) => {
     const stored = filled(pageBytes, count);
-    const added = sizes.map((size, i) => ({ name: padded(count + i), value: Buffer.alloc(size, i) }));
+    const added = sizes.map((size, i) => ({
+      name: padded(count + i),
+      value: Buffer.alloc(size, i),
+    }));
     stored.write((tree) => {
       for (const item of tree.pack(added)) tree.edit(appendEdit(item, tree.count));
     });

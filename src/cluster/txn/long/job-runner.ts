@@ -467,7 +467,6 @@ function* shortestEdits({ base, edits, change }: TreeMutation): Generator<TreeEd
   let count = 0;
   for (const item of tree.contents()) {
     yield appendEdit(item, count);
-    count +=
-      typeof item === 'string' ? countCells(item) : 1;
+    count += typeof item === 'string' ? countCells(item) : 1;
   }
 }
