@@ -177,6 +177,7 @@ export function commandCases(size: number): CommandCase[] {
     single(`ZREMRANGEBYSCORE @work 0 ${EPOCH_MS + size / 4}`, on('schedule')),
     single(`ZPOPMIN @work ${batch}`, on('zset')),
     variadic('ZADD @work', (i) => [EPOCH_MS + scatter(i, size), uuid(i)], on('zset')),
+    repeated('ZADD @work', (i) => [EPOCH_MS + size + i, job(size + i)], on('schedule')),
     repeated('ZINCRBY @work 5000', (i) => [uuid(i)], on('zset')),
     repeated('ZRANK @zset', (i) => [uuid(i)]),
 

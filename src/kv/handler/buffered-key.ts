@@ -13,7 +13,11 @@ import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../commo
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import { CELL_OVERHEAD_BYTES, countCells, MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
+import {
+  CELL_OVERHEAD_BYTES,
+  countCells,
+  MAX_INLINE_NAME_BYTES,
+} from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
