@@ -74,9 +74,12 @@ it.each<[string, number, [string, ...Token[]]]>([
 
 it('charges short edits for copying pages that hold long members', () => {
   for (let i = 0; i < 30; i++) keyspace.run('zadd', 'long', 0, `${LONG}${i}`);
-  const members = Array.from({ length: 100 }, (_, i) => [0, i]).flat();
-  expect(keyspace.run('zadd', 'long', ...members)).toBe(100);
-  expect(keyspace.steps).toBeGreaterThanOrEqual(100 * 2000);
+  // Each command edits on both sides of the long members, and so copies their pages again.
+  const script = "for i = 1, 100 do redis.call('zadd', KEYS[1], 1, i) end return 1";
+  keyspace.run('eval', script, 1, 'short');
+  const usualSteps = keyspace.steps;
+  expect(keyspace.run('eval', script, 1, 'long')).toBe(1);
+  expect(keyspace.steps - usualSteps).toBeGreaterThanOrEqual(100 * 2000);
 });
 
 it('captures no stack trace for a failed command', () => {
