@@ -5,7 +5,6 @@ import { connect, type Socket } from 'node:net';
 import type { Plain } from '../../../test/redis/support/resp-client.js';
 import { FOUR_SHARDS } from '../../lib/cluster.js';
 import { waitUntilIdle } from '../../lib/process.js';
-import { median } from '../compare.js';
 import { type CommandArgs, isError } from '../resp-client.js';
 import { type RespServer, startRedis, startRkv } from '../resp-servers.js';
 import type { BenchContext, Sample, Scenario } from '../scenario.js';
@@ -15,7 +14,8 @@ import { timePipeline } from './timing.js';
 
 const DEFAULT_SIZE = 20_000;
 const QUICK_SIZE = 1000;
-const RUNS = 3;
+/** The faster run counts, since the first may have to compile code and start a worker. */
+const RUNS = 2;
 const IDLE_WINDOW_MS = 50;
 
 /** ARGV holds the length of a command, followed by the commands. */
@@ -66,7 +66,7 @@ async function measureCase(socket: Socket, each: CommandCase, runs: number): Pro
       durations.push(ms);
       digest.update(JSON.stringify(comparable(isDirect ? replies : (replies[0] as Plain[]), each)));
     }
-    metrics[mode] = median(durations);
+    metrics[mode] = Math.min(...durations);
   }
   return { workload: each.name, metrics, replyDigest: digest.digest('hex') };
 }
