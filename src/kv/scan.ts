@@ -189,7 +189,9 @@ export async function scanBuckets(
     hash !== 0 && position.after === null ? await seekToHash(state, request, time) : position;
   const items: Uint8Array[] = [];
   let remaining = count;
-  while (remaining > 0 && cursor.bucket < BUCKETS) {
+  // Each bucket's read has the same limit, so a page stays below twice that.
+  let remainingBytes = SCAN_LIMITS.maxBytes;
+  while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS) {
     const { bucket } = cursor;
     if (!owns(state, bucket)) {
       // The bucket belongs to another shard. Return the keys found so far.
@@ -206,6 +208,7 @@ export async function scanBuckets(
         if (type !== null && meta.type !== type) continue;
         if (slot !== null && keySlot(key) !== slot) continue;
         items.push(key);
+        remainingBytes -= key.length;
       }
       if (!page.done) {
         cursor = { bucket, after: nextCursor(page) };

@@ -9,6 +9,7 @@ import { replyOf, type WalkReply } from '../../src/api/reply.js';
 import { fromByteKey } from '../../src/common/bytes.js';
 import { parseWalk } from '../../src/kv/commands/keyspace.js';
 import { toRequest } from '../../src/kv/request.js';
+import { SCAN_LIMITS } from '../../src/kv/scan.js';
 import {
   decodeCursor,
   decodePosition,
@@ -119,6 +120,21 @@ describe('a bucket scan', () => {
     const ofSlot = (await page(machine, position(bucket), 'SLOT', slot)) as Page;
     expect(ofSlot).toEqual({ items: expect.any(Array), next: null });
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);
+  });
+
+  it('limits the bytes of a page that spans many buckets', async () => {
+    const driver = await Driver.open();
+    const keyBytes = 30_000;
+    const keys = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(keyBytes, 'x'));
+    for (const key of keys) await driver.write('set', key, 1);
+    const found: string[] = [];
+    for (let from: Page['next'] = position(0); from !== null; ) {
+      const { items, next } = (await page(driver.machine, from, 'LIMIT', keys.length)) as Page;
+      expect(items.length * keyBytes).toBeLessThan(2 * SCAN_LIMITS.maxBytes);
+      found.push(...texts(items));
+      from = next;
+    }
+    expect(found.sort()).toEqual(keys.sort());
   });
 
   it("resumes at the key that a transaction's cursor names, without a search if it is cached", async () => {
