@@ -11,7 +11,7 @@ import {
   subcommandSyntaxError,
 } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
-import { NODE_ENTRIES, Stream } from '../types/stream.js';
+import { Stream } from '../types/stream.js';
 import { type Consumer, ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
 import {
   formatId,
@@ -258,8 +258,8 @@ function propertiesReply(txn: Txn, properties: Properties): Reply {
 
 const streamCounters = (stream: Stream): Properties => ({
   length: stream.length,
-  'radix-tree-keys': Math.ceil(stream.length / NODE_ENTRIES),
-  'radix-tree-nodes': Math.ceil(stream.length / NODE_ENTRIES) + 1,
+  'radix-tree-keys': Math.ceil(stream.length / stream.entriesPerNode),
+  'radix-tree-nodes': Math.ceil(stream.length / stream.entriesPerNode) + 1,
   'last-generated-id': formatId(stream.lastId),
   'max-deleted-entry-id': formatId(stream.maxDeletedId),
   'entries-added': BigInt.asIntN(64, stream.entriesAdded),

@@ -32,7 +32,7 @@ export const FAST_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'fast'), si
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
 const TRIM_COMPLEXITY = 'O(log N), plus at most the pending entries for DELREF and ACKED';
 const TRIM_DIFFERENCE =
-  `With \`~\` and KEEPREF, entries are removed in multiples of ${NODE_ENTRIES}. ` +
+  'With `~`, the number of extra entries that remain can differ, since it follows from their average size. ' +
   'With ACKED, MAXLEN looks past any number of pending entries, where Redis can stop early.';
 /** What XDELEX and XACKDEL report for each ID. */
 const DELETION = { notFound: -1, deleted: 1, stillReferenced: 2 } as const;
@@ -125,7 +125,7 @@ function trim(stream: Stream, options: TrimOptions): number {
   if (isApproximate) {
     // Redis applies the limit to whole nodes, and with KEEPREF removes only whole nodes.
     const inWholeNodes = (count: number): number =>
-      count < length ? count - (count % NODE_ENTRIES) : count;
+      count < length ? count - (count % stream.entriesPerNode) : count;
     if (policy === 'KEEPREF') maxCount = inWholeNodes(maxCount);
     if (limit !== 0) maxCount = Math.min(maxCount, inWholeNodes(limit ?? DEFAULT_TRIM_LIMIT));
   }

@@ -14,11 +14,14 @@ export interface StreamEntry {
   readonly fields: readonly Uint8Array[];
 }
 
-/** Redis stores entries in nodes of this size (stream-node-max-entries). */
+/** Redis stores entries in nodes of at most this many (stream-node-max-entries). */
 export const NODE_ENTRIES = 100;
+/** Redis also starts a new node before one reaches this size (stream-node-max-bytes). */
+const NODE_BYTES = 4096;
 
 /** Sorts after the groups' elements, so that entries are appended at the end of the tree. */
 const ENTRY_PREFIX = 's';
+const ENTRY_NAME_BYTES = nameWithId(ENTRY_PREFIX, 0n).length;
 const HEADER_BYTES = 64;
 const LENGTH_BYTES = 4;
 /** Execution budget for decoding an entry and each of its fields. */
@@ -92,6 +95,19 @@ export class Stream {
     header.writeBigUInt64BE(BigInt.asUintN(64, this.entriesAdded), 48);
     header.writeDoubleBE(this.length, 56);
     this.key.setHeader(header);
+  }
+
+  /**
+   * Estimates how many entries Redis would store per node, which is the unit of approximate
+   * trimming. Uses the average entry size, so that a capped XADD reads no entries.
+   *
+   * @returns A number from 1 to `NODE_ENTRIES`.
+   */
+  get entriesPerNode(): number {
+    if (this.length === 0) return NODE_ENTRIES;
+    // Consumer groups inflate the average, which only brings trimming closer to its threshold.
+    const entryBytes = this.key.elementBytes / this.length - ENTRY_NAME_BYTES;
+    return Math.max(1, Math.min(NODE_ENTRIES, Math.floor(NODE_BYTES / entryBytes)));
   }
 
   /** `id` must be greater than `lastId`. */

@@ -162,6 +162,15 @@ function compareWith(program: string, templates: readonly string[]): void {
     },
   );
 
+  it.each([5, 300, 900, 1500, 5000])('caps a stream with entries of %i bytes', async (bytes) => {
+    await expectSame(
+      Array.from({ length: 120 }, (_, i) => [
+        ['XADD', 'a', 'MAXLEN', '~', '10', `${i + 1}`, 'data', 'x'.repeat(bytes)],
+        ['XLEN', 'a'],
+      ]).flat(),
+    );
+  });
+
   it('trims approximately and dumps several nodes', async () => {
     const lines = [
       ...Array.from({ length: 950 }, (_, i) => `XADD a MAXLEN ~ 800 ${i + 1}-${999 - i} f ${i}`),

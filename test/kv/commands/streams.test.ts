@@ -20,12 +20,22 @@ beforeEach(() => {
 });
 
 describe('streams', () => {
-  it.each(['MAXLEN ~ 5', 'MINID ~ 106'])('trims whole nodes, unread, with %s', (option) => {
-    const value = Buffer.alloc(4096);
-    for (let id = 1; id <= 110; id++) keyspace.run('xadd', 's', id, 'f', value);
-    expect(run(`xtrim s ${option}`)).toBe(100);
-    expect(keyspace.pagesRead).toBeLessThan(10);
-    expect(run(`xtrim s ${option.replace('~', '=')}`)).toBe(5);
+  it.each(['MAXLEN ~ 5', 'MINID ~ 106'])(
+    'trims large entries without reading them, with %s',
+    (option) => {
+      const value = Buffer.alloc(4096);
+      for (let id = 1; id <= 110; id++) keyspace.run('xadd', 's', id, 'f', value);
+      expect(run(`xtrim s ${option}`)).toBe(105);
+      expect(keyspace.pagesRead).toBeLessThan(10);
+    },
+  );
+
+  it('keeps a capped stream short when only some of its entries are large', () => {
+    for (let id = 1; id <= 300; id++) {
+      keyspace.run('xadd', 's', 'MAXLEN', '~', 10, id, 'f', Buffer.alloc(id % 4 === 0 ? 5000 : 5));
+      expect(run('xlen s')).toBeGreaterThanOrEqual(Math.min(id, 10));
+      expect(run('xlen s')).toBeLessThan(15);
+    }
   });
 
   it('derives IDs from the wall clock, but never goes backwards', () => {
