@@ -8,6 +8,7 @@ import { formatInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { type Element, HASH, type Txn } from '../handler/txn.js';
 import { decodePosition, MEMBERS_TO, memberText, positionName } from '../types/element-names.js';
+import { valueType } from '../types/registry.js';
 import { arg, integerArg, optionToken } from './args.js';
 import type { Args } from './spec.js';
 
@@ -15,8 +16,8 @@ import type { Args } from './spec.js';
  * Redis defaults to 10. Here each page costs a quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
  */
 const DEFAULT_COUNT = 128;
-/** Whatever COUNT says, Redis returns a listpack or intset in one page. They hold this many at most. */
-const MAX_SMALL_MEMBERS = 512;
+/** Redis returns a collection with one of these encodings in one page, whatever COUNT says. */
+const COMPACT_ENCODINGS: ReadonlySet<string> = new Set(['intset', 'listpack', 'listpackex']);
 const MAX_PAGE_MEMBERS = 10_000;
 const MAX_PAGE_BYTES = 1024 * 1024;
 /** Matching is charged in advance, this many steps at a time. */
@@ -94,7 +95,8 @@ export function scanMembers(
   if (!key.holds(type)) return [formatInteger(0), []];
   const options = parseScanOptions(args.slice(2), type === HASH ? 'NOVALUES' : undefined);
   const end = key.rank(MEMBERS_TO);
-  const count = end <= MAX_SMALL_MEMBERS ? end : Math.min(options.count, MAX_PAGE_MEMBERS);
+  const isOnePage = end <= options.count || COMPACT_ENCODINGS.has(valueType(type).encoding(key));
+  const count = Math.min(isOnePage ? end : options.count, MAX_PAGE_MEMBERS);
   const page: Element[] = [];
   let pageBytes = 0;
   let lastPosition = -1;

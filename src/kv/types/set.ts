@@ -67,10 +67,17 @@ export const memberCount = (key: Key): number =>
 /** Reads all member elements of a set or sorted set. */
 export const memberRecords = (key: Key): Element[] => key.slice(0, memberCount(key));
 
+/** Stops reading at the first member that fails the test, since members can be large. */
+function everyMember(key: Key, test: (member: Uint8Array) => boolean): boolean {
+  for (const { name } of key.select(0, memberCount(key)))
+    if (!test(decodeMember(name))) return false;
+  return true;
+}
+
 /** Whether Redis would store this set or sorted set as a listpack. */
 export const fitsListpack = (key: Key): boolean =>
   memberCount(key) <= MAX_LISTPACK_MEMBERS &&
-  memberRecords(key).every(({ name }) => decodeMember(name).length <= MAX_LISTPACK_MEMBER_BYTES);
+  everyMember(key, ({ length }) => length <= MAX_LISTPACK_MEMBER_BYTES);
 
 /** Sorts the records of a small set into the order that it has in Redis. */
 export function inSetOrder(records: readonly Element[]): readonly Element[] {
@@ -98,11 +105,7 @@ const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null
 export const SET_TYPE: ValueType<'set'> = {
   name: 'set',
   encoding(key) {
-    if (
-      key.size === 0 &&
-      key.elementCount <= MAX_INTSET_MEMBERS &&
-      decodeMembers(memberRecords(key)).every(isInteger)
-    )
+    if (key.size === 0 && key.elementCount <= MAX_INTSET_MEMBERS && everyMember(key, isInteger))
       return 'intset';
     return fitsListpack(key) ? 'listpack' : 'hashtable';
   },

@@ -193,6 +193,30 @@ it.each([
   expect([cursor, items.length]).toEqual(['0', count]);
 });
 
+const LONG_TEXT = 'x'.repeat(65);
+
+it.each([
+  ['129 strings', 'sadd', 'sscan', 129, (i: number) => [`m${i}`]],
+  ['513 integers', 'sadd', 'sscan', 513, (i: number) => [i]],
+  ['long members', 'sadd', 'sscan', 30, (i: number) => [LONG_TEXT + i]],
+  ['129 members', 'zadd', 'zscan', 129, (i: number) => [i, i]],
+  ['long members', 'zadd', 'zscan', 30, (i: number) => [i, LONG_TEXT + i]],
+  ['long values', 'hset', 'hscan', 30, (i: number) => [i, LONG_TEXT]],
+])('pages through %s from %s, which Redis does not pack', (_, add, scan, count, itemsOf) => {
+  const keyspace = new MemoryKeyspace();
+  const items = Array.from({ length: count }, (_, i) => itemsOf(i)).flat();
+  keyspace.run(add, 'k', ...items);
+  const pages: string[][] = [];
+  let cursor = '0';
+  do {
+    const [next, page] = keyspace.run(scan, 'k', cursor, 'COUNT', 10) as [string, string[]];
+    pages.push(page);
+    cursor = next;
+  } while (cursor !== '0');
+  expect(pages).toHaveLength(Math.ceil(count / 10));
+  expect(pages.flat().sort()).toEqual(items.map(String).sort());
+});
+
 it.each([
   [1, 4000],
   [5, 800],
