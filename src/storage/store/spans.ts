@@ -67,11 +67,11 @@ type IterateOptions = Partial<Pick<StoreRange, 'reverse' | 'readAheadBytes' | 'l
  */
 export function iterateShard(
   descriptor: Descriptor,
-  snapshot: StoreSnapshot,
+  source: Pick<StoreSnapshot, 'iterate'>,
   options: IterateOptions,
 ): StoreIterator {
   const prefixes = descriptor.spans.map((span) => span.storagePrefix);
-  return snapshot.iterate({
+  return source.iterate({
     gte: bucketStart(Math.min(...prefixes) as StoragePrefix, 0),
     lt: bucketStart(Math.max(...prefixes) as StoragePrefix, BUCKETS),
     ...options,

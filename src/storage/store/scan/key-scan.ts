@@ -7,6 +7,7 @@
 import TinyQueue from 'tinyqueue';
 import { RkvError } from '../../../api/errors.js';
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
+import { must } from '../../../common/assert.js';
 import {
   asBuffer,
   type ByteKey,
@@ -26,7 +27,7 @@ import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/record
 import type { CachedKey } from '../overlay/cached-records.js';
 import { type PageView, readElements } from '../pages/page-store.js';
 import { commonIndexedPrefix } from '../read/key-filter.js';
-import { ownedBuckets, prefixesByBucket, withShardIterator } from '../spans.js';
+import { iterateShard, prefixesByBucket, withShardIterator } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_REFILL_KEYS = 2;
@@ -61,34 +62,57 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
   range.onSnapshot?.();
   const overlay = overlayKeys(shard, range);
-  // The snapshot lacks only those pages whose keys are in the overlay.
-  const needsPages = !range.keysOnly && overlay.some(({ meta }) => chunkedLength(meta) !== null);
-  const unflushed = needsPages ? shard.context.pages.unflushed() : undefined;
+  const cursors = candidateBuckets(shard, range).map(
+    (bucket) => new BucketCursor(shard, bucket, range),
+  );
+  if (cursors.length === 0 && overlay.length === 0) return { items: [], done: true };
+  // Without the bound, a read would run on past the range, through other tables and their tombstones.
+  const options =
+    cursors.length === 1 && !range.reverse
+      ? { readAheadBytes: BUCKET_READ_AHEAD_BYTES, lt: (cursors[0] as BucketCursor).endKey() }
+      : { reverse: range.reverse };
+  const merge = (iterator: StoreIterator, snapshot: StoreSnapshot | null) =>
+    new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read(cursors);
   const { descriptor } = shard;
+  if (range.keysOnly) {
+    // An iterator is a consistent view by itself. Only values need further reads of the same state.
+    const iterator = iterateShard(descriptor, shard.context.store, options);
+    return merge(iterator, null).finally(() => iterator.close());
+  }
+  // The snapshot lacks only those pages whose keys are in the overlay.
+  const needsPages = overlay.some(({ meta }) => chunkedLength(meta) !== null);
+  const unflushed = needsPages ? shard.context.pages.unflushed() : undefined;
   const prefixes = prefixesByBucket(descriptor.spans);
   const fail = (reason: string): never => {
     throw reportCorruption(shard.context, descriptor.shard, reason);
   };
-  // Without the bound, a page would run on through other tables and their tombstones.
-  const options =
-    buckets !== undefined && buckets.first === buckets.last && !range.reverse
-      ? {
-          readAheadBytes: BUCKET_READ_AHEAD_BYTES,
-          lt: tableStart(shard.prefixForBucket(buckets.first), buckets.first, TABLE_CODES.keys + 1),
-        }
-      : { reverse: range.reverse };
   return withShardIterator(shard, options, async (iterator, snapshot) => {
-    const page = await new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read();
+    const page = await merge(iterator, snapshot);
     for (const item of page.items) {
       if (item.meta.tree === null || item.value === null) continue;
       const storagePrefix = prefixes[item.bucket] as StoragePrefix;
       item.value = await readChunked({ snapshot, unflushed, fail }, storagePrefix, item);
     }
-    return {
-      items: page.items.map(({ key, meta, value }) => ({ key, meta, value })),
-      done: page.done,
-    };
+    return page;
   });
+}
+
+/** The buckets that may have stored keys in the range, according to the counters and the key filter. */
+function candidateBuckets(shard: ShardAccess, range: ScanRange): number[] {
+  const { database } = range;
+  const { first, last } = range.buckets ?? shard.descriptor.range;
+  const indexedPrefix = commonIndexedPrefix(range.from, range.to);
+  const keyPrefix = indexedPrefix === null ? null : toByteKey(indexedPrefix);
+  const buckets: number[] = [];
+  for (let bucket = first; bucket <= last; bucket++) {
+    const storagePrefix = shard.prefixForBucket(bucket);
+    if (storagePrefix === 0 || shard.counters.keyCount(bucket, database) === 0) continue;
+    const mayHavePrefix =
+      keyPrefix === null ||
+      shard.context.keyFilter.mayContain(dataKey(storagePrefix, bucket, database, keyPrefix));
+    if (mayHavePrefix) buckets.push(bucket);
+  }
+  return buckets;
 }
 
 /** The length of a chunked string that a scan returns, or null for any other key. */
@@ -142,9 +166,12 @@ class ScanPageBuilder {
   readonly #range: ScanRange;
   readonly #overlay: TinyQueue<OverlayKey>;
   readonly #stored: TinyQueue<BucketCursor>;
-  readonly #snapshot: StoreSnapshot;
+  /** Null for a keys-only scan. */
+  readonly #snapshot: StoreSnapshot | null;
   readonly #iterator: StoreIterator;
   readonly #items: Item[] = [];
+  /** The cursor that has read last, and can therefore continue without a seek. */
+  #lastReader: BucketCursor | null = null;
   #bytes = 0;
   #bucketCount = 1;
   /** Unflushed deletions that the scan has passed. More are likely to follow. */
@@ -154,7 +181,7 @@ class ScanPageBuilder {
     shard: ShardAccess,
     range: ScanRange,
     overlay: OverlayKey[],
-    snapshot: StoreSnapshot,
+    snapshot: StoreSnapshot | null,
     iterator: StoreIterator,
   ) {
     this.#shard = shard;
@@ -169,24 +196,13 @@ class ScanPageBuilder {
     );
   }
 
-  async read(): Promise<{ items: Item[]; done: boolean }> {
+  async read(cursors: readonly BucketCursor[]): Promise<{ items: Item[]; done: boolean }> {
     const shard = this.#shard;
     const range = this.#range;
     const { clock } = shard.context;
     const startedAt = clock.monotonic();
-    // The counters are current, so empty buckets can be skipped.
-    const requested = range.buckets ?? shard.descriptor.range;
-    const keyPrefix = commonIndexedPrefix(range.from, range.to);
-    const name = keyPrefix === null ? null : toByteKey(keyPrefix);
-    const buckets = ownedBuckets(shard.descriptor).filter(
-      (bucket) =>
-        contains(requested, bucket) &&
-        shard.counters.keyCount(bucket, range.database) > 0 &&
-        (name === null || this.#mayHaveKeyPrefix(bucket, name)),
-    );
-    this.#bucketCount = Math.max(1, buckets.length);
+    this.#bucketCount = Math.max(1, cursors.length);
     // The merge needs the first key of every bucket before it can emit anything.
-    const cursors = buckets.map((bucket) => new BucketCursor(shard, bucket, range));
     for (const cursor of cursors) await this.#refillCursor(cursor);
     // Every page repeats this setup, so amortize it by reading for at least as long again.
     const primedAt = clock.monotonic();
@@ -204,13 +220,6 @@ class ScanPageBuilder {
         await this.#readLarge(blockedOn);
       }
     }
-  }
-
-  /** False only if the bucket has no stored key with this prefix. */
-  #mayHaveKeyPrefix(bucket: number, keyPrefix: ByteKey): boolean {
-    const prefix = this.#shard.prefixForBucket(bucket);
-    const storeKey = dataKey(prefix, bucket, this.#range.database, keyPrefix);
-    return this.#shard.context.keyFilter.mayContain(storeKey);
   }
 
   /**
@@ -255,7 +264,7 @@ class ScanPageBuilder {
   async #readLarge(record: StoredKey): Promise<void> {
     const shard = this.#shard;
     const key = dataKey(record.storagePrefix, record.bucket, this.#range.database, record.key);
-    const [stored] = await this.#snapshot.getMany([key]);
+    const [stored] = await must(this.#snapshot, 'the snapshot of a scan with values').getMany([key]);
     if (shard.detached) throw replicaReplacedError();
     const meta = stored === undefined ? null : decodeKeyMeta(key, stored);
     if (stored === undefined || meta?.crc !== record.meta.crc) {
@@ -279,6 +288,8 @@ class ScanPageBuilder {
     // A little over the fair share: keys are spread over the buckets by their hash.
     const share = Math.ceil((remaining / this.#bucketCount) * 1.25) + 1;
     const count = Math.min(Math.max(share, MIN_REFILL_KEYS), MAX_REFILL_KEYS);
+    if (this.#lastReader !== cursor) this.#iterator.seek(cursor.seekTarget());
+    this.#lastReader = cursor;
     await cursor.refill(this.#iterator, count);
     if (this.#shard.detached) throw replicaReplacedError();
     if (cursor.current !== undefined) this.#stored.push(cursor);
@@ -314,7 +325,7 @@ const MAX_BUFFERED_VALUE_BYTES = 64 * 1024;
 
 /**
  * A paged cursor over the stored keys of one bucket and database. Many cursors share one iterator,
- * so each seeks before reading. Records are verified as they are read.
+ * which the caller positions. Records are verified as they are read.
  */
 class BucketCursor {
   readonly bucket: number;
@@ -358,7 +369,6 @@ class BucketCursor {
 
   /** Reads about `count` more keys, and at least one unless the range is exhausted. */
   async refill(iterator: StoreIterator, count: number): Promise<void> {
-    iterator.seek(this.#seekTarget());
     this.#page = [];
     this.#index = 0;
     // A reverse seek may land on a key outside the range, so read one extra.
@@ -391,7 +401,8 @@ class BucketCursor {
     }
   }
 
-  #seekTarget(): Buffer {
+  /** The store key at which the next `refill` must start. */
+  seekTarget(): Buffer {
     const range = this.#range;
     const last = this.#last;
     const { storagePrefix, bucket } = this;
@@ -399,8 +410,14 @@ class BucketCursor {
     if (!range.reverse) {
       return encode(last === null ? this.#from : `${last}\0`);
     }
-    if (last !== null) return encode(last);
-    if (this.#to !== null) return encode(this.#to);
+    return last === null ? this.endKey() : encode(last);
+  }
+
+  /** The exclusive upper bound of the range's store keys in this bucket. */
+  endKey(): Buffer {
+    const range = this.#range;
+    const { storagePrefix, bucket } = this;
+    if (this.#to !== null) return dataKey(storagePrefix, bucket, range.database, this.#to);
     if (range.database < 255) return dataKey(storagePrefix, bucket, range.database + 1, '');
     return tableStart(storagePrefix, bucket, TABLE_CODES.keys + 1);
   }
