@@ -10,6 +10,7 @@ import type { LiveOptions } from '../config/live-options.js';
 import { OFF } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
+import { PeerClients } from '../redis/client-commands.js';
 import type { Diagnostics } from '../redis/diagnostics.js';
 import { Sentinel } from '../redis/sentinel.js';
 import { SlotMaps } from '../redis/slot-maps.js';
@@ -94,6 +95,8 @@ export async function startApiServers(
   const slotMaps = new SlotMaps(node, services.messenger, clock, !context.dataDir.fresh);
   services.routing.onChange(() => slotMaps.onTopologyChange());
   const { availableBytes } = local.diskSpace;
+  const localClients = () => services.diagnostics.redis?.clients() ?? [];
+  const peerClients = new PeerClients(cluster, services.messenger, localClients);
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF || listenSentinel !== OFF;
   const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
     ...shared,
@@ -107,6 +110,7 @@ export async function startApiServers(
     keyChanges: services.keyChanges,
     node,
     slotMaps,
+    peerClients,
     spoolSpace: { dir: options.dataDir, availableBytes, usedBytes: 0 },
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,

@@ -159,7 +159,10 @@ export const selectReadMode = (
     : LINEARIZABLE;
 
 /** Each node has its own range of IDs, so that an ID from one node matches no client of another. */
-export const IDS_PER_NODE = 1e11;
+const IDS_PER_NODE = 1e11;
+
+/** Returns the ID of the node that issues this client ID. */
+export const nodeOfClient = (id: number): number => Math.ceil(id / IDS_PER_NODE);
 
 export function clientFlags(client: Client): string {
   let flags = '';

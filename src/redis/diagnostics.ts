@@ -1,5 +1,5 @@
 /**
- * SLOWLOG, CLIENT LIST and CLIENT KILL for the whole cluster. Each node filters, sorts and limits
+ * `rkv slowlog` and `rkv client` for the whole cluster. Each node filters, sorts and limits
  * its own rows, and the node that received the request merges them.
  */
 import { isUtf8 } from 'node:buffer';
@@ -26,7 +26,7 @@ import type { Logger } from '../common/logging/logger.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../server/admin.js';
 import type { NodeId } from '../shard/ids.js';
-import { type Client, clientFlags, IDS_PER_NODE } from './client.js';
+import { type Client, clientFlags, nodeOfClient } from './client.js';
 import type { SlowCommand } from './slowlog.js';
 import type { RespServer } from './types.js';
 
@@ -137,7 +137,7 @@ export class Diagnostics implements RedisDiagnostics {
   #nodes({ node, id }: ClientFilter): NodeId[] {
     const nodes = allNodes(this.#cluster).filter((known) => node === undefined || known === node);
     if (nodes.length === 0) throw new RkvError('NOT_FOUND', `there is no node ${node}`);
-    return nodes.filter((known) => id === undefined || known === Math.ceil(id / IDS_PER_NODE));
+    return nodes.filter((known) => id === undefined || known === nodeOfClient(id));
   }
 }
 

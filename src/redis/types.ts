@@ -16,6 +16,7 @@ import type { AccessControl } from '../server/auth/access-control.js';
 import type { ClientMemory } from '../server/client-pool.js';
 import type { RequestScheduler } from '../server/scheduler.js';
 import type { Client } from './client.js';
+import type { PeerClients } from './client-commands.js';
 import type { RequestLimits } from './codec/request-parser.js';
 import type { Sentinel } from './sentinel.js';
 import type { SlotMaps } from './slot-maps.js';
@@ -149,6 +150,7 @@ export interface RespServerOptions {
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly node: RespNodeView;
   readonly slotMaps: SlotMaps;
+  readonly peerClients: Pick<PeerClients, 'run'>;
   /** If absent, large replies must fit in memory. */
   readonly spoolSpace?: SpoolSpace;
   /** Enables the DEBUG command. */

@@ -129,6 +129,30 @@ it('kills only what a filter selects, and audits it', async () => {
   );
 });
 
+it('lists, unblocks and kills the clients of other nodes through the standard port', async () => {
+  const admin = await redis(1, 'console', 'admin');
+  const worker = await redis(2, 'bull:emails');
+  await redis(3, 'lookup', 'app', 'sentinel');
+  const id = await worker.client('ID');
+  expect(await admin.client('LIST')).toMatch(/name=console .*name=bull:emails /s);
+  expect(await admin.client('LIST')).not.toContain('name=lookup');
+
+  // Cluster clients add up the lists of all masters.
+  const clusterAdmin = await redis(1, 'cluster-console', 'admin', 'redisCluster');
+  expect(await clusterAdmin.client('LIST')).not.toContain('bull:emails');
+  expect(await clusterAdmin.client('KILL', 'ID', id)).toBe(0);
+
+  const popped = worker.blpop('emails', 0);
+  await expect.poll(() => admin.client('LIST', 'ID', id)).toContain('flags=b');
+  expect(await admin.client('UNBLOCK', id)).toBe(1);
+  expect(await popped).toBeNull();
+
+  const closed = once(worker, 'end');
+  expect(await admin.client('KILL', 'ID', id, 'USER', 'admin')).toBe(0);
+  expect(await admin.client('KILL', 'ID', id)).toBe(1);
+  await closed;
+});
+
 it('merges and resets the slow logs, without passwords or terminal escapes', async () => {
   const clients = await Promise.all([1, 2, 3].map((node) => redis(node, 'ops', 'admin')));
   for (const client of clients) await client.config('SET', 'slowlog-log-slower-than', '0');

@@ -267,6 +267,7 @@ describe('four nodes', () => {
           String(await call(id, 'CLIENT LIST'))
             .trim()
             .split('\n')
+            .filter((line) => line.includes(` laddr=${addressOf(id)} `))
             .every(isIdle),
         );
         return () => undefined;

@@ -1,8 +1,8 @@
-/** The connection commands, such as AUTH, HELLO and SELECT, and CLIENT for this node's connections. */
+/** The connection commands, such as AUTH, HELLO, SELECT and CLIENT. */
 
 import { REDIS_VERSION } from '../../api/info.js';
-import { MAX_REPLY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
-import { bulk, errorReply, NULL_ARRAY, OK, type Reply, setReply } from '../../api/reply.js';
+import { MAX_KEY_BYTES, MAX_REPLY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
+import { bulk, OK, type Reply, setReply } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import { type ByteKey, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
@@ -10,13 +10,13 @@ import { scanPrefix } from '../../kv/access/access.js';
 import { arg, integerArg, optionToken } from '../../kv/commands/args.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from '../../kv/handler/errors.js';
 import type { Credentials } from '../../server/auth/access-control.js';
+import { formatClientLine, MAX_CLIENTS_ERROR, type Mode, type Tracker } from '../client.js';
 import {
-  type Client,
-  formatClientLine,
-  MAX_CLIENTS_ERROR,
-  type Mode,
-  type Tracker,
-} from '../client.js';
+  type ClientCommand,
+  type ClientCommandResult,
+  type ClientSelector,
+  runClientCommand,
+} from '../client-commands.js';
 import type { LocalCall, LocalReply } from '../registry.js';
 import { writeReply } from '../results.js';
 import { failure, fieldsReply, text, wrongArgumentsText } from './replies.js';
@@ -194,90 +194,84 @@ export const CONNECTION_SPECS = localCommands('connection', {
 
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
-function writeClients({ context, out }: LocalCall, clients: readonly Client[]): LocalReply {
-  const now = context.clock.monotonic();
-  const listing = clients.map((client) => `${formatClientLine(client, now)}\n`).join('');
-  if (listing.length <= MAX_REPLY_BYTES) return out.verbatim(listing, 'latin1');
-  return failure('ERR the client list exceeds 16 MiB; use CLIENT LIST ID');
+/** On the standard port, covers every node. Cluster and Sentinel clients ask each node themselves. */
+async function runOnClients(
+  { client, context }: LocalCall,
+  action: ClientCommand['action'],
+  selector: ClientSelector,
+): Promise<Required<ClientCommandResult>> {
+  const { clients, clock, limits, peerClients } = context;
+  const command = { action, selector, senderId: client.id };
+  const remote =
+    client.mode === 'standalone' ? await peerClients.run(command, limits.timeoutMs) : [];
+  const results = [await runClientCommand(clients.all(), command, clock.monotonic()), ...remote];
+  return {
+    count: results.reduce((sum, { count }) => sum + count, 0),
+    listing: results.map(({ listing }) => listing ?? '').join(''),
+  };
 }
 
-function list(call: LocalCall): LocalReply {
-  const { args, context } = call;
-  let clients: readonly Client[] = context.clients.all();
+async function list(call: LocalCall): Promise<LocalReply> {
+  const { args, out } = call;
+  let selector: ClientSelector = {};
   const token = optionToken(args[0]);
   if (token === 'TYPE' && args.length === 2) {
     const filter = parseFilter(call, token, arg(args, 1));
     if (typeof filter === 'string') return failure(filter);
-    clients = clients.filter(filter);
+    selector = filter;
   } else if (token === 'ID' && args.length > 1) {
     const ids = args.slice(1).map((id) => parseInteger(id));
     if (ids.includes(null)) return failure('ERR Invalid client ID');
-    clients = [...new Set(ids)].flatMap((id) => context.clients.get(Number(id)) ?? []);
+    selector = { ids: ids.map(Number) };
   } else if (args.length > 0) return SYNTAX_ERROR.reply;
-  return writeClients(call, clients);
+  const { listing } = await runOnClients(call, 'list', selector);
+  if (listing.length <= MAX_REPLY_BYTES) return out.verbatim(listing, 'latin1');
+  return failure('ERR the client list exceeds 16 MiB; use CLIENT LIST ID');
 }
 
-type Filter = (client: Client) => boolean;
-
 /** Parses one filter of CLIENT KILL or CLIENT LIST, or returns an error. */
-function parseFilter(call: LocalCall, token: string, bytes: Uint8Array): Filter | string {
-  const { auth, clock } = call.context;
-  const value = toByteKey(bytes);
+function parseFilter(call: LocalCall, token: string, bytes: Uint8Array): ClientSelector | string {
+  // A longer value matches no connection either, and might not fit in a call to another node.
+  const value = toByteKey(bytes.subarray(0, MAX_KEY_BYTES));
   const keyword = value.toLowerCase();
   const number = Number(parseInteger(bytes) ?? 0);
   switch (token) {
     case 'ID':
-      return number > 0 ? ({ id }) => id === number : 'ERR client-id should be greater than 0';
+      return number > 0 ? { ids: [number] } : 'ERR client-id should be greater than 0';
     case 'ADDR':
-      return ({ address }) => address === value;
+      return { address: value };
     case 'LADDR':
-      return ({ localAddress }) => localAddress === value;
+      return { localAddress: value };
     case 'TYPE':
-      if (!TYPES.includes(keyword)) return `ERR Unknown client type '${value}'`;
-      return (client) => keyword === (client.isSubscribed ? 'pubsub' : 'normal');
+      return TYPES.includes(keyword) ? { type: keyword } : `ERR Unknown client type '${value}'`;
     case 'USER':
-      if (!auth.hasUser(value)) return `ERR No such user '${value}'`;
-      return ({ caller }) => caller.user === value;
-    case 'MAXAGE': {
+      return call.context.auth.hasUser(value) ? { user: value } : `ERR No such user '${value}'`;
+    case 'MAXAGE':
       if (number <= 0) return 'ERR maxage is not an integer or out of range';
-      const cutoff = clock.monotonic() - number * 1000;
-      return ({ connectedAt }) => connectedAt <= cutoff;
-    }
+      return { minAgeMs: number * 1000 };
     case 'SKIPME':
       if (keyword !== 'yes' && keyword !== 'no') return SYNTAX_ERROR.message;
-      return (client) => keyword === 'no' || client !== call.client;
+      return { skippedId: keyword === 'yes' ? call.client.id : undefined };
     default:
       return SYNTAX_ERROR.message;
   }
 }
 
-function disconnect(victim: Client, requester: Client): void {
-  if (victim === requester) victim.control.endWhenSent();
-  else victim.control.destroy();
-}
-
-function kill(call: LocalCall): Reply {
-  const { args, client, context } = call;
-  let victims = context.clients.all();
-  if (args.length === 1) {
-    const address = toByteKey(arg(args, 0));
-    const victim = victims.find((candidate) => candidate.address === address);
-    if (victim === undefined) return failure('ERR No such client');
-    disconnect(victim, client);
-    return OK;
-  }
-  // As in Redis, a repeated filter replaces the earlier one, which also bounds their number.
-  const filters = new Map<string, Filter>([['SKIPME', (candidate) => candidate !== client]]);
+async function kill(call: LocalCall): Promise<Reply> {
+  // The old form takes only an address, does not spare the sender, and has other replies.
+  const isOldForm = call.args.length === 1;
+  const args = isOldForm ? [bulk('ADDR'), ...call.args] : call.args;
+  const selector: ClientSelector = isOldForm ? {} : { skippedId: call.client.id };
   for (let i = 0; i < args.length; i += 2) {
     if (i + 1 === args.length) return SYNTAX_ERROR.reply;
-    const token = optionToken(args[i]);
-    const filter = parseFilter(call, token, arg(args, i + 1));
+    const filter = parseFilter(call, optionToken(args[i]), arg(args, i + 1));
     if (typeof filter === 'string') return failure(filter);
-    filters.set(token, filter);
+    // As in Redis, a repeated filter replaces the earlier one.
+    Object.assign(selector, filter);
   }
-  for (const filter of filters.values()) victims = victims.filter(filter);
-  for (const victim of victims) disconnect(victim, client);
-  return victims.length;
+  const { count } = await runOnClients(call, 'kill', selector);
+  if (!isOldForm) return count;
+  return count > 0 ? OK : failure('ERR No such client');
 }
 
 /** Per connection. */
@@ -399,8 +393,6 @@ function trackingInfo({ client: { tracker } }: LocalCall): Reply {
   return fieldsReply({ flags: setReply(flags.map(text)), redirect, prefixes });
 }
 
-const UNBLOCKED = errorReply('NOT_ALLOWED', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
-
 /** Stores the last argument in a field of the client. `subject` names the field in errors. */
 function setLabel(
   { args, client }: LocalCall,
@@ -439,17 +431,16 @@ function reply({ args, client }: LocalCall): LocalReply {
   client.reply = mode === 'OFF' ? 'off' : 'skip';
 }
 
-async function unblock({ args, context }: LocalCall): Promise<Reply> {
+async function unblock(call: LocalCall): Promise<Reply> {
+  const { args } = call;
   const id = parseInteger(arg(args, 0));
   const reason = optionToken(args[1]);
   if (args.length > 2) return failure(wrongArgumentsText('CLIENT', 'unblock'));
   if (args.length === 2 && reason !== 'TIMEOUT' && reason !== 'ERROR')
     return failure('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   if (id === null) return NOT_AN_INTEGER.reply;
-  const waiter = context.clients.get(Number(id))?.waiter;
-  const cancelReply = reason === 'ERROR' ? UNBLOCKED : NULL_ARRAY;
-  waiter?.cancel(cancelReply);
-  return Number((await waiter?.result) === cancelReply);
+  const action = reason === 'ERROR' ? 'unblock-with-error' : 'unblock';
+  return (await runOnClients(call, action, { ids: [Number(id)] })).count;
 }
 
 function pause({ args, context }: LocalCall): Reply {
@@ -468,6 +459,7 @@ function pause({ args, context }: LocalCall): Reply {
 
 const FLAGS = ['noscript', 'loading', 'stale'] as const;
 const NODE_LOCAL_NOTE = "Applies to this node's connections only.";
+const ALL_NODES_NOTE = 'On the standard port, covers the connections of every node that responds.';
 const ADMIN = {
   flags: ['admin', ...FLAGS],
   complexity: 'O(N) with N connections',
@@ -490,12 +482,14 @@ export const CLIENT = container({
     info: {
       since: '6.2.0',
       summary: 'Describes this connection.',
-      handle: (call) => writeClients(call, [call.client]),
+      handle: ({ client, context, out }) =>
+        out.verbatim(`${formatClientLine(client, context.clock.monotonic())}\n`, 'latin1'),
     },
     'list [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <id> [<id> ...]]': {
       ...ADMIN,
       summary: 'Lists connections.',
-      differs: `${NODE_LOCAL_NOTE} Replies over 16 MiB are rejected; filter by ID.`,
+      differs: `${ALL_NODES_NOTE} Replies over 16 MiB are rejected; filter by ID.`,
+      isBarrier: true,
       handle: list,
     },
     'kill <ip:port> | [ID <id>] [ADDR <ip:port>] [LADDR <ip:port>] [TYPE <type>] [USER <name>] [SKIPME (YES|NO)]':
@@ -503,6 +497,8 @@ export const CLIENT = container({
         ...ADMIN,
         arity: -3,
         summary: 'Closes connections.',
+        differs: ALL_NODES_NOTE,
+        isBarrier: true,
         handle: kill,
       },
     'setname <name>': {
@@ -566,7 +562,7 @@ export const CLIENT = container({
       flags: ADMIN.flags,
       since: '5.0.0',
       summary: 'Ends the wait of a blocked client.',
-      differs: NODE_LOCAL_NOTE,
+      differs: ALL_NODES_NOTE,
       isBarrier: true,
       handle: unblock,
     },

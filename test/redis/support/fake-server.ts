@@ -231,6 +231,7 @@ export const serverOptions = (
   logger: quiet,
   auth: memoryAccessControl().auth,
   node: fakeNode(nodeId),
+  peerClients: { run: async () => [] },
   slotMaps: slotMapsOf(fakeNode(nodeId)),
   debugCommand: false,
 });

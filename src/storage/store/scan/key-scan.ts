@@ -264,7 +264,9 @@ class ScanPageBuilder {
   async #readLarge(record: StoredKey): Promise<void> {
     const shard = this.#shard;
     const key = dataKey(record.storagePrefix, record.bucket, this.#range.database, record.key);
-    const [stored] = await must(this.#snapshot, 'the snapshot of a scan with values').getMany([key]);
+    const [stored] = await must(this.#snapshot, 'the snapshot of a scan with values').getMany([
+      key,
+    ]);
     if (shard.detached) throw replicaReplacedError();
     const meta = stored === undefined ? null : decodeKeyMeta(key, stored);
     if (stored === undefined || meta?.crc !== record.meta.crc) {
