@@ -51,12 +51,13 @@ export async function runQuery(
   onPage: (keys: readonly ByteKey[]) => boolean,
 ): Promise<KeyQueryResult> {
   const send: Broadcast = (work) => operations.broadcast(work, deadline());
-  const { database, walk, isCount } = query;
+  const { database, isCount } = query;
   if (isCount) {
     const counts = await send({ kind: 'count-keys', database, buckets: ALL_BUCKETS });
     return { keys: [], count: counts.reduce((sum, count) => sum + count, 0) };
   }
   const result = { keys: [] as ByteKey[], hasMore: false };
+  const walk = query.walk ?? equivalentWalk(query);
   const pages = walk ? walkKeys(send, query, walk, filter) : listKeys(send, query, filter);
   for await (const page of pages) {
     const keys = page.names.map((name) => toByteKey(name));
@@ -65,6 +66,15 @@ export async function runQuery(
     result.hasMore = page.hasMore;
   }
   return result;
+}
+
+/**
+ * Returns a walk that finds all keys of the query, or null if only a scan in key order can. A walk reads
+ * each bucket once, whereas that scan seeks in every bucket for every page.
+ */
+function equivalentWalk({ from, to, includesExpired }: KeyQuery): KeyWalk | null {
+  if (includesExpired || to !== prefixRange(from).to) return null;
+  return { bucket: 0, after: null, hash: 0, limit: Number.MAX_SAFE_INTEGER };
 }
 
 /** Visits one shard at a time. */

@@ -82,7 +82,8 @@ export class KeyListing {
       if (exists) keys.add(ref.key);
       else keys.delete(ref.key);
     }
-    return [...keys].sort();
+    // Keeps the source's order, in which it reads ahead when the keys are opened.
+    return [...keys];
   }
 
   /** See `Txn.countKeys`. */

@@ -95,7 +95,7 @@ export interface KeyWalk {
 }
 
 export interface KeyQueryResult {
-  /** In ascending order; for a walk, within each bucket. */
+  /** For a walk, by bucket and ascending within each. Otherwise in any order. */
   readonly keys: readonly ByteKey[];
   /** The answer to `isCount`. */
   readonly count?: number;

@@ -81,7 +81,7 @@ export interface Txn {
   key(name: Uint8Array, database?: number): Key;
 
   /**
-   * Lists the keys of a range in ascending order. The range is locked in every shard, so no other
+   * Lists the keys of a range in no particular order. The range is locked in every shard, so no other
    * transaction can write to it until this one ends.
    *
    * @param includesExpired - Also lists expired keys that are still stored, unless they are open.
