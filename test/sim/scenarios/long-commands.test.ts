@@ -141,11 +141,13 @@ it('returns the same large reply to a retry', async () => {
 
 it('refuses a chain of renames that would not fit in a log entry, and keeps serving', async () => {
   const scenario = await open(4096, { shortCommandSteps: 100_000 });
-  const prefix = "local p = '{a}' .. string.rep('x', 30000)";
-  await scenario.execute(script(`${prefix} for i = 1, 150 do redis.call('rpush', p .. i, i) end`));
-  const shift = `${prefix} for i = 150, 1, -1 do redis.call('rename', p .. i, p .. i + 1) end`;
-  await expect(scenario.execute(script(shift))).rejects.toThrow('limited to 12 MiB of names');
-  expect(await scenario.execute(script(`${prefix} return redis.call('lpop', p .. 1)`))).toBe('1');
+  // Not a script: at this size, Lua's cost depends on its garbage, which `InlineWorker` cannot replay.
+  const key = (i: number): string => `{a}${'x'.repeat(30_000)}${i}`;
+  const descending = Array.from({ length: 150 }, (_, i) => 150 - i);
+  await scenario.execute(buildExec(descending.map((i) => command('rpush', key(i), `${i}`))));
+  const shift = buildExec(descending.map((i) => command('rename', key(i), key(i + 1))));
+  await expect(scenario.execute(shift)).rejects.toThrow('limited to 12 MiB of names');
+  expect(await scenario.execute(command('lpop', key(1)))).toBe('1');
 });
 
 it('counts the objects of a reply against the memory limit', async () => {
