@@ -202,8 +202,11 @@ async function runOnClients(
 ): Promise<Required<ClientCommandResult>> {
   const { clients, clock, limits, peerClients } = context;
   const command = { action, selector, senderId: client.id };
-  const remote =
-    client.mode === 'standalone' ? await peerClients.run(command, limits.timeoutMs) : [];
+  // An address names one connection, but clients of different nodes can have the same address.
+  const isLocal =
+    client.mode !== 'standalone' ||
+    clients.all().some(({ address }) => address === selector.address);
+  const remote = isLocal ? [] : await peerClients.run(command, limits.timeoutMs);
   const results = [await runClientCommand(clients.all(), command, clock.monotonic()), ...remote];
   return {
     count: results.reduce((sum, { count }) => sum + count, 0),
