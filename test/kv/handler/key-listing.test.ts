@@ -52,7 +52,7 @@ it('agrees with a set of keys after any writes', () => {
         }
         expect(pages.flat().sort()).toEqual(expected);
         expect(pages.slice(0, -1).filter(({ length }) => length !== count)).toEqual([]);
-        expect(call('keys', `${prefix}*`)).toEqual(expected);
+        expect((call('keys', `${prefix}*`) as string[]).sort()).toEqual(expected);
         expect(call('dbsize')).toBe(model.size);
         expect(model.size === 0 ? [null] : [...model]).toContain(call('randomkey'));
       }
