@@ -148,7 +148,7 @@ it('lists, unblocks and kills the clients of other nodes through the standard po
   expect(await popped).toBeNull();
 
   const closed = once(worker, 'end');
-  expect(await admin.client('KILL', 'ID', id, 'USER', 'admin')).toBe(0);
+  expect(await admin.call('CLIENT', 'KILL', 'ID', id, 'USER', 'admin')).toBe(0);
   expect(await admin.client('KILL', 'ID', id)).toBe(1);
   await closed;
 });
