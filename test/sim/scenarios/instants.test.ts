@@ -128,7 +128,9 @@ describe.for([1, 4])('with %i shards', (shards) => {
       const set = (i: number) => command('psetex', `q:${100 + i}`, `${i * gapMs}`, '1');
       const length = kind === 'short' ? 300 : 100;
       await scenario.execute(buildExec(Array.from({ length }, (_, i) => set(i + 1))));
-      const source = `local first = call('keys', 'q:*')[1]
+      const source = `local keys = call('keys', 'q:*')
+        table.sort(keys)
+        local first = keys[1]
         call('set', 'about:' .. first, 1)
         return {call('pttl', first) <= ${gapMs}, call('persist', first)}`;
       expect(await scenario.execute(build(source))).toBe('1,1');
