@@ -2,7 +2,9 @@
  * Runs one seed: a fault phase, then healing, with all invariants checked throughout. A run with
  * too little activity also fails, since it proves nothing.
  */
+
 import type { LongCommand } from '../../src/cluster/txn/long/long-commands.js';
+import { discardInterpreters } from '../../src/kv/scripting/interpreter.js';
 import type { BucketRange } from '../../src/shard/descriptor.js';
 import { Cluster } from './cluster.js';
 import { buggify } from './faults/buggify.js';
@@ -418,6 +420,7 @@ export async function runSeed(
   seed: number,
   echo: ((line: string) => void) | null = null,
 ): Promise<Result> {
+  discardInterpreters();
   const run = new Run(seed, echo);
   await run.runFaultPhase();
   if (run.cluster.violation === null) await run.healAndConverge();

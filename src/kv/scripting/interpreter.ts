@@ -286,6 +286,12 @@ export class Interpreter {
 const pool = new LRUCache<string, Interpreter>({ maxSize: MAX_POOL_BYTES });
 let poolBudget: MemoryBudget | null = null;
 
+/**
+ * @internal Lets a simulation start from a known state. The steps that a script is charged depend on its
+ * interpreter's compiled scripts, garbage and remaining fuel.
+ */
+export const discardInterpreters = (): void => pool.clear();
+
 /** Charges this thread's interpreters to a budget. They keep at most a third of what others leave. */
 export function meterInterpreters(memory: MemoryBudget): void {
   poolBudget = memory;
