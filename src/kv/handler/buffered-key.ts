@@ -302,7 +302,7 @@ export class BufferedKey implements Key {
     this.#txn.checkSize(from.elementBytes);
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
-    // Paying for the leaves first ends a run that is over budget before it has built a tree in vain.
+    // Charges for all leaves first, so that a run that is over budget ends before it builds the tree.
     const items = Array.from((from.#tree() as Tree).contents(), (item) => {
       this.#txn.charge(editSteps(appendEdit(item, 0)) - EDIT_STEPS);
       return item;
