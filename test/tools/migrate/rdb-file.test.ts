@@ -3,9 +3,10 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { Command } from '../../../src/api/request.js';
-import { checkRecords, importRecords, planWrite } from '../../../src/tools/migrate/import.js';
+import { checkRecords, importRecords } from '../../../src/tools/migrate/import.js';
 import { readRdb, verifyRdb } from '../../../src/tools/migrate/rdb-file.js';
 import { SeekableFile } from '../../../src/tools/migrate/seekable-file.js';
+import { planWrite } from '../../../src/tools/migrate/write-plan.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { OLD_VALUES, oldFile, oldPayload } from './old-rdb.js';
 
