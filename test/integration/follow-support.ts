@@ -11,6 +11,9 @@ import { abortImport } from '../../src/tools/migrate/cutover.js';
 import { RedisServer } from '../redis/differential/server.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
+/** For waits that are expected to succeed. Only a hang should exceed it. */
+export const PATIENCE_MS = 150_000;
+
 export const failed = (code: number, text: string) => ({
   code,
   stderr: expect.stringContaining(text),
@@ -97,7 +100,7 @@ export class FollowFixture {
     /** Like `waitFor`, but fails with the importer's output, and at once if it exits. */
     const until = async (condition: () => unknown): Promise<void> => {
       const isOver = async () => child.exitCode !== null || Boolean(await condition());
-      const isMet = await waitFor('the importer', isOver).catch(() => false);
+      const isMet = await waitFor('the importer', isOver, PATIENCE_MS).catch(() => false);
       if (!isMet || child.exitCode !== null) throw new Error(`${condition}\n${lines.join('\n')}`);
     };
     const prints = (text: string) => until(() => lines.some((line) => line.includes(text)));
@@ -122,11 +125,13 @@ export class FollowFixture {
     ...flags: string[]
   ) {
     const [cutover] = await Promise.all([
-      this.sandbox.json<{ waitedMs: number; pausedUntil: string | null }>([
-        ...['import', '--cutover', '--cluster', this.cluster.name],
-        ...from,
-        ...flags,
-      ]),
+      this.sandbox.json<{ waitedMs: number; pausedUntil: string | null }>(
+        [
+          ...['import', '--cutover', '--cluster', this.cluster.name],
+          ...['--wait-timeout', `${PATIENCE_MS}ms`, ...from, ...flags],
+        ],
+        { timeoutMs: PATIENCE_MS },
+      ),
       importer.exited.then(({ code, stderr }) => expect(code, stderr).toBe(0)),
     ]);
     const { code, stdout, stderr } = await this.import(...from, '--verify', '--json');

@@ -1,5 +1,4 @@
 /** `rkv import --follow` with a real Redis. Versions, topologies and more failures are in test/long. */
-import { once } from 'node:events';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
@@ -24,25 +23,19 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     await expect(rkv.target.set('own', 1)).rejects.toThrow('read-only');
     expect(await runWriteCommands(redis)).toBeGreaterThan(120);
 
-    let acknowledged = 0;
+    // While the importer is frozen, no cutover can succeed, however long it waits.
+    importer.child.kill('SIGSTOP');
+    let acknowledged = await redis.incr('hot');
+    const cutOver = () => rkv.import(...from, '--cutover', '--wait-timeout', '1ms');
+    expect(await cutOver()).toMatchObject(failed(5, 'did not catch up'));
     const write = async () => {
       for (;;) acknowledged = await redis.incr('hot');
     };
     write().catch(() => undefined);
-    const flags = [...from, '--cutover', '--wait-timeout', '3s', '--cluster', rkv.cluster.name];
-    const early = rkv.sandbox.start(['import', ...flags]);
-    let stderr = '';
-    early.stderr!.on('data', (bytes) => {
-      stderr += bytes;
-      // The error must name the writes even if rkv lags at the deadline.
-      if (stderr.includes('waiting for the writes')) importer.child.kill('SIGSTOP');
-    });
-    const [code] = await once(early, 'close');
-    expect({ code, stderr }).toMatchObject(failed(5, 'still being written to'));
-    expect(stderr.match(/waiting for the writes/g)).toHaveLength(1);
-    expect(await rkv.import(...from, '--cutover', '--wait-timeout', '1s')).toMatchObject(
-      failed(5, 'waiting for rkv to catch up'),
-    );
+    // The error names the writes although rkv lags. It is repeated in case the writer stalls.
+    await expect
+      .poll(cutOver, { timeout: 120_000 })
+      .toMatchObject(failed(5, 'still being written to'));
     importer.child.kill('SIGCONT');
     const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());

@@ -200,8 +200,16 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
   it('resumes in the selected database, and keeps a key whose TTL was extended', async () => {
     const { redis, from } = await rkv.startRedis();
     const first = await rkv.startFollowing(from);
-    await redis.multi().set('session', 1, 'PX', 4000).select(3).incr('n').exec();
-    await first.until(has('session', 1));
+    // Only rkv gets the short TTL, so the key cannot expire in Redis before it is extended.
+    const expireInRkv = "redis.set_repl(redis.REPL_NONE) redis.call('persist', 'session')";
+    await redis
+      .multi()
+      .set('session', 1, 'PX', 1000)
+      .eval(expireInRkv, 0)
+      .select(3)
+      .incr('n')
+      .exec();
+    await first.until(() => rkv.target.dbsize());
     await first.kill();
     await redis.multi().incr('n').select(0).expire('session', 9000).exec();
     const cutover = await rkv.import(...from, '--cutover', '--pause', '1h', '--wait-timeout', '1s');

@@ -119,7 +119,10 @@ async function drainAndFinish(
       // Otherwise a timeout would blame the importer for the lag that new writes cause.
       await checkNoWritesSince(sample);
     }
-    await catchUp();
+    await catchUp().catch(async (error: RkvError) => {
+      if (error.code === 'TIMEOUT') await checkNoWritesSince(sample);
+      throw error;
+    });
     await checkNoWritesSince(sample);
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
       throw new RkvError('TIMEOUT', 'the pause is about to end', { hint: 'use a longer --pause' });
@@ -137,7 +140,7 @@ async function drainAndFinish(
   };
 
   // Catching up first keeps the pause short, and pauses nothing if the importer is down.
-  await catchUp();
+  if (pauseMs !== undefined) await catchUp();
   const drained = retryFor(deadline - performance.now(), RETRY_MS, isRepeatable, drain);
   const { id, masters, sample, startedAt, pausedUntil } = await drained.catch(unpauseAndThrow);
   await finishImport(client, id).catch((error) =>
