@@ -61,9 +61,9 @@ export class AttemptClock {
   #now: EpochMs;
   /** The latest log time that any shard has reported. */
   #latest: EpochMs;
-  /** The value of `#latest` after the last lock. */
+  /** Everything that is locked has been unchanged since this time. */
   #lockedAt: EpochMs;
-  /** Whether every shard had reported its log time since that lock. */
+  /** Whether every shard had reported its log time since the last lock. */
   #coversAllShards = false;
   /** The handler would have behaved the same at any time from `now` until just before this one. */
   #stableUntil = Infinity;
@@ -148,9 +148,12 @@ export class AttemptClock {
    * Otherwise the run is outdated.
    *
    * @param coversAllShards - Whether each of the attempt's shards has reported its log time since.
+   * @param unchangedSince - The log time of the last write that can have touched the keys, if known. The
+   *   lock counts as taken then. Otherwise any run that reads the time, and opens an undeclared key a
+   *   millisecond later, would be repeated.
    */
-  onLocked(coversAllShards: boolean): void {
-    this.#lockedAt = this.#latest;
+  onLocked(coversAllShards: boolean, unchangedSince = this.#latest): void {
+    if (unchangedSince > this.#lockedAt) this.#lockedAt = unchangedSince;
     this.#coversAllShards = coversAllShards;
     this.#catchUp();
   }

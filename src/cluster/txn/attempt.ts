@@ -179,9 +179,11 @@ export class Attempt {
     if (shard === null || this.#staging !== 'none' || this.failure !== null) return null;
     const items = [item];
     let result: ReadItemResult | null | undefined;
+    let unchangedSince: EpochMs | undefined;
     if (this.lockMode !== null) {
       const answer = shard.lockNow(this.#lockOperation(items, [], access));
       if (answer?.grant) [result] = this.#onLocked(answer, items, access);
+      unchangedSince = answer?.lastWriteAt;
     } else if (this.#txn.mode.kind === 'local-read') {
       const answer = shard.readNow({ kind: 'read-keys', onLocked: 'wait', items });
       if (answer) [result] = this.#onRead(answer, items);
@@ -190,7 +192,7 @@ export class Attempt {
     if (access === 'acquire') {
       this.#clock.onObserved(stableUntil);
       this.#recordKey(item, result, false);
-      if (!this.#wereAlreadyProtected(items)) this.#clock.onLocked(false);
+      if (!this.#wereAlreadyProtected(items)) this.#clock.onLocked(false, unchangedSince);
     }
     return this.#toFetched({ results: [result] });
   }

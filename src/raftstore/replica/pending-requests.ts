@@ -5,12 +5,7 @@
 
 import type { MonoMs } from '../../common/time.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
-import {
-  growsData,
-  isRequest,
-  type OperationOf,
-  type OperationResults,
-} from '../../kv/operation.js';
+import { growsData, isRequest, type OperationOf } from '../../kv/operation.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { EntryCache } from './entry-cache.js';
@@ -24,7 +19,7 @@ import type {
   ReplicaContext,
   ReplicaHandle,
 } from './types.js';
-import { type Propose, type WritePause, WriteQueue } from './write-queue.js';
+import { type LocalLock, type Propose, type WritePause, WriteQueue } from './write-queue.js';
 
 /** Entries that change which keys the shard may write. */
 const BARRIERS: ReadonlySet<EntryPayload['kind']> = new Set(['split', 'mergeStep', 'commitMerge']);
@@ -90,7 +85,7 @@ export class PendingRequests {
   }
 
   /** See `WriteQueue.lockNow`. */
-  lockNow(lock: OperationOf<'lock'>): OperationResults['lock'] | null {
+  lockNow(lock: OperationOf<'lock'>): LocalLock | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
     if (this.#context.health.diskSpaceLow && lock.growsData) return null;

@@ -42,6 +42,7 @@ import { MessageSender } from './message-sender.js';
 import { PendingRequests } from './pending-requests.js';
 import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
 import type { PendingRead, PendingWrite, ReplicaContext, ReplicaHandle } from './types.js';
+import type { LocalLock } from './write-queue.js';
 
 export interface ReceivedSnapshot {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
@@ -186,7 +187,7 @@ export class Replica implements ReplicaHandle {
   }
 
   /** Locks keys for a coordinator on this node. Returns null if that would have to wait. */
-  lockNow(lock: OperationOf<'lock'>): OperationResults['lock'] | null {
+  lockNow(lock: OperationOf<'lock'>): LocalLock | null {
     return this.#failOnError(() => this.requests.lockNow(lock));
   }
 

@@ -44,6 +44,12 @@ import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from '.
 /** Offers an entry to Raft. */
 export type Propose = (payload: EntryPayload, bytes: Uint8Array) => ProposalResult;
 
+/** The answer to a coordinator on the leader's own node. */
+export type LocalLock = OperationResults['lock'] & {
+  /** No key of the shard has been written or purged after this log time, even by a proposed entry. */
+  readonly lastWriteAt: EpochMs;
+};
+
 /** Holds back new writes on one leader. It has no effect on a later leader. */
 export interface WritePause {
   /** Whether the writes and transactions that had already started have been applied. */
@@ -213,11 +219,17 @@ export class WriteQueue {
   }
 
   /** Locks keys if that is possible without waiting. The lock must not need a log entry. */
-  lockNow(work: OperationOf<'lock'>): OperationResults['lock'] | null {
+  lockNow(work: OperationOf<'lock'>): LocalLock | null {
     if (!this.#mayOvertake || this.#isThrottled(work)) return null;
     const request = { work, requestId: null };
     const evaluation = this.evaluator.evaluate(request, this.time(), this.#parked, false);
-    return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
+    if (evaluation.kind !== 'completed') return null;
+    const lastEntry = this.#unproposed.at(-1) ?? this.#inFlight.at(-1);
+    const lastWriteAt = Math.max(
+      lastEntry?.timestamp ?? 0,
+      this.stateMachine.clusterTime,
+    ) as EpochMs;
+    return { ...(evaluation.result as OperationResults['lock']), lastWriteAt };
   }
 
   /** The time of the next evaluation or entry. */

@@ -43,6 +43,17 @@ describe('the time', () => {
     expect(clock).toMatchObject({ now: 200, isOutdated: false, remainingLeadMs: 0 });
   });
 
+  it('stays valid after a later lock in a shard that has not been written since', () => {
+    const clock = started();
+    clock.onObserved(101);
+    clock.onLogTime(A, epochMs(150));
+    clock.onLocked(false, epochMs(100));
+    expect(clock).toMatchObject({ now: 100, isOutdated: false });
+    clock.onLocked(false, epochMs(101));
+    clock.onLocked(false, epochMs(50));
+    expect(clock.isOutdated).toBe(true);
+  });
+
   it('stops following incomplete runs, so that one can complete', () => {
     const clock = started();
     for (let run = 1; run <= FREE_RERUNS + 2; run++) {

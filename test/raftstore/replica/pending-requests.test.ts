@@ -105,6 +105,33 @@ async function openLeader(maxEntriesInFlight = 100) {
 }
 
 describe('a leader', () => {
+  it.for(['rejected', 'proposed', 'applied'])(
+    'tells a local coordinator the time of its last write, or no lock, if that is %s',
+    async (stage) => {
+      const { driver, requests, raft, submit, drain } = await openLeader();
+      driver.time += 1000;
+      const submittedAt = driver.time;
+      raft.isOverloaded = stage === 'rejected';
+      submit(INCR);
+      if (stage === 'applied') await drain();
+      const idleSince = driver.time;
+      driver.time += 1000;
+      const lock = requests.lockNow({
+        kind: 'lock',
+        id: 'txn',
+        leaseMs: 1000,
+        mode: 'exclusive',
+        waits: false,
+        growsData: false,
+        ranges: [],
+        items: [{ bucket: 0 }],
+      });
+      if (stage === 'rejected') return expect(lock).toBeNull();
+      expect(lock?.lastWriteAt).toBeGreaterThanOrEqual(submittedAt);
+      expect(lock?.lastWriteAt).toBeLessThan(idleSince);
+    },
+  );
+
   it('keeps evaluation order when Raft rejects a proposal', async () => {
     const { driver, requests, raft, unapplied, submit, drain } = await openLeader();
     submit(INCR);
