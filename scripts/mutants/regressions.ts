@@ -3,6 +3,22 @@ import type { Mutant } from './mutant.js';
 /** Real bugs that have been fixed. Each mutant reverts one fix, and has a row in docs/internals/safety-bugs.md. */
 export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
+    name: 'regression: a write overtakes an abandoned one',
+    edits: [
+      {
+        file: 'src/server/write-fence.ts',
+        find: 'if (client.leftAt < write.position &&',
+        replace: 'if (client.leftAt < 0 &&',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/server/write-fence.test.ts',
+        test: 'never applies an abandoned write after a later one',
+      },
+    ],
+  },
+  {
     name: 'regression: a run stands although it got a lock after its time',
     edits: [
       {
