@@ -111,7 +111,7 @@ export async function startApiServers(
     node,
     slotMaps,
     peerClients,
-    spoolSpace: { dir: options.dataDir, availableBytes, usedBytes: 0 },
+    spoolSpace: { dir: options.dataDir, availableBytes },
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: liveOptions.derive(() => respLimits(options, clientMemory)),

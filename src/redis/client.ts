@@ -42,6 +42,8 @@ export interface ClientControl extends PushTarget {
   readonly awaitsMemory: boolean;
   /** Size of the replies that the client has not received, including those that wait for earlier ones. */
   readonly unsentBytes: number;
+  /** Size of the replies that are spooled in memory or on disk. Not part of `unsentBytes`. */
+  readonly spooledBytes: number;
   /** Call before writing a reply that may by itself exceed the limit on unsent bytes. */
   exemptFromOutputLimit(bytes: number): void;
   /**
@@ -206,8 +208,8 @@ export function formatClientLine(client: Client, now: number): string {
     ['rbp', 0],
     ['obl', 0],
     ['oll', 0],
-    ['omem', control.unsentBytes],
-    ['tot-mem', control.unreadBytes + control.unsentBytes],
+    ['omem', control.unsentBytes + control.spooledBytes],
+    ['tot-mem', control.unreadBytes + control.unsentBytes + control.spooledBytes],
     ['events', 'r'],
     ['cmd', client.lastCommand],
     ['user', client.caller.user],

@@ -183,6 +183,11 @@ export class Connection implements ClientControl {
     return this.#flushedBytes + this.#out.pendingBytes + this.#pipeline.replies.bufferedBytes;
   }
 
+  get spooledBytes(): number {
+    const { memory, disk } = this.#context.spools.usageOf(this.slot);
+    return memory + disk;
+  }
+
   get awaitsMemory(): boolean {
     return this.#replyGate?.isWaiting === true;
   }
@@ -464,7 +469,9 @@ export class Connection implements ClientControl {
       watchedBytes +
       Math.max(0, unsentBytes - slot.sharedBytes) +
       slot.sharedCount * SHARED_OVERHEAD_BYTES;
-    const change = bytes - (bytes % CHARGE_UNIT_BYTES) - slot.bytes;
+    // Spools charge the slot themselves, to the byte.
+    const spooled = this.#context.spools.usageOf(slot).memory;
+    const change = bytes - (bytes % CHARGE_UNIT_BYTES) + spooled - slot.bytes;
     if (change !== 0) slot.charge(change);
   }
 

@@ -203,7 +203,8 @@ function clientStatus(node: number, client: Client, now: number): ClientStatus {
     ageMs: Math.round(now - client.connectedAt),
     idleMs: Math.round(now - client.lastActiveAt),
     subscriptions: sum(Object.values(subscriber?.names ?? {}).map(({ size }) => size)),
-    memoryBytes: control.unreadBytes + control.unsentBytes + (transaction?.bytes ?? 0),
+    memoryBytes:
+      control.unreadBytes + control.unsentBytes + control.spooledBytes + (transaction?.bytes ?? 0),
   };
 }
 

@@ -31,6 +31,7 @@ import type { InputQuota } from './input-quota.js';
 import type { ClientPause } from './pause.js';
 import type { Settings } from './settings.js';
 import type { Slowlog } from './slowlog.js';
+import type { SpoolPool } from './spool-pool.js';
 import { type CommandInfo, newCommandStats, type RespStats } from './stats.js';
 import type { Tracking } from './tracking.js';
 import type { RespLimits, RespServerOptions } from './types.js';
@@ -205,6 +206,7 @@ export interface RespContext extends RespServerOptions {
   readonly limits: RespLimits;
   readonly registry: CommandRegistry;
   readonly clients: Clients;
+  readonly spools: SpoolPool;
   readonly stats: RespStats;
   /** Clients in MONITOR mode. */
   readonly monitors: Set<Client>;

@@ -143,8 +143,7 @@ export class ReplyQueue {
 
   /** Opens a spool for a streamed reply. It is closed at the latest when the queue becomes empty. */
   readonly openSpool = (): Spool => {
-    const { pool, spoolSpace } = this.#context;
-    const spool = new Spool(pool.memory.budget, spoolSpace, this.#out.protocol);
+    const spool = new Spool(this.#context.spools, this.#connection.slot, this.#out.protocol);
     this.#spools = (this.#spools ?? new Set<Spool>()).add(spool);
     if (this.#closed) this.#closeSpools();
     return spool;

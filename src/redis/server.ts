@@ -24,6 +24,7 @@ import { ClientPause } from './pause.js';
 import { CommandRegistry, type RespContext } from './registry.js';
 import { Settings } from './settings.js';
 import { Slowlog } from './slowlog.js';
+import { SpoolPool } from './spool-pool.js';
 import { RespStats } from './stats.js';
 import { Tracking } from './tracking.js';
 import { DEFAULT_RESP_LIMITS, type RespServer, type RespServerOptions } from './types.js';
@@ -243,6 +244,7 @@ export function createContext(
     inputQuota: new InputQuota(atIterationEnd),
     largeRequests: new Semaphore(() => clock.monotonic(), LARGE_REQUEST_LIMITS),
     pool: new ClientPool(limits, limits.anonymousBufferBytes, options.clientMemory),
+    spools: new SpoolPool(options.clientMemory, options.spoolSpace),
     startedAt: clock.monotonic(),
     draining: false,
     atIterationEnd,

@@ -10,40 +10,41 @@ import { join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { isArrayReply, type ReplyPart, toPairs } from '../api/reply.js';
 import type { ReplySink } from '../cluster/router/types.js';
-import type { MemoryBudget } from '../memory/budget.js';
+import type { ClientSlot } from '../server/client-pool.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { writeHeader, writeReply } from './results.js';
-import type { SpoolSpace } from './types.js';
+import type { SpoolPool, SpoolUsage } from './spool-pool.js';
 
-const KIB = 1024;
-/** This much stays in memory even when the budget is used up, so that an ordinary SCAN needs no disk. */
-const MIN_MEMORY_BYTES = 64 * KIB;
-const MAX_MEMORY_BYTES = 4096 * KIB;
 /** Bytes between syncs. Dirty pages count toward a container's limit, and delay the WAL's syncs. */
-const SYNC_BYTES = 8192 * KIB;
+const SYNC_BYTES = 8 * 1024 * 1024;
 const LINE_END = Buffer.from('\r\n');
 
 export class Spool implements ReplySink {
   readonly kind = 'error';
   readonly code = 'INTERNAL';
   readonly text = 'ERR a streamed reply was not sent';
-  /** The encoded size so far. */
-  bytes = 0;
-  readonly #memory: MemoryBudget;
-  readonly #space: SpoolSpace | undefined;
+  /** The connection that is charged for the reply. */
+  readonly slot: ClientSlot;
+  /** Updated by the pool. */
+  readonly usage: SpoolUsage = { memory: 0, disk: 0 };
+  readonly #pool: SpoolPool;
   readonly #protocol: Protocol;
   /** A number stands for that many bytes of the file. */
   readonly #chunks: (Uint8Array | number)[] = [];
   #shape: Parameters<typeof writeHeader>[0] | 'string' = 'array';
   #itemCount = 0;
   #file: Promise<FileHandle> | null = null;
-  #fileBytes = 0;
   #isClosed = false;
 
-  constructor(memory: MemoryBudget, space: SpoolSpace | undefined, protocol: Protocol) {
-    this.#memory = memory;
-    this.#space = space;
+  constructor(pool: SpoolPool, slot: ClientSlot, protocol: Protocol) {
+    this.#pool = pool;
+    this.slot = slot;
     this.#protocol = protocol;
+  }
+
+  /** The encoded size so far. */
+  get bytes(): number {
+    return this.usage.memory + this.usage.disk;
   }
 
   async write(part: ReplyPart): Promise<void> {
@@ -51,24 +52,14 @@ export class Spool implements ReplySink {
     const chunk = this.#encode(part);
     const { length } = chunk;
     if (length === 0) return;
-    const [memory, space] = [this.#memory, this.#space];
-    const total = this.bytes + length;
-    // All spools together take at most as much disk space as they leave free.
-    const hasDisk = space !== undefined && space.usedBytes + length < (space.availableBytes() ?? 0);
-    const prefersMemory = total <= MAX_MEMORY_BYTES && memory.freeBytes > memory.sharedBytes / 2;
-    const isInMemory = total <= MIN_MEMORY_BYTES || prefersMemory || !hasDisk;
-    if (isInMemory && total > MIN_MEMORY_BYTES && total > memory.freeBytes)
-      throw memory.refusal('without free disk space, the reply', 2 * total);
-    this.bytes = total;
+    const isInMemory = this.#pool.reserve(this, length) === 'memory';
     this.#chunks.push(isInMemory ? chunk : length);
-    if (isInMemory) return memory.charge('clients', length);
-    space.usedBytes += length;
-    this.#fileBytes += length;
-    this.#file ??= createUnnamedFile(space.dir);
+    if (isInMemory) return;
+    this.#file ??= createUnnamedFile(this.#pool.space!.dir);
     try {
       const file = await this.#file;
       await file.appendFile(chunk);
-      if (this.#fileBytes % SYNC_BYTES < length) await file.datasync();
+      if (this.usage.disk % SYNC_BYTES < length) await file.datasync();
     } catch (cause) {
       throw new RkvError('OVERLOADED', 'cannot buffer the reply on disk', { cause });
     }
@@ -98,8 +89,7 @@ export class Spool implements ReplySink {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#memory.charge('clients', this.#fileBytes - this.bytes);
-    if (this.#space !== undefined) this.#space.usedBytes -= this.#fileBytes;
+    this.#pool.release(this);
     this.#file?.then((file) => file.close()).catch(() => undefined);
   }
 

@@ -126,7 +126,6 @@ export interface SpoolSpace {
   readonly dir: string;
   /** Free bytes above the disk's reserve, or null without a disk. */
   availableBytes(): number | null;
-  usedBytes: number;
 }
 
 export interface RespServerOptions {

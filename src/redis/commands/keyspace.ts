@@ -195,8 +195,7 @@ async function writeKeys({ client, pushOut, spool }: Scan): Promise<void> {
 const withSpool =
   (handle: (call: LocalCall, spool: Spool) => Promise<void>) =>
   (call: LocalCall): Promise<void> => {
-    const { pool, spoolSpace } = call.context;
-    const spool = new Spool(pool.memory.budget, spoolSpace, call.out.protocol);
+    const spool = new Spool(call.context.spools, call.client.control.slot, call.out.protocol);
     return handle(call, spool).finally(() => spool.close());
   };
 
