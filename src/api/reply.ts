@@ -69,11 +69,20 @@ export const logMessage = (level: ScriptLogLevel, text: string): ChannelMessage 
   level,
 ];
 
+/** Adds the database to FLUSHDB. A node of 1.0.0-rc.2 omits it, and logs a whole payload as the action. */
+export const auditPayload = (command: string, database: number): string =>
+  command === 'flushdb' ? `${command} ${database}` : command;
+
+export function parseAuditPayload(payload: string) {
+  const [command = '', database] = payload.split(' ');
+  return { command, database: database === undefined ? undefined : Number(database) };
+}
+
 /** Reports that a script has called an admin command. It goes to the audit log, not to subscribers. */
-export const auditMessage = (command: string, wasDenied: boolean): ChannelMessage => [
+export const auditMessage = (payload: string, wasDenied: boolean): ChannelMessage => [
   'shard',
   bulk('__rkv@audit__'),
-  bulk(command),
+  bulk(payload),
   wasDenied,
 ];
 

@@ -7,10 +7,12 @@ import { type Access, run, SCAN_ALL, scanPrefix } from '../kv/access/access.js';
 import { REDIS } from '../kv/access/categories.js';
 import type { Args } from '../kv/commands/spec.js';
 import type { NotReplayableError, Request } from '../kv/request.js';
+import { commandTarget } from '../server/auth/audit-target.js';
 import { type Caller, isPermissionError } from '../server/auth/caller.js';
 import { ADMIN_COMMANDS } from '../server/auth/rules.js';
 import type { Client } from './client.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
+import { redactSecrets } from './slowlog.js';
 
 type Accesses = (args: Args) => readonly Access[];
 
@@ -66,6 +68,7 @@ export function audit(
   { auth, aclLog }: RespContext,
   client: Client,
   entry: RegisteredCommand,
+  args: Args,
   request: Request | RkvError | null,
   denial: RkvError | null,
 ): void {
@@ -76,9 +79,12 @@ export function audit(
     return;
   }
   const { command: wrapped = '' } = (request ?? {}) as Partial<NotReplayableError>;
-  if (ADMIN_COMMANDS.has(wrapped)) auth.audit(caller, address, wrapped, denial);
-  else if (ADMIN_COMMANDS.has(entry.fullName) || entry.acl.categories.includes('admin'))
-    auth.audit(caller, address, entry.fullName, denial);
+  const name = ADMIN_COMMANDS.has(wrapped) ? wrapped : entry.fullName;
+  if (!ADMIN_COMMANDS.has(name) && !entry.acl.categories.includes('admin')) return;
+  const { database } = client.transaction ?? client;
+  // The arguments of a wrapper can include the values of other commands.
+  const shown = name === entry.fullName ? redactSecrets(entry, args) : [];
+  auth.audit(caller, address, name, denial, commandTarget(name, database, shown));
 }
 
 const listening = (

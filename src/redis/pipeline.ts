@@ -267,7 +267,7 @@ export class Pipeline implements Requester {
     const denial = authorize(client.caller, entry, args, request);
     // EXEC audits the commands that were queued.
     if (denial !== null || client.transaction === null)
-      audit(this.#context, client, entry, request, denial);
+      audit(this.#context, client, entry, args, request, denial);
     if (denial === null) return true;
     entry.stats.rejected++;
     this.replyError(flagTransactionError(client, errorText(denial)), silent);
@@ -284,7 +284,7 @@ export class Pipeline implements Requester {
   #recheckAccess(pending: PendingCommand, request = pending.request): RkvError | null {
     const { entry, args } = pending;
     const denial = authorize(this.#client.caller, entry, args, request);
-    if (denial !== null) audit(this.#context, this.#client, entry, request, denial);
+    if (denial !== null) audit(this.#context, this.#client, entry, args, request, denial);
     return denial;
   }
 

@@ -136,7 +136,7 @@ export class Slowlog {
 
 const REDACTED = Buffer.from('(redacted)');
 
-/** Redacts passwords from the arguments shown by MONITOR and SLOWLOG. */
+/** Redacts passwords from the arguments shown by MONITOR, SLOWLOG and the audit log. */
 export function redactSecrets({ spec }: CommandInfo, args: Args): Args {
   if (spec.secrets === undefined) return args;
   // A set keeps this linear: AUTH accepts any number of arguments, all of them secret.

@@ -337,6 +337,48 @@ it('sets no cookies, and serves the dashboard with a Content Security Policy', a
     expect([ok, headers.get('set-cookie')]).toEqual([true, null]);
 });
 
+it('names the target of admin actions in every API', async () => {
+  await expect(admin.admin.removeNode(99)).rejects.toThrow();
+  await fetch(`http://${address('http')}/v1/shards/7/move?dryRun=true`, {
+    method: 'POST',
+    headers: {
+      authorization: `Basic ${Buffer.from(`admin:${PASSWORD}`).toString('base64')}`,
+      'content-type': 'application/json',
+    },
+    body: JSON.stringify({ from: 1, to: 99 }),
+  });
+  await admin.admin.users.import(await admin.admin.users.export());
+  await (await redis('admin', 0)).pipeline([
+    ['CLIENT', 'KILL', 'USER', 'ghost'],
+    ['CONFIG', 'SET', 'tls-client-key-file-pass', 's3cret'],
+    ['SELECT', 3],
+    ['FLUSHDB'],
+    ...['MULTI', 'SELECT 4', 'FLUSHDB', 'SELECT 5', 'FLUSHDB', 'EXEC'].map((line) =>
+      line.split(' '),
+    ),
+    ['EVAL', "for db = 6, 7 do redis.call('select', db) redis.call('flushdb') end", 0],
+  ]);
+  const targetsOf = async (action: string) =>
+    (await Promise.all(cluster.nodes.map(({ log }) => readFile(log, 'utf8'))))
+      .flatMap((text) => text.split('\n'))
+      .filter((line) => line.includes(`"action":"${action}"`))
+      .map((line) => JSON.parse(line).target);
+  const expected: [string, object][] = [
+    ['/rkv.v1.Admin/RemoveNode', { node: 99 }],
+    ['/rkv.v1.Admin/AddUser', { name: 'app', password: '(redacted)' }],
+    [
+      '/rkv.v1.Admin/ImportUsers',
+      { items: expect.arrayContaining([expect.objectContaining({ name: 'admin' })]) },
+    ],
+    ['POST /v1/shards/7/move?dryRun=true', { id: 7, from: 1, to: 99, dryRun: true }],
+    ['client|kill', { args: ['USER', 'ghost'] }],
+    ['config|set', { args: ['tls-client-key-file-pass', '(redacted)'] }],
+    ...[3, 4, 5, 6, 7].map((database): [string, object] => ['flushdb', { database }]),
+  ];
+  for (const [action, target] of expected)
+    await expect.poll(() => targetsOf(action)).toContainEqual(expect.objectContaining(target));
+});
+
 it('keeps secrets out of the status and the logs', async () => {
   const logs = (await Promise.all(cluster.nodes.map(({ log }) => readFile(log, 'utf8')))).join();
   for (const message of ['login failed', 'admin action', 'changed users'])

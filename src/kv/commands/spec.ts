@@ -89,7 +89,7 @@ export interface BaseSpec {
   readonly movableKeys?: (args: Args) => readonly number[] | null;
   /** Computes key flags that depend on the arguments. */
   readonly keyFlags?: (args: Args) => readonly KeyFlag[];
-  /** Returns the indexes of the arguments to redact in MONITOR and SLOWLOG. */
+  /** Returns the indexes of the arguments to redact in MONITOR, SLOWLOG and the audit log. */
   readonly secrets?: (args: Args) => readonly number[];
   /** Together with `flags`, determines the ACL categories. See `toAclCommand`. */
   readonly group: CommandGroup;

@@ -4,6 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { newStepBudget } from '../../api/glob.js';
 import {
   auditMessage,
+  auditPayload,
   errorReply,
   isErrorReply,
   type Reply,
@@ -183,11 +184,12 @@ export class Invocation {
     return this.#txn.countReceivers(kind, channel);
   }
 
-  /** Once per command, so that a loop cannot flood the log. */
+  /** Once per command and database, so that a loop cannot flood the log. */
   #audit(command: string, wasDenied: boolean): void {
-    if (this.#audited.includes(command)) return;
-    this.#audited.push(command);
-    this.#txn.publish(auditMessage(command, wasDenied));
+    const payload = auditPayload(command, this.database);
+    if (this.#audited.includes(payload)) return;
+    this.#audited.push(payload);
+    this.#txn.publish(auditMessage(payload, wasDenied));
   }
 
   #noPermission(denial: Denial): Reply {

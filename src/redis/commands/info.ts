@@ -6,14 +6,13 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
 import { SYNTAX_ERROR } from '../../kv/handler/errors.js';
+import { SECRET_NAME } from '../../server/auth/audit-target.js';
 import { clientBytes, timedCommands, writeInfo } from '../info.js';
 import type { LocalCall } from '../registry.js';
 import { dataSubcommands } from './data.js';
 import { failure, fieldsReply, MAX_NAMES, TOO_MANY_NAMES, text } from './replies.js';
 import { container, localCommands, NODE_LOCAL_NOTE } from './spec-builders.js';
 
-/** Settings to redact. rkv has no `masterauth`, but replication tools still try to set it. */
-const SECRET_SETTINGS = ['REQUIREPASS', 'MASTERAUTH'];
 const MAX_PATTERNS_BYTES = 64 * 1024;
 
 function configGet({ args, context }: LocalCall): Reply {
@@ -57,8 +56,9 @@ export const CONFIG = container({
       differs:
         'Changes [cluster settings](../guide/settings.md), which are durable and apply to all nodes. Encoding thresholds such as ' +
         '`hash-max-listpack-entries` are stored but have no effect.',
+      // Includes settings that rkv lacks, such as `masterauth`, which tools still try to set.
       secrets: (args) =>
-        args.flatMap((arg, i) => (SECRET_SETTINGS.includes(optionToken(arg)) ? [i + 1] : [])),
+        args.flatMap((arg, i) => (SECRET_NAME.test(optionToken(arg)) ? [i + 1] : [])),
       isBarrier: true,
       handle: configSet,
     },

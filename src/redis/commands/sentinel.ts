@@ -254,6 +254,8 @@ const unsupported = (name: string): [string, Subcommand] => [
     summary: 'Not supported.',
     differs: `${NOT_MANAGED}.`,
     alwaysFails: true,
+    // SET and CONFIG can carry passwords.
+    secrets: (args) => args.map((_, i) => i),
     handle: () => failure(`ERR SENTINEL ${name.toUpperCase()} is not supported: ${NOT_MANAGED}`),
   },
 ];

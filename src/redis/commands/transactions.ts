@@ -240,7 +240,7 @@ async function executeAtomically(
     await context.scheduler.runSteps(client.caller.checkRequestInSteps(batch));
   // The user may have lost a permission since the commands were queued.
   const denial = client.caller.checkRequest(batch);
-  audit(context, client, context.registry.getRunnable('exec'), batch, denial);
+  audit(context, client, context.registry.getRunnable('exec'), [], batch, denial);
   if (denial !== null) return errorText(denial);
   const result = await route(batch);
   if (result instanceof RkvError) return errorText(result);
@@ -305,7 +305,7 @@ async function runLocal(call: LocalCall, entry: RegisteredCommand): Promise<numb
   const writer = new ReplyWriter(client.protocol);
   try {
     const denial = authorize(client.caller, entry, call.args, null);
-    audit(context, client, entry, null, denial);
+    audit(context, client, entry, call.args, null, denial);
     if (denial !== null) throw denial;
     await runHandler(spec, { ...call, out: writer });
     const bytes = writer.pendingBytes;

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import { type CommandRuleCheck, isAdministrator } from '../../api/acl-rules.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
+import { parseAuditPayload } from '../../api/reply.js';
 import { DEFAULT_USER, NO_GRANTS, type UserRecord } from '../../api/users.js';
 import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
 import type { Requester, Routed } from '../../cluster/router/types.js';
@@ -12,6 +13,7 @@ import { type Clock, sleep } from '../../common/clock.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { RateLimitedLog, stripPort } from '../../common/logging/rate-limited-log.js';
 import type { Request } from '../../kv/request.js';
+import { auditTarget, commandTarget } from './audit-target.js';
 import { Caller } from './caller.js';
 import { LoginQueue } from './login-queue.js';
 import { DUMMY_HASH, PasswordHasher, tooManyLogins } from './passwords.js';
@@ -212,28 +214,43 @@ export class AccessControl {
     return caller;
   }
 
-  /** Logs an attempt to use the admin right. `action` must contain no secrets. */
-  audit(caller: Caller, address: string, action: string, denial: RkvError | null): void {
-    if (this.isEnabled && caller.isAuthenticated)
-      this.#log(caller.user, address, action, denial !== null);
+  /**
+   * Logs an attempt to use the admin right.
+   *
+   * @param action - Must contain no secrets.
+   * @param target - The call's parameters, if they have been read. See `auditTarget` for secrets.
+   */
+  audit(
+    caller: Caller,
+    address: string,
+    action: string,
+    denial: RkvError | null,
+    target?: object,
+  ): void {
+    // A permitted call runs even if its user has been changed since the check.
+    if (this.isEnabled && (denial === null || caller.isAuthenticated))
+      this.#log(caller.user, address, action, denial !== null, target);
   }
 
   /** Like `audit`, for each admin command that a data command is or contains. */
   auditRequest(caller: Caller, address: string, request: Request, denial: RkvError | null): void {
     if (!this.isEnabled || (request.kind === 'command' && !ADMIN_COMMANDS.has(request.name)))
       return;
-    for (const name of adminCommandsIn(request)) this.audit(caller, address, name, denial);
+    for (const { name, database, args } of adminCommandsIn(request))
+      this.audit(caller, address, name, denial, commandTarget(name, database, args));
   }
 
   /** Returns the `onAudit` of a client's request, which logs the admin commands of its scripts. */
   scriptAuditor({ user }: Caller, address: string): Routed['onAudit'] {
     if (!this.isEnabled) return undefined;
-    // Unlike `audit`, it also logs for a user that has been changed while the script ran.
-    return (action, wasDenied) => this.#log(user, address, action, wasDenied);
+    return (payload, wasDenied) => {
+      const { command, database } = parseAuditPayload(payload);
+      this.#log(user, address, command, wasDenied, { database });
+    };
   }
 
-  #log(user: string, client: string, action: string, wasDenied: boolean): void {
-    const fields = { audit: true, user, client, action };
+  #log(user: string, client: string, action: string, wasDenied: boolean, target?: object): void {
+    const fields = { audit: true, user, client, action, target: target && auditTarget(target) };
     if (wasDenied) this.#warnings.warn(client, fields, 'admin action denied');
     else this.#deps.logger.info(fields, 'admin action');
   }

@@ -4,7 +4,7 @@ import { adminCommand, BACKUP, CLUSTER_ADMIN } from '../../api/acl-rules.js';
 import type { RkvError } from '../../api/errors.js';
 import { run } from '../../kv/access/access.js';
 import { FETCH_FUNCTIONS, FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
-import { commandsOf, type Request } from '../../kv/request.js';
+import { type CommandRequest, commandsOf, type Request } from '../../kv/request.js';
 import { METHODS } from '../../rpc/codec/generated/admin-schema.js';
 import type { Caller } from './caller.js';
 
@@ -100,11 +100,15 @@ export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   FETCH_FUNCTIONS,
 ]);
 
-/** The admin commands that a request would run. Those that its scripts call arrive through `onAudit`. */
-export function adminCommandsIn(request: Request): ReadonlySet<string> {
-  const names = new Set<string>();
-  for (const { name } of commandsOf(request)) if (ADMIN_COMMANDS.has(name)) names.add(name);
-  return names;
+/**
+ * The admin commands that a request would run, each once per database. Those that its scripts call
+ * arrive through `onAudit`.
+ */
+export function adminCommandsIn(request: Request): Iterable<CommandRequest> {
+  const found = new Map<string, CommandRequest>();
+  for (const command of commandsOf(request))
+    if (ADMIN_COMMANDS.has(command.name)) found.set(`${command.name} ${command.database}`, command);
+  return found.values();
 }
 
 /** The admin RPCs and routes that also need the Redis command with the same effect. */

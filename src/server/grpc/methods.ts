@@ -3,11 +3,13 @@ import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } fro
 import { RkvError } from '../../api/errors.js';
 import type { Requester } from '../../cluster/router/types.js';
 import { asBuffer } from '../../common/bytes.js';
+import { ADMIN_METHODS } from '../../rpc/codec/client/admin.js';
 import { Reader } from '../../rpc/codec/generated/runtime.js';
 import { type Decodable, encode, passThrough } from '../../rpc/codec/wire.js';
 import type { Caller } from '../auth/caller.js';
+import { GRPC_RULES } from '../auth/rules.js';
 import { MAX_BATCH_KEYS } from '../kv-service.js';
-import { guardOf } from './call-guard.js';
+import { type CallGuard, guardOf } from './call-guard.js';
 import { toGrpcStatus } from './status.js';
 import type { GrpcServerOptions } from './types.js';
 
@@ -17,6 +19,8 @@ const MAX_FIELDS = 12 * MAX_BATCH_KEYS;
 const MAX_STRING_BYTES = 1024 * 1024;
 /** The node gives up this much before the client, so that the client learns the reason. */
 const DEADLINE_MARGIN_MS = 100;
+/** These run once per chunk, so only their denials are audited, unlike the calls that start a transfer. */
+const CHUNK_METHODS = new Set([ADMIN_METHODS.readBackup.path, ADMIN_METHODS.restoreChunk.path]);
 
 export interface Method<Request, Response> {
   readonly path: string;
@@ -96,7 +100,12 @@ export class MethodRegistry {
       const freeRequest = guard.takeMessage();
       try {
         const response = await scheduler.runTimed(() =>
-          run(decode(spec, call.request), this.#timeout(call.getDeadline()), guard.caller, guard),
+          run(
+            this.#accept(spec, call.request, guard),
+            this.#timeout(call.getDeadline()),
+            guard.caller,
+            guard,
+          ),
         );
         await scheduler.runTimed(() => {
           if (!call.cancelled) done(null, spec.response.encode(response));
@@ -130,7 +139,9 @@ export class MethodRegistry {
       });
       try {
         const timeout = this.#timeout(call.getDeadline());
-        const request = await scheduler.runTimed(() => decode(spec, call.request));
+        const request = await scheduler.runTimed(() =>
+          this.#accept(spec, call.request, guardOf(call)),
+        );
         if (call.destroyed) return;
         for await (const message of run(request, timeout, ended.signal, guardOf(call).caller)) {
           const bytes = await scheduler.runTimed(() => spec.response.encode(message));
@@ -146,6 +157,19 @@ export class MethodRegistry {
       }
     };
     this.#server.register(spec.path, handle, passThrough, passThrough, 'serverStream');
+  }
+
+  /** Decodes the request of a permitted call, and audits it if it is administrative. */
+  #accept<Request>(spec: Method<Request, never>, bytes: Buffer, guard: CallGuard): Request {
+    const { path } = spec;
+    const request = decode(spec, bytes);
+    const rule = GRPC_RULES.get(path);
+    if (rule !== 'user' && rule !== 'public' && !CHUNK_METHODS.has(path)) {
+      // A log index needs one type per field, and the request of ImportUsers is a list.
+      const target = Array.isArray(request) ? { items: request } : (request as object);
+      this.#options.auth.audit(guard.caller, guard.connection.peer, path, null, target);
+    }
+    return request;
   }
 
   #timeout(deadline: Date | number): Timeout {

@@ -11,7 +11,7 @@ import { raceTimeout } from '../../common/abort.js';
 import { withPort } from '../../common/address.js';
 import { pollUntil } from '../../common/clock.js';
 import { listenForClients, plaintext } from '../../common/listener.js';
-import { ADMIN_METHODS, KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
+import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { passThrough } from '../../rpc/codec/wire.js';
 import { createInjector } from '../../rpc/grpc-injector.js';
@@ -116,9 +116,6 @@ function observeCalls({ clock, logger, metrics }: GrpcServerOptions): ServerInte
   };
 }
 
-/** These run once per chunk, so only their denials are audited, unlike the calls that start a transfer. */
-const CHUNK_METHODS = new Set([ADMIN_METHODS.readBackup.path, ADMIN_METHODS.restoreChunk.path]);
-
 /**
  * Authenticates every gRPC call before its request is read.
  *
@@ -155,8 +152,8 @@ function authorizeCalls(auth: AccessControl): ServerInterceptor {
               guard.caller = caller;
               guard.expectRequest();
               const denial = enforce(refusal);
-              if (rule !== 'user' && (denial !== null || !CHUNK_METHODS.has(path)))
-                auth.audit(caller, address, path, denial);
+              // `MethodRegistry` audits a permitted call, once its request is decoded.
+              if (rule !== 'user' && denial !== null) auth.audit(caller, address, path, denial);
               if (denial !== null) return;
               if (responseStream) unsubscribe = caller.onRevoked(enforce);
               proceed(metadata);

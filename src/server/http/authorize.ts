@@ -4,7 +4,7 @@
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { peerAddress } from '../../common/listener.js';
@@ -16,6 +16,8 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** Not set on public routes. */
     caller: Caller;
+    /** The client's `host:port`, which a closed socket no longer reports. Empty without access control. */
+    peer: string;
   }
   interface FastifyContextConfig {
     rule?: Rule;
@@ -31,6 +33,7 @@ declare module 'fastify' {
 /** Call before adding routes. Adding one that has no rule then throws. */
 export function authorizeRequests(app: FastifyInstance, auth: AccessControl): void {
   app.decorateRequest('caller');
+  app.decorateRequest('peer', '');
 
   app.addHook('onRoute', (route) => {
     const name = `${route.method === 'HEAD' ? 'GET' : route.method} ${route.url}`;
@@ -46,23 +49,38 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
     const address = auth.isEnabled ? peerAddress(socket) : '';
     const connection = app.connections.requesterOf(socket);
     auth.authenticate(headers.authorization, address, connection, connection, (caller) => {
-      const action = `${method} ${url}`;
       const refusal = app.connections.setUser(socket, caller.isAuthenticated ? caller.user : null);
       const denial = refusal ?? checkRule(caller, rule, name);
-      // The dashboard polls, so permitted reads would flood the audit log.
-      if (rule !== 'user' && (method !== 'GET' || denial !== null))
-        auth.audit(caller, address, action, denial);
+      if (rule !== 'user' && denial !== null)
+        auth.audit(caller, address, `${method} ${url}`, denial);
       // The dashboard has its own login form, and a challenge would open the browser's as well.
       if (denial?.code === 'UNAUTHENTICATED' && headers['x-requested-with'] === undefined)
         reply.header('www-authenticate', 'Basic realm="rkv", charset="UTF-8"');
       request.caller = caller;
+      request.peer = address;
       done(denial ?? undefined);
     });
   });
 
-  // A client could otherwise hold a body back until after its user was revoked.
-  app.addHook('preHandler', ({ caller }, _reply, done) => done(caller?.check([]) ?? undefined));
+  app.addHook('preHandler', (request, _reply, done) => {
+    const { caller, method } = request;
+    // A client could otherwise hold a body back until after its user was revoked.
+    const denial = caller?.check([]) ?? null;
+    // The dashboard polls, so permitted reads would flood the audit log.
+    if (auth.isEnabled && method !== 'GET') {
+      const { rule } = request.routeOptions.config;
+      if (rule === 'admin' || rule === 'backup') {
+        const target = Object.assign({}, request.query, request.params, schemaBody(request));
+        auth.audit(caller, request.peer, `${method} ${request.url}`, denial, target);
+      }
+    }
+    done(denial ?? undefined);
+  });
 }
+
+/** A route without a schema ignores its body, which could otherwise falsify the audit entry. */
+const schemaBody = ({ body, routeOptions }: FastifyRequest): unknown =>
+  routeOptions.schema?.body === undefined ? undefined : body;
 
 /**
  * Checks Host against DNS rebinding, which needs a name that the attacker controls, and Origin and
