@@ -109,6 +109,11 @@ export function verifyBackup(path: string, onProgress?: OnProgress): Promise<Bac
   });
 }
 
+/** Reads only the start of a backup, so its checksum is not verified. Throws like `verifyBackup`. */
+export async function readManifest(path: string): Promise<BackupManifest> {
+  return (await readBackup(path, async () => undefined)).manifest;
+}
+
 /** Loads several chunks at a time, but those of one bucket in order. */
 async function loadChunks(
   chunks: ReturnType<typeof readChunks>,

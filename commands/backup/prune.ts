@@ -1,0 +1,38 @@
+import { Args, Flags } from '@oclif/core';
+import { BaseCommand } from '../../src/cli/base-command.js';
+
+export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
+  static override summary = 'Delete old backup files, but not the last one before a loss of data';
+  static override description =
+    'Verifies and keeps the newest backups of each cluster. An older one is also kept while every newer ' +
+    'one has less than half of its keys. Damaged files do not count. Needs no cluster.';
+  static override examples = ['<%= config.bin %> backup prune --keep 7 backups/*.rkvb'];
+  static override args = {
+    files: Args.string({
+      description: 'Backup files',
+      required: true,
+      multiple: true,
+      ignoreStdin: true,
+    }),
+  };
+  static override flags = {
+    keep: Flags.integer({
+      min: 1,
+      required: true,
+      helpValue: 'N',
+      description: 'Number of recent backups to keep',
+    }),
+    'dry-run': Flags.boolean({ description: 'Only show what would be deleted' }),
+  };
+
+  async run(): Promise<void> {
+    const { applyPrune, planPrune } = await import('../../src/tools/backup/prune.js');
+    const { keep, 'dry-run': dryRun = false } = this.flags;
+    if (this.args.files.includes('-')) this.usageError('pass file names, not stdin');
+    const files = await planPrune(this.args.files, keep, Date.now());
+    if (!dryRun) await applyPrune(files);
+    const verbs = { keep: 'kept', delete: dryRun ? 'would delete' : 'deleted' };
+    const lines = files.map(({ file, action, reason }) => `${verbs[action]} ${file} (${reason})`);
+    await this.print({ dryRun, files }, { text: () => lines.join('\n') });
+  }
+}
