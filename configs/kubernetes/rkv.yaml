@@ -1,6 +1,33 @@
 # Generated from configs/helm/rkv by `npm run gen:manifest`.
 # Three nodes in the namespace rkv. Create the Secrets first; see docs/guide/kubernetes.md.
 ---
+# Source: rkv/templates/network-policy.yaml
+# The peer port bypasses access control, so only the nodes may reach it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: rkv
+  namespace: "rkv"
+  labels:
+    app.kubernetes.io/name: rkv
+    app.kubernetes.io/instance: "rkv"
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: rkv
+      app.kubernetes.io/instance: "rkv"
+      app.kubernetes.io/component: node
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 7413 }]
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: rkv
+              app.kubernetes.io/instance: "rkv"
+              app.kubernetes.io/component: node
+    - ports: [{ port: 7410 }, { port: 7411 }, { port: 7412 }, { port: 7414 }, { port: 7415 }]
+---
 # Source: rkv/templates/disruption-budget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget

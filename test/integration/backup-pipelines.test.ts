@@ -122,8 +122,8 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     // This must not replace the good backup.
     await failure(`RKV_PASSWORD=wrong; ${create}`).toMatchObject({ exitCode: 4 });
     for (const script of [
-      'head -c -1 rkv.age | age -d -i key.txt | rkv backup restore -',
-      'rkv backup restore <(age -d -i key.txt rkv.age | head -c -32; head -c 32 /dev/zero)',
+      'head -c -1 rkv-*.age | age -d -i key.txt | rkv backup restore -',
+      'rkv backup restore <(age -d -i key.txt rkv-*.age | head -c -32; head -c 32 /dev/zero)',
     ]) {
       await failure(script, target).toMatchObject({ exitCode: 8 });
       await expect(to.get('k0')).rejects.toThrow('until a backup is fully restored');
@@ -131,7 +131,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
       expect(await to.function('LIST')).toEqual([]);
     }
     await failure('rkv health', target).toThrow('is unfinished');
-    await bash(restore, target);
+    await bash(`FILE=$(ls rkv-*.age); ${restore}`, target);
     expect([await to.dbsize(), await to.fcall('f', 0)]).toEqual([KEYS, 1]);
     expect(await to.acl('USERS')).toContain('backup');
   });
@@ -150,8 +150,27 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     expect((await size()) - first).toBeLessThan(0.65 * first);
     await failure(`RKV_PASSWORD=wrong; ${create}`).toMatchObject({ exitCode: 1 });
     await to.flushall();
-    await bash(restore, target);
+    await bash(`SNAPSHOT=latest; ${restore}`, target);
     expect([await to.dbsize(), await to.get('new')]).toEqual([KEYS + 1, 'value']);
+  });
+
+  it("keeps the last good backup when the chart's script and the pipelines run after a loss", async () => {
+    const chart = (script: string) =>
+      bash(`mkdir -p claim; cd claim; bash -e ${PROJECT}/configs/helm/rkv/files/${script}`, target);
+    await to.flushall();
+    await to.mset('a', 1, 'b', 2, 'c', 3);
+    await chart('backup.sh 1');
+    const { stdout: good } = await bash('ls claim');
+    await to.flushall();
+    await to.set('written after the loss', 1);
+    // The names have a resolution of one second.
+    await bash(`sleep 1; ${documented('age').create}`, target);
+    expect((await bash('ls rkv-*.age')).stdout.split('\n')).toHaveLength(2);
+    await chart('backup.sh 1');
+    await expect(chart('restore.sh')).rejects.toThrow(new RegExp(`${good}: ok.*3 keys`));
+    await to.flushall();
+    await chart(`restore.sh ${good}`);
+    expect(await to.mget('a', 'b', 'c')).toEqual(['1', '2', '3']);
   });
 
   it('cuts off a download whose user loses the right', async () => {

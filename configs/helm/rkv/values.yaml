@@ -44,7 +44,7 @@ resources:
   requests: { cpu: 500m, memory: 2Gi }
   limits: { memory: 2Gi }
 
-# For hooks, tests and backups.
+# For hooks, tests, backups and restores.
 jobResources:
   requests: { cpu: 50m, memory: 128Mi }
   limits: { memory: 512Mi }
@@ -53,12 +53,22 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Admits only the nodes to the peer port, if the cluster's network plugin enforces policies.
+networkPolicy:
+  enabled: true
+  # Who may use the other ports, as the `from` of an ingress rule. Include Prometheus. Empty admits
+  # everyone, even in a namespace that denies by default.
+  clients: []
+
 backup:
   enabled: false
   schedule: "0 3 * * *"
+  # A backup that takes longer, including its retries, is stopped.
+  deadlineSeconds: 43200
   # A Secret with a `password` for the user `backup`, which the chart creates. Defaults to NAME-backup.
   secretName: ""
-  # An existing claim, mounted at /backups, and the number of backups to keep there.
+  # An existing claim, mounted at /backups, and the number of backups to keep there. An older one
+  # stays while every newer one has less than half of its keys.
   claimName: ""
   keep: 7
   # A Bash script to run instead, such as `restic backup --stdin-from-command -- rkv backup create -`,
@@ -66,6 +76,14 @@ backup:
   command: ""
   image: ""
   envFrom: []
+
+# What `kubectl create job restore --from cronjob/NAME-restore` runs. Setting these restores nothing.
+# The job uses the claim, image and envFrom of `backup`, even if that is not enabled.
+restore:
+  # The arguments of `rkv backup restore`: a file on the claim, and any flags.
+  args: []
+  # A Bash script to run instead, such as `restic dump "$1" rkv.rkvb | rkv backup restore - "${@:2}"`.
+  command: ""
 
 # Needs the Prometheus Operator.
 serviceMonitor:
@@ -75,6 +93,12 @@ serviceMonitor:
   # A Secret with the `username` and `password` of a user without rights, which the chart creates.
   # Defaults to NAME-metrics.
   secretName: ""
+
+# The alerts of configs/monitoring/alerts.yaml, for the Prometheus Operator. They cover every rkv
+# cluster that a Prometheus scrapes, so one release is enough.
+prometheusRule:
+  enabled: false
+  labels: {}
 
 # New pods mount their volumes but run no node, for offline tools such as `rkv recover`.
 maintenance: false

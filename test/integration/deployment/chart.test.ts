@@ -2,21 +2,25 @@
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
-import { parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { CHART, MANIFEST, renderManifest } from '../../../scripts/lib/manifest.js';
 import { loadOptions } from '../../../src/config/load.js';
 import { RELEASE } from '../../../src/config/release.js';
 import { canRun } from '../../support/dependencies.js';
 
-const EVERYTHING = 'backup.enabled=true,backup.claimName=b,serviceMonitor.enabled=true';
+const EVERYTHING =
+  'backup.enabled=true,backup.claimName=b,serviceMonitor.enabled=true,prometheusRule.enabled=true';
 
 async function render(...flags: string[]) {
   const { stdout } = await execa`helm template rkv ${CHART} ${flags}`;
   return parseAllDocuments(stdout).map((document) => document.toJS());
 }
 
+const find = async (kind: string, name: string, ...flags: string[]) =>
+  (await render(...flags)).find((item) => item.kind === kind && item.metadata.name === name);
+
 const podTemplate = async (...flags: string[]) =>
-  (await render(...flags)).find(({ kind }) => kind === 'StatefulSet').spec.template;
+  (await find('StatefulSet', 'rkv', ...flags)).spec.template;
 
 describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
   it('passes the linter', async () => {
@@ -43,12 +47,83 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
 
   it("keeps the nodes' key from jobs, and the admin password from backups and scrapes", async () => {
     const objects = await render('--set', EVERYTHING);
-    const kindsWith = (text: string) =>
-      new Set(
-        objects.filter((item) => JSON.stringify(item).includes(text)).map(({ kind }) => kind),
+    const objectsWith = (text: string) =>
+      objects
+        .filter((item) => JSON.stringify(item).includes(text))
+        .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
+        .sort();
+    expect(objectsWith('tls.key')).toEqual(['StatefulSet/rkv']);
+    expect(objectsWith('rkv-admin')).toEqual([
+      'CronJob/rkv-restore',
+      'Job/rkv-drain',
+      'Job/rkv-reconcile',
+      'Pod/rkv-test',
+      'StatefulSet/rkv',
+    ]);
+  });
+
+  it('admits only nodes to the peer port, and everyone to the others', async () => {
+    const { metadata, spec } = await podTemplate();
+    const ports: { name: string; containerPort: number }[] = spec.containers[0].ports;
+    const select = (isPeer: boolean) =>
+      ports
+        .filter(({ name }) => (name === 'peer') === isPeer)
+        .map(({ containerPort }) => ({ port: containerPort }));
+    const podSelector = { matchLabels: metadata.labels };
+    expect((await find('NetworkPolicy', 'rkv')).spec).toEqual({
+      podSelector,
+      policyTypes: ['Ingress'],
+      ingress: [{ ports: select(true), from: [{ podSelector }] }, { ports: select(false) }],
+    });
+  });
+
+  it('admits its own jobs when the clients are restricted', async () => {
+    const app = { podSelector: { matchLabels: { app: 'shop' } } };
+    const policy = await find(
+      'NetworkPolicy',
+      'rkv',
+      `--set-json=networkPolicy.clients=${JSON.stringify([app])}`,
+    );
+    const { labels } = (await find('Job', 'rkv-drain')).spec.template.metadata;
+    expect(policy.spec.ingress[1].from).toEqual([{ podSelector: { matchLabels: labels } }, app]);
+  });
+
+  it('has the alerts of configs/monitoring (npm run gen:docs)', async () => {
+    const alerts = parse(readFileSync(`${CHART}/../../monitoring/alerts.yaml`, 'utf8'));
+    expect((await find('PrometheusRule', 'rkv', '--set', EVERYTHING)).spec).toEqual(alerts);
+  });
+
+  it('stops a backup that hangs', async () => {
+    const { spec } = await find('CronJob', 'rkv-backup', '--set', EVERYTHING);
+    expect(spec.jobTemplate.spec.activeDeadlineSeconds).toBe(12 * 3600);
+  });
+
+  it('passes the arguments of a restore literally, and starts none', async () => {
+    const args = JSON.stringify(['a.rkvb', '--prefix=$(HOME) "x', '--database', 1]);
+    const { spec } = await find(
+      'CronJob',
+      'rkv-restore',
+      '--set=backup.claimName=b',
+      `--set-json=restore.args=${args}`,
+    );
+    expect(spec.suspend).toBe(true);
+    const [container] = spec.jobTemplate.spec.template.spec.containers;
+    expect(container.args.slice(2)).toEqual(['a.rkvb', '--prefix=$$(HOME) "x', '--database', '1']);
+  });
+
+  it.each([
+    ['2Gi', '2GiB', '2049 mib'],
+    ['2G', '2gb', '1.9GiB'],
+    ['1.5Gi', 1536 * 2 ** 20, 1536 * 2 ** 20 + 1],
+    [1e9, 0, '1001MB'],
+    ['1e9', '900MiB', '1GiB'],
+  ])('with a memory limit of %s, accepts %s and rejects %s', async (limit, fits, exceeds) => {
+    const withMemory = (memory: string | number) =>
+      render(
+        `--set-json=resources.limits.memory=${JSON.stringify(limit)},config.memory=${JSON.stringify(memory)}`,
       );
-    expect(kindsWith('tls.key')).toEqual(new Set(['StatefulSet']));
-    expect(kindsWith('rkv-admin')).toEqual(new Set(['StatefulSet', 'Job', 'Pod']));
+    await withMemory(fits);
+    await expect(withMemory(exceeds)).rejects.toThrow('is above resources.limits.memory');
   });
 
   it.each([
@@ -57,6 +132,8 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     ['config.replicas=5', 'at least config.replicas'],
     ['config.loglevel=debug', 'config.loglevel is not an option'],
     ['config.nodeId=1', 'nodeId'],
+    ['config.memory=1Gi', 'config.memory must be a size'],
+    ['restore.args={a.rkvb}', 'backup.claimName'],
     ['resources.limits=null', 'limits'],
     ['backup.enabled=true', 'backup.claimName'],
   ])('rejects %s', async (values, reason) => {

@@ -44,6 +44,29 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
   const status = async (): Promise<ClusterStatus> =>
     JSON.parse(await kubectl('exec rkv-2 -- rkv status -o json'));
 
+  const podCount = async () => Number(await get('statefulset rkv', '.spec.replicas'));
+  const rkv = (args: string) => kubectl(`exec rkv-1 -- rkv ${args}`);
+  const backupDir = async () =>
+    get(`pv ${await get('pvc backups', '.spec.volumeName')}`, '.spec.local.path');
+
+  /** Starts a job from one of the chart's CronJobs, and returns its log. Throws the log if it fails. */
+  async function runJob(name: 'backup' | 'restore'): Promise<string> {
+    await kubectl(`create job ${name} --from cronjob/rkv-${name}`);
+    const conditions = () => get(`job ${name}`, '.status.conditions[*].type');
+    await eventually(async () => expect(await conditions()).toMatch(/Complete|Failed/));
+    const [outcome, log] = [await conditions(), await kubectl(`logs job/${name}`)];
+    await kubectl(`delete job ${name}`);
+    if (outcome.includes('Failed')) throw new Error(log);
+    return log;
+  }
+
+  async function restore(...args: string[]): Promise<string> {
+    await cluster.sh(
+      `helm upgrade rkv ${CHART} --reuse-values --no-hooks --set-json restore.args='${JSON.stringify(args)}'`,
+    );
+    return runJob('restore');
+  }
+
   function expectZoneSpread({ nodes, shards }: ClusterStatus): void {
     const zoneOf = new Map(nodes.map(({ id, labels }) => [id, labels.zone]));
     for (const { members } of shards)
@@ -241,13 +264,10 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     await kubectl(
       `wait cronjob rkv-backup --for jsonpath='{.status.lastSuccessfulTime}' ${TIMEOUT}`,
     );
-    const path = await get(
-      `pv ${await get('pvc backups', '.spec.volumeName')}`,
-      '.spec.local.path',
-    );
+    const path = await backupDir();
     const backup = await cluster.sh(`set ${path}/*.rkvb; node bin/run.js backup verify $1 -o json`);
     expect(JSON.parse(backup).keys).toBeGreaterThan(keys);
-    await expectHealthy(5);
+    await expectHealthy(await podCount());
   });
 
   it('keeps every write when all pods are killed and get new addresses', async () => {
@@ -288,5 +308,54 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     await setMaintenance(false);
     await waitUntilHealthy(5);
     expect(await contents()).toBe(before);
+  });
+
+  describe('restoring a backup', () => {
+    const contents = async () => [
+      await rkv('exec dbsize'),
+      await rkv('exec mget key:0 key:9 key:19'),
+    ];
+    let file: string;
+    let before: string[];
+
+    it('keeps the last good backup after all volumes are lost', async () => {
+      await kubectl('delete pod writer --now --ignore-not-found');
+      await rkv('user add app --rights read --new-password-file /etc/rkv/password');
+      before = await contents();
+      await upgrade(`backup.keep=1,backup.schedule='0 0 31 2 *'`);
+      await kubectl('delete jobs --all --cascade=foreground');
+      await runJob('backup');
+      file = await cluster.sh(`ls ${await backupDir()}`);
+      expect(file).toMatch(/^\w+\.rkvb$/);
+
+      await cluster.sh(`
+        helm get values rkv -o yaml > ${dir}/values.yaml
+        helm uninstall rkv --wait ${TIMEOUT}
+        kubectl delete pvc -l app.kubernetes.io/instance=rkv,app.kubernetes.io/component=node
+        helm install rkv ${CHART} -f ${dir}/values.yaml --set replicaCount=3 --wait ${TIMEOUT}`);
+      expect(await runJob('backup')).toContain('less than half');
+      await expect(restore()).rejects.toThrow(new RegExp(`${file}: ok.*\\n.*\\(0 keys`));
+    });
+
+    it('loads it into the new cluster, with its users', async () => {
+      await restore(file, '--add-users');
+      expect(await contents()).toEqual(before);
+      expect(await rkv('user list')).toContain('app');
+      await waitUntilHealthy(3);
+    });
+
+    it('brings back deleted keys while the cluster serves, but only when told to', async () => {
+      await rkv('del --prefix key:');
+      await rkv('set count newer');
+      await expect(restore(file)).rejects.toThrow('--existing');
+      await restore(file, '--existing=replace', '--prefix=key:');
+      expect(await contents()).toEqual(before);
+      expect(await rkv('get count')).toContain('newer');
+
+      await rkv('set key:0 newer');
+      await upgrade('backup.keep=2');
+      expect(await get('jobs', '..metadata.name')).not.toContain('restore');
+      expect(await rkv('get key:0')).toContain('newer');
+    });
   });
 });

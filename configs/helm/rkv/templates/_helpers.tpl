@@ -117,3 +117,81 @@ that can run before the Secrets exist, `optional`. Ends with the sources, so tha
       - serviceAccountToken: { path: token }
       - configMap: { name: kube-root-ca.crt }
 {{- end }}
+
+{{/*
+The pod template of a job that reaches the cluster and its backups. Takes `root`, `name`, a Bash
+`command` that defaults to files/NAME.sh, its `args`, `user`, `secret`, and `readOnly` for the claim.
+*/}}
+{{- define "rkv.backupPod" -}}
+{{- $backup := .root.Values.backup -}}
+metadata:
+  labels:
+    {{- include "rkv.labels" .root | nindent 4 }}
+spec:
+  restartPolicy: Never
+  {{- include "rkv.podDefaults" .root | nindent 2 }}
+  containers:
+    - name: {{ .name }}
+      image: {{ $backup.image | default (include "rkv.image" .root) }}
+      {{- include "rkv.containerDefaults" .root | nindent 6 }}
+      {{- if not .command }}
+      workingDir: /backups
+      {{- end }}
+      command: [bash, -o, pipefail, -ec]
+      args:
+        - |
+          {{- .command | default (.root.Files.Get (printf "files/%s.sh" .name)) | trim | nindent 10 }}
+        - {{ .name }}
+        {{- range .args }}
+        {{- /* Kubernetes would expand $(NAME) and $$, which a key prefix may contain. */}}
+        - {{ toString . | replace "$" "$$" | quote }}
+        {{- end }}
+      {{- with $backup.envFrom }}
+      envFrom:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      env:
+        - { name: HOME, value: /tmp }
+        - { name: RKV_USER, value: {{ .user }} }
+        {{- include "rkv.clientEnv" .root | nindent 8 }}
+      resources:
+        {{- toYaml .root.Values.jobResources | nindent 8 }}
+      volumeMounts:
+        - { name: secrets, mountPath: /etc/rkv, readOnly: true }
+        - { name: tmp, mountPath: /tmp }
+        {{- if $backup.claimName }}
+        - { name: backups, mountPath: /backups, readOnly: {{ .readOnly }} }
+        {{- end }}
+  volumes:
+    {{- include "rkv.secretsVolume" . | nindent 4 }}
+    - { name: tmp, emptyDir: {} }
+    {{- with $backup.claimName }}
+    - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
+    {{- end }}
+{{- end }}
+
+{{/* Converts a size to bytes. Takes its `name`, its `value`, and the bytes of each of its `units`. */}}
+{{- define "rkv.bytes" -}}
+{{- $text := toString .value | trim }}
+{{- $number := regexFind "^[0-9.]+([eE][-+]?[0-9]+)?" $text }}
+{{- $unit := trimPrefix $number $text | trim }}
+{{- if not (and $number (hasKey .units $unit)) }}
+{{- fail (printf "%s must be a size with one of the units %s" .name (keys .units | compact | sortAlpha | join ", ")) }}
+{{- end }}
+{{- mulf $number (get .units $unit) | int64 }}
+{{- end }}
+
+{{/* A node that may use more than its container's limit is killed under load, on all pods alike. */}}
+{{- define "rkv.checkMemory" -}}
+{{- $memory := .Values.config.memory }}
+{{- $limit := .Values.resources.limits.memory }}
+{{- if $memory }}
+{{- $rkvUnits := dict "" 1 "b" 1 "kb" 1e3 "mb" 1e6 "gb" 1e9 "kib" 0x1p10 "mib" 0x1p20 "gib" 0x1p30 }}
+{{- $kubernetesUnits := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
+{{- $memoryBytes := include "rkv.bytes" (dict "name" "config.memory" "value" (toString $memory | lower) "units" $rkvUnits) }}
+{{- $limitBytes := include "rkv.bytes" (dict "name" "resources.limits.memory" "value" $limit "units" $kubernetesUnits) }}
+{{- if gt (int64 $memoryBytes) (int64 $limitBytes) }}
+{{- fail (printf "config.memory (%v) is above resources.limits.memory (%v); raise the limit, or unset config.memory to use 90%% of it" $memory $limit) }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -11,51 +11,9 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # No backup starts while an earlier one hangs.
+      activeDeadlineSeconds: {{ int $backup.deadlineSeconds }}
       template:
-        metadata:
-          labels:
-            {{- include "rkv.labels" . | nindent 12 }}
-        spec:
-          restartPolicy: Never
-          {{- include "rkv.podDefaults" . | nindent 10 }}
-          containers:
-            - name: backup
-              image: {{ $backup.image | default (include "rkv.image" .) }}
-              {{- include "rkv.containerDefaults" . | nindent 14 }}
-              command: [bash, -o, pipefail, -ec]
-              args:
-                - |
-                  {{- if $backup.command }}
-                  {{- $backup.command | trim | nindent 18 }}
-                  {{- else }}
-                  cd /backups
-                  rm -f -- *.partial
-                  file=$(date -u +%Y%m%dT%H%M%SZ).rkvb
-                  rkv backup create --no-record "$file"
-                  rkv backup verify "$file"
-                  rkv backup record
-                  printf '%s\n' *Z.rkvb | head -n -{{ $backup.keep }} | xargs -r rm --
-                  {{- end }}
-              {{- with $backup.envFrom }}
-              envFrom:
-                {{- toYaml . | nindent 16 }}
-              {{- end }}
-              env:
-                - { name: HOME, value: /tmp }
-                - { name: RKV_USER, value: backup }
-                {{- include "rkv.clientEnv" . | nindent 16 }}
-              resources:
-                {{- toYaml .Values.jobResources | nindent 16 }}
-              volumeMounts:
-                - { name: secrets, mountPath: /etc/rkv, readOnly: true }
-                - { name: tmp, mountPath: /tmp }
-                {{- if $backup.claimName }}
-                - { name: backups, mountPath: /backups }
-                {{- end }}
-          volumes:
-            {{- include "rkv.secretsVolume" (dict "root" . "secret" (include "rkv.backupSecret" .)) | nindent 12 }}
-            - { name: tmp, emptyDir: {} }
-            {{- with $backup.claimName }}
-            - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
-            {{- end }}
+        {{- $job := dict "root" . "name" "backup" "command" $backup.command "args" (list (int $backup.keep)) "readOnly" false "user" "backup" "secret" (include "rkv.backupSecret" .) }}
+        {{- include "rkv.backupPod" $job | nindent 8 }}
 {{- end }}

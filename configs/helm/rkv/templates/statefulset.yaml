@@ -5,6 +5,7 @@
 {{- range keys .Values.config }}
 {{- if not (has . ($.Files.Lines "files/options.txt")) }}{{ fail (printf "config.%s is not an option; see configs/reference.yaml" .) }}{{ end }}
 {{- end }}
+{{- include "rkv.checkMemory" . }}
 {{- if lt (int .Values.replicaCount) $copies }}{{ fail "replicaCount must be at least config.replicas" }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
