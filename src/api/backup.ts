@@ -1,4 +1,5 @@
 /** Types of the backup and restore API. See docs/internals/backup.md. */
+import { RkvError } from './errors.js';
 import type { UserRecord } from './users.js';
 
 /** Describes the state that a backup captured. */
@@ -49,6 +50,9 @@ export interface StartRestoreRequest {
 /** The backup ID of an import: a restore that allows reads, and is loaded by commands. See ADR 42. */
 export const IMPORT_BACKUP_ID = 'import';
 
+/** Exists in each database that an unfinished online restore writes to. */
+export const RESTORE_PROGRESS_KEY = 'rkv-restore:progress';
+
 /** The cluster's latest restore. */
 export interface RestoreState {
   /** Counts the cluster's restores, so that shards can ignore delayed messages of earlier ones. */
@@ -65,6 +69,16 @@ export type RestoreSummary = Pick<RestoreState, 'id' | 'backupId' | 'phase'>;
 
 export const isUnfinished = ({ phase }: RestoreSummary): boolean =>
   phase !== 'finished' && phase !== 'aborted';
+
+/** The error for a command that an unfinished full restore or import rules out. */
+export const restoreInProgress = (restore: RestoreSummary): RkvError =>
+  restore.backupId === IMPORT_BACKUP_ID
+    ? new RkvError('CONFLICT', 'an import from a Redis server is unfinished', {
+        hint: 'end it with rkv import --cutover or --abort',
+      })
+    : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
+        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
+      });
 
 /** Keeps a revision below 2^52, the limit of a restore, until the year 2112. */
 const REVISIONS_PER_MS = 1000;

@@ -42,6 +42,7 @@ export const MAX_META_ENTRY_BYTES = 1024 * 1024;
 export const STREAMS_PER_CONNECTION = 100;
 /** Higher database numbers are reserved for internal use. */
 export const MAX_USER_DATABASE = 15;
+export const USER_DATABASES: readonly number[] = [...Array(MAX_USER_DATABASE + 1).keys()];
 
 /** Hidden database used by readiness probes. Databases are numbered 0 to 255. */
 export const PROBE_DATABASE = 255;

@@ -167,6 +167,8 @@ export type Operation =
       readonly revision: Revision;
       readonly timeShiftMs: number;
       readonly isImport?: boolean;
+      /** Set in a second round, once every shard has closed its buckets. 1.0.0-rc.2 ignores it. */
+      readonly clearsIdempotencyRecords?: boolean;
       readonly items: readonly BucketItem[];
     }
   /** Loads one chunk of a backup. Has exactly one item. */

@@ -9,6 +9,7 @@ import {
   IMPORT_BACKUP_ID,
   isUnfinished,
   type RestoreState,
+  restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
@@ -17,6 +18,7 @@ import {
   LARGE_MEMBERS,
   MAX_USER_DATABASE,
   PROBE_DATABASE,
+  USER_DATABASES,
 } from '../../api/limits.js';
 import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
@@ -56,24 +58,25 @@ function notEmpty(restore: BackupRef, reason: string): RkvError {
   const message = `cannot ${kindOf(restore)} into a cluster that is not empty: ${reason}`;
   const hint = isImport(restore)
     ? 'import into a new cluster, or without --follow to keep the keys of this one'
-    : 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL';
+    : 'add --existing keep to restore only the missing keys, or restore into a new cluster';
   return new RkvError('CONFLICT', message, { hint });
 }
+
+/** Not a success, because the restored keys may have been deleted again. */
+const alreadyRestored = (database: number): RkvError =>
+  new RkvError(
+    'CONFLICT',
+    `an earlier restore of this backup has finished, and database ${database} has keys`,
+    {
+      hint: 'nothing is left to do, unless keys were deleted since: then add --existing keep',
+    },
+  );
 
 const notRunning = (restore: BackupRef | null): RkvError =>
   new RkvError(
     'CONFLICT',
     `another command has replaced, aborted or finished this ${kindOf(restore)}`,
   );
-
-const inProgress = (restore: BackupRef): RkvError =>
-  isImport(restore)
-    ? new RkvError('CONFLICT', 'an import from a Redis server is unfinished', {
-        hint: 'end it with rkv import --cutover or --abort',
-      })
-    : new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
-        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
-      });
 
 const isSupported = (key: BackupKey): boolean =>
   findValueType(TYPE_NAMES[key.type]) !== undefined &&
@@ -134,11 +137,11 @@ export class RestoreService {
     let restore = await this.#readRestore(deadline);
     if (restore?.phase === 'aborting') restore = await this.#end(restore, 'aborting', deadline);
     if (restore === null || !isUnfinished(restore)) {
-      await this.#checkEmpty(request, deadline);
+      await this.#checkEmpty(request, restore, deadline);
       restore = await this.#create(restore, request, deadline);
     } else if (mustRestart(request, restore))
       restore = await this.#create(restore, request, deadline);
-    if (restore.backupId !== request.backupId) throw inProgress(restore);
+    if (restore.backupId !== request.backupId) throw restoreInProgress(restore);
     if (restore.phase === 'loading') await this.#closeBuckets(restore, deadline);
     return restore;
   }
@@ -198,7 +201,7 @@ export class RestoreService {
     if (id !== undefined && (restore?.id !== id || restore.phase === 'finished'))
       throw notRunning(restore);
     if (id === undefined && restore !== null && isImport(restore) && isUnfinished(restore))
-      throw inProgress(restore);
+      throw restoreInProgress(restore);
     if (restore === null || restore.phase === 'finished')
       throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
     if (restore.phase === 'finishing') {
@@ -216,14 +219,19 @@ export class RestoreService {
   }
 
   /** The shards check again atomically. Checking first leaves a cluster in use undisturbed. */
-  async #checkEmpty(request: BackupRef, deadline: MonoMs): Promise<void> {
+  async #checkEmpty(
+    request: BackupRef,
+    previous: RestoreState | null,
+    deadline: MonoMs,
+  ): Promise<void> {
     const counts = await Promise.all(
-      Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) =>
-        this.#run({ name: 'dbsize', database, args: [] }, deadline),
-      ),
+      USER_DATABASES.map((database) => this.#run({ name: 'dbsize', database, args: [] }, deadline)),
     );
     const used = counts.findIndex((keys) => keys !== 0);
-    if (used !== -1) throw notEmpty(request, `database ${used} has keys`);
+    if (used === -1) return;
+    const isRepeated = previous?.phase === 'finished' && previous.backupId === request.backupId;
+    if (isRepeated && !isImport(request)) throw alreadyRestored(used);
+    throw notEmpty(request, `database ${used} has keys`);
   }
 
   #create(
@@ -251,6 +259,11 @@ export class RestoreService {
       throw notEmpty(restore, 'a client has just written to it');
     }
     if (outcomes.has('busy')) throw new RkvError('NOT_READY', 'clients are writing to the cluster');
+    // Until now, a shard could have refused the restore, which must leave the records intact.
+    await this.#send(
+      { kind: 'restore-start', ...start, clearsIdempotencyRecords: true, items: ALL_BUCKETS },
+      deadline,
+    );
   }
 
   /** Records how the restore ends, opens every bucket, and records that it has ended. */

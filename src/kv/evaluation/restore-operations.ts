@@ -6,6 +6,7 @@
  */
 
 import { IDEMPOTENCY_DATABASE, PROBE_DATABASE } from '../../api/limits.js';
+import { must } from '../../common/assert.js';
 import { type BackupKey, decodeChunk } from '../../rpc/codec/backup-chunk.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
@@ -63,7 +64,10 @@ export class RestoreOperations {
     const all = items.map(({ bucket }) => bucket);
     if (all.some((bucket) => this.#hasEnded(bucket, id))) return effects('ended');
     const buckets = all.filter((bucket) => this.#locks.restores.get(bucket)?.id !== id);
-    if (buckets.length === 0) return effects('ok');
+    if (buckets.length === 0)
+      return operation.clearsIdempotencyRecords
+        ? this.#clearIdempotencyRecords(all)
+        : effects('ok');
     // Replacing an unfinished restore deletes its keys without opening the buckets in between.
     const clears = this.#clearLoaded(buckets);
     const kept = buckets.filter((bucket) => !clears.some(({ first }) => first === bucket));
@@ -118,6 +122,21 @@ export class RestoreOperations {
     return { ...effects('ok', markers), clears: this.#clearLoaded(isAbort ? buckets : []) };
   }
 
+  /**
+   * Idempotency records survive FLUSHALL, and would confirm writes that the restored data lacks. The
+   * buckets must be closed. One that has loaded a chunk was cleared before, and has the backup's records.
+   */
+  #clearIdempotencyRecords(buckets: readonly number[]): RestoreEffects {
+    const markerOf = (bucket: number) => must(this.#locks.restores.get(bucket), 'a restore marker');
+    const clears = buckets
+      .filter((bucket) => markerOf(bucket).loadedChunks === 0)
+      .map((first) => ({ first, last: first, database: IDEMPOTENCY_DATABASE }))
+      .filter((range) => this.#state.counts(IDEMPOTENCY_DATABASE, range).keys > 0);
+    // Clears alone make no write batch, so the markers are written again.
+    const markers = clears.map(({ first }) => putRestoreMarker(first, markerOf(first)));
+    return { ...effects('ok', markers), clears };
+  }
+
   #clearLoaded(buckets: readonly number[]) {
     return buckets.flatMap((first) =>
       loadedDatabases(this.#locks, first).map((database) => ({ first, last: first, database })),
@@ -168,7 +187,7 @@ export class RestoreOperations {
       return loaded?.type === key.type && loaded.tree !== null;
     }
     if (expiresAt !== null && expiresAt <= this.#source.now) return false;
-    // Even an empty cluster can have idempotency records.
+    // A restore that 1.0.0-rc.2 started has left the cluster's idempotency records in place.
     return ref.database !== IDEMPOTENCY_DATABASE || this.#source.meta(ref) === null;
   }
 }

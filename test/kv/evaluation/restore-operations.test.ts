@@ -139,6 +139,29 @@ it('keeps idempotency records, so that a retry is not applied again', async () =
   expect(await target.write('rkv.once', 'request', 'incr', 'a')).toBe('1');
 });
 
+it("replaces the cluster's idempotency records only in a closed bucket that has loaded nothing", async () => {
+  const clear = (id: number) => ({ ...start(id), clearsIdempotencyRecords: true }) as Operation;
+  const increment = (shard: Driver, request: string) =>
+    shard.write('rkv.once', request, 'incr', 'a');
+  await increment(source, 'early');
+  await increment(target, 'late');
+  await target.write('flushall');
+  // Another shard refuses the first restore.
+  for (const step of [start(1), ABORT, clear(1)]) await target.send(step);
+  await increment(target, 'late');
+  expect(await target.read('exists', 'a')).toBe('0');
+
+  const loads = (await backUp()).map((chunk) => load(chunk, 2));
+  for (const step of [start(2), clear(2), ...loads, clear(2), { ...FINISH, restoreId: 2 }]) {
+    expect(await target.send(step)).toBe('ok');
+    target = await target.restart();
+  }
+  expect([await increment(target, 'early'), await increment(target, 'late')]).toEqual(['1', '2']);
+  expect(await target.send(clear(2))).toBe('ended');
+  expect(await increment(target, 'late')).toBe('2');
+  expect(await target.scrub()).toBeNull();
+});
+
 it('rejects clients until the end, and then ignores delayed steps', async () => {
   await source.write('rpush', 'a', ...NUMBERS);
   const [first, second] = await backUp();
