@@ -40,6 +40,28 @@ export const isFunctionStore = (ref: { readonly database: number; readonly key: 
 export const librarySources = (elements: readonly Element[]): Uint8Array[] =>
   elements.filter(({ name }) => name.startsWith('s')).map(({ value }) => value);
 
+/** Decodes the libraries from all of the store's elements. */
+export function storedLibraries(elements: readonly Element[]): StoredLibrary[] {
+  const values = new Map(elements.map(({ name, value }) => [name, value]));
+  return elements
+    .filter(({ name }) => name.startsWith('l'))
+    .map(({ name, value }) =>
+      decodeLibrary(name.slice(1), value, values.get(`s${name.slice(1)}`) ?? null),
+    );
+}
+
+/** Removes the sources of all but the named libraries from some of the store's elements. */
+export const filterSources = (
+  elements: readonly Element[],
+  libraries: ReadonlySet<string>,
+): Element[] =>
+  elements.filter(({ name }) => !name.startsWith('s') || libraries.has(name.slice(1)));
+
+function decodeLibrary(name: string, record: Uint8Array, source: Uint8Array | null): StoredLibrary {
+  const [sha, functions] = decodeReply(record) as [string, FunctionDefinition[]];
+  return { name, sha, functions, source: must(source, 'a source') };
+}
+
 export class FunctionStore {
   readonly #key: Key;
 
@@ -59,9 +81,7 @@ export class FunctionStore {
 
   get(name: string): StoredLibrary | null {
     const record = this.#key.element(`l${name}`);
-    if (record === null) return null;
-    const [sha, functions] = decodeReply(record) as [string, FunctionDefinition[]];
-    return { name, sha, functions, source: must(this.#key.element(`s${name}`), 'a source') };
+    return record && decodeLibrary(name, record, this.#key.element(`s${name}`));
   }
 
   findByFunction(id: string): StoredLibrary | null {

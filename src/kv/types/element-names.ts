@@ -19,7 +19,7 @@ const SUFFIX_BYTES = 2;
 const EXPIRY_BYTES = 8;
 
 /** Members come first, so their ranks in the tree start at 0. */
-const MEMBERS_FROM: ByteKey = '\0';
+export const MEMBERS_FROM: ByteKey = '\0';
 export const MEMBERS_TO: ByteKey = '\x01';
 export const EXPIRY_INDEX_FROM: ByteKey = '\x01';
 

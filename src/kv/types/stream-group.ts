@@ -82,6 +82,24 @@ const prefixRange = (prefix: ByteKey): BoundedRange => ({
   to: `${prefix.slice(0, -1)};`,
 });
 
+/** Splits the name of an element that belongs to a group, such as a consumer. */
+export function splitScopedName(name: ByteKey): { group: ByteKey; rest: ByteKey } {
+  const start = name.indexOf(':') + 1;
+  const end = start + Number(name.slice(1, start - 1));
+  return { group: name.slice(start, end), rest: name.slice(end + 1) };
+}
+
+export function decodeGroup(value: Uint8Array) {
+  const bytes = asBuffer(value);
+  const entriesRead = bytes.readBigInt64BE(16);
+  return {
+    lastDeliveredId: readId(bytes),
+    entriesRead: entriesRead === -1n ? null : entriesRead,
+    pendingCount: bytes.readDoubleBE(24),
+    consumerCount: bytes.readDoubleBE(32),
+  };
+}
+
 function encodeConsumer({ seenAt, activeAt, pendingCount }: Consumer): Buffer {
   const bytes = Buffer.allocUnsafe(CONSUMER_BYTES);
   bytes.writeDoubleBE(seenAt, 0);
@@ -109,7 +127,7 @@ function encodePending({ consumer, deliveredAt, deliveryCount }: PendingEntry): 
   return bytes;
 }
 
-function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
+export function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
   const bytes = asBuffer(value);
   return {
     id,
@@ -181,12 +199,11 @@ export class ConsumerGroup {
     this.#pendingPrefix = `p${scope(name)}`;
     this.#timePrefix = `r${scope(name)}`;
     this.#hasTimeIndex = value.length > GROUP_BYTES;
-    const bytes = asBuffer(value);
-    const entriesRead = bytes.readBigInt64BE(16);
-    this.lastDeliveredId = readId(bytes);
-    this.entriesRead = entriesRead === -1n ? null : entriesRead;
-    this.pendingCount = bytes.readDoubleBE(24);
-    this.consumerCount = bytes.readDoubleBE(32);
+    const stored = decodeGroup(value);
+    this.lastDeliveredId = stored.lastDeliveredId;
+    this.entriesRead = stored.entriesRead;
+    this.pendingCount = stored.pendingCount;
+    this.consumerCount = stored.consumerCount;
   }
 
   static open(stream: Stream, name: ByteKey): ConsumerGroup | null {

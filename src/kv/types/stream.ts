@@ -20,7 +20,7 @@ export const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 
 /** Sorts after the groups' elements, so that entries are appended at the end of the tree. */
-const ENTRY_PREFIX = 's';
+export const ENTRY_PREFIX = 's';
 const ENTRY_NAME_BYTES = nameWithId(ENTRY_PREFIX, 0n).length;
 const HEADER_BYTES = 64;
 const LENGTH_BYTES = 4;
@@ -53,6 +53,30 @@ function encodeFields(fields: readonly Uint8Array[]): Buffer {
   return bytes;
 }
 
+/** Decodes the value of an entry's element, and charges `txn` for each field. */
+export function decodeFields(value: Uint8Array, txn?: Txn): Uint8Array[] {
+  const bytes = asBuffer(value);
+  const fields: Uint8Array[] = [];
+  for (let offset = 0; offset < bytes.length; ) {
+    txn?.charge(FIELD_STEPS);
+    const start = offset + LENGTH_BYTES;
+    offset = start + bytes.readUInt32BE(offset);
+    fields.push(bytes.subarray(start, offset));
+  }
+  return fields;
+}
+
+export function decodeStreamHeader(value: Uint8Array) {
+  const header = asBuffer(value);
+  return {
+    firstId: readId(header, 0),
+    lastId: readId(header, 16),
+    maxDeletedId: readId(header, 32),
+    entriesAdded: header.readBigUInt64BE(48),
+    length: header.readDoubleBE(56),
+  };
+}
+
 /** A stream within one command. Call `save` after changing it. */
 export class Stream {
   readonly key: Key;
@@ -67,14 +91,14 @@ export class Stream {
   readonly txn: Txn;
 
   private constructor(txn: Txn, key: Key) {
-    const header = asBuffer(key.value());
+    const header = decodeStreamHeader(key.value());
     this.txn = txn;
     this.key = key;
-    this.firstId = readId(header, 0);
-    this.lastId = readId(header, 16);
-    this.maxDeletedId = readId(header, 32);
-    this.entriesAdded = header.readBigUInt64BE(48);
-    this.length = header.readDoubleBE(56);
+    this.firstId = header.firstId;
+    this.lastId = header.lastId;
+    this.maxDeletedId = header.maxDeletedId;
+    this.entriesAdded = header.entriesAdded;
+    this.length = header.length;
   }
 
   /** Returns null if the key does not exist. Throws `WRONG_TYPE`. */
@@ -216,14 +240,7 @@ export class Stream {
 
   #decode(id: StreamId, value: Uint8Array): StreamEntry {
     this.txn.charge(RECORD_STEPS);
-    const bytes = asBuffer(value);
-    const fields: Uint8Array[] = [];
-    for (let offset = 0; offset < bytes.length; ) {
-      this.txn.charge(FIELD_STEPS);
-      const start = offset + LENGTH_BYTES;
-      offset = start + bytes.readUInt32BE(offset);
-      fields.push(bytes.subarray(start, offset));
-    }
+    const fields = decodeFields(value, this.txn);
     return { id, fields };
   }
 }

@@ -6,8 +6,11 @@ import { rdbVersion, readRdb, verifyRdb } from './rdb-file.js';
 import { type ReadOptions, readNdjson, type SourceRecord, type Totals } from './records.js';
 import { SeekableFile } from './seekable-file.js';
 
-/** Copies a pipe to a temporary file, since an import reads its input more than once. */
-async function openSeekable(path: string, report: (totals: Totals) => void): Promise<SeekableFile> {
+/** Copies a pipe to a temporary file, so that it can be read more than once. */
+export async function openSeekable(
+  path: string,
+  report: (totals: Totals) => void,
+): Promise<SeekableFile> {
   if (path !== '-' && (await stat(path)).isFile()) return new SeekableFile(path);
   const file = SeekableFile.temporary();
   for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {

@@ -10,8 +10,9 @@ import {
   unwrapReply,
   type WriteReply,
 } from '../../api/reply.js';
+import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
-import { encodeExec } from '../../kv/commands/transaction.js';
+import { encodeExec, type Watched } from '../../kv/commands/transaction.js';
 import { keyBucket } from '../../shard/slot.js';
 import type { KeyRecord } from './records.js';
 import {
@@ -23,7 +24,36 @@ import {
   type WritePlan,
 } from './write-plan.js';
 
+const EXISTS = operation('exists');
 const STAGING_TTL_MS = 60 * 60 * 1000;
+
+/** Whether a key is the staging key or the lease key of a `KeyWriter`. */
+export const isStagingKey = (key: string): boolean =>
+  /^rkv-import:\{\d+\}[\da-f]{12}(:lease)?$/.test(key);
+
+const lostStagingKey = (): RkvError =>
+  new RkvError(
+    'CONFLICT',
+    'another import took over this key, or its partial copy was deleted; run the command again',
+  );
+
+/** Commands that run atomically, unless a watched key has changed. */
+export interface Transaction {
+  readonly watched: readonly Watched[];
+  readonly commands: readonly Command[];
+}
+
+type Step = [key: Buffer, ...Operation[]];
+
+/** Whether a part has anything but hash fields with an expiry. */
+function writesLastingData(operations: readonly Operation[]): boolean {
+  let count = 0;
+  for (const { name, args } of operations) {
+    if (name === 'hpexpireat') count--;
+    else count += name === 'hset' ? args.length / 2 : 1;
+  }
+  return count > 0;
+}
 
 function stagingName(key: Buffer): string {
   // Renaming within a bucket takes constant time.
@@ -51,6 +81,8 @@ export class KeyWriter {
   readonly #leaseKey: Buffer;
   /** Null while nothing is staged. */
   #leaseRevision: number | null = null;
+  /** Whether a missing staging key means that a client has deleted it, because it cannot have expired. */
+  #mustExist = false;
 
   constructor(client: Pick<Client, 'execute'>, database: number, key: Buffer) {
     this.#client = client;
@@ -61,51 +93,99 @@ export class KeyWriter {
 
   /** Writes the key's next part. The key changes with the last one. Call `discard` after a failure. */
   async write({ more }: KeyRecord, plan: WritePlan): Promise<void> {
-    const [batch = [], ...rest] = plan.batches;
-    for (const operations of [batch, ...rest]) await this.#stage(operations);
+    await this.stage(plan);
     if (!more) await this.#commit(plan);
+  }
+
+  /** Adds a part to the staging key, and leaves the key itself unchanged. */
+  async stage({ batches: [batch = [], ...rest] }: WritePlan): Promise<void> {
+    for (const operations of [batch, ...rest]) await this.#stage(operations);
+    this.#mustExist ||= writesLastingData([batch, ...rest].flat());
+  }
+
+  /**
+   * Returns the transaction that replaces the key with the staged value, for a caller that adds to it.
+   * Unlike with `write`, a value that has expired leaves the key as it is. Pass the replies to `checkCommit`.
+   *
+   * @throws {RkvError} `CONFLICT` if the staged value has been deleted or taken over.
+   */
+  async prepareCommit(plan: WritePlan): Promise<Transaction> {
+    const [reply] = await this.#run(
+      this.#transaction([[this.#stagingKey, operation('rkv.revision')]]),
+    );
+    const [revision] = unwrapReply<[number]>(reply as Reply);
+    if (revision <= 0 && this.#mustExist) throw lostStagingKey();
+    const { watched, commands } = this.#transaction([
+      [this.#stagingKey, EXISTS, expiryOperation(plan), operation('rename', plan.key)],
+      [this.#leaseKey, DELETE],
+    ]);
+    return {
+      watched: [...watched, { database: this.#database, key: this.#stagingKey, revision }],
+      commands,
+    };
+  }
+
+  /** @throws {RkvError} `CONFLICT` if the staged value had been deleted. */
+  checkCommit(replies: readonly Reply[]): void {
+    if (replies[0] === 0 && this.#mustExist) throw lostStagingKey();
+    // There is nothing to rename if the value has expired.
+    throwFirstError(replies.filter((reply) => isErrorReply(reply) && reply.code !== 'NO_SUCH_KEY'));
+  }
+
+  /** Returns the commands that delete whatever this run or an earlier one has staged. */
+  cleanupCommands(): Command[] {
+    return toCommands(this.#database, this.#stagingKey, [operation('del', this.#leaseKey)]);
   }
 
   /** Removes an unfinished value. If that fails, it expires. */
   async discard(): Promise<void> {
     if (this.#leaseRevision === null) return;
-    await this.#transact([this.#stagingKey, operation('del', this.#leaseKey)]).catch(() => null);
+    await this.#run(
+      this.#transaction([[this.#stagingKey, operation('del', this.#leaseKey)]]),
+    ).catch(() => null);
     this.#leaseRevision = null;
   }
 
   async #stage(operations: readonly Operation[]): Promise<void> {
-    const reset = this.#leaseRevision === null ? [DELETE] : [];
-    const replies = await this.#transact(
-      [this.#leaseKey, operation('rkv.set', '', 'PX', STAGING_TTL_MS)],
-      [this.#stagingKey, ...reset, ...operations, operation('pexpire', STAGING_TTL_MS)],
+    const first = this.#leaseRevision === null ? DELETE : EXISTS;
+    const replies = await this.#run(
+      this.#transaction([
+        [this.#leaseKey, operation('rkv.set', '', 'PX', STAGING_TTL_MS)],
+        [this.#stagingKey, first, ...operations, operation('pexpire', STAGING_TTL_MS)],
+      ]),
     );
     [, this.#leaseRevision] = unwrapReply<WriteReply>(replies[0] as Reply);
+    if (replies[1] === 0 && this.#mustExist) throw lostStagingKey();
     throwFirstError(replies);
   }
 
   async #commit(plan: WritePlan): Promise<void> {
-    const replies = await this.#transact(
-      [plan.key, operation('del', this.#leaseKey)],
-      [this.#stagingKey, operation('rename', plan.key)],
-      [plan.key, expiryOperation(plan)],
+    const replies = await this.#run(
+      this.#transaction([
+        [this.#stagingKey, EXISTS],
+        [plan.key, operation('del', this.#leaseKey)],
+        [this.#stagingKey, operation('rename', plan.key)],
+        [plan.key, expiryOperation(plan)],
+      ]),
     );
     this.#leaseRevision = null;
-    // There is nothing to rename if all fields of a hash have expired.
-    throwFirstError(replies.filter((reply) => isErrorReply(reply) && reply.code !== 'NO_SUCH_KEY'));
+    this.checkCommit(replies);
   }
 
-  async #transact(...steps: [key: Buffer, ...Operation[]][]): Promise<readonly Reply[]> {
+  #transaction(steps: readonly Step[]): Transaction {
     const database = this.#database;
     const revision = this.#leaseRevision;
-    const watched = revision ? [{ database, key: this.#leaseKey, revision }] : [];
-    const commands = steps.flatMap(([key, ...operations]) => toCommands(database, key, operations));
+    return {
+      watched: revision ? [{ database, key: this.#leaseKey, revision }] : [],
+      commands: steps.flatMap(([key, ...operations]) => toCommands(database, key, operations)),
+    };
+  }
+
+  async #run(transaction: Transaction): Promise<readonly Reply[]> {
     const replies = unwrapReply(
-      await this.#client.execute(encodeExec({ watched, commands }, database)),
+      await this.#client.execute(encodeExec(transaction, this.#database)),
     );
     if (isArrayReply(replies)) return replies;
-    throw new RkvError(
-      'CONFLICT',
-      'another import took over this key, or its partial copy was deleted; run the import again',
-    );
+    throw lostStagingKey();
   }
 }

@@ -176,8 +176,8 @@ function skipMetadata(opcode: number, version: number, reader: RdbReader): boole
   return true;
 }
 
-const toCount = (count: bigint): number => Math.min(Number(count), Number.MAX_SAFE_INTEGER);
-const toIdText = (id: bigint): string => formatId(id).toString();
+export const toCount = (count: bigint): number => Math.min(Number(count), Number.MAX_SAFE_INTEGER);
+export const toIdText = (id: bigint): string => formatId(id).toString();
 
 function* toStreamItems(items: Iterable<RdbStreamItem>): Iterable<StreamItem> {
   let group: Uint8Array = Buffer.alloc(0);
