@@ -24,6 +24,7 @@ const SLOW = [
   'test/storage/tree/tree.test.ts',
   'test/storage/wal/conformance/adapters.test.ts',
   'test/storage/wal/{model,scan}.test.ts',
+  'test/tools/backup/online-restore.test.ts',
   'test/tools/verify/linearizability.test.ts',
 ];
 const SEEDS = ['test/sim/seeds.test.ts'];
@@ -47,7 +48,7 @@ const NIGHTLY = [
   'test/integration/{balance,examples,jobs,launcher,temporary-cluster}.test.ts',
   'test/integration/{import-verify,largest-elements,migration,rdb}.test.ts',
   'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
-  'test/integration/{login-storm,replaced-nodes}.test.ts',
+  'test/integration/{login-storm,online-restore,replaced-nodes}.test.ts',
   'test/load/{hostile-clients,long-commands}.test.ts',
 ];
 

@@ -12,7 +12,8 @@ import {
 export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
   static override summary = 'Back up a running cluster to a file or stdout';
   static override description =
-    'Saves all databases, loaded scripts, functions and users. The keys of all shards are captured at the same ' +
+    'Saves all databases, loaded scripts, functions, users and idempotency records, but no settings or watch history. ' +
+    'The keys of all shards are captured at the same ' +
     'moment, which pauses writes briefly. The file appears only when it is complete. Exits with 7 ' +
     'if it already exists. With -, the summary goes to stderr.';
   static override examples = [
@@ -57,6 +58,8 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
       });
       return written;
     });
+    if (backup.manifest.keys === 0)
+      this.note('warning: the cluster has no keys; keep your earlier backups');
     const summary = { ...backupSummary(backup), pausedMs: backup.pausedMs };
     const views = { text: () => `wrote ${isStdout ? 'stdout' : file}: ${describeBackup(backup)}` };
     if (isStdout) process.stderr.write(await render(summary, views, this.format, false));

@@ -180,3 +180,26 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has never been backed up"
           runbook: docs/guide/runbook.md#rkvneverbackedup
+
+      # Only leaders count, because a lagging replica of a split shard still has its child's keys. The
+      # median ignores the spikes of resharding. A shard without a leader would look like a deletion.
+      - alert: RkvKeyCountDropped
+        expr: |
+          sum by (job) (max by (job, shard) (rkv_shard_keys and ignoring (role) rkv_raft_role{role="leader"}))
+          < 0.75 * (quantile_over_time(0.5, sum by (job) (max by (job, shard) (rkv_shard_keys))[1h:1m]) >= 1000)
+          unless on (job) (rkv_shard_keys unless on (job, shard) rkv_raft_role{role="leader"})
+        for: 2m
+        # The median follows the loss after half an hour, although the keys are still gone.
+        keep_firing_for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has lost over a quarter of its keys"
+          runbook: docs/guide/runbook.md#rkvkeycountdropped
+
+      - alert: RkvRestoreUnfinished
+        expr: max by (job, kind) (rkv_restore_unfinished) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.kind }} restore of {{ $labels.job }} is unfinished"
+          runbook: docs/guide/runbook.md#rkvrestoreunfinished

@@ -137,7 +137,7 @@ export class AdminClient {
     /** Loads a chunk. The chunks of a bucket must be loaded in the order in which they were read. */
     restoreChunk: (id: number, chunk: Uint8Array) =>
       this.#query(ADMIN_METHODS.restoreChunk, { id, chunk }),
-    /** Adds the missing users and opens the cluster. Call only after loading every chunk. */
+    /** Adds the users if the cluster has none, and opens it. Call only after loading every chunk. */
     finishRestore: (id: number, users: readonly UserRecord[]) =>
       this.#query(ADMIN_METHODS.finishRestore, { id, users }),
     /**

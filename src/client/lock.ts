@@ -83,6 +83,11 @@ export function lockKey(name: string): string {
 /** A lock's value is a UUID, a space, and a description of the holder. */
 export const holderOf = (value: Buffer | string): string => String(value).replace(/^\S+ /, '');
 
+/** Whether an expiring string has the name and the value of a lock. */
+export const isLock = (key: string, value: Buffer): boolean =>
+  key.startsWith('lock:') &&
+  /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12} /.test(value.toString('latin1'));
+
 export const describeThisProcess = (): string => `${hostname()}:${process.pid}`;
 
 export const lockLost = (name: string, reason = 'it expired or was deleted'): RkvError =>

@@ -24,3 +24,41 @@ tests:
         exp_samples:
           - { labels: '{alertname="RkvNeverBackedUp", job="never"}', value: 1 }
           - { labels: '{alertname="RkvBackupTooOld", job="stopped"}', value: 1 }
+  - interval: 5m
+    input_series:
+      - series: rkv_shard_keys{job="flushed", instance="a", shard="1"}
+        values: 5000+0x12 3+0x27
+      - series: rkv_raft_role{job="flushed", instance="a", shard="1", role="leader"}
+        values: 1+0x40
+      - series: rkv_shard_keys{job="flushed", instance="partitioned", shard="1"}
+        values: 5000+0x40
+      - series: rkv_shard_keys{job="small", instance="a", shard="1"}
+        values: 50+0x12 0+0x27
+      - series: rkv_raft_role{job="small", instance="a", shard="1", role="leader"}
+        values: 1+0x40
+      - series: rkv_shard_keys{job="split", instance="a", shard="1"}
+        values: 5000+0x12 2500+0x27
+      - series: rkv_raft_role{job="split", instance="a", shard="1", role="leader"}
+        values: 1+0x40
+      - series: rkv_shard_keys{job="split", instance="a", shard="2"}
+        values: _x12 2500+0x28
+      - series: rkv_raft_role{job="split", instance="a", shard="2", role="leader"}
+        values: _x12 1+0x28
+      - series: rkv_shard_keys{job="leaderless", instance="a", shard="1"}
+        values: 5000+0x40
+      - series: rkv_raft_role{job="leaderless", instance="a", shard="1", role="leader"}
+        values: 1+0x40
+      - series: rkv_shard_keys{job="leaderless", instance="a", shard="2"}
+        values: 5000+0x40
+      - series: rkv_raft_role{job="leaderless", instance="a", shard="2", role="leader"}
+        values: 1+0x12 stale
+      - series: rkv_restore_unfinished{job="interrupted", kind="online"}
+        values: 1+0x40
+      - series: rkv_restore_unfinished{job="finished", kind="full"}
+        values: 1 1 0+0x38
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - { labels: '{alertname="RkvKeyCountDropped", job="flushed"}', value: 1 }
+          - { labels: '{alertname="RkvRestoreUnfinished", job="interrupted"}', value: 1 }

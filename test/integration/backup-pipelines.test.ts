@@ -122,8 +122,8 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
     // This must not replace the good backup.
     await failure(`RKV_PASSWORD=wrong; ${create}`).toMatchObject({ exitCode: 4 });
     for (const script of [
-      'head -c -1 rkv-*.age | age -d -i key.txt | rkv backup restore -',
-      'rkv backup restore <(age -d -i key.txt rkv-*.age | head -c -32; head -c 32 /dev/zero)',
+      'head -c -1 rkv-*.age | age -d -i key.txt | rkv backup restore - --add-users',
+      'rkv backup restore --add-users <(age -d -i key.txt rkv-*.age | head -c -32; head -c 32 /dev/zero)',
     ]) {
       await failure(script, target).toMatchObject({ exitCode: 8 });
       await expect(to.get('k0')).rejects.toThrow('until a backup is fully restored');
@@ -131,7 +131,7 @@ describe.skipIf(!hasTools)('backup pipelines', () => {
       expect(await to.function('LIST')).toEqual([]);
     }
     await failure('rkv health', target).toThrow('is unfinished');
-    await bash(`FILE=$(ls rkv-*.age); ${restore}`, target);
+    await bash(`FILE=$(ls rkv-*.age); ${restore.trim()} --add-users`, target);
     expect([await to.dbsize(), await to.fcall('f', 0)]).toEqual([KEYS, 1]);
     expect(await to.acl('USERS')).toContain('backup');
   });

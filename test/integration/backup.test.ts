@@ -206,7 +206,7 @@ it('leaves no file when it is interrupted', async () => {
   expect(await files()).toEqual([]);
 });
 
-it('needs the admin right, and restores only the users that are missing', async () => {
+it('needs the admin right, and adds users only to a cluster that has none', async () => {
   const admin = { user: 'admin', password: 'from the backup' };
   const app = { user: 'app', password: 'app password' };
   await (await adminOf(source)).users.add('admin', { ...ALL_GRANTS, password: admin.password });
@@ -227,4 +227,18 @@ it('needs the admin right, and restores only the users that are missing', async 
   const env = { RKV_CLUSTER: target.name, RKV_PASSWORD: 'changed' };
   for (const command of ['exec flushall', 'backup restore users', 'get account:0'])
     expect(await sandbox.rkv(command.split(' '), { env }), command).toMatchObject({ code: 0 });
+
+  // The admin right alone suffices, although the backup has libraries.
+  const operator = { user: 'operator', password: 'operator password' };
+  const current = await adminOf(target, { ...admin, password: 'changed' });
+  await current.users.add(operator.user, { rights: ['admin'], password: operator.password });
+  await current.users.remove('app');
+  await sandbox.rkv(['exec', 'flushall'], { env });
+  await sandbox.json(['backup', 'restore', 'users', '--user', operator.user], {
+    env: { ...env, RKV_PASSWORD: operator.password },
+  });
+  // The CLI of 1.0.0-rc.2 sends all users, as this call does.
+  await sandbox.rkv(['exec', 'flushall'], { env });
+  await restoreBackup(current.backup, file, OPTIONS);
+  expect((await current.users.list()).map(({ name }) => name)).toEqual(['admin', 'operator']);
 });

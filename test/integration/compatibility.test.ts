@@ -112,6 +112,22 @@ describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
     await sandbox.json(['backup', 'restore', name, '--endpoints', node.grpc], { input });
     await expectContents(node, expected);
   });
+
+  it('a backup undoes a FLUSHALL in a serving cluster', async () => {
+    const node = await serve(sandbox.path('empty'));
+    const restore = [
+      'backup',
+      'restore',
+      join(FIXTURES, release, 'backup.rkvb'),
+      '--endpoints',
+      node.grpc,
+    ];
+    const env = { RKV_USER: ADMIN.user, RKV_PASSWORD: ADMIN.password };
+    await sandbox.json(restore);
+    await sandbox.json(['exec', 'flushall', '--endpoints', node.grpc], { env });
+    await sandbox.json([...restore, '--existing', 'keep'], { env });
+    await expectContents(node, expected);
+  });
 });
 
 describe('an unknown format is refused, naming both versions', () => {

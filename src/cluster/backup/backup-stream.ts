@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
-import { constants, deflate, inflate } from 'node:zlib';
+import { constants, deflate, inflate, inflateSync } from 'node:zlib';
 import type { BackupManifest, OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
@@ -139,6 +139,10 @@ export async function writeBackup(
   await append(hash.copy().digest());
   return { ...opened, bytes };
 }
+
+/** Returns the contents of a frame that a `BackupReader` has verified. */
+export const decodeFrame = (frame: Buffer): Buffer =>
+  inflateSync(frame.subarray(LENGTH_BYTES), { maxOutputLength: MAX_FRAME_BYTES });
 
 /** Reads a backup once, from start to end. Methods throw `CORRUPT` if it is damaged. */
 export class BackupReader {

@@ -199,6 +199,11 @@ export class UserService {
     }));
   }
 
+  /** Like `import`, but a cluster that has users keeps exactly those, so deleted ones stay deleted. */
+  async importIfEmpty(actor: Actor, records: readonly UserRecord[]): Promise<void> {
+    await this.#commit(actor, async (users) => (users.size === 0 ? { put: records } : {}));
+  }
+
   /** Creates `admin` if there are no users, or in any case if `reset` is set. */
   async bootstrapAdmin(password: string, reset: boolean): Promise<void> {
     await this.#commit('(node configuration)', async (users) => {

@@ -91,7 +91,7 @@ function unaryHandlers(
     },
     restoreChunk: ({ id, chunk }, timeoutMs) => restore.load(id, chunk, timeoutMs),
     finishRestore: (request, timeoutMs, caller) =>
-      restore.finish(request.id, () => users.import(caller, request.users), timeoutMs),
+      restore.finish(request.id, () => users.importIfEmpty(caller, request.users), timeoutMs),
     abortRestore: ({ id }, timeoutMs) => restore.abort(timeoutMs, id),
     getRestore: async (_, timeoutMs) => ({ restore: await restore.get(timeoutMs) }),
 

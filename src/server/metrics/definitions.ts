@@ -1,13 +1,17 @@
 /** Every exported metric and how to read it. docs/reference/metrics.md is generated from this. */
 
+import { IMPORT_BACKUP_ID, isUnfinished, RESTORE_PROGRESS_KEY } from '../../api/backup.js';
 import { ERRORS } from '../../api/errors.js';
+import { USER_DATABASES } from '../../api/limits.js';
 import type { ClusterContext } from '../../cluster/context.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
 import { API_NAMES, type LatencyHistogram, type NodeMetrics } from '../../common/metrics.js';
 import type { MemoryPlan } from '../../config/memory.js';
 import { RELEASE } from '../../config/release.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
+import { contains } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId, nodeId } from '../../shard/ids.js';
+import { keyBucket } from '../../shard/slot.js';
 import type { StoreStats } from '../../storage/store/node-state.js';
 import type { Log } from '../../storage/wal/log.js';
 import type { ClientMemory } from '../client-pool.js';
@@ -75,6 +79,26 @@ const perReplica =
     });
 const replicaCounter = perReplica('counter');
 const replicaGauge = perReplica('gauge');
+
+function hasFullRestore({ meta }: Scrape): boolean {
+  const { restore } = meta.metadata;
+  return restore !== undefined && restore.backupId !== IMPORT_BACKUP_ID && isUnfinished(restore);
+}
+
+function hasOnlineRestore({ group, stateMachine, unavailable }: Replica): boolean {
+  if (group === META_GROUP || !stateMachine || unavailable) return false;
+  const { state } = stateMachine;
+  const bucket = keyBucket(Buffer.from(RESTORE_PROGRESS_KEY));
+  if (!contains(state.descriptor.range, bucket)) return false;
+  try {
+    return USER_DATABASES.some(
+      (database) => state.keyRecord({ bucket, database, key: RESTORE_PROGRESS_KEY }) !== null,
+    );
+  } catch {
+    // A damaged store must not fail the scrape that reports it.
+    return false;
+  }
+}
 
 const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector => ({
   labels: ['peer'],
@@ -340,6 +364,16 @@ const METRICS_BY_NAME = {
   rkv_backup_last_completed_timestamp_seconds: gauge(
     'Unix time at which a backup of the cluster was last written in full, or 0 if none was.',
     ({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0),
+  ),
+  rkv_restore_unfinished: gauge(
+    '1 while a `full` or `online` restore is running or interrupted. Only the replicas of one shard report an online one.',
+    {
+      labels: ['kind'],
+      collect: (scrape) => [
+        [Number(hasFullRestore(scrape)), 'full'],
+        [Number(replicas(scrape).some(hasOnlineRestore)), 'online'],
+      ],
+    },
   ),
   rkv_clock_offset_seconds: gauge(
     "This node's wall clock minus the time that the cluster agrees on.",

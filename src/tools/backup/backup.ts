@@ -11,8 +11,20 @@ import {
   writeBackup,
 } from '../../cluster/backup/backup-stream.js';
 import { systemClock } from '../../common/clock.js';
-import { decodeChunkHeader, parseChunk } from '../../rpc/codec/backup-chunk.js';
+import {
+  filterSources,
+  isFunctionStore,
+  storedLibraries,
+} from '../../kv/scripting/function-store.js';
+import {
+  type BackupChunk,
+  decodeChunkHeader,
+  encodeChunk,
+  parseChunk,
+} from '../../rpc/codec/backup-chunk.js';
 import { createOutputFile, fileError } from '../output-file.js';
+import type { LibraryRestore } from './libraries.js';
+import type { UserRestore } from './users.js';
 
 type OnProgress = TransferOptions['onProgress'];
 
@@ -29,6 +41,9 @@ interface RestoreOptions extends TransferOptions {
   readonly bumpRevision: number;
   /** Of the target. The client compares it, because a node of 1.0.0-rc.2 would not. */
   readonly clusterVersion: number;
+  /** Without these, the nodes get all of the backup's users and libraries. */
+  readonly users?: UserRestore;
+  readonly libraries?: LibraryRestore;
 }
 
 const MAX_CHUNKS_IN_FLIGHT = 12;
@@ -72,30 +87,76 @@ async function readBackup(
   }
 }
 
-/** Yields the chunks with their buckets, and checks that none is missing. */
-async function* readChunks(
+/**
+ * Yields the chunks, with their buckets and the offsets of their frames.
+ *
+ * @throws {RkvError} `CORRUPT` if one is damaged or missing.
+ */
+export async function* readChunks(
   reader: BackupReader,
   manifest: BackupManifest,
   onProgress?: OnProgress,
 ) {
   const nextSequence = new Map<number, number>();
-  // Restarting or aborting a restore does not remove scripts and functions, so they wait for the
-  // checksum. They are the last keys of bucket 0.
-  const scripts = [];
   let keys = 0;
+  let start = reader.bytes;
   for await (const chunk of reader.chunks()) {
     const { bucket, sequence, userKeys } = decodeChunkHeader(chunk);
     if (sequence !== (nextSequence.get(bucket) ?? 0))
       throw reader.invalid('its chunks are out of order');
     nextSequence.set(bucket, sequence + 1);
-    if (bucket === 0 && parseChunk(chunk).keys.at(-1)?.database === PROBE_DATABASE)
-      scripts.push({ bucket, chunk });
-    else yield { bucket, chunk };
+    yield { bucket, chunk, start, end: reader.bytes };
+    start = reader.bytes;
     keys += userKeys;
     onProgress?.({ keys, bytes: reader.bytes, fraction: keys / Math.max(manifest.keys, 1) });
   }
   if (keys !== manifest.keys) throw reader.invalid(`it has ${keys} of ${manifest.keys} keys`);
-  yield* scripts;
+}
+
+type Chunks = AsyncIterable<{ readonly bucket: number; readonly chunk: Buffer }>;
+
+/**
+ * Restarting or aborting a restore does not remove scripts and functions, so they wait for the checksum.
+ * They are the last keys of bucket 0. The nodes load the libraries that remain in the chunks.
+ */
+async function* withScriptsLast(chunks: Chunks, libraries?: LibraryRestore): Chunks {
+  const deferred: BackupChunk[] = [];
+  for await (const item of chunks) {
+    const parsed = item.bucket === 0 ? parseChunk(item.chunk) : null;
+    if (parsed?.keys.at(-1)?.database === PROBE_DATABASE) deferred.push(parsed);
+    else yield item;
+  }
+  const store = deferred.flatMap(({ keys }) => keys.find(isFunctionStore)?.elements ?? []);
+  const wanted = await libraries?.resolveConflicts(storedLibraries(store));
+  for (const chunk of deferred) {
+    const keys = chunk.keys.map((key) =>
+      wanted && isFunctionStore(key)
+        ? { ...key, elements: filterSources(key.elements, wanted) }
+        : key,
+    );
+    yield { bucket: 0, chunk: encodeChunk({ ...chunk, keys }) };
+  }
+}
+
+/** @throws {RkvError} `CONFLICT` if a cluster of this version cannot hold the backup's data. */
+export function checkClusterVersion(manifest: BackupManifest, clusterVersion: number): void {
+  const needed = manifest.clusterVersion ?? 0;
+  if (needed > clusterVersion)
+    throw new RkvError('CONFLICT', needsClusterVersion('this backup', needed, clusterVersion));
+}
+
+/** A restore that has added a cluster's first users has also turned on access control. */
+export const AS_BACKUP_USER = ' (as a user of the backup, if the cluster now asks for one)';
+
+/** The error of a full restore that failed after it had closed the cluster. */
+function unfinished(cause: RkvError): RkvError {
+  // Libraries conflict, and this user may not inspect or delete them.
+  const lacksRights = cause.code === 'BUSY_KEY' || cause.code === 'NOT_ALLOWED';
+  const user = lacksRights ? ' as a user with the rights read, write and admin' : AS_BACKUP_USER;
+  return new RkvError(cause.code, `the restore is unfinished: ${cause.message}`, {
+    hint: `the cluster stays closed until you run the restore again${user}, or with --abort`,
+    cause,
+  });
 }
 
 /**
@@ -105,7 +166,7 @@ async function* readChunks(
  */
 export function verifyBackup(path: string, onProgress?: OnProgress): Promise<BackupFile> {
   return readBackup(path, async (reader, manifest) => {
-    for await (const _chunk of readChunks(reader, manifest, onProgress));
+    for await (const { chunk } of readChunks(reader, manifest, onProgress)) parseChunk(chunk);
   });
 }
 
@@ -115,10 +176,7 @@ export async function readManifest(path: string): Promise<BackupManifest> {
 }
 
 /** Loads several chunks at a time, but those of one bucket in order. */
-async function loadChunks(
-  chunks: ReturnType<typeof readChunks>,
-  load: (chunk: Buffer) => Promise<void>,
-): Promise<void> {
+async function loadChunks(chunks: Chunks, load: (chunk: Buffer) => Promise<void>): Promise<void> {
   const inFlight: { bucket: number; bytes: number; loaded: Promise<void> }[] = [];
   const isFull = (): boolean =>
     inFlight.length >= MAX_CHUNKS_IN_FLIGHT ||
@@ -144,14 +202,12 @@ async function loadChunks(
 export function restoreBackup(
   cluster: AdminClient['backup'],
   backup: { readonly path: string; readonly manifest?: BackupManifest },
-  { timeoutMs, onProgress, bumpRevision, clusterVersion }: RestoreOptions,
+  { timeoutMs, onProgress, bumpRevision, clusterVersion, users, libraries }: RestoreOptions,
 ): Promise<BackupFile> {
   return readBackup(backup.path, async (reader, manifest) => {
     if (backup.manifest && manifest.id !== backup.manifest.id)
       throw reader.invalid('it changed while being read');
-    const needed = manifest.clusterVersion ?? 0;
-    if (needed > clusterVersion)
-      throw new RkvError('CONFLICT', needsClusterVersion('this backup', needed, clusterVersion));
+    checkClusterVersion(manifest, clusterVersion);
     const request = {
       backupId: manifest.id,
       ...(backup.manifest === undefined && { streamId: randomUUID() }),
@@ -163,14 +219,13 @@ export function restoreBackup(
       if (!isLoaded) await retry(timeoutMs, () => cluster.restoreChunk(id, chunk));
     };
     try {
-      await loadChunks(readChunks(reader, manifest, onProgress), load);
-      await retry(timeoutMs, () => cluster.finishRestore(id, manifest.users));
+      const chunks = readChunks(reader, manifest, onProgress);
+      await loadChunks(withScriptsLast(chunks, isLoaded ? undefined : libraries), load);
+      const firstUsers = (await users?.prepareFinish(manifest.users)) ?? manifest.users;
+      await retry(timeoutMs, () => cluster.finishRestore(id, firstUsers));
     } catch (thrown) {
       if (!(thrown instanceof RkvError) || thrown.code === 'CONFLICT') throw thrown;
-      throw new RkvError(thrown.code, `the restore is unfinished: ${thrown.message}`, {
-        hint: 'the cluster stays closed until you run the restore again, or with --abort',
-        cause: thrown,
-      });
+      throw unfinished(thrown);
     }
   });
 }

@@ -1,0 +1,71 @@
+/** Reports what a restore did with each kind of state. */
+import type { BackupFile } from '../tools/backup/backup.js';
+import type { LibraryReport } from '../tools/backup/libraries.js';
+import type { OnlineResult } from '../tools/backup/online-restore.js';
+import { count, describeBackup } from './transfer.js';
+
+/** The `restore` field of the structured output. */
+export interface RestoreReport {
+  readonly kind: 'full' | 'online';
+  readonly dryRun: boolean;
+  /** Null for a full restore, and with `--no-keys`. */
+  readonly keys: OnlineResult | null;
+  readonly users: { readonly added: readonly string[]; readonly skipped: readonly string[] };
+  readonly functions: LibraryReport;
+}
+
+const OTHER_STATE = {
+  full: [
+    "scripts: the backup's were added",
+    "idempotency records: replaced with the backup's",
+    'settings: unchanged',
+    'watches: must start again without their resume tokens',
+    'revisions and fencing tokens: continue above those of earlier clusters',
+  ],
+  online: [
+    'scripts and settings: unchanged',
+    'idempotency records: unchanged, so a repeated request is not applied again',
+    'watches: see ordinary writes',
+    "revisions and fencing tokens: continue from this cluster's, not from the backup's",
+  ],
+};
+
+function describeNames(
+  lists: RestoreReport['users'] | LibraryReport,
+  purpose: string,
+  flag: string,
+): string {
+  const parts = Object.entries<readonly string[]>({ ...lists })
+    .filter(([, names]) => names.length > 0)
+    .map(([outcome, names]) => `${outcome} ${names.join(', ')}`);
+  const advice =
+    lists.skipped.length > 0 ? ` (${purpose}: rkv backup restore FILE --no-keys ${flag})` : '';
+  return (parts.join('; ') || 'unchanged') + advice;
+}
+
+function describeKeys({ resumed, locks, ...outcomes }: OnlineResult): string[] {
+  const parts = Object.entries(outcomes).map(
+    ([outcome, keys]) => `${keys.toLocaleString('en-US')} ${outcome}`,
+  );
+  if (locks > 0) parts.push(`${count(locks, 'lock')} skipped`);
+  const lines = [`keys: ${parts.join(', ')}`];
+  if (resumed > 0)
+    lines.push(
+      `resumed: an earlier run had handled ${count(resumed, 'key')}, which were not checked again; if those were deleted since, restore once more`,
+    );
+  return lines;
+}
+
+export function describeRestore(
+  backup: BackupFile,
+  { kind, dryRun, keys, users, functions }: RestoreReport,
+): string {
+  const verb = dryRun ? 'dry run: would restore' : 'restored';
+  return [
+    `${verb}${kind === 'online' ? ' from' : ''} ${describeBackup(backup)}`,
+    ...(keys === null ? [] : describeKeys(keys)),
+    `users: ${describeNames(users, 'to add them all to a cluster that has users, with their old passwords or none, even if deleted on purpose', '--add-users')}`,
+    `function libraries: ${describeNames(functions, 'to load them, deleting any that conflict', '--functions replace')}`,
+    ...OTHER_STATE[kind],
+  ].join('\n  ');
+}

@@ -1,0 +1,194 @@
+/** Decodes a backup's keys, which are in their stored form, into the importer's write plans. */
+import { RkvError } from '../../api/errors.js';
+import { bytesField, formatTimestamp } from '../../api/kv-json.js';
+import type { Command } from '../../api/request.js';
+import { asBuffer, fromByteKey } from '../../common/bytes.js';
+import { clampTime } from '../../kv/commands/expiry.js';
+import {
+  type Element,
+  HASH,
+  LIST,
+  SET,
+  STREAM,
+  STRING,
+  TYPE_NAMES,
+  ZSET,
+} from '../../kv/handler/txn.js';
+import { decodeMember, MEMBERS_FROM } from '../../kv/types/element-names.js';
+import { inInsertionOrder, toNamedField } from '../../kv/types/hash.js';
+import { decodeMembers } from '../../kv/types/set.js';
+import { decodeScore } from '../../kv/types/sorted-set.js';
+import { decodeFields, decodeStreamHeader, ENTRY_PREFIX } from '../../kv/types/stream.js';
+import { decodeGroup, decodePending, splitScopedName } from '../../kv/types/stream-group.js';
+import { idInName } from '../../kv/types/stream-id.js';
+import { toSegment } from '../../storage/tree/chunks.js';
+import { toCount, toIdText } from '../migrate/rdb-file.js';
+import {
+  type HashField,
+  type Element as Item,
+  type KeyRecord,
+  lazyChunks,
+  type SourceRecord,
+  type StreamItem,
+  toScore,
+} from '../migrate/records.js';
+import { inTreeOrder } from '../migrate/tree-order.js';
+import {
+  fitsOneTransaction,
+  operation,
+  planWrite,
+  replaceCommands,
+  toCommands,
+  type WritePlan,
+} from '../migrate/write-plan.js';
+import type { WholeKey } from './indexed-backup.js';
+
+export interface KeyPart {
+  readonly plan: WritePlan;
+  /** The commands that replace the whole key, or null if its parts must be staged. */
+  readonly commands: readonly Command[] | null;
+}
+
+/** Converts the backup's cluster time to Unix milliseconds. */
+type ToUnix = (time: number) => number;
+
+function* elementsWithPrefix(key: WholeKey, prefix: string): Generator<Element> {
+  for (const element of key.elements()) {
+    if (element.name.startsWith(prefix)) yield element;
+    else if (element.name > prefix) return;
+  }
+}
+
+/** A collection that is small enough to have an insertion order fits in one chunk. */
+const memberChunks = (key: WholeKey) => lazyChunks(elementsWithPrefix(key, MEMBERS_FROM));
+
+function* liveFields(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<HashField> {
+  for (const chunk of memberChunks(key))
+    for (const { name, value, expiresAt } of inInsertionOrder(chunk.map(toNamedField))) {
+      const time = expiresAt === null ? null : toUnix(expiresAt);
+      if (time === null || time > nowMs)
+        yield { field: name, value, expiresAt: formatTimestamp(time) };
+    }
+}
+
+/** Takes one pass per kind of element, since commands must create them in another order than they are stored in. */
+function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
+  for (const { name, value } of elementsWithPrefix(key, ENTRY_PREFIX))
+    yield { kind: 'entry', id: toIdText(idInName(name)), fields: decodeFields(value) };
+  const { lastId, entriesAdded, maxDeletedId } = decodeStreamHeader(key.value);
+  yield {
+    kind: 'counters',
+    lastId: toIdText(lastId),
+    entriesAdded: toCount(entriesAdded),
+    maxDeletedId: toIdText(maxDeletedId),
+  };
+  for (const { name, value } of elementsWithPrefix(key, 'g')) {
+    const { lastDeliveredId, entriesRead } = decodeGroup(value);
+    yield {
+      kind: 'group',
+      group: fromByteKey(name.slice(1)),
+      lastDeliveredId: toIdText(lastDeliveredId),
+      entriesRead: entriesRead === null ? null : toCount(entriesRead),
+    };
+  }
+  for (const { name } of elementsWithPrefix(key, 'c')) {
+    const { group, rest } = splitScopedName(name);
+    yield { kind: 'consumer', group: fromByteKey(group), consumer: fromByteKey(rest) };
+  }
+  for (const { name, value } of elementsWithPrefix(key, 'p')) {
+    const { id, consumer, deliveredAt, deliveryCount } = decodePending(idInName(name), value);
+    yield {
+      kind: 'pending',
+      group: fromByteKey(splitScopedName(name).group),
+      consumer: fromByteKey(consumer),
+      id: toIdText(id),
+      deliveredAt: formatTimestamp(toUnix(deliveredAt)) as string,
+      deliveryCount: toCount(deliveryCount),
+    };
+  }
+}
+
+function* collectionItems(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<Item> {
+  switch (key.type) {
+    case LIST:
+      for (const { value } of key.elements()) yield value;
+      return;
+    case SET:
+      for (const chunk of memberChunks(key)) yield* decodeMembers(chunk);
+      return;
+    case ZSET:
+      for (const { name, value } of elementsWithPrefix(key, MEMBERS_FROM))
+        yield { member: decodeMember(name), score: toScore(decodeScore(value)) };
+      return;
+    case HASH:
+      return yield* liveFields(key, toUnix, nowMs);
+    case STREAM:
+      return yield* streamItems(key, toUnix);
+    default:
+      throw new RkvError('CORRUPT', 'the backup contains an unknown data type');
+  }
+}
+
+async function* toRecords(
+  key: WholeKey,
+  expiresAt: number | null,
+  items: Iterable<Item>,
+): AsyncGenerator<SourceRecord> {
+  const common = {
+    ...bytesField('key', fromByteKey(key.key)),
+    type: TYPE_NAMES[key.type],
+    expiresAt: formatTimestamp(expiresAt),
+  };
+  const chunks = lazyChunks(items);
+  for (let part = 0, next = chunks.next(); !next.done; part++) {
+    const { value } = next;
+    next = chunks.next();
+    yield { record: { ...common, value, part, more: !next.done } as KeyRecord };
+  }
+}
+
+/** Bypasses records, which would spell out the zeros of a sparse bitmap. */
+function* stringParts(stored: WholeKey, expiresAt: number | null): Generator<KeyPart> {
+  const key = fromByteKey(stored.key);
+  if (stored.stringLength === null) {
+    const expiry = expiresAt === null ? [] : ['PXAT', expiresAt];
+    const batch = [operation('set', asBuffer(stored.value), ...expiry)];
+    yield {
+      plan: { key, expiresAt, batches: [batch] },
+      commands: toCommands(stored.database, key, batch),
+    };
+    return;
+  }
+  const setLength = operation('setrange', stored.stringLength - 1, '\0');
+  yield { plan: { key, expiresAt, batches: [[setLength]] }, commands: null };
+  for (const chunk of lazyChunks(stored.elements())) {
+    const batch = chunk
+      .map(toSegment)
+      .map(({ offset, bytes }) => operation('setrange', offset, asBuffer(bytes)));
+    yield { plan: { key, expiresAt, batches: [batch] }, commands: null };
+  }
+}
+
+/**
+ * Yields a key's parts, each of a bounded size. There are none if the key, or each of its fields, has expired.
+ *
+ * @param wallOffsetMs - From the manifest.
+ * @param nowMs - Unix time in milliseconds.
+ */
+export async function* keyParts(
+  key: WholeKey,
+  wallOffsetMs: number,
+  nowMs: number,
+): AsyncGenerator<KeyPart, void> {
+  const toUnix: ToUnix = (time) => clampTime(time + wallOffsetMs);
+  const expiresAt = key.expiresAt === null ? null : toUnix(key.expiresAt);
+  if (expiresAt !== null && expiresAt <= nowMs) return;
+  if (key.type === STRING) return yield* stringParts(key, expiresAt);
+  const records = toRecords(key, expiresAt, collectionItems(key, toUnix, nowMs));
+  // The other types are already in the order of their trees.
+  for await (const { record } of key.type === ZSET ? inTreeOrder(records) : records) {
+    const plan = planWrite(record);
+    const isWhole = fitsOneTransaction(record, plan);
+    yield { plan, commands: isWhole ? replaceCommands(key.database, record, plan) : null };
+  }
+}

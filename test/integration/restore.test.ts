@@ -1,0 +1,265 @@
+/** Interrupts both kinds of restore at each of their requests, and does what the command then advises. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import BackupRestore from '../../commands/backup/restore.js';
+import { RkvError } from '../../src/api/errors.js';
+import { MAX_MEMBER_BYTES } from '../../src/api/limits.js';
+import type { Command } from '../../src/api/request.js';
+import type { Client } from '../../src/client/client.js';
+import { type CommandResult, runCommand } from '../cli/support/run.js';
+import { type LocalCluster, PROJECT, useSandbox } from './support.js';
+
+const LIST = Array.from({ length: 2100 }, (_, i) => `${i}`);
+const library = (name: string): string =>
+  `#!lua name=${name}\nredis.register_function('f', function() return '${name}' end)`;
+
+const sandbox = useSandbox('all');
+let cluster: LocalCluster;
+let redis: Redis;
+let other: Redis;
+let file: string;
+
+const address = (api: string): string => cluster.nodes[0]!.addresses[api]!;
+const endpoints = () => ['--endpoints', address('grpc')];
+const restore = (...args: string[]) => runCommand(BackupRestore, [...args, ...endpoints()]);
+const put = (key: string) =>
+  fetch(`http://${address('http')}/v1/kv/${key}`, {
+    method: 'PUT',
+    body: 'put',
+    headers: { 'idempotency-key': key },
+  });
+
+async function succeed(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await restore(...args);
+  expect(code, stderr).toBe(0);
+  return stdout;
+}
+
+async function unfinishedKinds(): Promise<string[]> {
+  const metrics = await (await fetch(`http://${address('http')}/metrics`)).text();
+  return metrics.match(/(?<=^rkv_restore_unfinished\{kind=")\w+(?=.* 1$)/gm) ?? [];
+}
+
+beforeAll(async () => {
+  cluster = await sandbox.up(['-n', '1']);
+  redis = new Redis(`redis://${address('redis')}`);
+  other = redis.duplicate({ db: 5 });
+  file = sandbox.path('backup.rkvb');
+  await put('early');
+  await redis
+    .multi()
+    .del('early')
+    .set('user:1', 'old')
+    .rpush('list', ...LIST)
+    .exec();
+  await other.set('user:2', 'old', 'EX', 3600);
+  await redis.function('LOAD', library('original'));
+  await sandbox.json(['backup', 'create', file, ...endpoints()]);
+});
+
+afterAll(() => {
+  redis?.disconnect();
+  other?.disconnect();
+});
+
+async function flushAndRenameLibrary(): Promise<void> {
+  await redis.flushall();
+  await redis.function('FLUSH');
+  await redis.function('LOAD', library('renamed'));
+}
+beforeEach(flushAndRenameLibrary);
+
+async function expectData(user: string): Promise<void> {
+  expect([await redis.dbsize(), await other.dbsize()]).toEqual([2, 1]);
+  expect([await redis.get('user:1'), await other.get('user:2')]).toEqual([user, 'old']);
+  expect(await redis.lrange('list', 0, -1)).toEqual(LIST);
+  expect(await other.ttl('user:2')).toBeGreaterThan(0);
+}
+
+const isWrite = ({ name, args }: Command): boolean =>
+  [name, ...args.map(String)].some((word) => ['rkv.set', 'del', 'function|delete'].includes(word));
+
+/**
+ * Runs a restore that is cut off from the cluster at a step. Each write has two steps: losing the
+ * request, and losing its reply.
+ */
+async function interrupt(step: number, args: readonly string[]): Promise<CommandResult> {
+  let steps = 0;
+  const sent: Promise<unknown>[] = [];
+  const advance = (): void => {
+    if (steps++ >= step) throw new RkvError('CANCELLED', 'cut off');
+  };
+  const guard =
+    <Args extends unknown[], Result>(send: (...args: Args) => Promise<Result>) =>
+    async (...values: Args): Promise<Result> => {
+      advance();
+      const reply = send(...values);
+      sent.push(reply);
+      return reply.finally(advance);
+    };
+  class Interrupted extends BackupRestore {
+    protected override withClient<Result>(use: (client: Client) => Promise<Result>) {
+      return super.withClient((client): Promise<Result> => {
+        const { backup, users } = client.admin;
+        const execute = client.execute.bind(client);
+        client.execute = (request) => (isWrite(request) ? guard(execute) : execute)(request);
+        backup.startRestore = guard(backup.startRestore);
+        backup.restoreChunk = guard(backup.restoreChunk);
+        backup.finishRestore = guard(backup.finishRestore);
+        users.import = guard(users.import);
+        return use(client).finally(() => Promise.allSettled(sent));
+      });
+    }
+  }
+  return runCommand(Interrupted, [...args, ...endpoints()]);
+}
+
+/** Returns the arguments of the command that a text suggests. */
+const suggested = (text: string): string[] =>
+  /rkv backup restore ([^)\n]+)/.exec(text)![1]!.replace('FILE', file).split(' ');
+
+async function followAdvice({ stderr }: CommandResult, args: readonly string[]): Promise<void> {
+  if (stderr.includes('the checkpoint may remain')) {
+    expect((await restore(...suggested(stderr))).stderr).toMatch(/^$|no unfinished restore/);
+    return;
+  }
+  expect(stderr).toMatch(/run the (same command|restore) again/);
+  const rerun = await restore(...args);
+  if (rerun.code !== 0) expect(rerun.stderr).toContain('nothing is left to do');
+}
+
+it.each([
+  ['full', [], 'old'],
+  ['online', ['--existing', 'keep'], 'new'],
+  ['online', ['--existing', 'replace'], 'old'],
+])('completes the %s restore %j after an interruption at any step', async (kind, flags, user) => {
+  const args = [file, ...flags, '--functions', 'replace'];
+  const reported = new Set<string>();
+  // The first write only checks the user's rights.
+  for (let step = 2, isDone = false; !isDone; step++) {
+    await flushAndRenameLibrary();
+    if (kind === 'online') await redis.set('user:1', 'new');
+    const result = await interrupt(step, args);
+    for (const each of await unfinishedKinds()) reported.add(each);
+    if (kind === 'online') expect([0, LIST.length]).toContain(await redis.llen('list'));
+    isDone = result.code === 0;
+    if (!isDone) await followAdvice(result, args);
+    await expectData(user);
+    await expect.poll(() => redis.fcall('f', 0)).toBe('original');
+    await expect.poll(unfinishedKinds).toEqual([]);
+  }
+  expect([...reported]).toEqual([kind]);
+});
+
+it('refuses an online restore while another is unfinished, until the suggested abort', async () => {
+  for (const flags of [[], ['--existing', 'replace']]) {
+    await redis.flushall();
+    await interrupt(3, [file, ...flags]);
+    const { code, stderr } = await restore(file, '--existing', 'keep');
+    expect(code).toBe(7);
+    await succeed(...suggested(stderr));
+    await succeed(file, '--existing', 'keep');
+    await expectData('old');
+  }
+});
+
+it('starts an online restore over after a second FLUSHALL', async () => {
+  const args = [file, '--existing', 'keep'];
+  await interrupt(13, args);
+  expect(await redis.llen('list')).toBe(LIST.length);
+  await redis.flushall();
+  await succeed(...args);
+  await expectData('old');
+});
+
+it('applies a repeated request if, and only if, the restored data lacks it', async () => {
+  await put('late');
+  await redis.flushall();
+  await succeed(file);
+  for (const key of ['early', 'late']) expect((await put(key)).ok).toBe(true);
+  expect(await redis.mget('early', 'late')).toEqual([null, 'put']);
+});
+
+it('keeps a renamed library, and says how to replace it', async () => {
+  const report = await succeed(file);
+  expect(await redis.fcall('f', 0)).toBe('renamed');
+  await redis.set('user:1', 'new');
+  expect(await succeed(...suggested(report))).toContain('added original; deleted renamed');
+  await expect.poll(() => redis.fcall('f', 0)).toBe('original');
+  await expectData('new');
+});
+
+it('undoes a FLUSHALL by the runbook, although a client has written since', async () => {
+  await redis.set('user:1', 'new');
+  expect(await restore(file)).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('add --existing keep'),
+  });
+  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
+  const [dryRun, keep, replace] = runbook
+    .match(/rkv backup restore FILE.*?(?= 2>>|$)/gm)!
+    .map(suggested);
+  expect(await restore(...dryRun!)).toMatchObject({
+    stdout: expect.stringContaining('2 created, 0 replaced, 1 kept'),
+    stderr: 'existing key "user:1" in database 0\n',
+  });
+  expect(await redis.dbsize()).toBe(1);
+  await succeed(...keep!);
+  await expectData('new');
+  expect((await restore(...replace!, '--key', 'typo')).stderr).toContain("no key 'typo'");
+  expect(await succeed(...replace!)).toContain('0 created, 1 replaced');
+  await expectData('old');
+});
+
+it('verifies a pipe before it writes to a serving cluster', async () => {
+  const args = ['backup', 'restore', '-', '--existing', 'keep', ...endpoints()];
+  const input = readFileSync(file);
+  expect(await sandbox.rkv(args, { input: input.subarray(0, -1) })).toMatchObject({ code: 8 });
+  expect(await redis.dbsize()).toBe(0);
+  expect(await sandbox.json(args, { input })).toMatchObject({ restore: { keys: { created: 3 } } });
+  await expectData('old');
+});
+
+it('restores the largest member online', async () => {
+  const member = Buffer.alloc(MAX_MEMBER_BYTES, 'm');
+  await redis.zadd('jobs', 7, member);
+  await sandbox.json(['backup', 'create', 'large', ...endpoints()]);
+  await redis.del('jobs');
+  await succeed(sandbox.path('large'), '--existing', 'keep');
+  expect(await redis.zscore('jobs', member)).toBe('7');
+});
+
+// Last, because access control cannot be turned off.
+it('revives a deleted user only on request', async () => {
+  const password = 'the-password';
+  await redis.acl('SETUSER', 'admin', 'on', `>${password}`, '~*', '&*', '+@all');
+  redis.disconnect();
+  other.disconnect();
+  redis = redis.duplicate({ username: 'admin', password });
+  vi.stubEnv('RKV_PASSWORD', password);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await redis.acl('SETUSER', 'former', 'on', `>${password}`);
+  await redis.set('a', 1);
+  await sandbox.json(['backup', 'create', file, '--force', ...endpoints()], {
+    env: { RKV_PASSWORD: password },
+  });
+  for (const flags of [[], ['--existing', 'keep']]) {
+    await redis.acl('DELUSER', 'former');
+    await redis.flushall();
+    const report = await succeed(file, ...flags);
+    expect(await redis.acl('USERS')).toEqual(['admin']);
+    await succeed(...suggested(report));
+    expect(await redis.acl('USERS')).toEqual(['admin', 'former']);
+  }
+  const args = [file, '--add-users'];
+  for (let step = 0, isDone = false; !isDone; step++) {
+    await redis.acl('DELUSER', 'former');
+    await redis.flushall();
+    const result = await interrupt(step, args);
+    isDone = result.code === 0;
+    if (!isDone) await followAdvice(result, args);
+    expect([await redis.get('a'), await redis.acl('USERS')]).toEqual(['1', ['admin', 'former']]);
+  }
+});
