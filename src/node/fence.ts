@@ -17,7 +17,7 @@ export function fencedError(node: NodeId, { reason, conflictGroup }: Fence): Rkv
   const replace = `run 'rkv node replace ${node}'`;
   const advice =
     conflictGroup === undefined
-      ? `This data directory is an old copy, such as a restored snapshot. Start the node with its current directory, or ${replace} (without a quorum: 'rkv recover plan')`
+      ? `This data directory is an old copy, such as a restored snapshot. Start the node with its current directory, or ${replace} (without a quorum: 'rkv recover plan'). If this was the current directory, a copy has since run in its place: keep it, because it may hold writes that the cluster has lost`
       : `Acknowledged writes are missing from other nodes, probably after a disk was restored from a snapshot. To keep this node's writes, run 'rkv recover plan' on its directory; to discard them, ${replace}`;
   return new RkvError(
     'WRONG_IDENTITY',

@@ -11,7 +11,7 @@ import type { Messenger } from '../cluster/peers/messenger.js';
 import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';
-import { META_GROUP, type NodeId } from '../shard/ids.js';
+import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
 import { failAsRemoved, maxClusterVersion, type NodeContext } from './context.js';
 import { fence } from './fence.js';
 import { transportLimits } from './limits.js';
@@ -48,10 +48,13 @@ export async function openPeerLink(
   const applied = () => context.raftStore?.replicas.get(META_GROUP)?.applied ?? null;
   const validator = new PeerValidator({ self, meta, dataDir, applied });
   const rejections = new PeerRejections();
-  // After a restart, elections wait briefly for the remaining handshakes. Otherwise a restored disk
-  // could form a majority with the first peer to connect, just before another peer rejects it.
+  // After a restart, Raft messages wait briefly for the remaining handshakes. Otherwise a restored disk
+  // could vote for the first peer to connect, or acknowledge its entries, just before another peer
+  // rejects it. Raft's flow control bounds what leaders send to a follower that does not reply.
   let heldBack: Parameters<TransportHandler['onMessages']>[] | null = dataDir.fresh ? null : [];
-  const allowElections = (): void => {
+  let isRejected = false;
+  const releaseMessages = (): void => {
+    if (isRejected) return;
     for (const received of heldBack ?? []) context.raftStore?.onMessages(...received);
     heldBack = null;
   };
@@ -66,22 +69,29 @@ export async function openPeerLink(
   };
   const handler: TransportHandler = {
     onMessages(from, messages) {
-      if (heldBack !== null && messages.some(isPreVote)) heldBack.push([from, messages]);
+      // A pre-vote binds neither side, and a stale copy sends them before it is exposed.
+      if (!messages.every(isPreVote)) validator.recordBoot(from);
+      if (heldBack !== null) heldBack.push([from, messages]);
       else context.raftStore?.onMessages(from, messages);
     },
-    syncedFrame: () => storage.log.syncedFrame,
+    // Replaying the log can sync frames, and reporting them would make peers record this boot.
+    syncedFrame: () => (heldBack === null ? storage.log.syncedFrame : 0),
     onSyncedFrame: (from, frame) => validator.onSyncedFrame(from, frame, clock.monotonic()),
-    onHeartbeat: (from, beat) => context.raftStore?.heartbeats.onHeartbeat(from, beat),
+    onHeartbeat(from, beat) {
+      validator.onHeartbeat(from, clock.monotonic());
+      context.raftStore?.heartbeats.onHeartbeat(from, beat);
+    },
     onPeerUp(peer, process) {
-      validator.onPeerUp(peer, process);
+      validator.onPeerUp(peer, process, clock.monotonic());
       rejections.onPeerUp(peer);
       link.connected.set(peer, clock.wall() as EpochMs);
       maxVersions.set(peer, process.versions.max);
       if (dataDir.identity.bootstrapped) adoptBootstrapVersion(process.versions.min);
       link.onPeerConnected?.();
       context.raftStore?.heartbeats.onPeerUp(peer);
-      if (link.connected.size >= meta.metadata.nodes.length - 1) allowElections();
-      else if (heldBack !== null) clock.after(options.electionMs / 2, allowElections);
+      const members = meta.metadata.nodes.map(({ id }) => nodeId(id));
+      if (members.every((id) => id === self || link.connected.has(id))) releaseMessages();
+      else if (heldBack !== null) clock.after(options.electionMs / 2, releaseMessages);
     },
     onPeerDown(peer) {
       validator.onPeerDown(peer);
@@ -91,7 +101,7 @@ export async function openPeerLink(
     onDropped: (peer, group) => context.raftStore?.heartbeats.onDropped(peer, group),
     onCall: (_from, method, body, respond) => link.messenger?.serve(method, body, respond),
     onSnapshot(from, header) {
-      if (context.raftStore === null) throw new Error('the node is starting');
+      if (context.raftStore === null || heldBack !== null) throw new Error('the node is starting');
       return context.raftStore.snapshots.receive(from, header);
     },
     onRefused(peer, reason, mutual) {
@@ -101,6 +111,7 @@ export async function openPeerLink(
       const local = { nodeCount: meta.metadata.nodes.length, bootstrapped };
       const explanation = rejections.onRejected(peer, reason, mutual, local);
       if (explanation === null) return;
+      isRejected = true;
       if (reason !== 'old-boot') failAsRejected(context, explanation);
       else void fence(context, { reason: `node ${peer} has seen a later state of its disk` });
     },

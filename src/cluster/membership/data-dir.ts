@@ -84,6 +84,7 @@ export interface Fence {
 
 /** A peer's latest boot. The ID distinguishes it from a copied directory with the same count. */
 export interface PeerBoot {
+  /** 0 if only the disk is known. */
   readonly count: number;
   readonly bootId: string;
   /** Boots are counted per disk. */

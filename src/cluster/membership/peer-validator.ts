@@ -6,6 +6,9 @@
  * metadata group, no other node can deliver the update. A peer with newer metadata is therefore
  * trusted about its own membership. An empty or copied directory cannot have newer metadata that
  * lists its disk.
+ *
+ * A boot is recorded only once it takes part in the cluster. This node may have accepted a stale copy
+ * that another peer is about to expose, and a record of its boot would fence the current directory.
  */
 
 import type { PeerHello, PeerProcess, RefusalReason } from '../../rpc/transport/transport.js';
@@ -24,10 +27,14 @@ export interface PeerValidatorDeps {
 
 /** The average time between writes of peers.json under load, for all peers together. */
 const SAVE_INTERVAL_MS = 1_000;
+/** By then, every reachable node has had time to refuse the boot. */
+const RECORD_IDLE_BOOT_AFTER_MS = 10_000;
 
 export class PeerValidator {
   /** The boot of each connected peer, so that a reported frame is never attributed to another. */
   readonly #connected = new Map<NodeId, PeerBoot & { frame: number }>();
+  /** When each peer connected, until its boot is recorded. */
+  readonly #unrecordedSince = new Map<NodeId, number>();
   readonly #nextSaveAt = new Map<NodeId, number>();
   readonly #deps: PeerValidatorDeps;
 
@@ -50,25 +57,48 @@ export class PeerValidator {
     const hasNewerMetadata = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
     const rejection = hasNewerMetadata ? null : this.#checkAgainstMetadata(hello);
     if (rejection !== null) return rejection;
-    const last = this.#connected.get(hello.node) ?? dataDir.peerBoot(hello.node);
-    return isStaleCopy(hello, last) ? 'old-boot' : null;
+    const recorded = dataDir.peerBoot(hello.node);
+    const connected = this.#connected.get(hello.node) ?? null;
+    if (!this.#unrecordedSince.has(hello.node))
+      return isStaleCopy(hello, connected ?? recorded) ? 'old-boot' : null;
+    if (isStaleCopy(hello, recorded)) return 'old-boot';
+    // Either process may be the copy, so this refusal must not fence.
+    return isStaleCopy(hello, connected) ? 'already-connected' : null;
   };
 
   /**
-   * Records a boot only after reaching the peer at its known address. An inbound handshake could
+   * Tracks a boot only after reaching the peer at its known address. An inbound handshake could
    * come from a copy, and recording that boot would make the real node look stale.
    */
-  onPeerUp(peer: NodeId, { bootId, bootCount: count, diskId }: PeerProcess): void {
-    const last = this.#deps.dataDir.peerBoot(peer);
+  onPeerUp(peer: NodeId, { bootId, bootCount: count, diskId }: PeerProcess, nowMs: number): void {
+    const { dataDir } = this.#deps;
+    const last = dataDir.peerBoot(peer);
     const frame = last?.bootId === bootId ? (last.frame ?? 0) : 0;
     this.#connected.set(peer, { count, bootId, diskId, frame });
-    this.#save(peer);
+    this.#unrecordedSince.set(peer, nowMs);
+    // A copy is never on its first boot.
+    if (count === 1 || last?.bootId === bootId) this.recordBoot(peer);
+    else if (last?.diskId !== diskId)
+      dataDir.recordPeerBoot(peer, { count: 0, bootId: '', diskId }).catch(() => undefined);
   }
 
+  /** From now on, refuses directories that lack the connected boot. Call before relying on its messages. */
+  recordBoot(peer: NodeId): void {
+    if (this.#unrecordedSince.delete(peer)) this.#save(peer);
+  }
+
+  /** An idle boot is evidence too: this node may have missed the writes of the boots before it. */
+  onHeartbeat(peer: NodeId, nowMs: number): void {
+    const connectedMs = nowMs - (this.#unrecordedSince.get(peer) ?? nowMs);
+    if (connectedMs >= RECORD_IDLE_BOOT_AFTER_MS) this.recordBoot(peer);
+  }
+
+  /** A boot reports no frame until its first sync. */
   onSyncedFrame(peer: NodeId, frame: number, nowMs: number): void {
     const boot = this.#connected.get(peer);
     if (boot === undefined) return;
     boot.frame = Math.max(boot.frame, frame);
+    this.recordBoot(peer);
     if (nowMs < (this.#nextSaveAt.get(peer) ?? 0)) return;
     if (boot.frame === this.#deps.dataDir.peerBoot(peer)?.frame) return;
     this.#nextSaveAt.set(peer, nowMs + SAVE_INTERVAL_MS * this.#connected.size);
@@ -76,7 +106,7 @@ export class PeerValidator {
   }
 
   onPeerDown(peer: NodeId): void {
-    this.#save(peer);
+    if (!this.#unrecordedSince.delete(peer)) this.#save(peer);
     this.#connected.delete(peer);
   }
 

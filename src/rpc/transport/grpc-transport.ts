@@ -191,7 +191,6 @@ class GrpcTransport implements Transport, PeerContext {
       // Keep peers that dialed in but were never configured: they may be joining.
       if (peers.has(peer.node) || !peer.isConfigured) continue;
       this.#peers.delete(peer.node);
-      this.handshaker.lastConnected.delete(peer.node);
       peer.close();
     }
   }

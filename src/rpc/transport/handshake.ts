@@ -2,7 +2,7 @@
 import type { NodeId } from '../../shard/ids.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import type { GrpcTransportOptions } from './options.js';
-import type { Identity, PeerProcess, RefusalReason } from './transport.js';
+import type { Identity, RefusalReason } from './transport.js';
 
 type HandshakeContext = Pick<GrpcTransportOptions, 'self' | 'identity' | 'checkPeer'>;
 
@@ -16,11 +16,6 @@ export function commonVersion(a: Identity['versions'], b: Identity['versions']):
 export class Handshaker {
   /** This node's `host:port`. Set once the port is bound. */
   advertise = '';
-  /**
-   * The last process of each peer that was fully connected. Only this one is used to refuse stale
-   * boots, because a hello alone is easy to forge.
-   */
-  readonly lastConnected = new Map<NodeId, PeerProcess>();
   readonly #context: HandshakeContext;
   #lastAttempt = 0;
 
@@ -45,13 +40,7 @@ export class Handshaker {
     if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
     if (hello.to !== self || hello.node === self) return 'wrong-node';
     if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
-    // Check identity first: a replaced disk also resets the boot count, and `wrong-disk` is the
-    // clearer reason.
     const { to: _to, dialAttempt: _dialAttempt, ...peerHello } = hello;
-    const refusal = this.#context.checkPeer(peerHello);
-    if (refusal !== null) return refusal;
-    const last = this.lastConnected.get(hello.node);
-    const isDifferentBoot = last?.diskId === hello.diskId && last.bootId !== hello.bootId;
-    return isDifferentBoot && hello.bootCount <= last.bootCount ? 'old-boot' : null;
+    return this.#context.checkPeer(peerHello);
   }
 }

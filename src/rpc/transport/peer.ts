@@ -122,7 +122,6 @@ export class Peer {
     if (this.#isUp || this.#closed || sendStreams === null || current === null) return;
     const { peerProcess } = current;
     if (!sendStreams.complete || peerProcess?.bootId !== sendStreams.bootId) return;
-    this.#context.handshaker.lastConnected.set(this.node, peerProcess);
     this.#isUp = true;
     this.#lastRefusal = null;
     this.#failures = 0;

@@ -75,6 +75,8 @@ export type RefusalReason =
   | 'wrong-disk'
   /** The boot does not follow the last one seen, so the data directory is a stale copy. */
   | 'old-boot'
+  /** Another copy of the data directory is connected, and neither is known to be stale. */
+  | 'already-connected'
   | 'no-common-version'
   /** Superseded by a later dial attempt from the same process. */
   | 'old-link';

@@ -28,7 +28,7 @@ function setup(
   /** Simulates a completed connection for every accepted handshake. */
   const check = (hello: PeerHello) => {
     const rejection = validator.check(hello);
-    if (rejection === null) validator.onPeerUp(hello.node, hello);
+    if (rejection === null) validator.onPeerUp(hello.node, hello, 0);
     return rejection;
   };
   return { check, boots, validator };
@@ -75,8 +75,39 @@ describe('PeerValidator', () => {
     validator.onPeerDown(nodeId(2));
     validator.onSyncedFrame(nodeId(2), 50, 60_000);
     expect(boots.get(2)?.frame).toBe(9);
-    validator.onPeerUp(nodeId(2), hello('y', 1, 'new disk'));
+    validator.onPeerUp(nodeId(2), hello('y', 1, 'new disk'), 0);
     expect(boots.get(2)?.frame).toBe(0);
+  });
+
+  describe.each([true, false])('with a copy connected (disk seen before: %s)', (isKnown) => {
+    const peer = nodeId(2);
+    const current = { ...hello('current', 2), earlierBoots: ['x'] };
+    function connectCopy() {
+      const { check, validator } = setup();
+      if (isKnown) check(hello('x', 1));
+      check({ ...current, bootId: 'copy' });
+      return validator;
+    }
+
+    it('accepts the current directory once the copy has left without taking part', () => {
+      const validator = connectCopy();
+      validator.onHeartbeat(peer, 9_999);
+      expect(validator.check(current)).toBe('already-connected');
+      validator.onPeerDown(peer);
+      expect(validator.check(current)).toBeNull();
+      expect(validator.check({ ...current, diskId: 'other' })).toBe('wrong-disk');
+    });
+
+    it.each<[string, (validator: PeerValidator) => void]>([
+      ['sent a Raft message', (validator) => validator.recordBoot(peer)],
+      ['synced a frame', (validator) => validator.onSyncedFrame(peer, 1, 0)],
+      ['stayed connected', (validator) => validator.onHeartbeat(peer, 10_000)],
+    ])('rejects any other directory once the copy has %s', (_, takePart) => {
+      const validator = connectCopy();
+      takePart(validator);
+      validator.onPeerDown(peer);
+      expect(validator.check(current)).toBe('old-boot');
+    });
   });
 
   it('rejects a removed node', () => {

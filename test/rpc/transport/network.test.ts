@@ -116,7 +116,10 @@ describe('refusals', () => {
   });
 
   test('refuses a stale copy of a data directory without affecting the live node', async () => {
-    const [a, b] = await openPair({}, { boot: 5 });
+    const [a, b] = await openPair(
+      { over: { checkPeer: ({ bootCount }) => (bootCount < 5 ? 'old-boot' : null) } },
+      { boot: 5 },
+    );
     cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),

@@ -107,6 +107,58 @@ describe('a restored node that a peer can expose', () => {
   });
 });
 
+describe('the current disk, put back after a snapshot was fenced', () => {
+  /** Returns when the snapshot has connected to node 2, which cannot expose it, but not to node 1. */
+  async function startSnapshot(leader: number) {
+    const s = await Scenario.open({ spreadLeaders: false });
+    s.kill(2);
+    const restoreSnapshot = s.node(3).snapshotDisk();
+    await write(s, 'k', 3);
+    s.kill(3);
+    const restoreCurrent = s.node(3).snapshotDisk();
+    await s.start(2);
+    await s.makeLeader(leader);
+    restoreSnapshot(s.cluster.groupIds);
+    const [witness, restored] = [s.node(1).id, s.node(3).id];
+    s.cluster.network.cut(witness, restored);
+    s.cluster.network.cut(restored, witness);
+    await s.start(3);
+    await s.until('node 2 connects', () => s.node(2).running!.transport!.connected(restored));
+    const exposeAndPutBack = async () => {
+      s.reconnect(3);
+      await expectFenced(s, 3, 'current directory');
+      restoreCurrent(s.cluster.groupIds);
+    };
+    return { s, exposeAndPutBack };
+  }
+
+  it.each([
+    [1, 3_000],
+    [2, 100],
+  ])('rejoins if node %i leads and the snapshot runs for %i ms', async (leader, runMs) => {
+    const { s, exposeAndPutBack } = await startSnapshot(leader);
+    await s.advance(runMs);
+    expect(s.node(3).running!.log!.syncedFrame).toBe(0);
+    await exposeAndPutBack();
+    await s.start(3);
+    await s.converge();
+    s.kill(1);
+    expect(await s.get('k', s.node(3))).toBe('3');
+  });
+
+  it('must be replaced if the snapshot has acknowledged entries', async () => {
+    const { s, exposeAndPutBack } = await startSnapshot(2);
+    await write(s, 'later', 2);
+    await s.advance(2_000);
+    await exposeAndPutBack();
+    await expectFenced(s, 3, 'rkv node replace 3');
+    replaceDisk(s.cluster, 2);
+    await s.advance(10_000);
+    await s.converge();
+    expect([await s.get('k', s.node(3)), await s.get('later', s.node(3))]).toEqual(['3', '2']);
+  });
+});
+
 describe('a node whose last WAL frame is damaged after it was synced and acknowledged', () => {
   /** Flips a bit in the last frame of a stopped node's WAL, and returns the frame's sequence. */
   function damageLastFrame(s: Scenario, id: number): number {
