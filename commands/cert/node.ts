@@ -5,7 +5,8 @@ export default class CertNode extends CertCommand<typeof CertNode> {
   static override summary = 'Create or renew a node certificate';
   static override description =
     'The certificate is valid for the given hosts and loopback, and identifies its holder as a ' +
-    'node. Running nodes pick up a replaced certificate without a restart.';
+    'node. Running nodes pick up a replaced certificate without a restart. A renewal without ' +
+    '--host keeps the hosts.';
   static override examples = [
     '<%= config.bin %> cert node db1 --host db1.example.com --host 10.0.0.1',
     "<%= config.bin %> cert node shared --host '*.rkv.example.com' --force",

@@ -34,7 +34,7 @@ export interface CertificateRequest extends CaRequest {
   readonly kind: 'node' | 'client';
   /** The common name and the base name of the files. */
   readonly name: string;
-  /** DNS names and IP addresses at which clients reach a node, besides loopback. */
+  /** DNS names and IP addresses at which clients reach a node, besides loopback. By default, a renewal keeps them. */
   readonly hosts?: readonly string[];
 }
 
@@ -77,11 +77,12 @@ export async function createCa(request: CaRequest): Promise<CertificateInfo> {
  * @throws {RkvError} `USAGE` for an invalid name, host or CA; `CONFLICT` as in {@link createCa}.
  */
 export async function issueCertificate(request: CertificateRequest): Promise<CertificateInfo> {
-  const { kind, name, hosts = [] } = request;
+  const { kind, name } = request;
   if (!NAME_PATTERN.test(name) || name.toLowerCase() === CA_NAME) {
     const rule = `use up to 64 letters, digits, dots, dashes and underscores, other than '${CA_NAME}'`;
     throw new RkvError('USAGE', `invalid certificate name '${name}': ${rule}`);
   }
+  const hosts = request.hosts?.length ? request.hosts : await currentHosts(request);
   const altNames = [...new Set([...hosts, ...NODE_HOSTS])].map(toAltName);
   const { ca, signingKey } = await loadCa(request.dir);
   const keys = await generateKeys();
@@ -112,6 +113,13 @@ export async function listCertificates(dir: string): Promise<CertificateInfo[]> 
   });
   const files = names.filter((name) => name.endsWith('.crt')).sort();
   return Promise.all(files.map((name) => describe(join(dir, name))));
+}
+
+/** Running nodes load a renewed certificate at once, so one without its hosts would lock clients out. */
+async function currentHosts({ dir, name }: CertificateRequest): Promise<readonly string[]> {
+  const current = await describe(join(dir, `${name}.crt`)).catch(() => null);
+  // OpenSSL spells out the IPv6 loopback address, which every certificate gets anyway.
+  return current?.hosts.filter((host) => host !== '0:0:0:0:0:0:0:1') ?? [];
 }
 
 function toAltName(value: string): x509.JsonGeneralName {

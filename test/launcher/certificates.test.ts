@@ -15,6 +15,13 @@ it('covers the given hosts and loopback', async () => {
   for (const ip of ['10.0.0.1', 'fd00::1:2', '::1']) expect(certificate.checkIP(ip)).toBe(ip);
 });
 
+it('keeps the hosts in a renewal that names none', async () => {
+  const renewal = { ...request(), name: 'kept', force: true };
+  const { hosts } = await issueCertificate({ ...renewal, hosts: ['*.db.test', 'fd00::1:2'] });
+  expect((await issueCertificate({ ...renewal, hosts: [] })).hosts).toEqual(hosts);
+  expect((await issueCertificate({ ...renewal, hosts: ['b'] })).hosts).not.toContain('*.db.test');
+});
+
 it('keeps keys private, and lists certificates', async () => {
   for (const key of ['ca.key', 'node.key'])
     expect((await stat(path(key))).mode & 0o777).toBe(0o600);
