@@ -239,7 +239,7 @@ function repairRestore(metadata: ClusterMetadata, locks: readonly LockTable[]): 
 }
 
 function* findWarnings(
-  { users, restore }: ClusterMetadata,
+  { users, restore, settings, nodes }: ClusterMetadata,
   isMetadataComplete: boolean,
   locks: readonly LockTable[],
 ): Generator<string> {
@@ -249,6 +249,10 @@ function* findWarnings(
     yield users === undefined
       ? 'No survivor knows of any user, so access control is off. If it was on, start every node with --admin-password-file.'
       : 'Recent changes to users and passwords may be undone. Check them with `rkv user list`.';
+  if (!isMetadataComplete && settings !== undefined)
+    yield 'Recent changes to cluster settings may be undone. Check them with `rkv config get`.';
+  if (nodes.some(({ lifecycle }) => lifecycle === 'draining'))
+    yield 'Surviving nodes that were drained return to service. Drain them again before you stop them.';
   if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
     yield restore.phase === 'finishing'
       ? 'A cutover is unfinished. Run `rkv import --cutover` again, then --verify.'
