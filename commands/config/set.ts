@@ -5,7 +5,8 @@ export default class ConfigSet extends ConfigCommand<typeof ConfigSet> {
   static override summary = 'Change options on all nodes, without a restart';
   static override description =
     'The values override the flags, environment and file of every node until `rkv config reset`, ' +
-    'also after a restart. Either all of them change or none does.';
+    'also after a restart. Either all of them change or none does. Exits with 7 if a node ' +
+    'cannot use a value; the other nodes then keep it.';
   static override examples = [
     '<%= config.bin %> config set logLevel debug',
     '<%= config.bin %> config set jobBytesPerSecond 100MiB snapshotBytesPerSecond 200MiB',
@@ -30,6 +31,8 @@ export default class ConfigSet extends ConfigCommand<typeof ConfigSet> {
       values.set(name, pairs[i + 1]!);
     }
     const changes = Object.fromEntries(values);
-    await this.printSettings(await this.withClient(({ admin }) => admin.changeSettings(changes)));
+    const result = await this.withClient(({ admin }) => admin.changeSettings(changes));
+    await this.printSettings(result);
+    if (result.ignored.some(({ name }) => values.has(name))) this.setExitCode(7);
   }
 }

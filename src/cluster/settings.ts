@@ -4,7 +4,7 @@ import type { Setting, SettingChange, SettingList } from '../api/status.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LiveOptions, SettingValues } from '../config/live-options.js';
 import type { ClusterContext } from './context.js';
-import { type ClusterMetadata, settingsVersion } from './metadata/cluster-metadata.js';
+import { type ClusterMetadata, mayVote, settingsVersion } from './metadata/cluster-metadata.js';
 import { readLatestMetadata } from './metadata/linearizable-read.js';
 import { fanOut } from './peers/fan-out.js';
 import type { Messenger, RemoteCall } from './peers/messenger.js';
@@ -22,7 +22,20 @@ type ReportRequest = { readonly syncTimeoutMs?: number };
 type Report = Omit<SettingList, 'unreachable'>;
 
 const notConfirmed = (cause?: unknown): RkvError =>
-  new RkvError('OUTCOME_UNKNOWN', 'the change was not confirmed; check rkv config get', { cause });
+  new RkvError('OUTCOME_UNKNOWN', 'the change was not confirmed', {
+    cause,
+    hint: 'rkv config get',
+  });
+
+/** The balancer silently ignores a zone that cannot lead, so a typo would go unnoticed. */
+function checkLeaderZone({ nodes }: ClusterMetadata, zone: string): void {
+  const eligible = nodes.filter((node) => mayVote(node) && node.lifecycle !== 'draining');
+  const zones = [...new Set(eligible.flatMap(({ labels }) => labels.zone ?? []))].sort();
+  if (zones.includes(zone)) return;
+  const known =
+    zones.length === 0 ? 'none has a zone label' : `their zones are ${zones.join(', ')}`;
+  throw new RkvError('USAGE', `leaderZone: no voting node is in zone '${zone}'; ${known}`);
+}
 
 export class ClusterSettings {
   readonly liveOptions: LiveOptions;
@@ -83,6 +96,8 @@ export class ClusterSettings {
   async #propose(user: string, values: SettingValues, ifVersion: number, timeoutMs: number) {
     const { cluster, auditLogger } = this.#deps;
     this.liveOptions.validate(values);
+    const zone = values.get('leaderZone');
+    if (zone) checkLeaderZone(cluster.meta.metadata, zone);
     const entry = { audit: true, user, settings: Object.fromEntries(values) };
     const audit = (outcome: string) => auditLogger.info({ ...entry, outcome }, 'settings change');
     const command = { op: 'change-settings', ifVersion, values: [...values] } as const;

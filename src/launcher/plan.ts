@@ -377,6 +377,10 @@ export function planCluster(
       log: join(dir, `node-${node.id}.log`),
       ports: null,
     }));
+  const { leaderZone } = spec.options;
+  // An existing cluster must still start after the zone's nodes were removed.
+  if (!existing && leaderZone !== null && !nodes.some(({ labels }) => labels.zone === leaderZone))
+    throw new RkvError('USAGE', `leaderZone: no node has the label zone=${leaderZone}`);
   const record: ClusterRecord = {
     format: RECORD_FORMAT,
     name: spec.name,

@@ -73,17 +73,17 @@ it('changes all settings or none over HTTP', async () => {
 
 it('changes the log level, except for the audit log', async () => {
   await redisOf(1).config('SET', 'loglevel', 'nothing');
-  await set({ leaderZone: 'quiet' });
+  await set({ splitLoad: 70_001 });
   await client.admin.killClients({ name: 'absent' });
-  await set({ leaderZone: 'loud', logLevel: null });
+  await set({ splitLoad: 70_002, logLevel: null });
   let log = '';
   await waitFor('the log', async () => {
     log = await readFile(cluster.nodes[0]!.log, 'utf8');
-    return /loud.*using cluster settings/.test(log);
+    return /"70002".*using cluster settings/.test(log);
   });
-  expect(log).toMatch(/"audit":true,"user":"default","settings":\{"leaderZone":"quiet"\}/);
+  expect(log).toMatch(/"audit":true,"user":"default","settings":\{"splitLoad":"70001"\}/);
   expect(log).toContain('killed clients');
-  expect(log).not.toMatch(/quiet.*using cluster settings/);
+  expect(log).not.toMatch(/"70001".*using cluster settings/);
 });
 
 it('applies CONFIG SET to the logs and the tracking table of another node', async () => {

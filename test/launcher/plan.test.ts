@@ -34,6 +34,13 @@ async function existingCluster(text: string | null, flags: SpecFlags = {}): Prom
   return { ...record, nodes, bootstrapped: true };
 }
 
+it('refuses a leader zone that no node is in', async () => {
+  const file = (zone: string) =>
+    `nodes: [{id: 1, labels: {zone: a}}]\noptions: {leaderZone: ${zone}}\n`;
+  await plan(file('a'), {}, null);
+  await expect(plan(file('b'), {}, null)).rejects.toThrow('zone=b');
+});
+
 describe('an existing cluster', () => {
   it('with gaps in its node IDs matches the node count or the exact list', async () => {
     const { nodes, ...record } = await existingCluster(null, { nodes: 4 });

@@ -94,6 +94,12 @@ it('starts, steers and stops the balancer', async () => {
   });
   const shards = () => adminOf(s, 3).topology().shards.length;
   const target = (s.leader()!.id % 3) + 1;
+  await s.advance(1000);
+  expect(await change(s, { logLevel: 'trace', leaderZone: 'z9' })).toMatchObject({
+    code: 'USAGE',
+    message: expect.stringContaining('z1, z2, z3'),
+  });
+  expect(levels(s, 3)).not.toEqual(['trace']);
   await change(s, { balanceMs: '500ms', leaderZone: `z${target}` });
   await s.until('the leader has moved', () => s.leader()?.id === target);
   for (let i = 0; i < 20; i++) await s.set(`key${i}`, 'v'.repeat(60_000));
