@@ -1,3 +1,4 @@
+import type { ClusterStatus } from '../../src/api/status.js';
 import { idArg } from '../../src/cli/client-command.js';
 import { catchNotFound, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
@@ -24,11 +25,11 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
       this.note(`node ${node} is still a member; when the job is done: rkv node remove ${node}`);
       return;
     }
-    const { clusterId, notFound } = await this.withClient((client) => this.#remove(client, node));
+    const { status, notFound } = await this.withClient((client) => this.#remove(client, node));
     const { callSupervisorOfNode } = await import('../../src/launcher/operations.js');
     // Clean up even if the node is no longer a member: an earlier removal may have left its process
     // and directory behind.
-    const wasLocal = await callSupervisorOfNode(clusterId, { op: 'forget', node });
+    const wasLocal = await callSupervisorOfNode(status, { op: 'forget', node });
     if (notFound !== null && !wasLocal) throw notFound;
     await this.print({ node, removed: true }, { text: () => `node ${node} is removed` });
   }
@@ -36,20 +37,17 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
   /** Drains and removes the node. Sets `notFound` if it is not a member. */
   async #remove(client: Client, node: number): Promise<Removal> {
     const drain = await client.admin.startJob({ kind: 'drain', node }).catch(catchNotFound);
-    if (drain instanceof Error) {
-      const { cluster } = await client.admin.status();
-      return { clusterId: cluster.id, notFound: drain };
-    }
+    if (drain instanceof Error) return { status: await client.admin.status(), notFound: drain };
     await this.waitForJob(client, drain, `rkv node remove ${node}`);
-    const { cluster, nodes } = await client.admin.status();
+    const status = await client.admin.status();
     // Send the request to another node, because the removed node exits before it can reply.
-    const other = nodes.find(({ id, state }) => id !== node && state === 'up');
+    const other = status.nodes.find(({ id, state }) => id !== node && state === 'up');
     await client.admin.removeNode(node, other === undefined ? {} : { node: other.id });
-    return { clusterId: cluster.id, notFound: null };
+    return { status, notFound: null };
   }
 }
 
 interface Removal {
-  readonly clusterId: string;
+  readonly status: ClusterStatus;
   readonly notFound: Error | null;
 }

@@ -7,7 +7,8 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
   static override description =
     "Copies the node's replicas from the other nodes. In a local cluster, restarts the node " +
     'with an empty data directory; otherwise prints the command to start it. Exits with 1 if ' +
-    'the node does not exist, or 7 if it is up or held the only replica of a shard.';
+    'the node does not exist, 5 if one of its shards has no quorum, or 7 if it is up or held ' +
+    'the only replica of a shard.';
 
   static override examples = ['<%= config.bin %> node replace 3'];
   static override args = {
@@ -27,10 +28,11 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
 
   /** Called once the job exists, at which point the cluster admits the node with an empty disk. */
   async #startReplacement(client: Client, node: number, job: number): Promise<void> {
-    const { cluster, nodes } = await client.admin.status();
+    const status = await client.admin.status();
+    const { nodes } = status;
     if (nodes.find(({ id }) => id === node)?.state === 'up') return;
     const { callSupervisorOfNode } = await import('../../src/launcher/operations.js');
-    if (await callSupervisorOfNode(cluster.id, { op: 'replace', node, job })) return;
+    if (await callSupervisorOfNode(status, { op: 'replace', node, job })) return;
     const peerAddresses = nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
     );

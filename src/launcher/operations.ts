@@ -124,18 +124,26 @@ const unreadableClusterView = (home: string, name: string): ClusterView => ({
   nodes: [],
 });
 
+/** The part of a cluster's status that identifies its processes. */
+interface RunningCluster {
+  readonly cluster: { readonly id: string };
+  readonly nodes: readonly { readonly pid: number | null }[];
+}
+
 /**
  * Sends a request to the local cluster that runs its node, and returns false if none does. The
- * cluster is found by its ID, since --endpoints gives no name.
+ * cluster is found by its status, since --endpoints gives no name. The ID is not enough, because a
+ * copy of a cluster has the same one, and these requests discard a data directory.
  */
 export async function callSupervisorOfNode(
-  clusterId: string,
+  { cluster, nodes }: RunningCluster,
   request: Extract<ControlRequest, { op: 'forget' | 'replace' }>,
 ): Promise<boolean> {
   const home = rkvHome();
   const found = readRecords(home).find(
     (record) =>
-      record.clusterId === clusterId &&
+      record.clusterId === cluster.id &&
+      record.nodes.some((local) => nodes.some(({ pid }) => pid === local.process?.pid)) &&
       isSupervised(record) &&
       record.nodes.some(({ id }) => id === request.node),
   );

@@ -379,6 +379,11 @@ export class Supervisor {
     const nodes = id === null ? this.#nodes : [this.getNode(id)];
     const notUp = nodes.filter(({ state }) => state.kind !== 'up');
     const others = nodes.filter((node) => !notUp.includes(node)).map((node) => [node]);
+    // Do not stop a running node that could not start again.
+    for (const node of others.flat()) {
+      const problem = checkNodeData(this.#record, node.id);
+      if (problem !== null) throw problem;
+    }
     for (const batch of notUp.length > 0 ? [notUp, ...others] : others) {
       await Promise.all(batch.map((node) => node.stop()));
       // Use half the remaining time, so that the user gets the port error instead of a timeout.

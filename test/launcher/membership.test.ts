@@ -114,14 +114,17 @@ describe('membership changes', () => {
     await mkdir(broken);
     await writeFile(join(broken, 'cluster.json'), '{}');
     const id = readRecord(home.path, 't')?.clusterId ?? '';
+    const status = { cluster: { id }, nodes: (await home.status()).nodes };
     process.env.RKV_HOME = home.path;
     try {
-      await callSupervisorOfNode(id, { op: 'forget', node: 2 });
+      const copy = { ...status, nodes: [{ pid: process.pid }, { pid: null }] };
+      expect(await callSupervisorOfNode(copy, { op: 'forget', node: 2 })).toBe(false);
+      await callSupervisorOfNode(status, { op: 'forget', node: 2 });
       const exists = (name: string) => existsSync(home.clusterPath(name));
       for (const job of [7, 7, 8]) {
         // Repeating a request for the same job must not discard the replacement disk.
         expect(exists('node-3.lost-2')).toBe(false);
-        expect(await callSupervisorOfNode(id, { op: 'replace', node: 3, job })).toBe(true);
+        expect(await callSupervisorOfNode(status, { op: 'replace', node: 3, job })).toBe(true);
         await waitUntil('its new directory', () => exists('node-3/starts'));
       }
       expect(exists('node-3.lost-2')).toBe(true);
@@ -134,7 +137,7 @@ describe('membership changes', () => {
       process.kill((await third())?.pid ?? expect.fail('a process'), 'SIGKILL');
       await becomes('failed');
       misbehave({});
-      expect(await callSupervisorOfNode(id, { op: 'replace', node: 3, job: 8 })).toBe(true);
+      expect(await callSupervisorOfNode(status, { op: 'replace', node: 3, job: 8 })).toBe(true);
       await becomes('up');
       await callSupervisor(home.cluster, {
         op: 'kill',
@@ -142,11 +145,14 @@ describe('membership changes', () => {
         signal: 'SIGKILL',
         respawn: false,
       });
-      expect(await callSupervisorOfNode(id, { op: 'replace', node: 3, job: 8 })).toBe(true);
+      expect(await callSupervisorOfNode(status, { op: 'replace', node: 3, job: 8 })).toBe(true);
       await becomes('up');
       expect([3, 4, 5].map((i) => exists(`node-3.lost-${i}`))).toEqual([true, true, false]);
       expect(
-        await callSupervisorOfNode('of another cluster', { op: 'replace', node: 3, job: 7 }),
+        await callSupervisorOfNode(
+          { ...status, cluster: { id: 'other' } },
+          { op: 'replace', node: 3, job: 7 },
+        ),
       ).toBe(false);
     } finally {
       delete process.env.RKV_HOME;
