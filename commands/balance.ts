@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Args, Flags } from '@oclif/core';
+import { RkvError } from '../src/api/errors.js';
 import { ClientCommand } from '../src/cli/client-command.js';
+import { requireSuccess } from '../src/cli/job-command.js';
 import { balanceTable, leadershipTable } from '../src/cli/job-view.js';
 import type { Client } from '../src/client/client.js';
 
@@ -14,7 +16,7 @@ export default class Balance extends ClientCommand<typeof Balance> {
   static override summary = 'Rebalance leaders and replicas across the nodes';
   static override description =
     'The cluster rebalances gradually in the background. This command runs the balancer now ' +
-    'and waits for it to finish.';
+    'and waits for it to finish. Exits with 5 if a leader does not move, or 7 if a job fails.';
 
   static override examples = [
     '<%= config.bin %> balance --dry-run',
@@ -50,7 +52,7 @@ export default class Balance extends ClientCommand<typeof Balance> {
       const balance = await this.withClient((client) => client.admin.balance(verb));
       const text =
         verb === 'pause' ? 'balancer paused; to resume it: rkv balance resume' : 'balancer resumed';
-      await this.print({ balance }, { text: () => text });
+      await this.print({ balance }, { text: () => this.forThisCluster(text) });
       return;
     }
     const balance = await this.withClient((client) =>
@@ -63,14 +65,25 @@ export default class Balance extends ClientCommand<typeof Balance> {
   /** Runs the balancer until it is idle, and returns all the steps it started. */
   async #balance(client: Client): Promise<Status> {
     const steps: Status['steps'][number][] = [];
+    const jobs = new Set<number>();
     let deadline = performance.now() + LEADER_TRANSFER_TIMEOUT_MS;
     for (;;) {
       const status = await client.admin.balance('run');
       steps.push(...status.steps);
       const isBusy = status.steps.length + status.jobs.length > 0;
       if (isBusy) deadline = performance.now() + LEADER_TRANSFER_TIMEOUT_MS;
-      const isDone = !isBusy && (status.leaving.length === 0 || performance.now() > deadline);
-      if (this.flags['no-wait'] || isDone) return { ...status, steps };
+      if (this.flags['no-wait']) return status;
+      for (const id of status.jobs) jobs.add(id);
+      if (!isBusy && status.leaving.length === 0) {
+        if (jobs.size > 0)
+          (await client.admin.jobs()).filter((job) => jobs.has(job.id)).forEach(requireSuccess);
+        return { ...status, steps };
+      }
+      if (performance.now() > deadline)
+        throw new RkvError(
+          'NOT_READY',
+          `the leader of shard ${status.leaving.join(', ')} has not moved yet`,
+        );
       await sleep(POLL_MS);
     }
   }

@@ -109,6 +109,14 @@ async function tlsFromFlags(
   };
 }
 
+/** The flags that select a cluster and log in to it. None of them holds a secret. */
+const CONNECTION_FLAGS = ['endpoints', 'cluster', ...Object.keys({ ...loginFlags, ...tlsFlags })];
+/** The start of a suggested command that acts on a cluster's nodes, jobs or balancer. */
+const ADMIN_COMMAND = /rkv (?:(?:node|job) [a-z]+ (?:\d+|ID)|balance resume)/g;
+
+const shellWord = (text: string): string =>
+  /^[\w.,:/@=-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
 export abstract class ClientCommand<T extends typeof Command> extends BaseCommand<T> {
   static override baseFlags = {
     ...BaseCommand.baseFlags,
@@ -134,6 +142,33 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
 
   protected get timeoutMs(): number {
     return (this.flags as { readonly timeout: number }).timeout;
+  }
+
+  /**
+   * Adds this command's connection flags to the commands that `advice` suggests. Without them,
+   * `rkv node remove 2` would remove a node of the default cluster.
+   */
+  protected forThisCluster(advice: string): string {
+    // There are no flags after a parse error.
+    const given = Object.entries(this.flags ?? {}).filter(
+      ([name, value]) => CONNECTION_FLAGS.includes(name) && value,
+    );
+    const flags = given.map(([name, value]) =>
+      value === true ? `--${name}` : `--${name} ${shellWord(String(value))}`,
+    );
+    // The launcher's hints already name their cluster.
+    if (advice.includes('--cluster')) return advice;
+    return advice.replace(ADMIN_COMMAND, (command) => [command, ...flags].join(' '));
+  }
+
+  protected override note(message: string): void {
+    super.note(this.forThisCluster(message));
+  }
+
+  protected override catch(error: Error): Promise<void> {
+    if (!(error instanceof RkvError) || error.details.hint === undefined) return super.catch(error);
+    const hint = this.forThisCluster(error.details.hint);
+    return super.catch(new RkvError(error.code, error.message, { ...error.details, hint }));
   }
 
   /** Resolves the gRPC endpoints from the flags and the environment. */

@@ -62,7 +62,9 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
     const showProgress = process.stderr.isTTY === true && !this.structured;
     const suffix = nextCommand === null ? '' : `; then run again: ${nextCommand}`;
     const stopListening = exitOnSignal(
-      `job ${started.id} is still running; to watch it: rkv job watch ${started.id}${suffix}`,
+      this.forThisCluster(
+        `job ${started.id} is still running; to watch it: rkv job watch ${started.id}${suffix}`,
+      ),
       showProgress ? CLEAR_LINE : '',
     );
     const waitMs = showProgress ? TERMINAL_POLL_MS : SCRIPT_POLL_MS;
@@ -101,7 +103,8 @@ export function catchNotFound(thrown: unknown): RkvError {
   throw thrown;
 }
 
-function requireSuccess(job: JobStatus): JobStatus {
+/** Throws `CONFLICT` if the finished job has failed or was cancelled. */
+export function requireSuccess(job: JobStatus): JobStatus {
   if (job.state === 'done') return job;
   const outcome = job.state === 'cancelled' ? 'was cancelled' : `failed: ${job.error}`;
   throw new RkvError('CONFLICT', `job ${job.id} ${outcome}`);

@@ -332,7 +332,7 @@ export class AdminClient {
     return this.#query(call, request, options, (cause) => {
       const message =
         'no response received; check the cluster status to see whether the change was made';
-      return new RkvError('OUTCOME_UNKNOWN', message, { cause });
+      return new RkvError('OUTCOME_UNKNOWN', message, { cause, hint: 'rkv status' });
     });
   }
 

@@ -1,6 +1,8 @@
 /** Requests, output and errors of the commands that start or follow jobs. */
 import type { Command } from '@oclif/core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import Balance from '../../commands/balance.js';
+import ConfigSet from '../../commands/config/set.js';
 import JobCancel from '../../commands/job/cancel.js';
 import JobList from '../../commands/job/list.js';
 import JobWatch from '../../commands/job/watch.js';
@@ -29,6 +31,7 @@ beforeEach(() => {
 });
 
 const done = fakeJob({ state: 'done', progress: 1, step: 'done' });
+const target = () => `--endpoints ${node.address}`;
 const run = (command: typeof Command, ...argv: string[]) =>
   runCommand(command, ['--endpoints', node.address, ...argv]);
 const usage = { stdout: '', code: 2 };
@@ -147,8 +150,8 @@ describe('node remove', () => {
     expect(exit).toHaveBeenCalledWith(130);
     exit.mockRestore();
     expect(stderr.split('\n')).toEqual([
-      'job 12 is still running; to watch it: rkv job watch 12; then run again: rkv node remove 2',
-      'rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12 && rkv node remove 2)',
+      `job 12 is still running; to watch it: rkv job watch 12 ${target()}; then run again: rkv node remove 2 ${target()}`,
+      `rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12 ${target()} && rkv node remove 2 ${target()})`,
       '',
     ]);
     expect(code).toBe(5);
@@ -163,6 +166,26 @@ describe('node remove', () => {
   });
 });
 
+describe('a goal that is not reached', () => {
+  it('fails a balance whose job has failed', async () => {
+    const busy = { paused: false, steps: [], jobs: [12], leaving: [], nodes: [] };
+    vi.spyOn(node.admin, 'balance').mockResolvedValueOnce(busy);
+    node.jobs.states = [fakeJob({ state: 'failed', error: 'node 4 is down' })];
+    expect(await run(Balance)).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining('node 4'),
+    });
+  });
+
+  it('fails a setting that a node ignores', async () => {
+    const ignored = [{ node: 2, name: 'maxConnections', reason: 'ulimit' }];
+    const list = async () => ({ version: 1, settings: [], ignored, unreachable: [] });
+    Object.assign(node.admin.settings, { list, change: list });
+    expect((await run(ConfigSet, 'maxConnections', '99999')).code).toBe(7);
+    expect((await run(ConfigSet, 'logLevel', 'warn')).code).toBe(0);
+  });
+});
+
 describe('waiting for a job', () => {
   it('retries transient errors', async () => {
     const noLeader = new RkvError('NO_LEADER', 'no leader');
@@ -174,8 +197,7 @@ describe('waiting for a job', () => {
     node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'no leader')];
     expect(await run(ShardSplit, '--shard', '4', '--timeout', '200ms')).toEqual({
       stdout: '',
-      stderr:
-        'rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12)\n',
+      stderr: `rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12 ${target()})\n`,
       code: 5,
     });
   });

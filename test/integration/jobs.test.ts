@@ -33,7 +33,7 @@ it('reports that a job continues when its watcher is interrupted', async () => {
     const [code] = await once(watch, 'close');
     expect([code, Buffer.concat(output).toString()]).toEqual([
       130,
-      'job 12 is still running; to watch it: rkv job watch 12\n',
+      `job 12 is still running; to watch it: rkv job watch 12 --endpoints ${node.address}\n`,
     ]);
   } finally {
     await node.close();

@@ -14,6 +14,7 @@ import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
 import { findShard, isFinished } from '../metadata/cluster-metadata.js';
 import type { MetaCommand } from '../metadata/commands.js';
+import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { currentPlacement, replaceNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
 import type { NodeReport } from '../status/reports.js';
@@ -47,6 +48,7 @@ export class Balancer {
   /** The last time at which the workload called for no step, or its steps were started. */
   #settledAt: MonoMs;
   #task: PeriodicTask | undefined;
+  #warnedZone: string | null = null;
 
   constructor(cluster: ClusterContext) {
     this.#cluster = cluster;
@@ -73,6 +75,7 @@ export class Balancer {
       this.#settledAt = clock.monotonic();
     } else {
       try {
+        this.#warnOfUnknownZone();
         const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
         const mergeableBoundaries = this.#mergeableBoundaries(view);
         const unsettledMs = clock.monotonic() - this.#settledAt;
@@ -87,12 +90,30 @@ export class Balancer {
     return busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
   }
 
+  /** A node's own `leaderZone` cannot be refused at startup, because that zone's nodes may join later. */
+  #warnOfUnknownZone(): void {
+    const { meta, logger, options } = this.#cluster;
+    const { leaderZone } = options;
+    if (leaderZone === null || leaderZone === this.#warnedZone) return;
+    // A node's labels are unknown until it has registered its disk.
+    if (
+      meta.metadata.nodes.some(
+        ({ diskId, labels }) => diskId === null || labels.zone === leaderZone,
+      )
+    )
+      return;
+    this.#warnedZone = leaderZone;
+    logger.warn({ leaderZone }, 'leaderZone has no effect: no node has this zone label');
+  }
+
   async handleRequest(action: BalanceAction, timeoutMs: number): Promise<BalanceStatus> {
     if (action === 'pause' || action === 'resume') {
       const on = action === 'resume';
       await this.#propose({ op: 'set-balancing', on }, timeoutMs);
       return { paused: !on, steps: [], jobs: this.#activeJobs(), leaving: [], nodes: [] };
     }
+    // A node that is cut off from the quorum would find nothing to do, and report success.
+    if (action === 'run') await readLatestMetadata(this.#cluster, timeoutMs / 2);
     const view = await this.#collectView(timeoutMs / 2);
     const steps = action === 'plan' ? await this.#plan(view) : await this.#startSteps(view, true);
     const paused = !this.#cluster.meta.metadata.balancing;

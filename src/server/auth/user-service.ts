@@ -71,7 +71,10 @@ const noSuchUser = (name: string): RkvError =>
   new RkvError('NOT_FOUND', `there is no user '${name}'`);
 
 const notConfirmed = (cause: unknown): RkvError =>
-  new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', { cause });
+  new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', {
+    cause,
+    hint: 'rkv user list',
+  });
 
 function ensure(isValid: boolean, message: string): void {
   if (!isValid) throw new RkvError('USAGE', message);

@@ -116,6 +116,7 @@ export interface FakeNode {
   readonly address: string;
   readonly server: GrpcServer;
   readonly store: FakeStore;
+  readonly admin: Admin;
   readonly jobs: FakeJobs;
   readonly longCommands: ReturnType<typeof fakeLongCommands>;
   /** Requests that reached the router. */
@@ -227,6 +228,7 @@ export async function startFakeNode(
   topology = oneNodeTopology(server.address);
   return {
     address: server.address,
+    admin,
     server,
     store,
     jobs,
