@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { drainSurplusNodes, releaseNode } from '../../src/api/resize.js';
+import { drainSurplusNodes, releaseSurplusNodes, resizeCommand } from '../../src/api/resize.js';
 import { isTransient, retryFor } from '../../src/api/retry.js';
 import { durationFlag, idArg } from '../../src/cli/client-command.js';
 import { JobCommand } from '../../src/cli/job-command.js';
@@ -11,8 +11,9 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
   static override summary = 'Keep the nodes up to an ordinal, and drain and remove the others';
   static override description =
     'For nodes started with --ordinal. Run it with --drain-only before you stop the surplus ' +
-    'nodes, and without it afterward. Ends any drain of the nodes that stay. Safe to repeat. ' +
-    'Exits with 7 if too few nodes would remain.';
+    'nodes, and without it afterward. Of the nodes that stay, those that an earlier resize has ' +
+    'drained return to service. Safe to repeat. Exits with 7 and changes nothing if too few ' +
+    'nodes would remain, or if the nodes have no ordinals.';
 
   static override examples = [
     '<%= config.bin %> node resize 3 --drain-only',
@@ -33,23 +34,21 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
   };
 
   async run(): Promise<void> {
-    const nodes = await this.#retry((client) => this.#drain(client));
-    const removed = !this.flags['drain-only'];
-    for (const node of nodes) await this.#retry(({ admin }) => releaseNode(admin, node, removed));
+    const request = { count: this.args.count, drainOnly: this.flags['drain-only'] };
+    const { nodes, notes } = await this.#retry(async (client) => {
+      const started = await drainSurplusNodes(client.admin, request);
+      for (const job of started.jobs) await this.waitForJob(client, job, resizeCommand(request));
+      return started;
+    });
+    for (const note of notes) this.note(note);
+    await this.#retry(({ admin }) => releaseSurplusNodes(admin, request));
+    const removed = !request.drainOnly;
     const outcome = `${removed ? 'removed' : 'drained'} nodes: ${nodes.join(', ') || 'none'}`;
-    await this.print({ nodes, removed }, { text: () => outcome });
+    await this.print({ nodes, removed, notes }, { text: () => outcome });
   }
 
   /** Every step is idempotent, so it can also be repeated if its outcome is unknown. */
   #retry<T>(step: (client: Client) => Promise<T>): Promise<T> {
     return retryFor(this.flags.wait, RETRY_MS, isTransient, () => this.withClient(step));
-  }
-
-  /** Returns the IDs of the surplus nodes. */
-  async #drain(client: Client): Promise<number[]> {
-    const { count } = this.args;
-    const { nodes, jobs } = await drainSurplusNodes(client.admin, count);
-    for (const job of jobs) await this.waitForJob(client, job, `rkv node resize ${count}`);
-    return nodes;
   }
 }

@@ -31,7 +31,8 @@ export type JobRequest =
       readonly slots: readonly [number, number];
       readonly nodes: readonly number[] | null;
     }
-  | { readonly kind: 'drain'; readonly node: number }
+  /** `forResize` marks a drain that a later `rkv node resize` may undo. */
+  | { readonly kind: 'drain'; readonly node: number; readonly forResize?: boolean }
   /** Rebuilds the replicas of a node that lost its disk and rejoins with an empty one. */
   | { readonly kind: 'replace'; readonly node: number };
 
@@ -120,7 +121,10 @@ function parseJobRequest(value: unknown): JobRequest {
       ] as const;
       return { kind: 'create', slots, nodes };
     }
-    case 'drain':
+    case 'drain': {
+      const node = parseInteger(fields.node, 'a node');
+      return { kind: 'drain', node, ...(fields.forResize === true && { forResize: true }) };
+    }
     case 'replace':
       return { kind: fields.kind, node: parseInteger(fields.node, 'a node') };
     default:

@@ -2,62 +2,183 @@
  * Shrinks a cluster whose nodes have ordinals (ADR 43), for `rkv node resize` and its HTTP route.
  * Both steps are idempotent, so they can be repeated if their outcome is unknown.
  */
-import { RkvError } from './errors.js';
+import { effectiveReplicationFactor, MAX_META_VOTERS } from '../shard/bootstrap.js';
+import { RkvError, toRkvError } from './errors.js';
 import type { JobRequest, JobStatus } from './jobs.js';
-import type { ClusterStatus, NodeStatus } from './status.js';
+import {
+  type ClusterStatus,
+  DRAINED_BY_CLUSTER_VERSION,
+  groupName,
+  type NodeStatus,
+  type ShardStatus,
+} from './status.js';
 
 /** The calls that a resize makes, on a client or on the local node. */
 export interface ResizeAdmin {
   status(): Promise<ClusterStatus>;
+  jobs(): Promise<readonly JobStatus[]>;
   startJob(request: JobRequest): Promise<JobStatus>;
   undrainNode(node: number): Promise<void>;
   removeNode(node: number): Promise<void>;
 }
 
+export interface ResizeRequest {
+  /** The highest ordinal to keep. */
+  readonly count: number;
+  /** Stop once the surplus nodes can be stopped, instead of removing them. */
+  readonly drainOnly?: boolean;
+}
+
+export interface StartedResize {
+  /** The IDs of the surplus nodes. */
+  readonly nodes: readonly number[];
+  /** Their drain jobs, in the same order. */
+  readonly jobs: readonly JobStatus[];
+  /** What the operator should know about the nodes that stay. */
+  readonly notes: readonly string[];
+}
+
+const hasOrdinal = ({ labels }: NodeStatus): boolean => labels.ordinal !== undefined;
+const isSurplus = ({ labels }: NodeStatus, count: number): boolean =>
+  Number(labels.ordinal ?? 0) > count;
+const mayVote = ({ labels }: NodeStatus): boolean => labels.votes !== 'no';
+const isRunning = ({ state }: NodeStatus): boolean => state === 'up' || state === 'draining';
+const listIds = (nodes: readonly NodeStatus[]): string => nodes.map(({ id }) => id).join(', ');
+const hasVoterOn = ({ members }: ShardStatus, { id }: NodeStatus): boolean =>
+  members.some(({ node, role }) => node === id && role === 'voter');
+
 /**
- * Starts draining the nodes whose ordinal exceeds `count`, and ends any drain of the others.
+ * Starts draining the nodes whose ordinal exceeds `count`. Of the other nodes, those that an earlier
+ * resize has drained return to service.
  *
- * @returns The IDs of the surplus nodes, and their drain jobs in the same order.
- * @throws {RkvError} `CONFLICT` if too few nodes would remain.
+ * @throws {RkvError} Before any change: `CONFLICT` if ordinals are missing or too few nodes would
+ *   remain, and `NOT_READY` if too few of them are up.
  */
 export async function drainSurplusNodes(
   admin: ResizeAdmin,
-  count: number,
-): Promise<{ nodes: number[]; jobs: JobStatus[] }> {
-  const members = (await currentStatus(admin)).nodes;
-  // NaN for a node without the label, which is therefore left alone.
-  const ordinal = ({ labels }: NodeStatus): number => Number(labels.ordinal);
-  for (const node of members) {
-    const mayBeDraining = node.state === 'draining' || node.state === 'down';
-    if (ordinal(node) <= count && mayBeDraining) await admin.undrainNode(node.id);
+  request: ResizeRequest,
+): Promise<StartedResize> {
+  const status = await currentStatus(admin);
+  const surplus = status.nodes.filter((node) => isSurplus(node, request.count));
+  const staying = status.nodes.filter((node) => !surplus.includes(node));
+  checkOrdinals(staying, request);
+  checkCapacity(status, staying, surplus);
+
+  const notes = [];
+  // Before that version, a manual drain looks like an abandoned resize, which a rollback must undo.
+  const isOriginKnown = status.cluster.version >= DRAINED_BY_CLUSTER_VERSION;
+  for (const node of staying) {
+    const { id, state, drainedBy } = node;
+    const mayBeDraining = state === 'draining' || state === 'down';
+    if (!hasOrdinal(node)) notes.push(`node ${id} stays, because it has no ordinal`);
+    else if (drainedBy === 'operator')
+      notes.push(`node ${id} stays drained; to use it again: rkv node drain ${id} --undo`);
+    else if (isOriginKnown ? drainedBy === 'resize' : mayBeDraining) {
+      await admin.undrainNode(id);
+      if (state === 'draining') notes.push(`node ${id} accepts replicas again`);
+    }
   }
-  const nodes = members.filter((node) => ordinal(node) > count).map(({ id }) => id);
-  // Starting all drains before waiting for any keeps replicas from moving between surplus nodes.
-  const jobs = [];
-  for (const node of nodes) jobs.push(await admin.startJob({ kind: 'drain', node }));
-  return { nodes, jobs };
+  return { nodes: surplus.map(({ id }) => id), jobs: await startDrains(admin, surplus), notes };
+}
+
+/** Node IDs cannot stand in for ordinals, since removals leave gaps between them. */
+function checkOrdinals(staying: readonly NodeStatus[], { count, drainOnly }: ResizeRequest): void {
+  const voting = staying.filter(mayVote);
+  const unnumbered = voting.filter((node) => !hasOrdinal(node));
+  if (voting.length <= count || unnumbered.length === 0) return;
+  // Every Helm upgrade ends with a resize, which must tolerate nodes outside the chart.
+  if (!drainOnly && staying.some(hasOrdinal)) return;
+  throw new RkvError(
+    'CONFLICT',
+    `cannot shrink to ${count} nodes: node ${listIds(unnumbered)} started without --ordinal`,
+    { hint: 'rkv node remove ID for each node that should leave, before you stop it' },
+  );
+}
+
+/** Checks that the staying nodes can take over every vote. Each drain job checks only its own node. */
+function checkCapacity(
+  { meta, shards }: ClusterStatus,
+  staying: readonly NodeStatus[],
+  surplus: readonly NodeStatus[],
+): void {
+  const voting = staying.filter(mayVote);
+  const drained = voting.filter(({ drainedBy }) => drainedBy === 'operator');
+  const usable = voting.filter((node) => !drained.includes(node));
+  const requireNodes = (group: ShardStatus, needed: number, targets: readonly NodeStatus[]) => {
+    const name = groupName(group.id);
+    if (targets.length < needed) {
+      const hint = drained[0] ? `rkv node drain ${drained[0].id} --undo` : 'a higher count';
+      throw new RkvError('CONFLICT', `too few nodes would remain for ${name}`, { hint });
+    }
+    const down = targets.filter((node) => !isRunning(node));
+    if (targets.length - down.length < needed)
+      throw new RkvError('NOT_READY', `${name} cannot move: start node ${listIds(down)} first`);
+  };
+  for (const shard of shards) {
+    const leaving = surplus.filter((node) => hasVoterOn(shard, node));
+    const targets = usable.filter((node) => !hasVoterOn(shard, node));
+    requireNodes(shard, leaving.length, targets);
+  }
+  if (surplus.some((node) => hasVoterOn(meta, node)))
+    requireNodes(meta, effectiveReplicationFactor(usable.length, MAX_META_VOTERS), usable);
+}
+
+/** Starting all drains before waiting for any keeps replicas from moving between surplus nodes. */
+async function startDrains(admin: ResizeAdmin, surplus: readonly NodeStatus[]) {
+  const jobs: JobStatus[] = [];
+  try {
+    for (const { id } of surplus)
+      jobs.push(await admin.startJob({ kind: 'drain', node: id, forResize: true }));
+  } catch (error) {
+    // A refusal means that the cluster has changed since the check.
+    const started = toRkvError(error).code === 'CONFLICT' ? surplus.slice(0, jobs.length) : [];
+    for (const { id, state, drainedBy } of started)
+      if (state !== 'draining' && drainedBy === undefined) await admin.undrainNode(id);
+    throw error;
+  }
+  return jobs;
 }
 
 /**
- * Checks that a drained node can be stopped, and with `remove`, removes it from the cluster.
+ * Checks that all surplus nodes can be stopped. Unless `drainOnly` is set, then removes them.
  *
- * @throws {RkvError} `NOT_READY` while a quorum depends on the node, or if it is to be removed but
- *   is still running.
+ * @throws {RkvError} `CONFLICT` if one is not drained. `NOT_READY` while a quorum depends on one, or
+ *   if one is to be removed but is still running.
  */
-export async function releaseNode(admin: ResizeAdmin, id: number, remove: boolean): Promise<void> {
+export async function releaseSurplusNodes(
+  admin: ResizeAdmin,
+  request: ResizeRequest,
+): Promise<void> {
+  const { count, drainOnly } = request;
   const { meta, shards, nodes } = await currentStatus(admin);
-  const members = [meta, ...shards].flatMap((group) => group.members);
-  if (members.some(({ node, role }) => node === id && role === 'voter'))
-    throw new RkvError('NOT_READY', `node ${id} still has a voting replica`);
-  if (!remove) return;
+  const surplus = nodes.filter((node) => isSurplus(node, count));
+  const hint = resizeCommand(request);
+  for (const node of surplus) {
+    if (node.state === 'up') {
+      const message = `node ${node.id} has joined or returned to service during the resize`;
+      throw new RkvError('CONFLICT', message, { hint });
+    }
+    if ([meta, ...shards].some((group) => hasVoterOn(group, node)))
+      throw new RkvError('NOT_READY', `node ${node.id} still has a voting replica`, { hint });
+  }
+  if (drainOnly) return;
   // A running node would exit, be restarted, and join again under a new ID.
-  if (nodes.some((node) => node.id === id && node.state !== 'down'))
-    throw new RkvError('NOT_READY', `node ${id} is drained, but still running; stop it`);
-  await admin.removeNode(id);
+  const running = surplus.filter(isRunning);
+  if (running.length > 0) {
+    const message = `the drained nodes are still running; stop node ${listIds(running)}`;
+    throw new RkvError('NOT_READY', message, { hint });
+  }
+  for (const { id } of surplus) await admin.removeNode(id);
 }
+
+/** The command that continues an interrupted resize. */
+export const resizeCommand = ({ count, drainOnly }: ResizeRequest): string =>
+  `rkv node resize ${count}${drainOnly ? ' --drain-only' : ''}`;
 
 /** Rejects the status of a node that is cut off, or has not heard of every member yet. */
 async function currentStatus(admin: ResizeAdmin): Promise<ClusterStatus> {
+  // The status shows the node's own copy of the metadata, which this linearizable read updates.
+  await admin.jobs();
   const status = await admin.status();
   const { meta, nodes } = status;
   const isComplete = meta.members.every(({ node }) => nodes.some(({ id }) => id === node));

@@ -111,11 +111,16 @@ export interface MemoryStatus {
   readonly usedBytes: Readonly<Record<string, number>>;
 }
 
+/** From this cluster version on, the metadata records which drains belong to a resize. */
+export const DRAINED_BY_CLUSTER_VERSION = 10;
+
 /** Status of a node. `version`, `pid` and `uptimeMs` are null if unknown. */
 export interface NodeStatus {
   readonly id: number;
   /** `joining`: the node is being replaced, and has not reported from its new disk yet. */
   readonly state: 'up' | 'down' | 'draining' | 'joining';
+  /** What requested the node's drain, also if that is queued or the node is down. Needs cluster version 10. */
+  readonly drainedBy?: 'operator' | 'resize';
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
   /** Number of Raft groups this node leads. */

@@ -10,6 +10,7 @@ import type { Balancer } from '../cluster/balancer/balancer.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { JobService } from '../cluster/jobs/job-service.js';
 import { findNode, findShard } from '../cluster/metadata/cluster-metadata.js';
+import { isMetaVoter } from '../cluster/metadata/desired-state.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
 import { PEER_TIMEOUT_FRACTION } from '../cluster/peers/fan-out.js';
@@ -22,7 +23,7 @@ import type { MonoMs } from '../common/time.js';
 import { commandRequest } from '../kv/request.js';
 import type { Admin } from '../server/admin.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
-import { META_GROUP, type NodeId, nodeId, shardId } from '../shard/ids.js';
+import { type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
 
 const TRANSFER_POLL_MS = 20;
@@ -111,6 +112,12 @@ async function transfer(
     throw new RkvError('NOT_FOUND', `there is no node ${to}`);
   }
   const deadline = cluster.clock.monotonic() + timeoutMs;
+  // A recorded preference would move the leader when the node returns, long after this call failed.
+  while (!cluster.raftStore.heartbeats.isAlive(nodeId(to))) {
+    if (cluster.clock.monotonic() >= deadline)
+      throw new RkvError('NOT_READY', `node ${to} is down`, { shard: id, hint: 'rkv node list' });
+    await sleep(cluster.clock, TRANSFER_POLL_MS);
+  }
   const reply = await cluster.metaClient.propose(
     { op: 'set-preferred-leader', shard: id, preference: { node: to, by: 'operator' } },
     timeoutMs,
@@ -220,16 +227,8 @@ export async function removeNode(
 ): Promise<void> {
   const { clock, raftStore, metaClient } = cluster;
   const deadline = clock.monotonic() + timeoutMs;
-  const isMetaVoter = (): boolean => {
-    const members = raftStore.replicas.get(META_GROUP)?.descriptor.members;
-    // Without a local replica the members are unknown, so assume that it votes.
-    if (members === undefined || members.length === 0) return true;
-    return members.some(
-      ({ node, role, outgoing }) => node === id && (role === 'voter' || outgoing === 'voter'),
-    );
-  };
   const findBlocker = async () => {
-    if (isMetaVoter()) {
+    if (isMetaVoter(raftStore, id)) {
       const hint = 'retry shortly: another node takes over its vote after catching up';
       return { reason: 'still votes in the metadata group', hint };
     }

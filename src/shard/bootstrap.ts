@@ -11,6 +11,8 @@ import { BUCKETS } from './slot.js';
 /** A new group's log starts as if compacted up to this index (like TiKV's RAFT_INIT_LOG_INDEX). */
 export const INITIAL_LOG_INDEX = 10;
 export const INITIAL_LOG_TERM = 5;
+/** Further nodes are learners of the metadata group. */
+export const MAX_META_VOTERS = 5;
 
 export interface GroupPlan {
   readonly group: GroupId;
@@ -49,7 +51,7 @@ export function initialGroups(
   maxHosts = nodes.length,
 ): readonly GroupPlan[] {
   const sorted = [...nodes].sort((a, b) => a - b);
-  const metaVoters = effectiveReplicationFactor(sorted.length, 5);
+  const metaVoters = effectiveReplicationFactor(sorted.length, MAX_META_VOTERS);
   const plans: GroupPlan[] = [
     { group: META_GROUP, range: { first: 0, last: 0 }, members: members(sorted, metaVoters) },
   ];

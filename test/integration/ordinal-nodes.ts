@@ -99,11 +99,14 @@ export class OrdinalNodes {
 
   /** Calls `POST /v1/nodes/resize` on the first node. */
   async resize(body: object): Promise<{ status: number; json: unknown }> {
-    const response = await fetch(`http://127.0.0.1:${this.#ports[0]!.http}/v1/nodes/resize`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-    });
+    const response = await fetch(
+      `http://127.0.0.1:${this.#ports[0]!.http}/v1/nodes/resize?timeout=20s`,
+      {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+      },
+    );
     return { status: response.status, json: await response.json() };
   }
 

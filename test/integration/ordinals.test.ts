@@ -28,12 +28,17 @@ it('shrinks reversibly, and grows again on the volumes of removed nodes', async 
 
   expect(await nodes.rkv('node resize 3 --drain-only')).toMatchObject({ code: 0 });
   expect(await voters()).toEqual(['123', '123', '123']);
-  expect((await nodes.rkv('node resize 4 --wait 1s')).stderr).toContain('still running');
+  const { stderr } = await nodes.rkv('node resize 4 --wait 1s');
+  const [, advice] = /stop node 5 \(try: rkv (.*)\)/.exec(stderr) ?? expect.fail(stderr);
   expect(await states()).toBe('up,up,up,up,draining');
 
-  await nodes.kill(4, 5);
+  await nodes.kill(5);
+  expect(await sandbox.rkv(advice!.split(' '))).toMatchObject({ code: 0 });
+  expect(await states()).toBe('up,up,up,up');
+
+  await nodes.kill(4);
   const { stdout } = await nodes.rkv('node resize 3 -o json');
-  expect(JSON.parse(stdout)).toEqual({ nodes: [4, 5], removed: true });
+  expect(JSON.parse(stdout)).toEqual({ nodes: [4], removed: true, notes: [] });
   expect(await nodes.rkv('node resize 2')).toMatchObject({ code: 7 });
   expect(await states()).toBe('up,up,up');
 
@@ -54,11 +59,11 @@ it('shrinks over HTTP', async () => {
   const resize = (body: object) =>
     waitFor('the resize', async () => {
       const response = await nodes.resize(body);
-      return [503, 504].includes(response.status) ? undefined : response;
+      return response.status === 503 ? undefined : response;
     });
   expect(await resize({ count: 3, drainOnly: true })).toEqual({
     status: 200,
-    json: { nodes: [4], removed: false },
+    json: { nodes: [4], removed: false, notes: [] },
   });
   const early = await nodes.resize({ count: 3 });
   expect([early.status, JSON.stringify(early.json)]).toEqual([
@@ -67,7 +72,10 @@ it('shrinks over HTTP', async () => {
   ]);
 
   await nodes.kill(4);
-  expect(await resize({ count: 3 })).toEqual({ status: 200, json: { nodes: [4], removed: true } });
+  expect(await resize({ count: 3 })).toEqual({
+    status: 200,
+    json: { nodes: [4], removed: true, notes: [] },
+  });
   expect((await resize({ count: 2 })).status).toBe(409);
   expect((await admin.status()).nodes.map(({ state }) => state)).toEqual(['up', 'up', 'up']);
 });

@@ -6,7 +6,9 @@
 
 import { RkvError } from '../../api/errors.js';
 import type { JobRequest, JobStatus } from '../../api/jobs.js';
+import { DRAINED_BY_CLUSTER_VERSION } from '../../api/status.js';
 import { must } from '../../common/assert.js';
+import { sleep } from '../../common/clock.js';
 import type { MonoMs } from '../../common/time.js';
 import { groupId, type NodeId, nodeId } from '../../shard/ids.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
@@ -15,6 +17,7 @@ import {
   type ClusterMetadata,
   findJob,
   findNode,
+  findNodeJob,
   findShards,
   isFinished,
   type JobPlan,
@@ -22,6 +25,7 @@ import {
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../metadata/commands.js';
+import { isMetaVoter } from '../metadata/desired-state.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { accepted } from '../metadata/meta-client.js';
 import {
@@ -40,6 +44,8 @@ import { otherUnreachableNodes } from './job-kinds.js';
 const REPORT_TIMEOUT_MS = 500;
 /** Shorter than the usual client timeout, so that the client receives the specific error. */
 const METADATA_READ_TIMEOUT_MS = 4_000;
+/** Membership changes of the metadata group do not notify the metadata's watchers. */
+const VOTE_POLL_MS = 50;
 
 function bucketAt(slot: number): number {
   if (slot % SLOTS_PER_BUCKET === 0 && slot <= SLOTS) return slot / SLOTS_PER_BUCKET;
@@ -80,6 +86,12 @@ export class JobService {
 
   /** Starts a job. Idempotent for the same client-chosen `request` ID. */
   async start(request: string, jobRequest: JobRequest, timeoutMs: number): Promise<JobStatus> {
+    const { meta, raftStore } = this.#cluster;
+    if (jobRequest.kind === 'replace' && raftStore.heartbeats.isAlive(jobRequest.node as NodeId)) {
+      // The node is up on its new disk, so a repeated command only has to wait for the copy.
+      const running = findNodeJob(meta.metadata, 'replace', jobRequest.node);
+      if (running !== undefined) return this.#status(running, meta.metadata);
+    }
     const command = this.#startCommand(request, jobRequest);
     const { job } = accepted(await this.#cluster.metaClient.propose(command, timeoutMs));
     return this.#awaitStatus(must(job, 'a job ID'), timeoutMs, () => true);
@@ -97,21 +109,34 @@ export class JobService {
 
   /** Rolls back a running job. Rejects with `CONFLICT` if it can no longer be canceled. */
   async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
+    const { metadata } = this.#cluster.meta;
+    const record = findJob(metadata, job);
+    if (record?.kind === 'drain' && this.#isMovingMetaVote(record, metadata)) {
+      const hint = `rkv node drain ${record.args.node} --undo`;
+      throw new RkvError('CONFLICT', `too late to cancel job ${job}: all shards have moved`, {
+        hint,
+      });
+    }
     accepted(await this.#cluster.metaClient.propose({ op: 'cancel-job', job }, timeoutMs));
     return this.#awaitStatus(job, timeoutMs, isFinished);
   }
 
   /** Resolves when the job finishes, or with its current progress after `waitMs`. */
   async watch(job: number, waitMs: number): Promise<JobStatus> {
-    const { meta } = this.#cluster;
+    const { meta, clock } = this.#cluster;
     // Only a linearizable read proves that the job does not exist.
     const known = findJob(meta.metadata, job)
       ? meta.metadata
       : await readLatestMetadata(this.#cluster, METADATA_READ_TIMEOUT_MS);
     const before = findJob(known, job);
     if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
-    if (isFinished(before)) return this.#status(before, known);
+    const deadline = clock.monotonic() + waitMs;
+    if (isFinished(before) && !this.#isMovingMetaVote(before, known))
+      return this.#status(before, known);
     await this.#waitForJob(job, waitMs, isFinished);
+    const isMovingVote = () =>
+      this.#isMovingMetaVote(findJob(meta.metadata, job) ?? before, meta.metadata);
+    while (isMovingVote() && clock.monotonic() < deadline) await sleep(clock, VOTE_POLL_MS);
     const found = findJob(meta.metadata, job);
     return found === undefined ? this.#status(before, known) : this.#status(found, meta.metadata);
   }
@@ -132,6 +157,10 @@ export class JobService {
       const hint = `stop it first, or move its replicas away: rkv node drain ${id}`;
       throw new RkvError('CONFLICT', message, { hint });
     }
+    if (plan.kind === 'replace') this.#checkQuorumsWithout(plan.args.node);
+    const forResize = jobRequest.kind === 'drain' && jobRequest.forResize;
+    if (forResize && meta.clusterVersion >= DRAINED_BY_CLUSTER_VERSION)
+      return { op: 'start-job', request, plan, forResize };
     const nodes = plan.kind === 'move' ? [plan.args.to] : [];
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
     const downNode = nodes.find(
@@ -142,6 +171,37 @@ export class JobService {
     );
     if (downNode === undefined) return { op: 'start-job', request, plan };
     throw new RkvError('CONFLICT', `node ${downNode} is down`, { hint: 'rkv node list' });
+  }
+
+  /** A shard without a quorum cannot rebuild a replica, and may need the disk that would be given up. */
+  #checkQuorumsWithout(lost: number): void {
+    const { meta, raftStore } = this.#cluster;
+    for (const { id, members } of shardsOn(meta.metadata, lost)) {
+      const voters = members.flatMap(({ node, role }) => (role === 'voter' ? [node] : []));
+      const down = voters.filter((node) => !raftStore.heartbeats.isAlive(nodeId(node)));
+      // The metadata group refuses to give up a shard's only voter.
+      if (2 * down.length < voters.length || voters.length === 1) continue;
+      throw new RkvError('NO_LEADER', `cannot replace node ${lost}: shard ${id} has no quorum`, {
+        shard: id,
+        hint: `start node ${down.join(' or ')}; if their disks are lost: rkv recover plan`,
+      });
+    }
+  }
+
+  /**
+   * A drain's record ends with the last shard, but its node is safe to stop only once it has given up
+   * its vote in the metadata group too. Until then, the job is reported as running.
+   */
+  #isMovingMetaVote(job: JobRecord, metadata: ClusterMetadata): boolean {
+    if (job.kind !== 'drain' || job.state !== 'done') return false;
+    const { raftStore } = this.#cluster;
+    const { node } = job.args;
+    return (
+      job === metadata.jobs.findLast((it) => it.kind === 'drain' && it.args.node === node) &&
+      findNode(metadata, node)?.lifecycle === 'draining' &&
+      raftStore.heartbeats.isAlive(nodeId(node)) &&
+      isMetaVoter(raftStore, node)
+    );
   }
 
   /** Waits until the local, possibly lagging, copy of the job satisfies the predicate. */
@@ -170,7 +230,11 @@ export class JobService {
       shard: (id) => raftStore.leaders.get(groupId(id)) !== null,
     });
     const maxBytesPerSecond = this.#cluster.options.jobBytesPerSecond;
-    return jobStatus(metadata, job, copied, { etaMs, blocker, maxBytesPerSecond });
+    const status = jobStatus(metadata, job, copied, { etaMs, blocker, maxBytesPerSecond });
+    if (!this.#isMovingMetaVote(job, metadata)) return status;
+    const [down] = metadata.unreachableNodes;
+    const cause = down === undefined ? '' : `; waiting for node ${down}, which is down`;
+    return { ...status, state: 'running', step: `moving the vote in the metadata group${cause}` };
   }
 
   /** Resolves when the local copy of the job satisfies the predicate, or after `ms`. */

@@ -154,6 +154,8 @@ export interface ClusterMetadata {
   readonly removedNodes: readonly number[];
   /** Nodes that the metadata leader has not heard from recently. They get no new replicas. */
   readonly unreachableNodes: readonly number[];
+  /** Nodes whose latest drain, which may have been undone since, was requested by a resize. */
+  readonly resizeDrains?: readonly number[];
   /** Configured voters per shard. The effective number is lower if there are too few nodes. */
   readonly replicationFactor: number;
   /** Unfinished jobs and the last `MAX_FINISHED_JOBS` finished ones, sorted by ID. */
@@ -299,6 +301,13 @@ export const findNodeJob = (
 
 export const isBeingReplaced = (metadata: ClusterMetadata, node: number): boolean =>
   findNodeJob(metadata, 'replace', node) !== undefined;
+
+/** What requested the node's queued, running or completed drain. Null if it has none. */
+export function drainedBy(metadata: ClusterMetadata, node: number): 'operator' | 'resize' | null {
+  const isDraining = findNode(metadata, node)?.lifecycle === 'draining';
+  if (!isDraining && findNodeJob(metadata, 'drain', node) === undefined) return null;
+  return metadata.resizeDrains?.includes(node) ? 'resize' : 'operator';
+}
 
 export interface Rejection {
   readonly ok: false;

@@ -19,6 +19,7 @@ import { abortMerge, commitMerge } from '../jobs/merges.js';
 import {
   type ClusterMetadata,
   conflict,
+  drainedBy,
   findNodeJob,
   isRejection,
   type JobPlan,
@@ -55,7 +56,13 @@ export type MetaCommand =
   /** Removes a node permanently. Rejected while it hosts replicas. */
   | { readonly op: 'remove-node'; readonly node: number }
   /** `request` is an idempotency key. The reply contains the job ID. */
-  | { readonly op: 'start-job'; readonly request: string; readonly plan: JobPlan }
+  | {
+      readonly op: 'start-job';
+      readonly request: string;
+      readonly plan: JobPlan;
+      /** The drain belongs to a resize. Needs `DRAINED_BY_CLUSTER_VERSION`. */
+      readonly forResize?: true;
+    }
   | { readonly op: 'cancel-job'; readonly job: number }
   /** Sent by a shard's leader until the metadata reflects the shard's state. */
   | { readonly op: 'report-shard'; readonly shard: ShardReport }
@@ -141,7 +148,7 @@ function execute(
     case 'remove-node':
       return removeNode(metadata, command.node);
     case 'start-job':
-      return startJob(metadata, command.request, command.plan);
+      return startJob(recordDrainOrigin(metadata, command), command.request, command.plan);
     case 'cancel-job':
       return cancelJob(metadata, command.job);
     case 'report-shard':
@@ -173,6 +180,21 @@ function execute(
     default:
       return unreachable(command);
   }
+}
+
+/** An operator's drain takes over that of a resize, but never the other way around. */
+function recordDrainOrigin(
+  metadata: ClusterMetadata,
+  { request, plan, forResize }: Extract<MetaCommand, { op: 'start-job' }>,
+): ClusterMetadata {
+  if (plan.kind !== 'drain' || metadata.jobs.some((job) => job.request === request))
+    return metadata;
+  const { node } = plan.args;
+  const { resizeDrains = [], removedNodes } = metadata;
+  const isResize = forResize === true && drainedBy(metadata, node) !== 'operator';
+  if (isResize === resizeDrains.includes(node)) return metadata;
+  const others = resizeDrains.filter((id) => id !== node && !removedNodes.includes(id));
+  return { ...metadata, resizeDrains: isResize ? [...others, node] : others };
 }
 
 /**

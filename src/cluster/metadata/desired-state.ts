@@ -4,7 +4,7 @@ import { must } from '../../common/assert.js';
 import { minBy } from '../../common/ranking.js';
 import type { DesiredMerge, DesiredState } from '../../raftstore/desired-state.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
+import { effectiveReplicationFactor, MAX_META_VOTERS } from '../../shard/bootstrap.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../shard/ids.js';
 import { createCommitMergeRequest } from '../../shard/merge.js';
 import { findMerge } from '../jobs/merges.js';
@@ -58,6 +58,16 @@ function desiredMetaGroupPlacement(raftStore: RaftStore, { nodes }: ClusterMetad
   });
 }
 
+/** Whether a quorum of the metadata group may depend on the node, as far as the local replica knows. */
+export function isMetaVoter(raftStore: RaftStore, id: number): boolean {
+  const members = raftStore.replicas.get(META_GROUP)?.descriptor.members;
+  // Without a local replica the members are unknown, so assume that it votes.
+  if (members === undefined || members.length === 0) return true;
+  return members.some(
+    ({ node, role, outgoing }) => node === id && (role === 'voter' || outgoing === 'voter'),
+  );
+}
+
 /** The next step of a merge attempt for one of its two shards. */
 function desiredMergeStep(
   metadata: ClusterMetadata,
@@ -79,7 +89,6 @@ function desiredMergeStep(
   return { ...common, phase: isTargetHeld ? 'freeze' : 'wait' };
 }
 
-const MAX_VOTERS = 5;
 const MIN_FAULT_TOLERANT_VOTERS = 3;
 
 export interface NodeHealth {
@@ -105,7 +114,10 @@ export function metaGroupPlacement(
 ): Placement[] {
   const nodes = allNodes.filter(({ lifecycle }) => lifecycle !== 'lost');
   const staying = allNodes.filter(({ lifecycle }) => lifecycle !== 'draining');
-  const preferredCount = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
+  const preferredCount = effectiveReplicationFactor(
+    staying.filter(mayVote).length,
+    MAX_META_VOTERS,
+  );
   // Keep a voter on a `votes=no` node if the metadata would otherwise depend on a single node.
   const possibleVoters = staying.filter((node) => mayVote(node) || health.isVoter(node.id)).length;
   const count = Math.max(

@@ -5,14 +5,15 @@
 
 import { isUtf8 } from 'node:buffer';
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
-import type {
-  ApplyFailure,
-  ClusterStatus,
-  HotKey,
-  MemberStatus,
-  NodeStatus,
-  ShardStateName,
-  ShardStatus,
+import {
+  type ApplyFailure,
+  type ClusterStatus,
+  DRAINED_BY_CLUSTER_VERSION,
+  type HotKey,
+  type MemberStatus,
+  type NodeStatus,
+  type ShardStateName,
+  type ShardStatus,
 } from '../../api/status.js';
 import { fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
@@ -23,11 +24,12 @@ import type { Replica } from '../../raftstore/replica/replica.js';
 import { slotRange } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { findMerge } from '../jobs/merges.js';
-import type {
-  ClusterMetadata,
-  NodeRecord,
-  ShardMember,
-  ShardRecord,
+import {
+  type ClusterMetadata,
+  drainedBy,
+  type NodeRecord,
+  type ShardMember,
+  type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import { nextFreeNodeId } from '../metadata/nodes.js';
 
@@ -269,7 +271,12 @@ export function clusterStatus(
     const slots = slotRange(shard.range);
     return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
   });
-  const nodes = metadata.nodes.map((node) => nodeStatus(node, reports.get(node.id as NodeId)));
+  const nodes = metadata.nodes.map((node) => {
+    const status = nodeStatus(node, reports.get(node.id as NodeId));
+    const origin = drainedBy(metadata, node.id);
+    const isKnown = origin !== null && metadata.clusterVersion >= DRAINED_BY_CLUSTER_VERSION;
+    return isKnown ? { ...status, drainedBy: origin } : status;
+  });
   const { restore } = metadata;
   const isRestoring = restore !== undefined && isUnfinished(restore);
   const isClosed = isRestoring && restore.backupId !== IMPORT_BACKUP_ID;

@@ -5,7 +5,7 @@ import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import { CLIENT_ORDERS, CLIENT_TYPES } from '../../api/diagnostics.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { isFinished, type JobRequest, parseStartJobRequest, splitRequest } from '../../api/jobs.js';
-import { drainSurplusNodes, type ResizeAdmin, releaseNode } from '../../api/resize.js';
+import { drainSurplusNodes, type ResizeAdmin, releaseSurplusNodes } from '../../api/resize.js';
 import { MAX_STALL_MS, writeBackup } from '../../cluster/backup/backup-stream.js';
 import { commandOwner, visibleStatus } from '../admin.js';
 import {
@@ -38,6 +38,7 @@ const Node = Type.Object({
   ...fields(Type.Integer(), 'id', 'leaders', 'replicas'),
   ...fields(nullable(Type.Integer()), 'pid', 'uptimeMs'),
   state: Type.String(),
+  drainedBy: Type.Optional(Type.String()),
   version: nullable(Type.String()),
   addresses: Type.Object(
     fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster', 'sentinel'),
@@ -300,7 +301,11 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
   });
 
-  const Resized = Type.Object({ nodes: Type.Array(Type.Integer()), removed: Type.Boolean() });
+  const Resized = Type.Object({
+    nodes: Type.Array(Type.Integer()),
+    removed: Type.Boolean(),
+    notes: Type.Array(Type.String()),
+  });
   app.post('/v1/nodes/resize', {
     schema: {
       ...operation('resizeCluster', 'Drain and remove the nodes above an ordinal', Resized),
@@ -313,11 +318,12 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
       const timeoutMs = timeout(query);
       const local: ResizeAdmin = {
         status: () => admin.status(timeoutMs),
+        jobs: () => admin.jobs.list(),
         startJob: (job) => admin.jobs.start(randomUUID(), job, timeoutMs),
         undrainNode: (node) => admin.undrainNode(node, timeoutMs),
         removeNode: (node) => admin.removeNode(node, timeoutMs),
       };
-      const { nodes, jobs } = await drainSurplusNodes(local, body.count);
+      const { nodes, jobs, notes } = await drainSurplusNodes(local, body);
       const drains = await Promise.all(jobs.map(({ id }) => admin.jobs.watch(id, timeoutMs)));
       for (const drain of drains) {
         const { id, state, error } = drain;
@@ -327,9 +333,8 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
           hint: `GET /v1/jobs/${id}`,
         });
       }
-      const removed = body.drainOnly !== true;
-      for (const node of nodes) await releaseNode(local, node, removed);
-      return { nodes, removed };
+      await releaseSurplusNodes(local, body);
+      return { nodes, removed: body.drainOnly !== true, notes };
     },
   });
 

@@ -84,6 +84,7 @@ const status: Complete<ClusterStatus> = {
     {
       id: 1,
       state: 'up',
+      drainedBy: 'resize',
       addresses: {
         grpc: 'h:1',
         redis: 'h:2',
@@ -128,7 +129,7 @@ const jobRequests: { [Job in JobRequest as Job['kind']]: Complete<Job> } = {
   move: { kind: 'move', shard: 1, from: 2, to: 3 },
   merge: { kind: 'merge', target: 1, source: 2 },
   create: { kind: 'create', slots: [64, 127], nodes: [1, 2] },
-  drain: { kind: 'drain', node: 1 },
+  drain: { kind: 'drain', node: 1, forResize: true },
   replace: { kind: 'replace', node: 1 },
 };
 const startJob = { request: 'r', job: jobRequests.split, ...timed, dryRun: true };
