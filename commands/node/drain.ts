@@ -5,7 +5,7 @@ import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js
 export default class NodeDrain extends JobCommand<typeof NodeDrain> {
   static override summary = 'Move all replicas off a node and stop assigning it new ones';
   static override description =
-    'Shards stay available throughout. Once the job is done, no quorum depends on the node. ' +
+    'Shards stay available throughout. Once the job is done, the node is safe to stop. ' +
     'Exits with 1 if the node does not exist, or 7 if no ' +
     'other node can take one of its replicas.';
 

@@ -61,7 +61,7 @@ export async function drainSurplusNodes(
   const status = await currentStatus(admin);
   const surplus = status.nodes.filter((node) => isSurplus(node, request.count));
   const staying = status.nodes.filter((node) => !surplus.includes(node));
-  checkOrdinals(staying, request);
+  if (surplus.length === 0) checkOrdinals(staying, request);
   checkCapacity(status, staying, surplus);
 
   const notes = [];
@@ -81,7 +81,10 @@ export async function drainSurplusNodes(
   return { nodes: surplus.map(({ id }) => id), jobs: await startDrains(admin, surplus), notes };
 }
 
-/** Node IDs cannot stand in for ordinals, since removals leave gaps between them. */
+/**
+ * Refuses a resize that has nothing to drain only because ordinals are missing. Node IDs cannot stand
+ * in for them, since removals leave gaps.
+ */
 function checkOrdinals(staying: readonly NodeStatus[], { count, drainOnly }: ResizeRequest): void {
   const voting = staying.filter(mayVote);
   const unnumbered = voting.filter((node) => !hasOrdinal(node));
@@ -107,7 +110,8 @@ function checkCapacity(
   const requireNodes = (group: ShardStatus, needed: number, targets: readonly NodeStatus[]) => {
     const name = groupName(group.id);
     if (targets.length < needed) {
-      const hint = drained[0] ? `rkv node drain ${drained[0].id} --undo` : 'a higher count';
+      const keep = `keep at least ${usable.length + needed - targets.length} voting nodes`;
+      const hint = drained[0] ? `rkv node drain ${drained[0].id} --undo` : keep;
       throw new RkvError('CONFLICT', `too few nodes would remain for ${name}`, { hint });
     }
     const down = targets.filter((node) => !isRunning(node));

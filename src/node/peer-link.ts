@@ -30,6 +30,9 @@ export interface PeerLink {
   onJoin?: (request: unknown) => Promise<unknown>;
 }
 
+/** A restarted node holds Raft messages for half an election timeout, in this many steps. */
+const HOLD_STEPS = 5;
+
 const isPreVote = ({ message: { kind } }: PeerMessage): boolean =>
   kind === 'pre-vote' || kind === 'pre-vote-reply';
 
@@ -57,6 +60,11 @@ export async function openPeerLink(
     if (isRejected) return;
     for (const received of heldBack ?? []) context.raftStore?.onMessages(...received);
     heldBack = null;
+  };
+  // After a stall, timers run before a refusal that has arrived is read. A stall uses up only one step.
+  const releaseAfter = (steps: number): void => {
+    if (steps === 0 || heldBack === null) releaseMessages();
+    else clock.after(options.electionMs / 2 / HOLD_STEPS, () => releaseAfter(steps - 1));
   };
   // The metadata's version cannot rise until every bootstrap node has registered, and one may be down.
   // A node that has joined therefore learns the version in use from its peers' handshakes.
@@ -91,7 +99,7 @@ export async function openPeerLink(
       context.raftStore?.heartbeats.onPeerUp(peer);
       const members = meta.metadata.nodes.map(({ id }) => nodeId(id));
       if (members.every((id) => id === self || link.connected.has(id))) releaseMessages();
-      else if (heldBack !== null) clock.after(options.electionMs / 2, releaseMessages);
+      else if (heldBack !== null) releaseAfter(HOLD_STEPS);
     },
     onPeerDown(peer) {
       validator.onPeerDown(peer);

@@ -199,7 +199,7 @@ export class JobService {
     return (
       job === metadata.jobs.findLast((it) => it.kind === 'drain' && it.args.node === node) &&
       findNode(metadata, node)?.lifecycle === 'draining' &&
-      raftStore.heartbeats.isAlive(nodeId(node)) &&
+      !metadata.unreachableNodes.includes(node) &&
       isMetaVoter(raftStore, node)
     );
   }

@@ -76,7 +76,8 @@ export class PeerValidator {
     const frame = last?.bootId === bootId ? (last.frame ?? 0) : 0;
     this.#connected.set(peer, { count, bootId, diskId, frame });
     this.#unrecordedSince.set(peer, nowMs);
-    // A copy is never on its first boot.
+    // A copy is never on its first boot. For a later boot of an unknown disk, pin only the disk ID:
+    // boot 0 precedes every history, so `isStaleCopy` has nothing to compare it with.
     if (count === 1 || last?.bootId === bootId) this.recordBoot(peer);
     else if (last?.diskId !== diskId)
       dataDir.recordPeerBoot(peer, { count: 0, bootId: '', diskId }).catch(() => undefined);

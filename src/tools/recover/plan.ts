@@ -283,7 +283,7 @@ function findLostNodes(survivors: readonly Survivor[], { nodes }: ClusterMetadat
     .map(({ id, addresses }) => ({
       node: id,
       grpc: addresses.grpc,
-      boots: survivors.flatMap(({ dataDir }) => dataDir.peerBoot(nodeId(id))?.bootId ?? []),
+      boots: survivors.flatMap(({ dataDir }) => dataDir.peerBoot(nodeId(id))?.bootId || []),
     }));
 }
 

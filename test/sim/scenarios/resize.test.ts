@@ -64,7 +64,7 @@ async function open(ordinals = 5, options: Partial<Options> = {}) {
 describe('a resize', () => {
   it.each([
     ['no node has an ordinal', 0, 3, 'without --ordinal'],
-    ['some nodes have no ordinal', 4, 3, 'node 5 started without --ordinal'],
+    ['some nodes have no ordinal', 3, 3, 'node 4, 5 started without --ordinal'],
     ['too few nodes would remain', 5, 1, 'too few nodes'],
   ])('changes nothing if %s', async (_, ordinals, count, message) => {
     const { admin, resize, states } = await open(ordinals);
