@@ -41,6 +41,8 @@ export interface StartRestoreRequest {
   readonly backupId: string;
   /** Set, and unique to the run, if chunks are loaded before the backup's checksum is verified. */
   readonly streamId?: string;
+  /** If set, the start fails unless this restore is the one being loaded. 0 stands for none. */
+  readonly replaces?: number;
   /** All revisions in the restored cluster will be higher. */
   readonly revision: number;
   /** From the manifest. */

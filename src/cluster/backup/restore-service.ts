@@ -108,7 +108,19 @@ function checkClusterVersion(keys: readonly BackupKey[], current: number): void 
 const mustRestart = (request: StartRestoreRequest, restore: RestoreState): boolean =>
   restore.phase === 'loading' &&
   request.backupId === restore.backupId &&
-  request.streamId !== restore.streamId;
+  request.streamId !== restore.streamId &&
+  (!isImport(request) || request.replaces !== undefined);
+
+/** Keeps a delayed start from undoing an abort, or from deleting the keys of a later import. */
+function checkReplaced({ replaces, streamId }: StartRestoreRequest, latest: RestoreState | null) {
+  if (replaces === undefined) return;
+  const loadingId = latest?.phase === 'loading' ? latest.id : 0;
+  const isRepeated = latest !== null && latest.streamId === streamId;
+  if (isRepeated ? loadingId !== 0 : loadingId === replaces) return;
+  throw latest !== null && loadingId !== 0 && replaces === 0
+    ? inProgress(latest)
+    : notRunning(latest);
+}
 
 function validate({ backupId, streamId = '', revision, wallOffsetMs }: StartRestoreRequest): void {
   const isValidId = backupId === IMPORT_BACKUP_ID || /^[0-9a-f]{1,64}$/.test(backupId);
@@ -135,6 +147,7 @@ export class RestoreService {
     validate(request);
     const deadline = this.#deadline(timeoutMs);
     let restore = await this.#readRestore(deadline);
+    checkReplaced(request, restore);
     if (restore?.phase === 'aborting') restore = await this.#end(restore, 'aborting', deadline);
     if (restore === null || !isUnfinished(restore)) {
       await this.#checkEmpty(request, restore, deadline);
