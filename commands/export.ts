@@ -49,8 +49,11 @@ export default class Export extends ClientCommand<typeof Export> {
     const rdb =
       format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-7.4'], directory } : undefined;
     const { exportKeys } = await import('../src/tools/migrate/export.js');
+    const warn = (message: string) => this.note(`warning: ${message}`);
     const run = (write: ExportOptions['write'], report: ExportOptions['report']) =>
-      this.withClient((client) => exportKeys(client, { prefix, database, rdb, write, report }));
+      this.withClient((client) =>
+        exportKeys(client, { prefix, database, rdb, write, warn, report }),
+      );
     if (file === '-') {
       // A progress line would garble records that go to the same terminal.
       if (process.stdout.isTTY) await run(writeStdout, () => undefined);

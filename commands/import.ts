@@ -2,7 +2,6 @@ import { readFile } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
 import { RkvError } from '../src/api/errors.js';
 import { MAX_USER_DATABASE } from '../src/api/limits.js';
-import { bulk, unwrapReply } from '../src/api/reply.js';
 import { readPem } from '../src/api/tls.js';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { exitOnSignal } from '../src/cli/exit.js';
@@ -13,6 +12,8 @@ import {
   transferTimeoutFlag,
   withTransferProgress,
 } from '../src/cli/transfer.js';
+import { rkvHome } from '../src/launcher/home.js';
+import type { FollowOptions } from '../src/tools/migrate/follow.js';
 import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
 import type { RedisOptions } from '../src/tools/migrate/redis-source.js';
 
@@ -71,11 +72,21 @@ export default class Import extends ClientCommand<typeof Import> {
       description: 'Follow although this cluster has been cut over before. It must be empty.',
       dependsOn: ['follow'],
     }),
-    'spool-dir': Flags.string({
+    'discard-copy': Flags.integer({
       description:
-        'Directory for the snapshot and unapplied writes. Defaults to the temporary one.',
-      helpValue: 'DIR',
+        "Replace rkv's keys although Redis has lost its history. The importer's error names the ID.",
+      helpValue: 'ID',
       dependsOn: ['follow'],
+    }),
+    'ignore-maxmemory': Flags.boolean({
+      description:
+        'Follow although the replication backlog may make Redis evict keys or refuse writes',
+      dependsOn: ['follow'],
+    }),
+    'spool-dir': Flags.string({
+      description: 'Directory that keeps the snapshot and unapplied writes. Defaults to RKV_HOME.',
+      helpValue: 'DIR',
+      relationships: [{ type: 'some', flags: ['follow', 'without-source'] }],
     }),
     verify: Flags.boolean({
       description:
@@ -93,8 +104,20 @@ export default class Import extends ClientCommand<typeof Import> {
       dependsOn: ['from'],
       exclusive: ['follow'],
     }),
+    'without-source': Flags.boolean({
+      description:
+        "Cut over after Redis was lost, with all that was received. Run it on the importer's machine.",
+      dependsOn: ['cutover'],
+      exclusive: ['pause'],
+    }),
+    'allow-incomplete': Flags.boolean({
+      description:
+        'Cut over even if received data is lost or cannot be applied, or a master is up and has keys',
+      dependsOn: ['without-source'],
+    }),
     pause: durationFlag({
-      description: "Block the source's writes for this long. Move its clients before that ends.",
+      description:
+        "Block the writes to all of the source's databases for this long. Move its clients before that ends.",
       dependsOn: ['cutover'],
     }),
     'wait-timeout': durationFlag({
@@ -102,7 +125,8 @@ export default class Import extends ClientCommand<typeof Import> {
       relationships: [{ type: 'some', flags: ['cutover', 'verify'] }],
     }),
     abort: Flags.boolean({
-      description: 'Stop following, delete the imported keys and make rkv writable',
+      description:
+        'Stop following, delete the imported keys and libraries, and make rkv writable. With --from, also unpause Redis.',
       exclusive: ['follow', 'cutover', 'database'],
     }),
     database: Flags.integer({
@@ -126,6 +150,7 @@ export default class Import extends ClientCommand<typeof Import> {
     if (abort) return this.#abort();
     const source = await this.#redisOptions(from as string);
     if (verify) return this.#verify(source);
+    if (this.flags['without-source']) return this.#cutOverWithoutSource(source);
     return follow ? this.#follow(source) : this.#cutOver(source);
   }
 
@@ -134,14 +159,7 @@ export default class Import extends ClientCommand<typeof Import> {
     const { Follower } = await import('../src/tools/migrate/follow.js');
     const progress = new FollowProgress(this.structured);
     const { keys, commands } = await this.withClient(async (client) => {
-      const follower = new Follower(client, {
-        source,
-        targetDatabase: this.flags.database ?? null,
-        startsAgain: this.flags.again === true,
-        spoolDirectory: this.flags['spool-dir'],
-        onUnsupported: this.#skip,
-        warn: progress.warn,
-      });
+      const follower = new Follower(client, this.#followOptions(source, progress));
       await progress.showDuring(follower.run(), () => follower.status);
       return follower.status;
     });
@@ -149,6 +167,48 @@ export default class Import extends ClientCommand<typeof Import> {
       { cutover: true, keys, commands, skipped: this.#skipped },
       { text: () => 'cut over: rkv no longer follows Redis' },
     );
+  }
+
+  #followOptions(source: RedisOptions, { warn }: FollowProgress): FollowOptions {
+    return {
+      source,
+      targetDatabase: this.flags.database ?? null,
+      startsAgain: this.flags.again === true,
+      discardsCopy: this.flags['discard-copy'],
+      ignoresMaxMemory: this.flags['ignore-maxmemory'] === true,
+      spoolDirectory: this.flags['spool-dir'] ?? rkvHome(),
+      onUnsupported: this.#failUnlessSkipping,
+      onSkipped: this.#reportSkipped,
+      warn,
+    };
+  }
+
+  async #cutOverWithoutSource(source: RedisOptions): Promise<void> {
+    exitOnSignal('the cutover was interrupted; run it again');
+    const { Follower } = await import('../src/tools/migrate/follow.js');
+    const progress = new FollowProgress(this.structured);
+    const result = await this.withClient((client) => {
+      const follower = new Follower(client, this.#followOptions(source, progress));
+      const cutover = follower.cutOverWithoutSource(this.flags['allow-incomplete'] === true);
+      return progress.showDuring(cutover, () => follower.status);
+    });
+    const receivedUntil = result.receivedUntil && new Date(result.receivedUntil).toISOString();
+    await this.print(
+      { cutover: true, ...result, receivedUntil },
+      { text: () => 'cut over without the source: rkv accepts writes' },
+    );
+    const offsets = result.masters.map(({ offset }) => offset).join(', ');
+    if (receivedUntil)
+      this.note(
+        `warning: rkv lacks any writes after replication offset ${offsets}: those since ${receivedUntil}, and earlier ones that Redis had not sent yet`,
+      );
+    for (const problem of result.problems) this.note(`warning: ${problem}`);
+    this.#warnOfSkipped(result.skipped);
+  }
+
+  #warnOfSkipped(keys: number): void {
+    if (keys > 0)
+      this.note(`warning: rkv lacks ${count(keys, 'skipped key')}, which the importer has listed`);
   }
 
   async #verify(source: RedisOptions): Promise<void> {
@@ -166,7 +226,8 @@ export default class Import extends ClientCommand<typeof Import> {
       ),
     );
     await this.print(result, { text: () => describeVerification(result) });
-    if (result.differences.length > 0) this.setExitCode(EXIT_DIFFERENCES);
+    if (result.differences.length > 0 || result.libraries?.length)
+      this.setExitCode(EXIT_DIFFERENCES);
   }
 
   async #cutOver(source: RedisOptions): Promise<void> {
@@ -174,15 +235,24 @@ export default class Import extends ClientCommand<typeof Import> {
     exitOnSignal(
       `the cutover was interrupted${pauseMs ? ', and Redis may be paused' : ''}; run it again`,
     );
+    if (pauseMs !== undefined && source.database !== null)
+      this.note('warning: --pause also blocks the writes to all other databases of Redis');
     const { cutOver } = await import('../src/tools/migrate/cutover.js');
     const result = await this.withClient((client) =>
-      cutOver(client, { source, pauseMs, timeoutMs, onWait: (message) => this.note(message) }),
+      cutOver(client, {
+        source,
+        targetDatabase: this.flags.database,
+        pauseMs,
+        timeoutMs,
+        onWait: (message) => this.note(message),
+      }),
     );
     const pausedUntil = result.pausedUntil && new Date(result.pausedUntil).toISOString();
     await this.print(
       { cutover: true, ...result, pausedUntil },
       { text: () => 'cut over: rkv accepts writes' },
     );
+    this.#warnOfSkipped(result.skipped);
     if (result.alreadyCutOver)
       this.note('warning: an earlier command cut over; rkv lacks any writes to Redis since then');
     if (pausedUntil)
@@ -190,15 +260,43 @@ export default class Import extends ClientCommand<typeof Import> {
   }
 
   async #abort(): Promise<void> {
-    const { abortImport } = await import('../src/tools/migrate/cutover.js');
-    await this.withClient(abortImport);
-    await this.print({ aborted: true }, { text: () => 'aborted the import and deleted its keys' });
+    exitOnSignal('the abort was interrupted; run it again');
+    const { abortImport, findIntactMasters, unpause } = await import(
+      '../src/tools/migrate/cutover.js'
+    );
+    const { from } = this.flags;
+    const source = from === undefined ? null : await this.#redisOptions(from);
+    const { masters, ...result } = await this.withClient(async (client) => ({
+      masters: source && (await findIntactMasters(client, source)),
+      ...(await abortImport(client)),
+    }));
+    if (masters !== null && !(await unpause(masters)))
+      throw new RkvError('CONFLICT', 'the import is aborted, but Redis may still be paused', {
+        hint: 'CLIENT UNPAUSE on each master',
+      });
+    const { alreadyAborted, remainingSpool: spool } = result;
+    await this.print(
+      { aborted: true, ...result, unpaused: masters !== null },
+      {
+        text: () =>
+          alreadyAborted
+            ? 'the import was already aborted'
+            : 'aborted the import and deleted its keys',
+      },
+    );
+    if (masters === null)
+      this.note(
+        'Redis stays paused if a cutover with --pause was interrupted; to lift that, run this again with --from',
+      );
+    if (spool) this.note(`unless the importer was running, delete ${spool.path} on ${spool.host}`);
   }
 
   async #copy(): Promise<void> {
     exitOnSignal('the import was interrupted; run it again to complete it');
     const input = await this.#openInput();
     const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
+    const { afterLibraries } = await import('../src/tools/migrate/libraries.js');
+    const { readClusterVersion } = await import('../src/tools/migrate/target.js');
     const { database, from } = this.flags;
     const pass = (
       onUnsupported: ReadOptions['onUnsupported'],
@@ -209,25 +307,23 @@ export default class Import extends ClientCommand<typeof Import> {
       onLibrary,
     });
     const { keys, bytes } = await this.withClient(async (client) => {
+      const clusterVersion = await readClusterVersion(client);
       const checking = pass(this.#failUnlessSkipping, () => undefined);
       if (from === undefined)
         await withTransferProgress('checking', (report) =>
           checkRecords(input({ ...checking, onChecked: report }), {
             ...checking,
             database,
+            clusterVersion,
             report,
           }),
         );
       const libraries: Buffer[] = [];
       const importing = pass(this.#skip, (code) => libraries.push(code));
-      const totals = await withTransferProgress('importing', (report) =>
-        importRecords(client, input(importing), { ...importing, database, report }),
+      const records = afterLibraries(client, libraries, input(importing));
+      return withTransferProgress('importing', (report) =>
+        importRecords(client, records, { ...importing, database, clusterVersion, report }),
       );
-      for (const code of libraries) {
-        const args = [bulk('REPLACE'), code];
-        unwrapReply(await client.execute({ name: 'function|load', database: 0, args }));
-      }
-      return totals;
     });
     const skipped = this.#skipped;
     await this.print(
@@ -243,6 +339,10 @@ export default class Import extends ClientCommand<typeof Import> {
 
   readonly #skip = (error: RkvError): void => {
     this.#failUnlessSkipping(error);
+    this.#reportSkipped(error);
+  };
+
+  readonly #reportSkipped = (error: RkvError): void => {
     this.#skipped++;
     printAboveProgress(
       this.structured ? JSON.stringify({ skipped: error.message }) : `skipped ${error.message}`,

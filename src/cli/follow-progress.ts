@@ -33,7 +33,8 @@ function measure(first: Sample, last: Sample) {
 
 function describe(progress: ReturnType<typeof measure>): string {
   const { phase, keys, commands, bytesPerSecond, lagBytes, lagMs, etaMs } = progress;
-  if (phase === 'connecting') return 'connecting: waiting for the source';
+  if (phase === 'connecting')
+    return `connecting: waiting for the source${lagBytes > 0 ? `, ${formatSize(lagBytes)} not yet applied` : ''}`;
   const lag = lagMs < 1000 ? `${lagMs}ms` : formatDuration(lagMs);
   const parts = [
     phase === 'copying' && count(keys, 'key'),
@@ -60,12 +61,12 @@ export class FollowProgress {
     this.#log(warning, this.#isJson ? JSON.stringify({ warning }) : `warning: ${warning}`);
   };
 
-  async showDuring(work: Promise<void>, status: () => FollowStatus): Promise<void> {
+  async showDuring<T>(work: Promise<T>, status: () => FollowStatus): Promise<T> {
     const timer = setInterval(
       () => this.#show({ ...status(), at: performance.now() }),
       INTERVAL_MS,
     );
-    await work.finally(() => {
+    return work.finally(() => {
       clearInterval(timer);
       if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
     });

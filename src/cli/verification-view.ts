@@ -6,15 +6,19 @@ import { count } from './transfer.js';
 export function describeVerification({
   keys,
   differences,
+  libraries,
   changing,
   changingKeys,
   truncated,
 }: Verification): string {
-  const outcome = `${truncated ? 'stopped after ' : ''}${count(differences.length, 'difference')}`;
+  const outcome = `${truncated ? 'stopped after ' : ''}${count(differences.length + (libraries?.length ?? 0), 'difference')}`;
   const unverified =
     changing > 0 ? `; ${count(changing, 'key')} changed too often to be verified` : '';
   return [
     ...differences.map((difference) => `${difference.kind}: ${describeKey(difference)}`),
+    ...(libraries?.map((name) => `library: ${name}`) ?? [
+      'unverified: the function libraries, since FUNCTION LIST was refused',
+    ]),
     ...changingKeys.map((key) => `changing: ${describeKey(key)}`),
     `compared ${count(keys, 'key')}: ${outcome}${unverified}`,
   ].join('\n');

@@ -1,6 +1,6 @@
 /** What the tests of `rkv import --follow` share. */
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { Redis, type RedisOptions } from 'ioredis';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
@@ -18,6 +18,21 @@ export const failed = (code: number, text: string) => ({
   code,
   stderr: expect.stringContaining(text),
 });
+
+/** Extracts the words that a command has advised. */
+export function advice({ stderr }: { stderr: string }, pattern: RegExp): string[] {
+  expect(stderr).toMatch(pattern);
+  return pattern.exec(stderr)![0].split(' ');
+}
+export const WITHOUT_SOURCE = /--cutover --without-source/;
+
+/** Makes writes whose loss or repetition changes the result. */
+export const count = (redis: Redis, key = 'n') =>
+  Promise.all(
+    Array.from({ length: 100 }, (_, i) => redis.multi().incr(key).rpush(`{${key}}log`, i).exec()),
+  );
+export const library = (name: string, functionName = name) =>
+  `#!lua name=${name}\nredis.register_function('${functionName}', function() return 1 end)`;
 
 /** Runs write-commands.txt, and returns the number of commands that the server accepted. */
 export async function runWriteCommands(redis: Redis): Promise<number> {
@@ -50,6 +65,7 @@ export class FollowFixture {
       for (const cleanup of this.cleanups.splice(0).reverse()) await cleanup();
       await abortImport(this.client).catch(() => undefined);
       await this.client.call('FLUSHALL', []);
+      await this.client.call('FUNCTION|FLUSH', []);
       // An aborted import replaces the record of a cutover, so the next test needs no --again.
       const request = { backupId: IMPORT_BACKUP_ID, revision: 0, wallOffsetMs: 0 };
       await waitFor('an import', () => this.client.admin.backup.startRestore(request));
@@ -67,8 +83,12 @@ export class FollowFixture {
     return redis.on('error', () => undefined);
   }
 
-  async startRedis(args: readonly string[] = [], program?: string) {
-    const server = await RedisServer.start(['--repl-diskless-sync-delay', '0', ...args], program);
+  async startRedis(args: readonly string[] = [], program?: string, fixedPort?: number) {
+    const server = await RedisServer.start(
+      ['--repl-diskless-sync-delay', '0', ...args],
+      program,
+      fixedPort,
+    );
     let stopped: Promise<void> | undefined;
     const stop = () => (stopped ??= server.stop());
     this.cleanups.push(stop);
@@ -111,6 +131,10 @@ export class FollowFixture {
     const importer = this.follow(args);
     await importer.prints('"phase":"following"');
     return importer;
+  }
+
+  async spools(): Promise<string[]> {
+    return (await readdir(this.sandbox.home)).filter((name) => name.startsWith('rkv-import-'));
   }
 
   /** Changes with every new copy. */

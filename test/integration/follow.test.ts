@@ -1,9 +1,18 @@
 /** `rkv import --follow` with a real Redis. Versions, topologies and more failures are in test/long. */
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it } from 'vitest';
 import { installSubproject } from '../../scripts/lib/subproject.js';
 import { REDIS_SERVER } from '../redis/differential/server.js';
-import { FollowFixture, failed, runWriteCommands } from './follow-support.js';
+import {
+  advice,
+  count,
+  FollowFixture,
+  failed,
+  runWriteCommands,
+  WITHOUT_SOURCE,
+} from './follow-support.js';
 import { kill, waitFor } from './support.js';
 
 describe.skipIf(!REDIS_SERVER)('following Redis', () => {
@@ -41,6 +50,38 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
     expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);
     expect(await rkv.import('--abort')).toMatchObject(failed(1, 'not following'));
+  });
+
+  it('keeps all received writes when the importer dies and Redis restarts empty', async () => {
+    const { redis, from, port, stop } = await rkv.startRedis();
+    await count(redis);
+    const importer = await rkv.startFollowing(from);
+    const signalNodes = (signal: NodeJS.Signals) => {
+      for (const { pid } of rkv.cluster.nodes) process.kill(pid!, signal);
+    };
+    rkv.cleanups.push(() => signalNodes('SIGCONT'));
+    signalNodes('SIGSTOP');
+    for (let i = 0; i < 20; i++) await count(redis);
+    await redis.set('last', 'the end');
+    const spool = join(rkv.sandbox.home, ...(await rkv.spools()));
+    await importer.until(async () => {
+      const names = await readdir(spool, { recursive: true });
+      const segment = names.find((name) => name.endsWith('.stream'))!;
+      return (await readFile(join(spool, segment))).includes('the end\r\n');
+    });
+    await importer.kill();
+    await stop();
+    signalNodes('SIGCONT');
+    await rkv.startRedis([], undefined, port);
+
+    const refusal = await rkv.import(...from, '--follow');
+    expect(refusal).toMatchObject(failed(7, 'only copy'));
+    expect(await rkv.client.call('EXISTS', ['n', 'last'])).toBe(1);
+    expect(await rkv.import(...from, ...advice(refusal, WITHOUT_SOURCE))).toMatchObject(
+      failed(0, 'lacks any writes after'),
+    );
+    expect(await rkv.client.call('INCR', ['n'])).toBe(2101);
+    expect(await rkv.spools()).toEqual([]);
   });
 
   it('moves a running application while the importer and a node are killed', async ({ signal }) => {

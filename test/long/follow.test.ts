@@ -5,11 +5,16 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { execa } from 'execa';
 import type { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
-import { IMPORT_BACKUP_ID } from '../../src/api/backup.js';
 import { keySlot } from '../../src/shard/slot.js';
-import { abortImport, cutOver } from '../../src/tools/migrate/cutover.js';
+import { cutOver } from '../../src/tools/migrate/cutover.js';
 import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
-import { FollowFixture, failed, runWriteCommands } from '../integration/follow-support.js';
+import {
+  count,
+  FollowFixture,
+  failed,
+  library,
+  runWriteCommands,
+} from '../integration/follow-support.js';
 import { waitFor } from '../integration/support.js';
 import { freePort, REDIS_SERVER } from '../redis/differential/server.js';
 import { useCertificates } from '../support/certificates.js';
@@ -19,14 +24,7 @@ const MIB = 1024 * 1024;
 const rkv = new FollowFixture(1);
 const certificates = useCertificates();
 
-/** Makes writes whose loss or repetition changes the result. */
-const count = (redis: Redis, key = 'n') =>
-  Promise.all(
-    Array.from({ length: 100 }, (_, i) => redis.multi().incr(key).rpush(`{${key}}log`, i).exec()),
-  );
 const has = (key: string, value: unknown) => async () => (await rkv.target.get(key)) === `${value}`;
-const library = (name: string) =>
-  `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
 const offsetOf = async (redis: Redis) =>
   /master_repl_offset:\d+/.exec(await redis.info('replication'))?.[0];
 const replicated = (master: Redis, replica: Redis) =>
@@ -162,8 +160,9 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
 });
 
 describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
-  async function prepare() {
-    const { redis, from } = await rkv.startRedis();
+  async function prepare(path = '') {
+    const { redis, port } = await rkv.startRedis();
+    const from = ['--from', `redis://127.0.0.1:${port}${path}`];
     await rkv.startFollowing(from);
     rkv.cleanups.push(() => vi.restoreAllMocks());
     const timeoutMs = 20_000;
@@ -185,15 +184,18 @@ describe.skipIf(!REDIS_SERVER)('a racing cutover', () => {
     expect(error).toContain('another command has cut over');
   });
 
-  it('reports a write that came too late, and warns when it is repeated', async () => {
-    const { redis, from, backup, original, options } = await prepare();
-    vi.spyOn(backup, 'finishRestore').mockImplementation(async (...args) => {
-      await original.finishRestore(...args);
-      await redis.incr('late');
-    });
-    await expect(cutOver(rkv.client, options)).rejects.toThrow('written to during the cutover');
-    expect((await rkv.import(...from, '--cutover')).stderr).toContain('an earlier command');
-  });
+  it.for(['', '/0'])(
+    'reports a late write to redis://host%s, and warns when repeated',
+    async (path) => {
+      const { redis, from, backup, original, options } = await prepare(path);
+      vi.spyOn(backup, 'finishRestore').mockImplementation(async (...args) => {
+        await original.finishRestore(...args);
+        await redis.incr('late');
+      });
+      await expect(cutOver(rkv.client, options)).rejects.toThrow('written to during the cutover');
+      expect((await rkv.import(...from, '--cutover')).stderr).toContain('an earlier command');
+    },
+  );
 });
 
 describe.skipIf(!REDIS_SERVER)('failures', () => {
@@ -268,24 +270,6 @@ describe.skipIf(!REDIS_SERVER)('failures', () => {
     await rkv.finish(importer, from);
     expect(await rkv.target.exists('deleted')).toBe(0);
     expect(await rkv.target.function('LIST')).toEqual([]);
-  });
-
-  it('waits with a cutover while the import is between two copies', async () => {
-    const { redis, from, port } = await rkv.startRedis();
-    await count(redis);
-    await (await rkv.startFollowing(from)).kill();
-    const { backup } = rkv.client.admin;
-    await abortImport(rkv.client);
-    const getRestore = vi.spyOn(backup, 'getRestore');
-    const source = { ...parseRedisUrl(`redis://127.0.0.1:${port}`), timeoutMs: 10_000 };
-    const cutover = cutOver(rkv.client, { source, timeoutMs: 120_000 });
-    await expect.poll(() => getRestore.mock.settledResults[0]?.type).toBe('fulfilled');
-    getRestore.mockRestore();
-    await backup.startRestore({ backupId: IMPORT_BACKUP_ID, revision: 0, wallOffsetMs: 0 });
-    const importer = rkv.follow(from);
-    await cutover;
-    expect(await importer.exited).toMatchObject({ code: 0 });
-    expect(await rkv.target.incr('n')).toBe(101);
   });
 
   it('recovers from kills while receiving and copying, and fences off frozen importers', async () => {

@@ -8,13 +8,22 @@ import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types.js';
 import { runToEnd } from '../../common/steps.js';
 import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
-import { findMasters, inspectMaster, type RedisOptions } from './redis-source.js';
+import {
+  findMasters,
+  hasHistory,
+  inspectMaster,
+  type MasterState,
+  type RedisOptions,
+} from './redis-source.js';
 
 const POLL_MS = 20;
 const RESAMPLE_MS = 250;
 const SLOW_MS = 1000;
-/** How long the importer may take to start a new copy after it has discarded the previous one. */
-const RECOPY_GAP_MS = 5000;
+
+export const HISTORY_LOST =
+  'Redis no longer has the replication history that rkv followed, so rkv may have the only copy of its data';
+export const WITHOUT_SOURCE_HINT =
+  'if Redis or its data is lost for good, keep what rkv has received with --cutover --without-source';
 
 /** A position in the replication stream of one master. */
 export interface Position {
@@ -28,14 +37,40 @@ export interface Position {
 export interface MasterCheckpoint extends Position {
   /** The database that the stream has selected. */
   readonly database: number;
+  /** How many commands after `offset` have been applied, if a huge one had to be split. */
+  readonly appliedParts?: number;
+  /** How many of the master's keys rkv lacks. The spool has their names. */
+  readonly skipped?: number;
+  /** The offset after the last write to an imported database. Pings and messages do not move it. */
+  readonly writeOffset?: number;
+  readonly isRedis6?: boolean;
+  readonly server?: Pick<RedisOptions, 'host' | 'port'> | undefined;
 }
 
-/** Stored as JSON, and opaque to the server. */
+export interface SpoolLocation {
+  readonly host: string;
+  readonly path: string;
+}
+
+/** Stored as JSON, and opaque to the server. Version 1.0.0-rc.2 wrote none of the optional fields. */
 export interface Checkpoint {
   /** Random for each importer. With `sequence`, it makes every checkpoint unique. */
   readonly owner: string;
   readonly sequence: number;
-  readonly phase: 'copying' | 'following';
+  /**
+   * - `copying`: there is no complete copy yet.
+   * - `loading`: the spool has verified snapshots at `masters`, and rkv may have only part of them.
+   * - `following`: rkv has the source's data as of `masters`.
+   */
+  readonly phase: 'copying' | 'loading' | 'following';
+  /** Has what was received after `masters`. */
+  readonly spool?: SpoolLocation | undefined;
+  /** A spool that is incomplete or superseded, and that the next importer deletes. */
+  readonly obsoleteSpool?: SpoolLocation | undefined;
+  /** The import that is about to replace this one, and that inherits this checkpoint. */
+  readonly successor?: number | undefined;
+  /** `host:port`, from the URL. */
+  readonly sourceAddress?: string;
   readonly sourceDatabase: number | null;
   readonly targetDatabase: number | null;
   /** The longest delay of a command with a relative TTL, which expires later by that much. */
@@ -59,27 +94,67 @@ export async function checkpointOf(client: Client, id: number): Promise<Checkpoi
   return json && JSON.parse(Buffer.from(json).toString());
 }
 
-/** Returns null unless an import is open. */
-export async function readCheckpoint(
-  client: Client,
-): Promise<{ id: number; checkpoint: Checkpoint | null } | null> {
-  const restore = await latestImport(client);
-  if (restore?.phase !== 'loading') return null;
-  return { id: restore.id, checkpoint: await checkpointOf(client, restore.id) };
+/** Like `checkpointOf`, but an import that has stored none yet has that of the one it replaced. */
+export async function effectiveCheckpoint(client: Client, id: number): Promise<Checkpoint | null> {
+  const own = await checkpointOf(client, id);
+  if (own !== null || id === 1) return own;
+  const previous = await checkpointOf(client, id - 1);
+  return previous?.successor === id ? previous : null;
 }
 
+export interface OpenImport {
+  readonly id: number;
+  readonly checkpoint: Checkpoint | null;
+}
+
+/** Returns null unless an import is open. */
+export async function readCheckpoint(client: Client): Promise<OpenImport | null> {
+  const restore = await latestImport(client);
+  if (restore?.phase !== 'loading') return null;
+  return { id: restore.id, checkpoint: await effectiveCheckpoint(client, restore.id) };
+}
+
+export const countSkipped = (checkpoint: Checkpoint | null): number =>
+  checkpoint?.masters.reduce((sum, { skipped = 0 }) => sum + skipped, 0) ?? 0;
+
+/** Whether the source still has every write that the checkpoint covers. */
+export const hasKeptHistory = ({ masters }: Checkpoint, source: readonly MasterState[]): boolean =>
+  masters.every(({ replicationId, offset, writeOffset = offset }) =>
+    source.some((master) => hasHistory(master, replicationId, writeOffset)),
+  );
+
 /**
- * An importer that must copy again aborts its import and then starts another. Waits until that gap
- * has passed, so that the caller does not mistake it for the end of the import.
+ * Throws `CONFLICT` unless a command names the databases that the import follows.
+ *
+ * @param target - Undefined accepts any.
  */
-export async function awaitRecopyStart(client: Client, timeoutMs: number): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  let gapEnd = performance.now() + RECOPY_GAP_MS;
-  for (; performance.now() < Math.min(deadline, gapEnd); await sleep(RESAMPLE_MS)) {
-    const restore = await latestImport(client);
-    if (restore?.phase === 'aborting') gapEnd = performance.now() + RECOPY_GAP_MS;
-    else if (restore?.phase !== 'aborted') return;
-  }
+export function checkDatabases(
+  checkpoint: Checkpoint | null,
+  source: number | null,
+  target: number | null | undefined,
+): void {
+  if (checkpoint === null) return;
+  const { sourceDatabase, targetDatabase } = checkpoint;
+  const isSameTarget = target === undefined || (target ?? source) === (targetDatabase ?? source);
+  if (source === sourceDatabase && isSameTarget) return;
+  const url = sourceDatabase === null ? 'without a database' : `that ends in /${sourceDatabase}`;
+  const flag = targetDatabase === null ? 'no --database' : `--database ${targetDatabase}`;
+  throw new RkvError('CONFLICT', 'the import was started with other databases', {
+    hint: `use a URL ${url}, and ${flag}`,
+  });
+}
+
+/** Whether applying the commands would do more than delete keys that have expired. */
+export async function hasWrites(client: Client, commands: readonly Command[]): Promise<boolean> {
+  const database = commands[0]?.database;
+  if (database === undefined) return false;
+  const mayBeExpiry = (command: Command): boolean =>
+    /^(del|unlink)$/.test(command.name) &&
+    command.args.length === 1 &&
+    command.database === database;
+  if (!commands.every(mayBeExpiry)) return true;
+  const args = commands.flatMap((command) => command.args);
+  return unwrapReply(await client.execute({ name: 'exists', database, args })) !== 0;
 }
 
 /** Returns Infinity during a copy, or if the checkpoint has other replication IDs than `targets`. */
@@ -103,28 +178,27 @@ export async function awaitCaughtUp(
   source: RedisOptions,
   timeoutMs: number,
   onSlow?: () => void,
-): Promise<void> {
+): Promise<Checkpoint> {
   const startedAt = performance.now();
-  let targets: Position[] = [];
+  let targets: MasterState[] = [];
   for (let bytes = Infinity; ; await sleep(bytes === Infinity ? RESAMPLE_MS : POLL_MS)) {
     // A failover or a new copy changes the streams, so the old target offsets may never be reached.
     if (bytes === Infinity)
       targets = await Promise.all((await findMasters(source)).map(inspectMaster));
-    let open = await readCheckpoint(client);
-    if (open === null) {
-      await awaitRecopyStart(client, startedAt + timeoutMs - performance.now());
-      open = await readCheckpoint(client);
-    }
+    const open = await readCheckpoint(client);
     if (open === null) throw new RkvError('NOT_FOUND', 'the cluster is not following Redis');
     bytes = bytesBehind(open.checkpoint, targets);
-    if (bytes === 0) return;
+    if (bytes === 0) return open.checkpoint as Checkpoint;
     const waitedMs = performance.now() - startedAt;
     if (waitedMs >= SLOW_MS) onSlow?.();
     if (waitedMs < timeoutMs) continue;
     const lag = bytes === Infinity ? 'not following this source' : `${bytes} bytes behind`;
     const state = open.checkpoint?.phase === 'following' ? lag : 'still copying';
+    const isLost = open.checkpoint !== null && !hasKeptHistory(open.checkpoint, targets);
     throw new RkvError('TIMEOUT', `the import did not catch up in time: it is ${state}`, {
-      hint: 'check that rkv import --follow is running',
+      hint: isLost
+        ? `check the address; ${WITHOUT_SOURCE_HINT}`
+        : 'check that rkv import --follow is running',
     });
   }
 }

@@ -15,6 +15,7 @@ import { keySlot } from '../../shard/slot.js';
 import type { Checkpoint, MasterCheckpoint } from './checkpoint.js';
 import { describeKey } from './records.js';
 import { RecopyNeeded } from './replication.js';
+import type { SkippedKeys } from './skipped-keys.js';
 
 /** A change ends with the command that exceeds this, and must still fit in a request. */
 const MAX_CHANGE_BYTES = MAX_VALUE_BYTES / 2;
@@ -53,11 +54,10 @@ export interface Change {
   readonly commands: readonly Command[];
   /** The size of the commands in an RKV.EXEC request. */
   readonly bytes: number;
-  /** The stream's replication offset and selected database after the change. */
-  readonly offset: number;
-  readonly database: number;
-  /** Whether the change ends within a command, where the stream cannot be resumed. */
-  readonly isPartial: boolean;
+  /** Where to resume after the change. */
+  readonly end: Required<
+    Pick<MasterCheckpoint, 'offset' | 'database' | 'appliedParts' | 'skipped'>
+  >;
 }
 
 interface StreamInput {
@@ -79,7 +79,9 @@ export function cannotApply(command: Command, offset: number, reason: string): R
   return new RkvError(
     'USAGE',
     `cannot apply ${name.toUpperCase().replace('|', ' ')}${target}, at replication offset ${offset}: ${reason}`,
-    { hint: 'stop the application from sending it, run rkv import --abort, and follow again' },
+    {
+      hint: 'stop the application from sending it, run rkv import --abort with the same --from, and follow again',
+    },
   );
 }
 
@@ -152,7 +154,8 @@ export class CommandStream {
   readonly #filter: DatabaseFilter;
   /** The master's slots, as inclusive ranges. Null outside a Redis Cluster. */
   readonly #slots: readonly number[][] | null;
-  readonly #changes = this.#readChanges();
+  readonly #skipped: SkippedKeys | undefined;
+  readonly #changes: Generator<Change | null, never>;
   readonly #parser = new RequestParser({
     maxInlineBytes: MAX_PARSED_BYTES,
     maxArguments: MAX_PARSED_BYTES,
@@ -163,40 +166,58 @@ export class CommandStream {
   #database: number;
   #isInMulti = false;
 
-  constructor(input: StreamInput, start: MasterCheckpoint, filter: DatabaseFilter) {
+  constructor(
+    input: StreamInput,
+    start: MasterCheckpoint,
+    filter: DatabaseFilter,
+    skipped?: SkippedKeys,
+  ) {
     const { slots, offset, database } = start;
     this.#input = input;
     this.#filter = filter;
     this.#slots = slots ? slots.split(',').map((range) => range.split('-').map(Number)) : null;
     this.#readOffset = offset;
     this.#database = database;
+    this.#skipped = skipped;
+    this.#changes = this.#readChanges(start.appliedParts ?? 0);
   }
 
   /**
-   * Returns null if the next change has not arrived in full.
+   * Returns null if the next change has not arrived in full, and forever after an error.
    *
    * @throws {RecopyNeeded} If the change involves other masters.
    * @throws {RkvError} `USAGE` if rkv cannot apply it.
    */
   next(): Change | null {
-    return this.#changes.next().value;
+    return this.#changes.next().value ?? null;
   }
 
   get #offset(): number {
     return this.#readOffset - this.#parser.unreadBytes;
   }
 
-  *#readChanges(): Generator<Change | null, never> {
+  /** @param partsToOmit - How many of the first commands an earlier importer has applied. */
+  *#readChanges(partsToOmit: number): Generator<Change | null, never> {
     const commands: Command[] = [];
     let bytes = 0;
+    const position = () => ({
+      offset: this.#offset,
+      database: this.#database,
+      skipped: this.#skipped?.size ?? 0,
+      appliedParts: partsToOmit,
+    });
+    let end = position();
     const take = (isPartial: boolean): Change => {
-      const change = { bytes, offset: this.#offset, database: this.#database, isPartial };
+      end = isPartial ? { ...end, appliedParts: end.appliedParts + commands.length } : position();
+      const change = { bytes, end, commands: commands.splice(0) };
       bytes = 0;
-      return { ...change, commands: commands.splice(0) };
+      return change;
     };
     for (;;) {
       while (!this.#parse()) yield null;
-      for (const part of this.#translate(this.#parsedCommand()).flatMap(split)) {
+      const parts = this.#translate(this.#parsedCommand()).flatMap(split);
+      partsToOmit -= parts.splice(0, partsToOmit).length;
+      for (const part of parts) {
         if (bytes > MAX_CHANGE_BYTES) yield take(true);
         commands.push(part);
         bytes += requestBytes(part) + COMMAND_OVERHEAD_BYTES;
@@ -234,6 +255,12 @@ export class CommandStream {
     this.#checkSlots(normalized);
     const command = this.#mapDatabase(normalized);
     if (command === null) return [];
+    const kept = this.#skipped?.filter(command, this.#offset) ?? [command];
+    return kept.flatMap((each) => this.#adapt(each, normalized));
+  }
+
+  /** @param normalized - The source's command, for error messages. */
+  #adapt(command: Command, normalized: Command): Command[] {
     const { name, database } = command;
     if (findSpec(name) === undefined) this.#reject(normalized, 'rkv does not support this command');
     if (name.startsWith('eval')) this.#reject(normalized, 'scripts must replicate their effects');

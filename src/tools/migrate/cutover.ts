@@ -1,10 +1,27 @@
 /** Ends `rkv import --follow`. These functions talk to rkv and the source, never to the importer. */
+import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
-import { awaitCaughtUp, awaitRecopyStart, latestImport } from './checkpoint.js';
+import {
+  awaitCaughtUp,
+  type Checkpoint,
+  checkDatabases,
+  checkpointOf,
+  countSkipped,
+  effectiveCheckpoint,
+  HISTORY_LOST,
+  hasKeptHistory,
+  hasWrites,
+  latestImport,
+  type MasterCheckpoint,
+  readCheckpoint,
+  type SpoolLocation,
+  WITHOUT_SOURCE_HINT,
+} from './checkpoint.js';
+import { CommandStream } from './command-stream.js';
 import {
   findMasters,
   inspectMaster,
@@ -12,6 +29,8 @@ import {
   type RedisOptions,
   withRedis,
 } from './redis-source.js';
+import { readBacklog } from './replication.js';
+import { findSpool, removeSpools } from './spool.js';
 
 /** How long a source that is not paused must go without a write. */
 const QUIET_MS = 1000;
@@ -23,6 +42,8 @@ const RETRY_MS = 100;
 
 export interface CutoverOptions {
   readonly source: RedisOptions;
+  /** If given, it must be the one that the import writes to. */
+  readonly targetDatabase?: number | undefined;
   /** How long to block the source's writes. Without it, the application must have stopped them. */
   readonly pauseMs?: number | undefined;
   readonly timeoutMs: number;
@@ -37,13 +58,15 @@ export interface CutoverResult {
   readonly pausedUntil: number | null;
   /** An earlier command had decided the cutover, so this one neither paused nor checked the source. */
   readonly alreadyCutOver: boolean;
+  /** How many of the source's keys rkv lacks because of `--skip-unsupported`. */
+  readonly skipped: number;
 }
 
 /** An import's calls are safe to repeat even after the deduplication window. */
 export const isRepeatable = (error: RkvError): boolean =>
   isTransient(error) || error.code === 'EXPIRED';
 
-function noImport(): never {
+export function noImport(): never {
   throw new RkvError('NOT_FOUND', 'the cluster is not following a Redis server');
 }
 
@@ -53,33 +76,129 @@ export async function isCutOver(client: Client, id: number): Promise<boolean> {
   return restore?.id === id && (restore.phase === 'finishing' || restore.phase === 'finished');
 }
 
-/** Opens the cluster to writes. Throws `CONFLICT` if the import was aborted. */
-export const finishImport = (client: Client, id: number): Promise<void> =>
-  retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
+/** Opens the cluster to writes, and deletes the spool. Throws `CONFLICT` if the import was aborted. */
+export async function finishImport(client: Client, id: number): Promise<void> {
+  await retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
     client.admin.backup.finishRestore(id, []).catch(async (error: RkvError) => {
       // The importer also finishes a cutover that it notices, and may change the phase first.
       const hasRaced = error.code === 'CONFLICT' && (await isCutOver(client, id));
       throw hasRaced ? new RkvError('NOT_READY', error.message) : error;
     }),
   );
+  tryRemoveSpools(await checkpointOf(client, id));
+}
 
-/** Deletes the imported keys and opens the cluster. Throws `NOT_FOUND` after a cutover. */
-export async function abortImport(client: Client): Promise<void> {
-  const { id, phase } = (await latestImport(client)) ?? noImport();
-  if (phase === 'finished') noImport();
-  await retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
-    client.admin.backup.abortRestore(id),
+/** Returns the spool if it remains, on another machine or under another user. */
+function tryRemoveSpools(checkpoint: Checkpoint | null): SpoolLocation | null {
+  const spool = checkpoint?.spool ?? null;
+  try {
+    const isLocal = spool === null || spool.host === hostname() || findSpool(spool);
+    removeSpools(checkpoint ?? {});
+    return isLocal ? null : spool;
+  } catch {
+    return spool;
+  }
+}
+
+/**
+ * Deletes the imported keys and libraries and the spool, and opens the cluster.
+ *
+ * @returns Whether an earlier command had done so, and a spool that this one could not delete.
+ * @throws {RkvError} `NOT_FOUND` after a cutover.
+ */
+export async function abortImport(client: Client) {
+  for (let alreadyAborted = true; ; alreadyAborted = false) {
+    const { id, phase } = (await latestImport(client)) ?? noImport();
+    if (phase === 'finished') noImport();
+    if (phase === 'aborted') {
+      const checkpoint = await effectiveCheckpoint(client, id);
+      // With a spool, all libraries are the source's. After an earlier abort, they may be an application's.
+      if (checkpoint?.spool && !alreadyAborted) await client.call('FUNCTION|FLUSH', []);
+      return { alreadyAborted, remainingSpool: tryRemoveSpools(checkpoint) };
+    }
+    await retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
+      client.admin.backup.abortRestore(id),
+    ).catch((error: RkvError) => {
+      // The importer may just have replaced the import to load a snapshot.
+      if (error.code !== 'CONFLICT' || phase === 'finishing') throw error;
+    });
+  }
+}
+
+/** Returns the source's masters. Throws unless they still have the data that an abort deletes. */
+export async function findIntactMasters(
+  client: Client,
+  source: RedisOptions,
+): Promise<RedisMaster[]> {
+  const checkpoint = (await readCheckpoint(client))?.checkpoint;
+  try {
+    const masters = await findMasters(source);
+    const states = await Promise.all(masters.map(inspectMaster));
+    if (!checkpoint || hasKeptHistory(checkpoint, states)) return masters;
+    throw new RkvError('CONFLICT', HISTORY_LOST);
+  } catch (error) {
+    if (!checkpoint) throw error;
+    const { code, message } = toRkvError(error);
+    throw new RkvError(code, message, {
+      hint: `${WITHOUT_SOURCE_HINT}; to delete it, omit --from`,
+    });
+  }
+}
+
+/** Returns whether all of the masters accept writes again. */
+export async function unpause(masters: Iterable<RedisMaster>): Promise<boolean> {
+  const calls = Array.from(masters, (master) =>
+    withRedis(master, ({ call }) => call('CLIENT', 'UNPAUSE')),
   );
+  return (await Promise.allSettled(calls)).every(({ status }) => status === 'fulfilled');
 }
 
 /** Samples differ after any write or failover. The offset is left out: pings, messages and expiry move it. */
-const sampleWrites = (masters: readonly RedisMaster[]) =>
-  Promise.all(masters.map(async (master) => ({ ...(await inspectMaster(master)), offset: 0 })));
+async function sampleWrites(masters: readonly RedisMaster[]) {
+  const states = await Promise.all(masters.map(inspectMaster));
+  return states.map(({ slots, replicationId, changes, lastSave, isMigrating }) => ({
+    slots,
+    replicationId,
+    changes,
+    lastSave,
+    isMigrating,
+  }));
+}
+
+/** Like `sampleWrites`, but only for the imported database, and only up to the checkpoint. */
+const lastWrites = ({ masters }: Checkpoint) =>
+  masters.map(({ replicationId, offset, writeOffset = offset }) => [replicationId, writeOffset]);
+
+/** Whether the master's backlog has a write to the imported database after the checkpoint. */
+async function hasLaterWrite(
+  client: Client,
+  master: RedisMaster,
+  checkpoint: Checkpoint,
+): Promise<boolean> {
+  const start = checkpoint.masters[0] as MasterCheckpoint;
+  const chunks: Buffer[] = [];
+  const input = { commands: { read: () => chunks.shift() ?? null }, isRedis6: false };
+  const stream = new CommandStream(input, start, checkpoint);
+  for await (const bytes of readBacklog(master, start)) {
+    chunks.push(bytes);
+    for (let change = stream.next(); change !== null; change = stream.next())
+      if (await hasWrites(client, change.commands)) return true;
+  }
+  return false;
+}
 
 async function drainAndFinish(
   client: Client,
-  { source, pauseMs, timeoutMs, onWait }: CutoverOptions,
+  { source, targetDatabase, pauseMs, timeoutMs, onWait }: CutoverOptions,
 ): Promise<CutoverResult> {
+  const [{ slots }] = (await findMasters(source).catch((error: RkvError) => {
+    if (error.code !== 'UNREACHABLE') throw error;
+    throw new RkvError(error.code, error.message, {
+      hint: `check the address; ${WITHOUT_SOURCE_HINT}`,
+    });
+  })) as [RedisMaster];
+  /** Whether other databases may go on taking writes, which Redis does not count separately. */
+  const isShared = source.database !== null && slots === '' && pauseMs === undefined;
   const deadline = performance.now() + timeoutMs;
   const paused = new Map<string, RedisMaster>();
   let lastWait = '';
@@ -91,13 +210,42 @@ async function drainAndFinish(
     awaitCaughtUp(client, source, deadline - performance.now(), () =>
       reportWait('waiting for rkv to catch up; rkv import --follow must be running'),
     );
+  const stillWritten = (): RkvError => {
+    reportWait('waiting for the writes to Redis to stop');
+    return new RkvError('TIMEOUT', 'the source is still being written to', {
+      hint: isShared
+        ? `stop the clients of database ${source.database}`
+        : 'stop its clients, or block their writes with --pause 10m',
+    });
+  };
   const checkNoWritesSince = async (sample: unknown): Promise<void> => {
     const later = await sampleWrites(await findMasters(source));
-    if (isDeepStrictEqual(sample, later) && !later.some(({ isMigrating }) => isMigrating)) return;
-    reportWait('waiting for the writes to Redis to stop');
-    throw new RkvError('TIMEOUT', 'the source is still being written to', {
-      hint: 'stop its clients, or block their writes with --pause 10m',
+    if (!isDeepStrictEqual(sample, later) || later.some(({ isMigrating }) => isMigrating))
+      throw stillWritten();
+  };
+  const awaitQuietServer = async (sample: unknown): Promise<Checkpoint> => {
+    if (pauseMs === undefined) {
+      await sleep(QUIET_MS);
+      await checkNoWritesSince(sample);
+    }
+    const checkpoint = await catchUp().catch(async (error: RkvError) => {
+      // Otherwise a timeout would blame the importer for the lag that new writes cause.
+      if (error.code === 'TIMEOUT') await checkNoWritesSince(sample);
+      throw error;
     });
+    await checkNoWritesSince(sample);
+    return checkpoint;
+  };
+  const awaitQuietDatabase = async (sample: unknown): Promise<Checkpoint> => {
+    const before = (await readCheckpoint(client))?.checkpoint;
+    await sleep(QUIET_MS);
+    const hasChanged = async (after?: Checkpoint | null): Promise<boolean> =>
+      !isDeepStrictEqual(before && lastWrites(before), after && lastWrites(after)) &&
+      !isDeepStrictEqual(sample, await sampleWrites(await findMasters(source)));
+    if (await hasChanged((await readCheckpoint(client))?.checkpoint)) throw stillWritten();
+    const checkpoint = await catchUp();
+    if (await hasChanged(checkpoint)) throw stillWritten();
+    return checkpoint;
   };
   /** Catches up between two equal samples, which proves that rkv has every write. */
   const drain = async () => {
@@ -114,49 +262,62 @@ async function drainAndFinish(
         await withRedis(master, ({ call }) => call('CLIENT', 'PAUSE', Math.ceil(pauseMs), 'WRITE'));
       }
     const sample = await sampleWrites(masters);
-    if (pauseMs === undefined) {
-      await sleep(QUIET_MS);
-      // Otherwise a timeout would blame the importer for the lag that new writes cause.
-      await checkNoWritesSince(sample);
-    }
-    await catchUp().catch(async (error: RkvError) => {
-      if (error.code === 'TIMEOUT') await checkNoWritesSince(sample);
-      throw error;
-    });
-    await checkNoWritesSince(sample);
+    const checkpoint = await (isShared ? awaitQuietDatabase(sample) : awaitQuietServer(sample));
+    checkDatabases(checkpoint, source.database, targetDatabase);
+    if ((await latestImport(client))?.id !== id)
+      throw new RkvError('TIMEOUT', 'the import has only just copied the keys');
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
       throw new RkvError('TIMEOUT', 'the pause is about to end', { hint: 'use a longer --pause' });
-    return { id, masters, sample, startedAt, pausedUntil };
+    return { id, checkpoint, masters, sample, startedAt, pausedUntil };
+  };
+  const stillPaused = (thrown: unknown): unknown => {
+    if (paused.size === 0) return thrown;
+    const { code, message } = toRkvError(thrown);
+    return new RkvError(code, `${message}; Redis may still be paused`, {
+      hint: 'run this again, or go back to Redis with rkv import --abort and the same --from',
+    });
   };
   const unpauseAndThrow = async (error: unknown): Promise<never> => {
     // If a concurrent cutover has opened rkv, the blocked writes would reach only the source.
     const latest = await latestImport(client).catch(() => null);
     if (latest?.phase === 'finishing' || latest?.phase === 'finished')
       throw new RkvError('CONFLICT', 'another command has cut over meanwhile');
-    const unpause = (master: RedisMaster) =>
-      withRedis(master, ({ call }) => call('CLIENT', 'UNPAUSE'));
-    await Promise.allSettled(Array.from(paused.values(), unpause));
-    throw error;
+    throw (await unpause(paused.values())) ? error : stillPaused(error);
   };
 
   // Catching up first keeps the pause short, and pauses nothing if the importer is down.
   if (pauseMs !== undefined) await catchUp();
   const drained = retryFor(deadline - performance.now(), RETRY_MS, isRepeatable, drain);
-  const { id, masters, sample, startedAt, pausedUntil } = await drained.catch(unpauseAndThrow);
+  const { id, checkpoint, masters, sample, startedAt, pausedUntil } =
+    await drained.catch(unpauseAndThrow);
   await finishImport(client, id).catch((error) =>
     // After any other error rkv may be open, and the source must not take writes as well.
-    toRkvError(error).code === 'CONFLICT' ? unpauseAndThrow(error) : Promise.reject(error),
+    toRkvError(error).code === 'CONFLICT'
+      ? unpauseAndThrow(error)
+      : Promise.reject(stillPaused(error)),
   );
   const waitedMs = Date.now() - startedAt;
   // The application may have shut the source down already. An RDB save resets `changes` to 0.
   const final = await sampleWrites(masters).catch(() => sample);
-  if (final.some(({ changes }, i) => changes !== 0 && changes !== sample[i]?.changes))
+  const hasChanged = final.some(
+    ({ changes }, i) => changes !== 0 && changes !== sample[i]?.changes,
+  );
+  const hint = 'stop its clients, and list what rkv lacks with rkv import --verify';
+  const concernsImport = () =>
+    hasLaterWrite(client, masters[0] as RedisMaster, checkpoint).catch(({ message }) => {
+      throw new RkvError(
+        'CONFLICT',
+        `rkv now accepts writes, but may lack a late write to the source: ${message}`,
+        { hint },
+      );
+    });
+  if (hasChanged && (!isShared || (await concernsImport())))
     throw new RkvError(
       'CONFLICT',
       'rkv now accepts writes, but the source was written to during the cutover',
-      { hint: 'stop its clients, and list what rkv lacks with rkv import --verify' },
+      { hint },
     );
-  return { waitedMs, pausedUntil, alreadyCutOver: false };
+  return { waitedMs, pausedUntil, alreadyCutOver: false, skipped: countSkipped(checkpoint) };
 }
 
 /**
@@ -164,15 +325,22 @@ async function drainAndFinish(
  * It may be run again after any failure.
  *
  * @throws {RkvError} `NOT_FOUND` without an import. `TIMEOUT`, which leaves the import open and the
- *   source unpaused. `CONFLICT` if another command ended the import, or the source took a late write.
+ *   source unpaused. `CONFLICT` if the import follows other databases, another command ended it, or
+ *   the source took a late write.
  */
 export async function cutOver(client: Client, options: CutoverOptions): Promise<CutoverResult> {
   if ((options.pauseMs ?? Infinity) < 2 * PAUSE_RESERVE_MS)
     throw new RkvError('USAGE', `--pause must be at least ${(2 * PAUSE_RESERVE_MS) / 1000}s`);
-  await awaitRecopyStart(client, options.timeoutMs);
   const { id, phase } = (await latestImport(client)) ?? noImport();
-  if (phase === 'loading') return drainAndFinish(client, options);
   if (phase === 'aborting' || phase === 'aborted') noImport();
+  const checkpoint = await effectiveCheckpoint(client, id);
+  checkDatabases(checkpoint, options.source.database, options.targetDatabase);
+  if (phase === 'loading') return drainAndFinish(client, options);
   await finishImport(client, id);
-  return { waitedMs: 0, pausedUntil: null, alreadyCutOver: true };
+  return {
+    waitedMs: 0,
+    pausedUntil: null,
+    alreadyCutOver: true,
+    skipped: countSkipped(checkpoint),
+  };
 }

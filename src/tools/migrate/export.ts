@@ -5,8 +5,10 @@ import { MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
 import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
+import { readLibraries } from './libraries.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
 import { type KeyRecord, type Totals, writeNdjson } from './records.js';
+import { ifAllowed, withCompleteKeys } from './target.js';
 
 export interface ExportOptions {
   /** Default: all databases. */
@@ -15,6 +17,7 @@ export interface ExportOptions {
   /** Default: NDJSON. */
   readonly rdb?: RdbOptions | undefined;
   readonly write: (chunk: string | Uint8Array) => Promise<void>;
+  readonly warn: (message: string) => void;
   readonly report: (totals: Totals) => void;
 }
 
@@ -52,15 +55,18 @@ export async function* scanCluster(
   } while (cursor !== null);
 }
 
-/** Returns the code of each function library. */
-async function readLibraries(client: Client): Promise<Buffer[]> {
-  const libraries = (await client.call('FUNCTION|LIST', ['WITHCODE'])) as [Buffer, Buffer][][];
-  // The code is the last field.
-  return libraries.map((fields) => fields.at(-1)?.[1] as Buffer);
+/**
+ * The result is not a snapshot: each key, and each part of a large one, is read separately.
+ *
+ * @throws {RkvError} `NOT_READY` while `rkv import --follow` is copying keys.
+ */
+export async function exportKeys(client: Client, options: ExportOptions): Promise<Totals> {
+  if (!options.rdb && !options.prefix && (await ifAllowed(readLibraries(client)))?.length)
+    options.warn('the function libraries are not exported; --format rdb includes them');
+  return withCompleteKeys(client, options.warn, () => writeKeys(client, options));
 }
 
-/** The result is not a snapshot: each key, and each part of a large one, is read separately. */
-export async function exportKeys(
+async function writeKeys(
   client: Client,
   { database: selected, prefix = '', rdb, write, report }: ExportOptions,
 ): Promise<Totals> {

@@ -1,49 +1,76 @@
 /**
  * `rkv import --follow`: copies a snapshot of every master, then applies their command streams.
  *
- * - Every batch of commands also compare-and-sets the checkpoint. Resending a batch is therefore safe,
- *   a restarted importer resumes exactly once, and a replaced importer can write nothing.
- * - Nothing on the importer's disk needs to survive, since a master's backlog supplies it again.
- * - Whenever the streams cannot be resumed, the importer aborts the import, which deletes its keys, and
- *   starts another. It never does so after losing the import, or two importers would take turns forever.
+ * - Links write what they receive to the spool, and rkv is written only from the spool. Loading and
+ *   applying therefore go on without the source, and after a restart of the importer.
+ * - When the streams cannot be resumed, the importer first applies all that it has received. It keeps
+ *   that copy until new snapshots are durable, verified, and known to include the copy's writes.
+ *
+ * @see docs/adr/0042-following-redis.md
  */
 
-import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
+import { decodeBytesField } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
-import { bulk, unwrapReply } from '../../api/reply.js';
-import type { Command } from '../../api/request.js';
 import { retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
 import { linkSignals, sleepUnlessAborted } from '../../common/abort.js';
 import { Backoff } from '../../common/backoff.js';
-import { encodeExec } from '../../kv/commands/transaction.js';
 import {
   type Checkpoint,
+  checkDatabases,
+  checkpointOf,
+  countSkipped,
+  HISTORY_LOST,
+  hasKeptHistory,
+  hasWrites,
   importClient,
-  importHeader,
   latestImport,
   type MasterCheckpoint,
+  type OpenImport,
   readCheckpoint,
+  WITHOUT_SOURCE_HINT,
 } from './checkpoint.js';
 import { type Change, CommandStream, cannotApply } from './command-stream.js';
-import { finishImport, isCutOver, isRepeatable } from './cutover.js';
-import { importRecords } from './import.js';
+import { finishImport, isCutOver, isRepeatable, noImport } from './cutover.js';
+import { checkRecords, importRecords } from './import.js';
+import { ImportSession, isFenced, WRITE_OPTIONS } from './import-session.js';
+import { readLibraries, restoreLibraries } from './libraries.js';
+import {
+  findSurvivors,
+  type Problem,
+  refusal,
+  type Salvage,
+  spoolProblems,
+} from './lost-source.js';
 import { readRdb, verifyRdb } from './rdb-file.js';
-import type { Totals } from './records.js';
-import { findMasters, inspectMaster, type RedisMaster, type RedisOptions } from './redis-source.js';
+import type { KeyName, ReadOptions, Totals } from './records.js';
+import {
+  findMasters,
+  inspectMaster,
+  type MasterState,
+  type RedisMaster,
+  type RedisOptions,
+} from './redis-source.js';
 import { RecopyNeeded, ReplicationLink } from './replication.js';
 import { SeekableFile } from './seekable-file.js';
+import { SkippedKeys } from './skipped-keys.js';
+import { checkHeadroom } from './source-memory.js';
+import {
+  findSpool,
+  newSpoolLocation,
+  prepareSpoolDirectory,
+  removeSpools,
+  Spool,
+} from './spool.js';
+import { readClusterVersion } from './target.js';
 
 const MAX_BATCH_CHANGES = 1000;
 const MAX_BATCH_BYTES = 256 * 1024;
-/** Outlasts a long command, and lets the client retry under one request ID through an outage. */
-const WRITE_OPTIONS = { timeoutMs: 5 * 60 * 1000 };
 /** A frozen server must not delay the switch to its successor for long. */
 const MAX_SOURCE_TIMEOUT_MS = 5000;
-const MAX_CLAIM_ATTEMPTS = 10;
 /** Spaces out repeated copies, since each one makes the masters fork. */
 const RECOPY_BACKOFF = new Backoff(1000, 60_000);
 const IDLE_MS = 10;
@@ -54,9 +81,14 @@ export interface FollowOptions {
   readonly targetDatabase: number | null;
   /** Whether a new import may start although the previous one was cut over. */
   readonly startsAgain: boolean;
-  readonly spoolDirectory?: string | undefined;
+  /** The ID of an import whose keys may be replaced although the source lacks some of its writes. */
+  readonly discardsCopy?: number | undefined;
+  readonly ignoresMaxMemory: boolean;
+  readonly spoolDirectory: string;
   /** Called for a key of a snapshot that rkv cannot store. The key is skipped unless this throws. */
   readonly onUnsupported: (error: RkvError) => void;
+  /** Called when a key is skipped, also if that is because it got data from a skipped key. */
+  readonly onSkipped: (error: RkvError) => void;
   /** Reports a problem from which the importer recovers by itself. */
   readonly warn: (message: string) => void;
 }
@@ -80,8 +112,8 @@ type BatchItem = Change & { readonly master: number };
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const slotMap = (masters: readonly { slots: string }[]): string =>
   masters.map(({ slots }) => slots).join(' ');
-const isFenced = ({ code }: RkvError): boolean =>
-  code === 'IMPORT_ENDED' || code === 'IMPORT_CONFLICT';
+const isUnavailable = ({ code }: RkvError): boolean =>
+  code === 'UNREACHABLE' || code === 'CONFLICT';
 
 async function sleepOrThrow(ms: number, signal: AbortSignal): Promise<void> {
   await sleepUnlessAborted(ms, signal);
@@ -89,12 +121,21 @@ async function sleepOrThrow(ms: number, signal: AbortSignal): Promise<void> {
 }
 
 /** Takes changes from the masters in turn, beginning with `first`, so that none starves. */
-function takeBatch(streams: readonly CommandStream[], first: number): BatchItem[] {
+function takeBatch(
+  streams: readonly CommandStream[],
+  first: number,
+  onError: (error: unknown) => void,
+): BatchItem[] {
   const batch: BatchItem[] = [];
   let bytes = 0;
   for (let turn = first, idle = 0; idle < streams.length; turn++) {
     const master = turn % streams.length;
-    const change = streams[master]?.next();
+    let change: Change | null | undefined;
+    try {
+      change = streams[master]?.next();
+    } catch (error) {
+      onError(error);
+    }
     idle = change ? 0 : idle + 1;
     if (!change) continue;
     bytes += change.bytes;
@@ -103,7 +144,7 @@ function takeBatch(streams: readonly CommandStream[], first: number): BatchItem[
   return batch;
 }
 
-function explainRefusal({ commands, offset, bytes }: Change, error: RkvError): Error {
+function explainRefusal({ commands, end, bytes }: Change, error: RkvError): Error {
   const { code, message } = error;
   // An argument that is too long is refused before any command runs, so the error has no number.
   const oversized = commands.findIndex(({ args }) =>
@@ -117,20 +158,19 @@ function explainRefusal({ commands, offset, bytes }: Change, error: RkvError): E
   const isTooLarge = code === 'REPLY_TOO_LARGE' || bytes + MAX_BATCH_BYTES > MAX_REQUEST_BYTES;
   if (isTooLarge || commands.some(({ name }) => name.startsWith('flush')))
     return new RecopyNeeded(message);
-  return cannotApply(command, offset, reason);
+  return cannotApply(command, end.offset, reason);
 }
 
 export class Follower {
   readonly #client: Client;
   readonly #options: FollowOptions;
-  readonly #owner = randomUUID();
+  readonly #session: ImportSession;
+  readonly #sourceAddress: string;
   /** The servers that can name the masters, by address. `#findMasters` asks the first one. */
   readonly #seeds = new Map<string, RedisOptions>();
-  /** The import and its stored checkpoint. The checkpoint is null while the import is being replaced. */
-  #import: { readonly id: number; checkpoint: Checkpoint | null } | null = null;
+  /** The spool that the links write to. */
+  #spool: Spool | null = null;
   #links: ReplicationLink[] = [];
-  /** The last change applied, by the index of its master. */
-  #applied = new Map<number, Change>();
   #phase: FollowStatus['phase'] = 'connecting';
   #copied = { keys: 0, bytes: 0 };
   #commands = 0;
@@ -139,6 +179,11 @@ export class Follower {
   constructor(client: Client, options: FollowOptions) {
     this.#client = client;
     this.#options = options;
+    const { source, targetDatabase, warn } = options;
+    const sourceAddress = `${source.host}:${source.port}`;
+    this.#sourceAddress = sourceAddress;
+    const description = { sourceAddress, sourceDatabase: source.database, targetDatabase };
+    this.#session = new ImportSession(client, description, warn);
     const timeoutMs = Math.min(options.source.timeoutMs, MAX_SOURCE_TIMEOUT_MS);
     this.#addSeed({ ...options.source, timeoutMs });
   }
@@ -170,36 +215,85 @@ export class Follower {
    * Follows the source until another process cuts over.
    *
    * @throws {RkvError} `IMPORT_ENDED` after an abort; `IMPORT_CONFLICT` if replaced; `CONFLICT`
-   *   if the cluster is not empty or has been cut over; `USAGE` or `LIMIT` for what rkv cannot apply.
+   *   if the cluster is not empty or has been cut over, or the source lacks memory or has lost its
+   *   history; `USAGE` or `LIMIT` for what rkv cannot apply.
    */
   async run(): Promise<void> {
+    const session = this.#session;
     const latest = await latestImport(this.#client);
     if (latest?.phase === 'finishing') return finishImport(this.#client, latest.id);
     await this.#refuseAfterCutover();
     // A mistake in the options must not displace a running importer.
-    SeekableFile.temporary(this.#options.spoolDirectory).close();
-    const masters = await this.#findMasters();
-    await Promise.all(masters.map(inspectMaster));
+    prepareSpoolDirectory(this.#options.spoolDirectory);
+    const open = await readCheckpoint(this.#client);
     const stop = new AbortController();
+    if (open !== null) await this.#checkResumable(open);
     try {
-      await this.#claim();
+      await (open === null ? this.#open() : this.#claim(this.#options.targetDatabase));
       this.#watchImport(stop.signal).catch((error) => stop.abort(error));
-      await this.#replicateAndRecopy(masters, stop.signal);
+      await this.#replicateAndRecopy(stop.signal);
     } catch (error) {
-      const id = this.#import?.id;
-      if (id === undefined || !(await this.#retry(() => isCutOver(this.#client, id)))) throw error;
-      await this.#retry(() => finishImport(this.#client, id));
+      if (session.id === 0) throw error;
+      if (await session.retry(() => isCutOver(this.#client, session.id)))
+        return await session.retry(() => finishImport(this.#client, session.id));
+      await this.#cleanUp();
+      throw error;
     } finally {
       stop.abort();
     }
   }
 
-  get #appliedUntil(): number {
-    return Math.min(Date.now(), ...this.#links.map((link) => link.appliedUntil));
+  /**
+   * Takes over from any importer, applies all that the spool holds, and opens rkv to writes.
+   *
+   * @param allowsIncomplete - Whether to open rkv despite the `problems` of the result.
+   * @throws {RkvError} `NOT_FOUND` without an import. `CONFLICT` if the source is intact, or for such
+   *   a problem. The import then stays open.
+   */
+  async cutOverWithoutSource(allowsIncomplete: boolean): Promise<Salvage> {
+    const session = this.#session;
+    const { id, phase } = (await latestImport(this.#client)) ?? noImport();
+    const target = this.#options.targetDatabase ?? undefined;
+    let problems: Problem[] = [];
+    const tolerate = (found: Problem[]): void => {
+      problems = found;
+      if (found.length > 0 && !allowsIncomplete) throw refusal(found);
+    };
+    if (phase !== 'finishing' && phase !== 'finished') {
+      const { checkpoint } = (await readCheckpoint(this.#client)) ?? noImport();
+      const [seed] = this.#seeds.values();
+      await this.#checkSourceIsLost(checkpoint);
+      const survivors = await findSurvivors(seed as RedisOptions, checkpoint);
+      await this.#claim(target, (stored) =>
+        tolerate([...survivors, ...spoolProblems(stored, this.#options.spoolDirectory)]),
+      );
+      if (this.#spool !== null)
+        await this.#drainSpool().catch(async (error) => {
+          await session.checkOwnership();
+          const { kind, code, details } = toRkvError(error);
+          if (!(error instanceof RecopyNeeded) && kind !== 'usage') throw error;
+          const message = `the rest of the spool cannot be applied: ${error.message}`;
+          const remedy = (code === 'LIMIT' && details.hint) || 'bring Redis back';
+          tolerate([...problems, { message, remedy }]);
+        });
+      // Fails if a restarted importer has taken over, which may have received more.
+      await session.commit({});
+    }
+    const final = session.id === 0 ? await checkpointOf(this.#client, id) : session.checkpoint;
+    checkDatabases(final, this.#options.source.database, target);
+    await finishImport(this.#client, session.id || id);
+    const heardAt = this.#links.map(({ commands }) => commands.modifiedAt);
+    const spooledUntil = problems.length === 0 && heardAt.length > 0 ? Math.min(...heardAt) : 0;
+    return {
+      receivedUntil: spooledUntil || final?.appliedUntil || null,
+      masters: final?.masters.map(({ replicationId, offset }) => ({ replicationId, offset })) ?? [],
+      skipped: countSkipped(final),
+      problems: problems.map(({ message }) => message),
+    };
   }
 
-  get #checkpoint(): Checkpoint {
-    return this.#import?.checkpoint as Checkpoint;
+  get #appliedUntil(): number {
+    return Math.min(Date.now(), ...this.#links.map((link) => link.appliedUntil));
   }
 
   readonly #addSeed = (seed: RedisOptions): void => {
@@ -216,36 +310,55 @@ export class Follower {
     });
   }
 
-  /** Repeats an idempotent call for as long as rkv is unavailable. */
-  #retry<T>(call: () => Promise<T>): Promise<T> {
-    const shouldRetry = (error: RkvError): boolean => {
-      if (isRepeatable(error)) this.#options.warn(`${error.message}; retrying`);
-      return isRepeatable(error);
-    };
-    return retryFor(Infinity, POLL_MS, shouldRetry, call);
+  async #inspectSource(): Promise<MasterState[]> {
+    return Promise.all((await this.#findMasters()).map(inspectMaster));
   }
 
-  /** Atomically runs the commands and updates the checkpoint. */
-  async #commit(update: Partial<Checkpoint>, commands: readonly Command[] = []): Promise<void> {
-    const current = this.#import;
-    if (current === null) return;
-    const next: Checkpoint = {
-      phase: 'copying',
-      sourceDatabase: this.#options.source.database,
-      targetDatabase: this.#options.targetDatabase,
-      maxLagMs: 0,
-      appliedUntil: 0,
-      masters: [],
-      ...current.checkpoint,
-      ...update,
-      owner: this.#owner,
-      sequence: (current.checkpoint?.sequence ?? 0) + 1,
-    };
-    const header = importHeader(current.id, current.checkpoint, next);
-    const batch = encodeExec({ watched: [], commands: [header, ...commands] }, 0);
-    await this.#retry(() => this.#client.execute(batch, WRITE_OPTIONS).then(unwrapReply));
-    current.checkpoint = next;
+  /** Returns null if the source is down. A mistyped address does not count as that. */
+  #inspectKnownSource(checkpoint: Checkpoint | null): Promise<MasterState[] | null> {
+    const known = checkpoint?.sourceAddress ?? this.#sourceAddress;
+    return this.#inspectSource().catch((error: RkvError) => {
+      if (!isUnavailable(error)) throw error;
+      if (known === this.#sourceAddress) return null;
+      throw new RkvError(error.code, error.message, { hint: `the import follows ${known}` });
+    });
   }
+
+  async #checkSourceIsLost(checkpoint: Checkpoint | null): Promise<void> {
+    const known = checkpoint?.sourceAddress ?? this.#sourceAddress;
+    if (known !== this.#sourceAddress)
+      throw new RkvError('CONFLICT', `the import follows ${known}`, {
+        hint: 'name that in --from',
+      });
+    const source = await this.#inspectKnownSource(checkpoint);
+    if (source !== null && (checkpoint === null || hasKeptHistory(checkpoint, source)))
+      throw new RkvError('CONFLICT', 'Redis is up, and may have writes that rkv lacks', {
+        hint: 'omit --without-source',
+      });
+  }
+
+  async #checkResumable(open: OpenImport): Promise<void> {
+    const source = await this.#inspectKnownSource(open.checkpoint);
+    if (source !== null) this.#checkHistory(open, source);
+  }
+
+  #checkHistory({ id, checkpoint }: OpenImport, source: readonly MasterState[]): void {
+    if (checkpoint === null || hasKeptHistory(checkpoint, source)) return;
+    if (id === this.#options.discardsCopy) return;
+    throw new RkvError('CONFLICT', HISTORY_LOST, {
+      hint: `${WITHOUT_SOURCE_HINT}; if Redis has the right data, copy it again with --follow --discard-copy ${id}`,
+    });
+  }
+
+  #checkMemory(source: readonly MasterState[]): void {
+    if (this.#options.ignoresMaxMemory) return;
+    for (const advice of source.map(checkHeadroom)) if (advice) this.#options.warn(advice);
+  }
+
+  readonly #warnOfSource = (message: string): void => {
+    const hasCopy = this.#session.checkpoint.phase !== 'copying';
+    this.#options.warn(hasCopy ? `${message} (${WITHOUT_SOURCE_HINT})` : message);
+  };
 
   /**
    * A supervisor may restart the importer after the cutover. If the application had drained its queues
@@ -253,198 +366,345 @@ export class Follower {
    */
   async #refuseAfterCutover(): Promise<void> {
     if (this.#options.startsAgain) return;
-    const latest = await this.#retry(() => latestImport(this.#client));
+    const latest = await this.#session.retry(() => latestImport(this.#client));
     if (latest?.phase === 'finished')
       throw new RkvError('CONFLICT', 'this cluster has already been cut over', {
         hint: '--again, if that was a rehearsal and the cluster is empty now',
       });
   }
 
-  /** Takes over an open import, which fences off the delayed batches of its previous importer. */
-  #claim(): Promise<void> {
-    const { source, targetDatabase } = this.#options;
-    const shouldRetry = (error: RkvError, failures: number): boolean =>
-      isFenced(error) && failures < MAX_CLAIM_ATTEMPTS;
-    return retryFor(Infinity, IDLE_MS, shouldRetry, async () => {
-      this.#import = await this.#retry(() => readCheckpoint(this.#client));
-      const stored = this.#import?.checkpoint;
-      if (!stored) return;
-      if (stored.sourceDatabase !== source.database || stored.targetDatabase !== targetDatabase)
-        throw new RkvError('CONFLICT', 'the open import was started with other databases', {
-          hint: 'use the same URL and --database, or discard it with: rkv import --abort',
-        });
-      await this.#commit({});
-    });
+  /** The import is open before the first snapshot arrives, so that an abort ends this importer too. */
+  async #open(): Promise<void> {
+    this.#checkMemory(await this.#inspectSource());
+    if ((await readLibraries(this.#client)).length > 0)
+      throw new RkvError(
+        'CONFLICT',
+        'cannot import into a cluster that is not empty: it has function libraries',
+        {
+          hint: 'import without --follow to keep them, or delete them with: rkv exec FUNCTION FLUSH',
+        },
+      );
+    await this.#refuseAfterCutover();
+    await this.#session.open();
   }
 
-  /** Notices the end of the import even while there is nothing to write. */
+  /** Takes over the open import unless `check` throws, and also its spool if that is on this machine. */
+  async #claim(
+    targetDatabase: number | null | undefined,
+    check?: (checkpoint: Checkpoint | null) => void,
+  ): Promise<void> {
+    const session = this.#session;
+    const { source, spoolDirectory } = this.#options;
+    // A running importer may win every race until it has drained its spool.
+    await retryFor(Infinity, IDLE_MS, isFenced, async () => {
+      const open = (await session.retry(() => readCheckpoint(this.#client))) ?? noImport();
+      checkDatabases(open.checkpoint, source.database, targetDatabase);
+      check?.(open.checkpoint);
+      await session.claim(open);
+    });
+    removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
+    const spool = findSpool(session.checkpoint.spool, spoolDirectory);
+    await session.commit({ sourceAddress: this.#sourceAddress, ...(spool && { spool }) });
+    this.#spool = spool ? new Spool(spool, session.owner) : null;
+  }
+
+  /** After a failure, deletes what no importer can use, and undoes an import that has no data yet. */
+  async #cleanUp(): Promise<void> {
+    const session = this.#session;
+    const { id, checkpoint } = session;
+    const latest = await latestImport(this.#client);
+    if (latest?.phase === 'aborting' || latest?.phase === 'aborted') removeSpools(checkpoint);
+    // A takeover also causes errors of the spool, which would be misleading.
+    await session.checkOwnership();
+    if (checkpoint.owner !== session.owner || latest?.id !== id) return;
+    await session.commit({});
+    removeSpools({ obsoleteSpool: checkpoint.obsoleteSpool });
+    if (checkpoint.masters.length === 0)
+      await session.retry(() => this.#client.admin.backup.abortRestore(id));
+  }
+
+  /** Notices the loss of the import even while there is nothing to write. */
   async #watchImport(signal: AbortSignal): Promise<never> {
     for (;;) {
       await sleepOrThrow(POLL_MS, signal);
-      const watched = this.#import;
-      if (!watched?.checkpoint) continue;
-      const latest = await this.#client.admin.backup.getRestore().catch(() => null);
-      if (latest === null || watched !== this.#import || !watched.checkpoint) continue;
-      if (latest.id !== watched.id || latest.phase !== 'loading')
-        throw new RkvError('IMPORT_ENDED', 'another command has aborted or restarted the import');
+      await this.#session.checkOwnership();
     }
   }
 
-  async #watchMasters(slots: string, signal: AbortSignal): Promise<never> {
-    for (;;) {
-      await sleepOrThrow(POLL_MS, signal);
-      const masters = await this.#findMasters().catch(() => null);
-      if (masters === null || signal.aborted) continue;
+  /** Tells the links where their masters are. */
+  async #watchMasters(signal: AbortSignal): Promise<never> {
+    const slots = slotMap(this.#links.map(({ position }) => position));
+    for (; ; await sleepOrThrow(POLL_MS, signal)) {
+      const masters = await this.#findMasters().catch(({ message }) => {
+        if (this.status.phase === 'connecting') this.#warnOfSource(`${message}; reconnecting`);
+      });
+      if (masters === undefined || signal.aborted) continue;
       if (slotMap(masters) !== slots) throw new RecopyNeeded('slots have moved');
       for (const [i, master] of masters.entries()) this.#links[i]?.redirect(master);
     }
   }
 
   /** Waits until the source is available and, if it is a cluster, has stopped moving slots. */
-  async #settledMasters(signal: AbortSignal): Promise<RedisMaster[]> {
+  async #settledMasters(signal: AbortSignal): Promise<MasterState[]> {
     for (let previous = ''; ; await sleepOrThrow(POLL_MS, signal)) {
       try {
-        const masters = await this.#findMasters();
-        const states = await Promise.all(masters.map(inspectMaster));
-        if (states.some(({ isMigrating }) => isMigrating))
+        const masters = await this.#inspectSource();
+        if (masters.some(({ isMigrating }) => isMigrating))
           throw new RkvError('CONFLICT', 'the Redis Cluster is migrating slots');
         if (slotMap(masters) === previous) return masters;
         previous = slotMap(masters);
       } catch (thrown) {
-        const { code, message } = toRkvError(thrown);
-        if (code !== 'UNREACHABLE' && code !== 'CONFLICT') throw thrown;
-        this.#options.warn(`${message}; waiting`);
+        const error = toRkvError(thrown);
+        if (!isUnavailable(error)) throw thrown;
+        this.#warnOfSource(`${error.message}; waiting`);
         previous = '';
       }
     }
   }
 
-  async #replicateAndRecopy(masters: RedisMaster[], signal: AbortSignal): Promise<never> {
+  async #replicateAndRecopy(signal: AbortSignal): Promise<never> {
     for (let recopies = 0; ; recopies++) {
-      const stored = this.#import?.checkpoint;
+      const needsCopy = recopies > 0 || this.#session.checkpoint.phase === 'copying';
       try {
-        if (stored?.phase === 'following') await this.#replicate(masters, stored, signal);
-        else await this.#replicate(await this.#settledMasters(signal), null, signal);
+        await (needsCopy ? this.#prepareCopy(signal) : this.#prepareResumption());
+        await this.#replicate(needsCopy, signal);
       } catch (error) {
         if (!(error instanceof RecopyNeeded)) throw error;
         this.#phase = 'connecting';
-        if (this.#import?.checkpoint) await this.#commit({ phase: 'copying' });
-        this.#options.warn(`${error.message}; copying all keys again`);
+        this.#options.warn(`${error.message}; a new copy is needed`);
         await sleepOrThrow(RECOPY_BACKOFF.delayMs(recopies), signal);
       }
     }
   }
 
-  /** @param start - Null to begin with a copy. */
-  async #replicate(masters: RedisMaster[], start: Checkpoint | null, parent: AbortSignal) {
-    if (start !== null && slotMap(start.masters) !== slotMap(masters))
-      throw new RecopyNeeded('slots have moved');
-    const stop = linkSignals(parent);
-    const { signal } = stop;
-    this.#links = masters.map((master, i) => {
-      const position = start && {
-        ...(start.masters[i] as MasterCheckpoint),
-        at: start.appliedUntil,
-      };
-      return new ReplicationLink(master, position, this.#options);
+  async #prepareCopy(signal: AbortSignal): Promise<void> {
+    const masters = await this.#settledMasters(signal);
+    this.#checkHistory(this.#session, masters);
+    this.#checkMemory(masters);
+    const options = { spool: await this.#createSpool(), warn: this.#warnOfSource };
+    this.#links = masters.map(
+      ({ slots }, index) => new ReplicationLink(null, { ...options, index, slots }),
+    );
+  }
+
+  async #prepareResumption(): Promise<void> {
+    const { checkpoint } = this.#session;
+    if (this.#spool === null && (checkpoint.phase === 'loading' || countSkipped(checkpoint) > 0))
+      throw new RecopyNeeded('the spool of the previous importer is not on this machine');
+    const options = { spool: this.#spool ?? (await this.#createSpool()), warn: this.#warnOfSource };
+    this.#links = checkpoint.masters.map((master, index) => {
+      const start = { ...master, at: checkpoint.appliedUntil };
+      return new ReplicationLink(start, { ...options, index, slots: master.slots });
     });
-    const tasks = this.#links.map((link) => link.run(signal));
-    Promise.all([...tasks, this.#watchMasters(slotMap(masters), signal)]).catch((error) =>
-      stop.abort(error),
+  }
+
+  /** The spool counts as obsolete until `#adoptSpool`, so that no crash leaves it behind for good. */
+  async #createSpool(): Promise<Spool> {
+    const session = this.#session;
+    const location = newSpoolLocation(this.#options.spoolDirectory);
+    removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
+    await session.commit({ obsoleteSpool: location });
+    this.#spool = new Spool(location, session.owner);
+    await this.#spool.syncNames();
+    return this.#spool;
+  }
+
+  /** Returns the update that makes the checkpoint refer to the spool of the links. */
+  #adoptSpool(): Partial<Checkpoint> {
+    const { spool } = this.#session.checkpoint;
+    const { location } = this.#spool as Spool;
+    return spool?.path === location.path ? {} : { spool: location, obsoleteSpool: spool };
+  }
+
+  /** Runs the links until one fails, and throws its error once the spool has been applied. */
+  async #replicate(needsCopy: boolean, signal: AbortSignal): Promise<never> {
+    const receiving = linkSignals(signal);
+    const tasks = this.#links.map((link) => link.run(receiving.signal));
+    Promise.all([...tasks, this.#watchMasters(receiving.signal)]).catch((error) =>
+      receiving.abort(error),
     );
     try {
-      if (start === null) await this.#copy(signal);
-      await this.#follow(signal);
+      if (needsCopy) await this.#receiveSnapshots(receiving.signal, signal);
+      await this.#loadSnapshots(signal);
+      await this.#follow(receiving, signal);
+      throw receiving.signal.reason;
     } finally {
-      stop.abort();
+      receiving.abort();
       for (const link of this.#links) link.close();
     }
   }
 
-  /** Replaces any open import by an empty one, and returns its ID. */
-  async #restartImport(): Promise<number> {
-    const { backup } = this.#client.admin;
-    const previous = this.#import;
-    if (previous !== null) {
-      // Confirms that the import is still this importer's to abort.
-      if (previous.checkpoint !== null) await this.#commit({});
-      previous.checkpoint = null;
-      await this.#retry(() => backup.abortRestore(previous.id));
+  async #drainSpool(): Promise<void> {
+    const { signal } = new AbortController();
+    await this.#prepareResumption();
+    try {
+      await this.#loadSnapshots(signal);
+      await this.#follow(null, signal);
+    } finally {
+      for (const link of this.#links) link.close();
     }
-    // Another importer may have come and gone while this one waited for its snapshots.
-    await this.#refuseAfterCutover();
-    const request = { backupId: IMPORT_BACKUP_ID, revision: 0, wallOffsetMs: 0 };
-    const { id } = await this.#retry(() => backup.startRestore(request));
-    this.#import = { id, checkpoint: null };
-    // Of several importers that have started this import, only one stores its first checkpoint.
-    await this.#commit({}, previous ? [{ name: 'function|flush', database: 0, args: [] }] : []);
-    return id;
   }
 
-  async #copy(signal: AbortSignal): Promise<void> {
+  /** Commits to the snapshots once they are known to be a good replacement for rkv's keys. */
+  async #receiveSnapshots(receiving: AbortSignal, signal: AbortSignal): Promise<void> {
+    const session = this.#session;
     const links = this.#links;
-    // A master that refuses to replicate must leave the cluster as it is.
-    while (links.some(({ snapshot }) => snapshot === null)) await sleepOrThrow(IDLE_MS, signal);
-    const id = await this.#restartImport();
+    while (links.some(({ snapshot }) => snapshot === null)) await sleepOrThrow(IDLE_MS, receiving);
     this.#phase = 'receiving';
-    this.#copied = { keys: 0, bytes: 0 };
-    while (links.some(({ state }) => state === 'receiving')) await sleepOrThrow(IDLE_MS, signal);
-    this.#phase = 'copying';
-    for (const link of links) {
-      await this.#load(id, link, signal).catch((thrown) => {
+    while (links.some(({ hasStream }) => !hasStream)) await sleepOrThrow(IDLE_MS, receiving);
+    // A master may have restarted since `#prepareCopy`.
+    const origins = links.flatMap(({ origin, commands }) =>
+      origin?.replicationId === commands.end.replicationId ? [origin] : [],
+    );
+    this.#checkHistory(session, origins);
+    const { onUnsupported } = this.#options;
+    const clusterVersion = await this.#clusterVersion();
+    const report = () => signal.throwIfAborted();
+    const libraries: Buffer[] = [];
+    for (const index of links.keys()) {
+      const onLibrary = (code: Buffer) => index === 0 && libraries.push(code);
+      const records = this.#readSnapshot(
+        index,
+        { onUnsupported, onLibrary, onChecked: report },
+        signal,
+      );
+      await checkRecords(records, { onUnsupported, report, clusterVersion });
+    }
+    await this.#spool?.syncNames();
+    const masters = links.map(({ position, isRedis6, server }) => ({
+      ...position,
+      isRedis6,
+      server,
+      database: 0,
+    }));
+    const appliedUntil = this.#appliedUntil;
+    await session.commit(
+      { ...this.#adoptSpool(), phase: 'loading', masters, appliedUntil, maxLagMs: 0 },
+      [restoreLibraries(libraries, 'FLUSH')],
+    );
+    removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
+  }
+
+  async #clusterVersion(): Promise<number | undefined> {
+    return this.#session.retry(() => readClusterVersion(this.#client));
+  }
+
+  async *#readSnapshot(
+    index: number,
+    options: Omit<ReadOptions, 'hasTargetDatabase'>,
+    signal: AbortSignal,
+  ) {
+    const { sourceDatabase: database, targetDatabase } = this.#session.checkpoint;
+    const path = (this.#spool as Spool).path(index, 'rdb');
+    const file = new SeekableFile(path);
+    try {
+      await verifyRdb(file, path, () => signal.throwIfAborted());
+      yield* readRdb(file, path, {
+        ...options,
+        database,
+        hasTargetDatabase: targetDatabase !== null,
+      });
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Replaces rkv's keys by the spool's snapshots, unless that has been done. */
+  async #loadSnapshots(signal: AbortSignal): Promise<void> {
+    const session = this.#session;
+    const spool = this.#spool as Spool;
+    while (session.checkpoint.phase === 'loading') {
+      this.#phase = 'copying';
+      this.#copied = { keys: 0, bytes: 0 };
+      for (const [i, link] of this.#links.entries()) link.snapshotBytes = spool.snapshotBytes(i);
+      await session.restart();
+      try {
+        const masters: MasterCheckpoint[] = [];
+        for (const [index, master] of session.checkpoint.masters.entries())
+          masters.push({ ...master, skipped: await this.#load(index, signal) });
+        await spool.syncNames();
+        await session.commit({ phase: 'following', masters });
+      } catch (thrown) {
         signal.throwIfAborted();
         const error = toRkvError(thrown);
+        if (!isRepeatable(error) || error.code === 'FULL') throw error;
         // The writes of a copy have no checkpoint, so resending one might repeat it.
-        throw isRepeatable(error) && error.code !== 'FULL'
-          ? new RecopyNeeded(error.message)
-          : error;
-      });
-      link.discardSnapshot();
+        this.#options.warn(`${error.message}; loading the snapshot again`);
+        await sleepOrThrow(POLL_MS, signal);
+      }
     }
-    const masters = links.map(({ position }) => ({ ...position, database: 0 }));
-    await this.#commit({ phase: 'following', masters, appliedUntil: this.#appliedUntil });
+    for (const index of this.#links.keys()) rmSync(spool.path(index, 'rdb'), { force: true });
   }
 
-  async #load(id: number, link: ReplicationLink, signal: AbortSignal): Promise<void> {
-    const { source, targetDatabase, onUnsupported } = this.#options;
-    const file = link.snapshot as SeekableFile;
-    const name = "the master's snapshot";
-    await verifyRdb(file, name, () => signal.throwIfAborted());
-    const libraries: Command[] = [];
-    const records = readRdb(file, name, {
-      database: source.database,
-      hasTargetDatabase: targetDatabase !== null,
-      onUnsupported,
-      onLibrary: (code) =>
-        libraries.push({ name: 'function|load', database: 0, args: [bulk('REPLACE'), code] }),
-    });
+  /** Returns the number of skipped keys. */
+  async #load(index: number, signal: AbortSignal): Promise<number> {
+    const { id, checkpoint } = this.#session;
+    const database = checkpoint.targetDatabase ?? undefined;
+    const journal = (this.#spool as Spool).path(index, 'skipped');
+    rmSync(journal, { force: true });
+    const skipped = new SkippedKeys(journal, 0, this.#options.onSkipped);
+    const onUnsupported = (error: RkvError, key?: KeyName): void => {
+      this.#options.onUnsupported(error);
+      this.#options.onSkipped(error);
+      const name = decodeBytesField('key', key?.key, key?.keyBase64);
+      skipped.add({ database: database ?? key?.database ?? 0, name });
+    };
+    const records = this.#readSnapshot(
+      index,
+      { onUnsupported, onLibrary: () => undefined },
+      signal,
+    );
     const before = this.#copied;
+    const { snapshotBytes } = this.#links[index] as ReplicationLink;
     const report = ({ keys, fraction = 0 }: Totals): void => {
-      this.#copied = { keys: before.keys + keys, bytes: before.bytes + fraction * file.length };
+      this.#copied = { keys: before.keys + keys, bytes: before.bytes + fraction * snapshotBytes };
     };
     const client = importClient(this.#client, id, { ...WRITE_OPTIONS, signal });
-    const database = targetDatabase ?? undefined;
-    const totals = await importRecords(client, records, { database, onUnsupported, report });
+    const clusterVersion = await this.#clusterVersion();
+    const totals = await importRecords(client, records, {
+      database,
+      onUnsupported,
+      report,
+      clusterVersion,
+    });
     report({ ...totals, fraction: 1 });
-    if (link === this.#links[0]) for (const command of libraries) await this.#commit({}, [command]);
+    skipped.save();
+    return skipped.size;
   }
 
-  async #follow(signal: AbortSignal): Promise<never> {
-    const start = this.#checkpoint;
-    const streams = this.#links.map(
-      (link, i) => new CommandStream(link, start.masters[i] as MasterCheckpoint, start),
+  /**
+   * Applies the streams until the links have stopped and the spool is drained. A change that cannot be
+   * translated stops the links, and its error is thrown after the changes before it have been applied.
+   *
+   * @param receiving - Stops the links. Null if they are not running.
+   */
+  async #follow(receiving: AbortController | null, signal: AbortSignal): Promise<void> {
+    const start = this.#session.checkpoint;
+    const spool = this.#spool as Spool;
+    const skipped = start.masters.map(
+      ({ offset }, i) => new SkippedKeys(spool.path(i, 'skipped'), offset, this.#options.onSkipped),
     );
+    if (sum(skipped.map(({ size }) => size)) !== countSkipped(start))
+      throw new RecopyNeeded('the list of skipped keys in the spool is damaged');
+    const streams = this.#links.map(
+      (link, i) => new CommandStream(link, start.masters[i] as MasterCheckpoint, start, skipped[i]),
+    );
+    const errors: unknown[] = [];
     this.#phase = 'following';
     this.#maxLagMs = start.maxLagMs;
-    this.#applied.clear();
     for (;;) {
       signal.throwIfAborted();
-      const { masters, maxLagMs, sequence } = this.#checkpoint;
-      const batch = takeBatch(streams, sequence);
+      const { masters, maxLagMs, sequence } = this.#session.checkpoint;
+      const batch = takeBatch(streams, sequence, (error) => errors.push(error));
+      if (errors.length > 0) receiving?.abort();
+      for (const keys of skipped) keys.save();
       const isOutdated =
         maxLagMs < this.#maxLagMs ||
         this.#links.some((link, i) => link.replicationId !== masters[i]?.replicationId);
-      await (batch.length > 0 || isOutdated ? this.#applyOrBisect(batch) : sleep(IDLE_MS));
+      if (batch.length > 0 || isOutdated) await this.#applyOrBisect(batch);
+      else if (errors.length > 0) throw errors[0];
+      else if (receiving === null || receiving.signal.aborted) return;
+      else await sleep(IDLE_MS);
     }
   }
 
@@ -462,24 +722,36 @@ export class Follower {
   }
 
   async #apply(batch: readonly BatchItem[]): Promise<void> {
-    const ends = new Map(this.#applied);
-    for (const item of batch) ends.set(item.master, item);
-    const masters = this.#links.map(({ position }, i) => {
-      const { offset, database } = ends.get(i) ?? (this.#checkpoint.masters[i] as MasterCheckpoint);
-      return { ...position, offset, database };
-    });
-    // While a command is half applied, neither a cutover nor a restarted importer may use the checkpoint.
-    const phase = [...ends.values()].some(({ isPartial }) => isPartial) ? 'copying' : 'following';
+    const session = this.#session;
     const commands = batch.flatMap((item) => item.commands);
+    // Only the cutover of a single database needs to tell writes from expiry.
+    const isWrite =
+      session.checkpoint.sourceDatabase === null ||
+      (await session.retry(() => hasWrites(this.#client, commands)));
+    const masters = this.#links.map(({ replicationId, isRedis6, server }, i) => {
+      const stored = session.checkpoint.masters[i] as MasterCheckpoint;
+      const changes = batch.filter(({ master }) => master === i);
+      const lastWrite = changes.findLast((change) => isWrite && change.commands.length > 0);
+      const writeOffset = lastWrite?.end.offset ?? stored.writeOffset ?? stored.offset;
+      return {
+        ...stored,
+        ...changes.at(-1)?.end,
+        replicationId,
+        isRedis6,
+        writeOffset,
+        ...(server && { server }),
+      };
+    });
     const appliedUntil = this.#appliedUntil;
     const hasRelativeTtls = commands.length > 0 && this.#links.some((link) => link.isRedis6);
     const maxLagMs = () =>
       Math.max(this.#maxLagMs, hasRelativeTtls ? Date.now() - appliedUntil : 0);
-    await this.#commit({ phase, masters, appliedUntil, maxLagMs: maxLagMs() }, commands);
+    await session.commit(
+      { ...this.#adoptSpool(), masters, appliedUntil, maxLagMs: maxLagMs() },
+      commands,
+    );
     this.#maxLagMs = maxLagMs();
-    this.#applied = ends;
     this.#commands += commands.length;
-    for (const [i, { offset, isPartial }] of ends)
-      if (!isPartial) this.#links[i]?.acknowledge(offset);
+    for (const [i, { offset }] of masters.entries()) this.#links[i]?.acknowledge(offset);
   }
 }

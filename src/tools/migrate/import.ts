@@ -4,18 +4,27 @@
  * time of one request per key. A large key is written part by part, while the reader continues.
  */
 
-import { RkvError } from '../../api/errors.js';
+import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { LARGE_MEMBERS, MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
 import { type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { toByteKey } from '../../common/bytes.js';
 import { encodeExec } from '../../kv/commands/transaction.js';
 import { KeyWriter, throwFirstError } from './key-writer.js';
-import { describeKey, type SourceRecord, type Totals, withContext } from './records.js';
+import {
+  describeKey,
+  fromJsonBytes,
+  type KeyRecord,
+  type SourceRecord,
+  type Totals,
+  withContext,
+} from './records.js';
 import { inTreeOrder } from './tree-order.js';
 import {
   fitsOneTransaction,
   MAX_BATCH_WEIGHT,
+  nameOf,
   planBytes,
   planWeight,
   planWrite,
@@ -32,7 +41,9 @@ export interface ImportOptions {
   /** Overrides the database of every record. */
   readonly database?: number | undefined;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
-  readonly onUnsupported: (error: RkvError) => void;
+  readonly onUnsupported: (error: RkvError, record: KeyRecord) => void;
+  /** Of the target, whose limits depend on it. Default: the latest. */
+  readonly clusterVersion?: number | undefined;
   readonly report: (totals: Totals) => void;
 }
 
@@ -45,11 +56,20 @@ function skipOrThrow(
   const error = withContext(location ?? describeKey(record), thrown);
   if (!(error instanceof RkvError) || (error.code !== 'LIMIT' && error.code !== 'TOO_LARGE'))
     throw error;
-  options.onUnsupported(error);
+  options.onUnsupported(error, record);
+}
+
+function checkClusterVersion(record: KeyRecord, current = Infinity): void {
+  const { clusterVersion, description } = LARGE_MEMBERS;
+  if (current >= clusterVersion) return;
+  if (record.type !== 'hash' && record.type !== 'set' && record.type !== 'zset') return;
+  if (record.value.some((member) => fromJsonBytes(nameOf(member)).length > MAX_SMALL_MEMBER_BYTES))
+    throw new RkvError('LIMIT', needsClusterVersion(description, clusterVersion, current));
 }
 
 function planOrSkip(item: SourceRecord, options: ImportOptions): WritePlan | null {
   try {
+    checkClusterVersion(item.record, options.clusterVersion);
     return planWrite(item.record);
   } catch (error) {
     skipOrThrow(item, error, options);

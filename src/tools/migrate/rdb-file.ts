@@ -7,8 +7,8 @@ import { RkvError } from '../../api/errors.js';
 import { bytesField, decodeBytesField, formatTimestamp } from '../../api/kv-json.js';
 import {
   MAX_KEY_BYTES,
-  MAX_MEMBER_BYTES,
   MAX_PATCHED_STRING_BYTES,
+  MAX_SMALL_MEMBER_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
@@ -249,7 +249,7 @@ function* toSuspectRecords(
 ): Iterable<KeyRecord | null> {
   let count = 0;
   for (const item of items) {
-    if (type !== 'string' && payloadBytes(item) > MAX_MEMBER_BYTES)
+    if (type !== 'string' && payloadBytes(item) > MAX_SMALL_MEMBER_BYTES)
       yield* toRecords(header(), { type, items: [item] } as RdbValue);
     if (count++ % CHUNK_ITEMS === 0) yield null;
   }
@@ -269,7 +269,8 @@ function* readKey(
   });
   const isWanted = database === (onlyDatabase ?? database);
   const reject = (reason: string): void => {
-    if (isWanted) onUnsupported(new RkvError('LIMIT', `${describeKey(header())}: ${reason}`));
+    if (isWanted)
+      onUnsupported(new RkvError('LIMIT', `${describeKey(header())}: ${reason}`), header());
   };
   if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
     return reject(`the ${skipValue(rdbType, reader)} is not supported`);
@@ -408,6 +409,17 @@ function toValue(last: KeyRecord, earlierParts: SeekableFile | null): RdbValue {
   }
   const items = earlierParts ? { [Symbol.iterator]: () => readAll(earlierParts) } : lastItems;
   return { type: last.type, items } as RdbValue;
+}
+
+/** Returns what FUNCTION DUMP would for the libraries with this code. */
+export function functionDump(libraries: readonly Uint8Array[]): Buffer {
+  const body = Buffer.concat([
+    ...libraries.flatMap((code) => [Buffer.of(FUNCTION), ...encodeString(code)]),
+    Buffer.of(RDB_VERSIONS['redis-7.0'], 0),
+  ]);
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeBigUInt64LE(crc64(body));
+  return Buffer.concat([body, checksum]);
 }
 
 export interface RdbOptions {

@@ -104,13 +104,15 @@ export interface SourceRecord {
   readonly fraction?: number | undefined;
 }
 
+export type KeyName = Pick<KeyRecord, 'database' | 'key' | 'keyBase64'>;
+
 export interface ReadOptions {
   /** The only database to read from a server or an RDB file. */
   readonly database?: number | null;
   /** Whether the keys go to another database, so that the source's number does not matter. */
   readonly hasTargetDatabase: boolean;
   /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
-  readonly onUnsupported: (error: RkvError) => void;
+  readonly onUnsupported: (error: RkvError, key?: KeyName) => void;
   /** If set, a reader may omit data that is certainly valid, and then reports its own progress. */
   readonly onChecked?: (totals: Totals) => void;
   /** Called with the code of each function library. */
@@ -147,11 +149,7 @@ export function parseTime(text: string): number {
   throw new RkvError('USAGE', `'${text.slice(0, 64)}' is not a time such as 2030-01-01T00:00:00Z`);
 }
 
-export function describeKey({
-  key,
-  keyBase64,
-  database = 0,
-}: Pick<KeyRecord, 'key' | 'keyBase64' | 'database'>): string {
+export function describeKey({ key, keyBase64, database = 0 }: KeyName): string {
   const name = JSON.stringify((key ?? keyBase64 ?? '').slice(0, 200));
   return `key ${name}${key === undefined ? ' (base64)' : ''} in database ${database}`;
 }

@@ -246,8 +246,23 @@ export const inspectMaster = (master: RedisMaster) =>
     if (info.loading === '1') throw new RkvError('CONFLICT', `Redis at ${host}:${port} is loading`);
     return {
       slots,
+      address: `${host}:${port}`,
       replicationId: `${info.master_replid}`,
       offset: Number(info.master_repl_offset),
+      /** Where the stream branched off from that of an earlier master, or from before a restart. */
+      ancestor: {
+        replicationId: `${info.master_replid2}`,
+        offset: Number(info.second_repl_offset) - 1,
+      },
+      /** The lowest offset from which a replica can resume. */
+      backlogStart: Number(info.repl_backlog_first_byte_offset) - 1,
+      memory: {
+        maxBytes: Number(info.maxmemory) || Infinity,
+        usedBytes: Number(info.used_memory ?? 0) - Number(info.mem_not_counted_for_evict ?? 0),
+        backlogBytes: Number(info.mem_replication_backlog ?? 0),
+        maxBacklogBytes: Number(info.repl_backlog_size ?? 0),
+        evicts: info.maxmemory_policy !== 'noeviction',
+      },
       majorVersion: Number.parseInt(`${info.redis_version}`, 10),
       /** Changes by clients since `lastSave`. Expiry and commands without effect do not count. */
       changes: Number(info.rdb_changes_since_last_save),
@@ -255,6 +270,14 @@ export const inspectMaster = (master: RedisMaster) =>
       isMigrating: slots !== '' && /-[<>]-/.test(String(await connection.call('CLUSTER', 'NODES'))),
     };
   });
+
+export type MasterState = Awaited<ReturnType<typeof inspectMaster>>;
+
+/** Whether the master's data includes the stream with this replication ID up to `offset`. */
+export const hasHistory = (master: MasterState, replicationId: string, offset: number): boolean =>
+  [master, master.ancestor].some(
+    (stream) => stream.replicationId === replicationId && stream.offset >= offset,
+  );
 
 /** Returns the number of keys in each non-empty database, or only in `selected`. */
 export async function countKeys({ call }: RedisConnection, selected: number | null) {
@@ -285,7 +308,10 @@ const isSupported = (probe: Promise<unknown>): Promise<boolean> =>
   );
 
 /** Every master of a Redis Cluster has the same libraries. */
-async function readLibraries({ call }: RedisConnection, options: RedisSourceOptions) {
+export async function readSourceLibraries(
+  { call }: RedisConnection,
+  options: Pick<ReadOptions, 'onLibrary' | 'onUnsupported'>,
+) {
   // FUNCTION may be unknown or denied, which matters only if there are libraries.
   if (!/^number_of_libraries:[1-9]/m.test(String(await call('INFO', 'memory')))) return;
   const libraries = await call<Buffer[][]>('FUNCTION', 'LIST', 'WITHCODE').catch((error) => {
@@ -376,7 +402,9 @@ async function* readDatabase(source: RedisDatabase, { onUnsupported }: ReadOptio
  */
 export async function* readRedis(options: RedisSourceOptions): AsyncGenerator<SourceRecord> {
   const masters = await findMasters(options);
-  await withRedis(masters[0] as RedisMaster, (connection) => readLibraries(connection, options));
+  await withRedis(masters[0] as RedisMaster, (connection) =>
+    readSourceLibraries(connection, options),
+  );
   // Connecting twice validates all masters first, without leaving connections to time out as idle.
   let keyCount = 0;
   for (const master of masters) {

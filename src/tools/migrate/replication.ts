@@ -9,12 +9,17 @@ import { connect as connectTls } from 'node:tls';
 import { ReplyError } from 'ioredis';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { sleepUnlessAborted } from '../../common/abort.js';
-import type { Position } from './checkpoint.js';
-import { inspectMaster, type RedisMaster, sourceError } from './redis-source.js';
+import type { MasterCheckpoint, Position } from './checkpoint.js';
+import {
+  hasHistory,
+  inspectMaster,
+  type MasterState,
+  type RedisMaster,
+  sourceError,
+} from './redis-source.js';
 import { SeekableFile } from './seekable-file.js';
+import type { Spool, SpooledStream } from './spool.js';
 
-const SEGMENT_BYTES = 64 * 1024 * 1024;
-const READ_BYTES = 64 * 1024;
 /** Redis's default `repl-timeout`. A master pings every 10 s. */
 const SILENCE_TIMEOUT_MS = 60_000;
 const ACK_INTERVAL_MS = 1000;
@@ -26,39 +31,6 @@ const TRANSIENT_REFUSAL = /^-(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR BGSAVE|ER
 
 /** Thrown when only a new copy of all keys can bring rkv up to date. The message is the reason. */
 export class RecopyNeeded extends Error {}
-
-/** A queue of bytes in temporary files, each of which is freed once it has been read. */
-class Spool {
-  readonly #directory: string | undefined;
-  readonly #segments: SeekableFile[] = [];
-  #readPosition = 0;
-
-  constructor(directory: string | undefined) {
-    this.#directory = directory;
-  }
-
-  append(bytes: Buffer): void {
-    if ((this.#segments.at(-1)?.length ?? Infinity) >= SEGMENT_BYTES)
-      this.#segments.push(SeekableFile.temporary(this.#directory));
-    this.#segments.at(-1)?.append(bytes);
-  }
-
-  read(): Buffer | null {
-    const [segment] = this.#segments;
-    if (segment === undefined || this.#readPosition === segment.length) return null;
-    const bytes = segment.subarray(this.#readPosition, this.#readPosition + READ_BYTES);
-    this.#readPosition += bytes.length;
-    if (this.#readPosition >= Math.max(segment.length, SEGMENT_BYTES)) {
-      this.#segments.shift()?.close();
-      this.#readPosition = 0;
-    }
-    return bytes;
-  }
-
-  close(): void {
-    for (const segment of this.#segments.splice(0)) segment.close();
-  }
-}
 
 /** A raw connection, since what follows PSYNC is not a reply that a client library could parse. */
 class ReplicaSocket {
@@ -97,6 +69,34 @@ class ReplicaSocket {
     return line.trimEnd();
   }
 
+  /** Requests the stream after `offset`, or a snapshot for the ID `?`. Returns the words of the reply. */
+  async handshake(replicationId: string, offset: number): Promise<string[]> {
+    const master = this.#master;
+    if (master.username || master.password) {
+      this.send('AUTH', master.username || 'default', master.password);
+      const reply = await this.readLine();
+      if (reply !== '+OK') throw sourceError(master, new ReplyError(reply.slice(1)));
+    }
+    // Valkey otherwise uses an old RDB format, and fails on field expiry. Redis rejects the option.
+    this.send('REPLCONF', 'version', VALKEY_VERSION);
+    await this.readLine();
+    this.send('REPLCONF', 'capa', 'eof', 'capa', 'psync2');
+    let reply = await this.readLine();
+    if (reply === '+OK') {
+      this.send('PSYNC', replicationId, replicationId === '?' ? -1 : offset + 1);
+      reply = await this.readLine();
+    }
+    if (/^\+(FULLRESYNC|CONTINUE)[\w ]*$/.test(reply)) return reply.split(' ');
+    if (TRANSIENT_REFUSAL.test(reply)) throw sourceError(master, new ReplyError(reply.slice(1)));
+    throw new RkvError(
+      'NOT_ALLOWED',
+      `Redis at ${master.host}:${master.port} does not allow replication: ${reply.slice(1)}`,
+      {
+        hint: 'allow PSYNC and REPLCONF, or stop the writes and import offline: rkv import dump.rdb',
+      },
+    );
+  }
+
   close(reason = 'the connection was closed'): void {
     this.#socket.destroy(new Error(reason));
   }
@@ -115,50 +115,95 @@ class ReplicaSocket {
   }
 }
 
+/**
+ * Yields a master's backlog from `start` up to its current offset.
+ *
+ * @throws {RecopyNeeded} If the master no longer has it.
+ */
+export async function* readBacklog(master: RedisMaster, start: Position) {
+  const state = await inspectMaster(master);
+  const end = state.offset;
+  const gone = new RecopyNeeded('its backlog no longer has the stream');
+  // A PSYNC would then make the master fork.
+  if (start.offset < state.backlogStart || !hasHistory(state, start.replicationId, start.offset))
+    throw gone;
+  const socket = new ReplicaSocket(master);
+  try {
+    const [kind] = await socket.handshake(start.replicationId, start.offset);
+    if (kind !== '+CONTINUE') throw gone;
+    for (let { offset } = start; offset < end; ) {
+      const bytes = await socket.read(end - offset);
+      offset += bytes.length;
+      yield bytes;
+    }
+  } finally {
+    socket.close();
+  }
+}
+
 interface LinkOptions {
-  readonly spoolDirectory?: string | undefined;
+  readonly spool: Spool;
+  /** The master's number in the spool. */
+  readonly index: number;
+  readonly slots: string;
   readonly warn: (message: string) => void;
 }
 
 /** Receives the snapshot and the command stream of one master, and of its successors. */
 export class ReplicationLink {
-  readonly commands: Spool;
+  /** The master's state just before it sent a snapshot. */
+  origin: MasterState | null = null;
   state: 'connecting' | 'receiving' | 'streaming' = 'connecting';
   /** `?` until a master has agreed to send a snapshot. */
   replicationId: string;
   /** The RDB file of a full resynchronization. */
-  snapshot: SeekableFile | null = null;
+  snapshot: { readonly length: number } | null = null;
   /** A diskless master does not announce the size, which is then infinite until the end. */
   snapshotBytes = Infinity;
-  isRedis6 = false;
+  isRedis6: boolean;
   readonly #options: LinkOptions;
-  #master: RedisMaster;
+  /** Null until the first `redirect`. */
+  #master: RedisMaster | null = null;
+  #stream: SpooledStream | null = null;
   #socket: ReplicaSocket | null = null;
   #appliedOffset: number;
-  #receivedOffset: number;
   /** The master's offset when the link connected. The commands before it have an unknown age. */
   #backlogEnd = 0;
   /** For measuring lag: the commands after `offset` arrived no earlier than `at`, in Unix milliseconds. */
   readonly #arrivals: { offset: number; at: number }[];
 
   /** @param start - Where to resume, and the time of that position. Null requests a snapshot. */
-  constructor(
-    master: RedisMaster,
-    start: (Position & { at: number }) | null,
-    options: LinkOptions,
-  ) {
-    this.#master = master;
+  constructor(start: (MasterCheckpoint & { at: number }) | null, options: LinkOptions) {
     this.#options = options;
-    this.commands = new Spool(options.spoolDirectory);
-    this.replicationId = start?.replicationId ?? '?';
-    this.#appliedOffset = this.#receivedOffset = start?.offset ?? 0;
+    this.#stream = start && options.spool.openStream(options.index, start);
+    this.replicationId = this.#stream?.end.replicationId ?? '?';
+    this.isRedis6 = start?.isRedis6 ?? false;
+    this.#appliedOffset = start?.offset ?? 0;
     this.#arrivals = [start ?? { offset: 0, at: Date.now() }];
+  }
+
+  /** Whether no snapshot is outstanding. Only then is there a stream of `commands`. */
+  get hasStream(): boolean {
+    return this.#stream !== null;
+  }
+
+  get commands(): SpooledStream {
+    return this.#stream as SpooledStream;
+  }
+
+  get #receivedOffset(): number {
+    return this.#stream?.end.offset ?? this.#appliedOffset;
   }
 
   /** What rkv has applied. A promoted replica shares the earlier offsets, so the latest ID is valid. */
   get position(): Position {
     const { replicationId } = this;
-    return { slots: this.#master.slots, replicationId, offset: this.#appliedOffset };
+    return { slots: this.#options.slots, replicationId, offset: this.#appliedOffset };
+  }
+
+  /** The address of the current master, once it is known. */
+  get server(): MasterCheckpoint['server'] {
+    return this.#master ? { host: this.#master.host, port: this.#master.port } : undefined;
   }
 
   get lagBytes(): number {
@@ -174,14 +219,14 @@ export class ReplicationLink {
   /** Records that rkv has committed the stream up to `offset`, and tells the master. */
   acknowledge(offset = this.#appliedOffset): void {
     this.#appliedOffset = offset;
+    this.#stream?.release(offset);
     while ((this.#arrivals[1]?.offset ?? Infinity) <= offset) this.#arrivals.shift();
     if (this.state === 'streaming') this.#socket?.send('REPLCONF', 'ACK', offset);
   }
 
   /** Switches to `master` if it is a new one, since a deposed master may stay connected. */
   redirect(master: RedisMaster): void {
-    const { host, port } = this.#master;
-    if (master.host === host && master.port === port) return;
+    if (master.host === this.#master?.host && master.port === this.#master.port) return;
     this.#master = master;
     this.#socket?.close(`the master is now ${master.host}:${master.port}`);
   }
@@ -193,6 +238,7 @@ export class ReplicationLink {
    * @throws {RkvError} `NOT_ALLOWED`, or an error of the spool.
    */
   async run(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', () => this.#socket?.close());
     while (!signal.aborted) {
       const heartbeat = setInterval(() => this.acknowledge(), ACK_INTERVAL_MS);
       try {
@@ -212,34 +258,41 @@ export class ReplicationLink {
     }
   }
 
-  discardSnapshot(): void {
-    this.snapshot?.close();
-    this.snapshot = null;
-  }
-
   close(): void {
-    this.#socket?.close();
-    this.discardSnapshot();
-    this.commands.close();
+    this.#stream?.close();
   }
 
   async #replicate(signal: AbortSignal): Promise<void> {
     const master = this.#master;
-    const { offset, majorVersion } = await inspectMaster(master);
+    if (master === null) return;
+    const state = await inspectMaster(master);
+    const { address, offset, majorVersion } = state;
     if (signal.aborted || master !== this.#master) return;
+    // A PSYNC would only make the master fork.
+    if (this.hasStream && !hasHistory(state, this.replicationId, this.#receivedOffset))
+      throw new RecopyNeeded(`Redis at ${address} has another replication history`);
+    const overrun = new RecopyNeeded(
+      `Redis at ${address} cannot resume the stream: its repl-backlog-size is too small`,
+    );
+    if (this.hasStream && this.#receivedOffset < state.backlogStart) throw overrun;
     const socket = new ReplicaSocket(master);
     this.#socket = socket;
-    const [kind, replicationId = this.replicationId, start] = await this.#handshake(socket);
-    if (kind === '+FULLRESYNC' && this.replicationId !== '?')
-      throw new RecopyNeeded(
-        `Redis at ${master.host}:${master.port} cannot resume the stream: it has lost writes, or its repl-backlog-size is too small`,
-      );
+    const [kind, replicationId = this.replicationId, start] = await socket.handshake(
+      this.replicationId,
+      this.#receivedOffset,
+    );
+    if (kind === '+FULLRESYNC' && this.replicationId !== '?') throw overrun;
     this.replicationId = replicationId;
     this.isRedis6 = majorVersion < 7;
     this.#backlogEnd = offset;
     if (kind === '+FULLRESYNC') {
-      this.#appliedOffset = this.#receivedOffset = Number(start);
-      await this.#receiveSnapshot(socket);
+      const { spool, index } = this.#options;
+      this.#appliedOffset = Number(start);
+      this.origin = state;
+      const file = new SeekableFile(spool.path(index, 'rdb'), 'create');
+      await this.#receiveSnapshot(socket, file).finally(() => file.close());
+      if (signal.aborted) return;
+      this.#stream = spool.openStream(index, this.position);
       // The master has buffered the commands since the snapshot began.
       this.#backlogEnd = (await inspectMaster(master).catch(() => ({ offset }))).offset;
     }
@@ -249,37 +302,7 @@ export class ReplicationLink {
       this.#receive(bytes);
   }
 
-  /** Returns the words of the reply to PSYNC. */
-  async #handshake(socket: ReplicaSocket): Promise<string[]> {
-    const master = this.#master;
-    if (master.username || master.password) {
-      socket.send('AUTH', master.username || 'default', master.password);
-      const reply = await socket.readLine();
-      if (reply !== '+OK') throw sourceError(master, new ReplyError(reply.slice(1)));
-    }
-    // Valkey otherwise uses an old RDB format, and fails on field expiry. Redis rejects the option.
-    socket.send('REPLCONF', 'version', VALKEY_VERSION);
-    await socket.readLine();
-    socket.send('REPLCONF', 'capa', 'eof', 'capa', 'psync2');
-    let reply = await socket.readLine();
-    if (reply === '+OK') {
-      const { replicationId } = this;
-      socket.send('PSYNC', replicationId, replicationId === '?' ? -1 : this.#receivedOffset + 1);
-      reply = await socket.readLine();
-    }
-    if (/^\+(FULLRESYNC|CONTINUE)/.test(reply)) return reply.split(' ');
-    if (TRANSIENT_REFUSAL.test(reply)) throw sourceError(master, new ReplyError(reply.slice(1)));
-    throw new RkvError(
-      'NOT_ALLOWED',
-      `Redis at ${master.host}:${master.port} does not allow replication: ${reply.slice(1)}`,
-      {
-        hint: 'allow PSYNC and REPLCONF, or stop the writes and import offline: rkv import dump.rdb',
-      },
-    );
-  }
-
-  async #receiveSnapshot(socket: ReplicaSocket): Promise<void> {
-    const file = SeekableFile.temporary(this.#options.spoolDirectory);
+  async #receiveSnapshot(socket: ReplicaSocket, file: SeekableFile): Promise<void> {
     this.snapshot = file;
     this.state = 'receiving';
     const header = await socket.readLine();
@@ -293,7 +316,8 @@ export class ReplicationLink {
       const tail = () => file.subarray(Math.max(0, file.length - endMarker.length), file.length);
       while (tail().toString() !== endMarker) file.append(await socket.read());
       this.snapshotBytes = file.length;
-    } else throw sourceError(this.#master, new ReplyError(header));
+    } else throw sourceError(this.#master as RedisMaster, new ReplyError(header));
+    await file.sync();
   }
 
   #receive(bytes: Buffer): void {
@@ -302,7 +326,6 @@ export class ReplicationLink {
     if (this.lagBytes === 0) this.#arrivals.splice(0, Infinity, arrival);
     else if (arrival.offset >= this.#backlogEnd && sinceLastMs >= LAG_RESOLUTION_MS)
       this.#arrivals.push(arrival);
-    this.commands.append(bytes);
-    this.#receivedOffset += bytes.length;
+    this.commands.append(bytes, this.replicationId);
   }
 }

@@ -1,9 +1,18 @@
 /** Files that the synchronous RDB decoder can read, and that keep large data out of memory. */
 import { randomUUID } from 'node:crypto';
-import { closeSync, fstatSync, openSync, readSync, unlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  fsync,
+  openSync,
+  readSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { RkvError } from '../../api/errors.js';
 import type { ByteSource } from '../../kv/encodings/rdb-strings.js';
 import { fileError } from '../output-file.js';
@@ -18,24 +27,30 @@ export class SeekableFile implements ByteSource {
   /** Appended, but not yet written. */
   readonly #tail = Buffer.allocUnsafe(BLOCK_BYTES);
   #tailBytes = 0;
+  readonly #isBuffered: boolean;
+  #syncing: Promise<unknown> | null = null;
 
-  /** A temporary file is created empty and unlinked at once, so it never outlives the process. */
-  constructor(path: string, isTemporary = false) {
+  /**
+   * @param mode - A `temporary` file is unlinked at once, so it never outlives the process. With
+   *   `create`, appends are not buffered, so they survive a crash of the process.
+   */
+  constructor(path: string, mode: 'read' | 'create' | 'temporary' = 'read') {
     this.#path = path;
-    this.#fd = this.#attempt(isTemporary ? 'write' : 'read', () =>
-      openSync(path, isTemporary ? 'wx+' : 'r', 0o600),
+    this.#isBuffered = mode === 'temporary';
+    this.#fd = this.#attempt(mode === 'read' ? 'read' : 'write', () =>
+      openSync(path, mode === 'read' ? 'r' : 'wx+', 0o600),
     );
-    if (isTemporary) unlinkSync(path);
+    if (mode === 'temporary') unlinkSync(path);
     this.length = fstatSync(this.#fd).size;
   }
 
   static temporary(directory = tmpdir()): SeekableFile {
-    return new SeekableFile(join(directory, `rkv-${randomUUID()}.tmp`), true);
+    return new SeekableFile(join(directory, `rkv-${randomUUID()}.tmp`), 'temporary');
   }
 
   append(bytes: Uint8Array): void {
     if (this.#tailBytes + bytes.length > BLOCK_BYTES) this.#flush();
-    if (bytes.length > BLOCK_BYTES) this.#write(bytes);
+    if (!this.#isBuffered || bytes.length > BLOCK_BYTES) this.#write(bytes);
     else {
       this.#tail.set(bytes, this.#tailBytes);
       this.#tailBytes += bytes.length;
@@ -64,8 +79,18 @@ export class SeekableFile implements ByteSource {
     }
   }
 
+  /** Makes the contents durable. The file may be closed meanwhile. */
+  async sync(): Promise<void> {
+    const synced = Promise.resolve(this.#syncing).then(() => promisify(fsync)(this.#fd));
+    this.#syncing = synced.catch(() => undefined);
+    await synced.catch((error) => {
+      throw fileError('write', this.#path, error);
+    });
+  }
+
   close(): void {
-    closeSync(this.#fd);
+    if (this.#syncing === null) closeSync(this.#fd);
+    else void this.#syncing.then(() => closeSync(this.#fd));
   }
 
   #flush(): void {

@@ -15,12 +15,20 @@ import { bytesField } from '../../api/kv-json.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import { toByteKey } from '../../common/bytes.js';
+import { parseLibraryName } from '../../kv/scripting/source.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
-import { awaitCaughtUp, checkpointOf, latestImport, readCheckpoint } from './checkpoint.js';
+import {
+  awaitCaughtUp,
+  checkDatabases,
+  checkpointOf,
+  latestImport,
+  readCheckpoint,
+} from './checkpoint.js';
 import { compareKey, type DifferenceKind, digestKey, type KeyCopy } from './compare-key.js';
 import { clusterDatabase, scanCluster } from './export.js';
 import type { KeyInfo, SourceDatabase } from './key-reader.js';
-import { CHUNK_ITEMS, type KeyRecord, lazyChunks, type Totals } from './records.js';
+import { readLibraries } from './libraries.js';
+import { CHUNK_ITEMS, type KeyName, lazyChunks, type Totals } from './records.js';
 import {
   countKeys,
   findMasters,
@@ -29,11 +37,13 @@ import {
   type RedisDatabase,
   type RedisMaster,
   type RedisOptions,
+  readSourceLibraries,
   scanRedis,
   selectDatabase,
   unsupportedReason,
   withRedis,
 } from './redis-source.js';
+import { ifAllowed } from './target.js';
 
 const MAX_DIFFERENCES = 1000;
 const MAX_CHANGING_KEYS_LISTED = 20;
@@ -54,13 +64,13 @@ export interface VerifyOptions {
   readonly report: (totals: Totals) => void;
 }
 
-/** A key, with the number that its database has in rkv. */
-type KeyName = Pick<KeyRecord, 'database' | 'key' | 'keyBase64'>;
-
+/** Keys have the number that their database has in rkv. */
 export interface Verification {
   /** How many of rkv's keys were compared. */
   keys: number;
   readonly differences: (KeyName & { readonly kind: DifferenceKind })[];
+  /** The source's libraries that rkv lacks, or has with other code. Null if either refuses to list them. */
+  libraries: string[] | null;
   /** How many keys were written too often to be verified, and the first of them. */
   changing: number;
   readonly changingKeys: KeyName[];
@@ -181,11 +191,17 @@ export async function verifyImport(
   options: VerifyOptions,
 ): Promise<Verification> {
   const masters = await findMasters(redis);
+  const open = await readCheckpoint(client);
+  if (open?.checkpoint?.sourceDatabase !== null)
+    checkDatabases(open?.checkpoint ?? null, redis.database, options.database ?? null);
+  // A copy that is under way changes the import's ID.
+  if (open !== null) await awaitCaughtUp(client, redis, options.waitTimeoutMs);
   /** The import that is following Redis, if any. */
   const importId = (await readCheckpoint(client))?.id;
   const result: Verification = {
     keys: 0,
     differences: [],
+    libraries: [],
     changing: 0,
     changingKeys: [],
     truncated: false,
@@ -312,7 +328,24 @@ export async function verifyImport(
     else result.differences.push({ database, ...bytesField('key', key), kind });
   }
 
-  await catchUp();
+  async function compareLibraries(): Promise<string[] | null> {
+    const expected: Buffer[] = [];
+    const refusals: RkvError[] = [];
+    await withRedis(masters[0] as RedisMaster, (connection) =>
+      readSourceLibraries(connection, {
+        onLibrary: (code) => expected.push(code),
+        onUnsupported: (error) => refusals.push(error),
+      }),
+    );
+    await catchUp();
+    const actual = expected.length > 0 ? await ifAllowed(readLibraries(client)) : [];
+    if (refusals.length > 0 || actual === undefined) return null;
+    return expected
+      .filter((code) => !actual.some((other) => code.equals(other)))
+      .map((code) => parseLibraryName(code));
+  }
+
+  result.libraries = await compareLibraries();
   const selected = redis.database;
   const databases = new Set(selected === null ? Array(MAX_USER_DATABASE + 1).keys() : [selected]);
   for (const master of masters)

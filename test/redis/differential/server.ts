@@ -65,9 +65,10 @@ export class RedisServer {
   static async start(
     extraArgs: readonly string[] = [],
     program = 'redis-server',
+    fixedPort?: number,
   ): Promise<RedisServer> {
     const directory = await mkdtemp(join(tmpdir(), 'rkv-redis-'));
-    const port = await freePort();
+    const port = fixedPort ?? (await freePort());
     const baseArgs = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
     const child = spawn(program, [...baseArgs, ...extraArgs], { stdio: 'ignore' });
     const server = new RedisServer(port, child, directory);

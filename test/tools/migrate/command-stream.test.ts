@@ -1,7 +1,11 @@
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { MAX_REQUEST_BYTES } from '../../../src/api/limits.js';
 import { type Change, CommandStream } from '../../../src/tools/migrate/command-stream.js';
 import { RecopyNeeded } from '../../../src/tools/migrate/replication.js';
+import { SkippedKeys } from '../../../src/tools/migrate/skipped-keys.js';
+import { temporaryDirectory } from './support.js';
 
 function encode(script: string): Buffer {
   const commands = script.split('; ').map((line) => line.split(' '));
@@ -12,12 +16,18 @@ function encode(script: string): Buffer {
 }
 
 /** Returns a function that adds input and returns the changes that it completes. */
-function open({ slots = '', sourceDatabase = null as number | null } = {}) {
+function open({
+  slots = '',
+  appliedParts = 0,
+  skipped = undefined as SkippedKeys | undefined,
+  sourceDatabase = null as number | null,
+} = {}) {
   const chunks: Buffer[] = [];
   const stream = new CommandStream(
     { commands: { read: () => chunks.shift() ?? null }, isRedis6: false },
-    { slots, replicationId: 'id', offset: 100, database: 0 },
+    { slots, replicationId: 'id', offset: 100, database: 0, appliedParts },
     { sourceDatabase, targetDatabase: sourceDatabase && 5 },
+    skipped,
   );
   return (bytes: Buffer): Change[] => {
     chunks.push(bytes);
@@ -39,7 +49,9 @@ it('yields a block only when it is complete, wherever the input is cut', () => {
     const push = open();
     expect(push(bytes.subarray(0, cut))).toEqual([]);
     const changes = push(Buffer.concat([bytes.subarray(cut), bytes.subarray(0, cut)]));
-    expect(changes).toMatchObject([{ offset: 100 + bytes.length, database: 3, isPartial: false }]);
+    expect(changes).toMatchObject([
+      { end: { offset: 100 + bytes.length, database: 3, appliedParts: 0 } },
+    ]);
     expect(toText(changes)).toBe('0 incr a; 3 incr b');
   }
 });
@@ -73,12 +85,54 @@ it.for(['FLUSHALL', 'RESTORE-ASKING a 0 x', 'XGROUP CREATE a b 0', 'MSETEX 1 a b
   },
 );
 
-it('splits a huge command, and can resume only after its last part', () => {
+it('splits a huge command, and can resume after any part', () => {
   const member = 'm'.repeat(30_000);
-  const changes = open()(encode(`ZADD z GT CH${` 1 ${member}`.repeat(600)}`));
-  expect(changes.map(({ isPartial }) => isPartial)).toEqual([true, true, true, true, false]);
+  const input = encode(`ZADD z GT CH${` 1 ${member}`.repeat(600)}`);
+  const changes = open()(input);
+  expect(changes.map(({ end }) => end.offset)).toEqual([100, 100, 100, 100, 100 + input.length]);
+  const resumed = open({ appliedParts: changes[1]!.end.appliedParts })(input);
+  const summarize = ({ bytes, end }: Change) => ({ bytes, end });
+  expect(resumed.map(summarize)).toEqual(changes.slice(2).map(summarize));
   expect(Math.max(...changes.map(({ bytes }) => bytes))).toBeLessThan(MAX_REQUEST_BYTES);
   const text = toText(changes).replaceAll(` 1 ${member}`, '.');
   expect(text).toMatch(/^(0 zadd z GT CH\.+(; |$))+$/);
   expect(text.match(/\./g)).toHaveLength(600);
+});
+
+function skipKeyS() {
+  const path = join(temporaryDirectory(), 'journal');
+  const reports: unknown[] = [];
+  const skipped = new SkippedKeys(path, 0, (error) => reports.push(error));
+  skipped.add({ database: 0, name: Buffer.from('s') });
+  return { path, reports, skipped };
+}
+
+it.for([
+  ['HINCRBY s f 5; XGROUP CREATE s g 0; JSON.SET s; PFMERGE s a; SET s 1 KEEPTTL', '', 0],
+  ['SELECT 1; INCR s; FLUSHDB; SELECT 0; INCR s', '1 incr s; 1 flushdb', 0],
+  ['DEL a s; INCR s', '0 del a; 0 incr s', 0],
+  ['FLUSHALL; INCR s', '0 flushall; 0 incr s', 0],
+  ['SET s XX XX PXAT 5; INCR s', '0 set s XX PXAT 5; 0 incr s', 0],
+  ['MSETEX 2 a 1 s 2 XX KEEPTTL; MSET b 1 s 2', '0 set a 1 KEEPTTL; 0 set b 1; 0 set s 2', 0],
+  ['RENAME a s; INCR s', '0 rename a s; 0 incr s', 0],
+  ['LMOVE a s LEFT RIGHT; RPOPLPUSH a s; SMOVE b s m', '0 lpop a; 0 rpop a; 0 srem b m', 0],
+  ['SUNIONSTORE s s a; RPOPLPUSH s s; SADD s m', '', 0],
+  ['SMOVE s a m', '0 sadd a m', 0],
+  ['RENAME s a; INCR a; INCR s', '0 del a; 0 incr s', 1],
+  ['COPY s a DB 2; MOVE s 1; SELECT 1; INCR s', '2 del a; 1 del s', 2],
+  ['ZUNIONSTORE a 2 x s; BITOP OR b a; LMOVE b c LEFT LEFT', '0 del a; 0 del b; 0 del c', 3],
+  ['SORT x GET s* STORE a; SORT x BY t* STORE b', '0 del a; 0 sort x BY t* STORE b', 1],
+] as const)('with s skipped, filters %s', ([script, expected, reportCount]) => {
+  const { skipped, reports } = skipKeyS();
+  expect(toText(open({ skipped })(encode(script)))).toBe(expected);
+  expect(reports).toHaveLength(reportCount);
+});
+
+it('restores the skipped keys as of the checkpoint, from a journal that is ahead and torn', () => {
+  const { skipped, path } = skipKeyS();
+  const changes = open({ skipped })(encode('INCR s; COPY s a; DEL s a'));
+  appendFileSync(path, '\n[0,"0:');
+  skipped.save();
+  const sizes = changes.map(({ end }) => new SkippedKeys(path, end.offset, () => undefined).size);
+  expect(sizes).toEqual([1, 2, 0]);
 });

@@ -1,0 +1,69 @@
+/** Finds out what a cutover without the source would leave behind. */
+import { RkvError, toRkvError } from '../../api/errors.js';
+import type { Checkpoint, Position } from './checkpoint.js';
+import { countKeys, findMasters, type RedisOptions, withRedis } from './redis-source.js';
+import { findSpool } from './spool.js';
+
+/** What rkv has after a cutover without the source. */
+export interface Salvage {
+  /** When every master was last heard from, in Unix milliseconds. Null if unknown. */
+  readonly receivedUntil: number | null;
+  /** rkv lacks the writes after these positions. */
+  readonly masters: readonly Pick<Position, 'replicationId' | 'offset'>[];
+  readonly skipped: number;
+  /** Why rkv may lack data that was received, or that a master still has. */
+  readonly problems: readonly string[];
+}
+
+export interface Problem {
+  readonly message: string;
+  readonly remedy: string;
+}
+
+export function refusal(problems: readonly Problem[]): RkvError {
+  const remedies = [...new Set(problems.map(({ remedy }) => remedy))].join('; ');
+  return new RkvError('CONFLICT', problems.map(({ message }) => message).join('; '), {
+    hint: `${remedies}; or add --allow-incomplete to open rkv with what it has`,
+  });
+}
+
+export function spoolProblems(checkpoint: Checkpoint | null, directory: string): Problem[] {
+  if (checkpoint === null || checkpoint.phase === 'copying')
+    return [{ message: 'rkv has not received a complete snapshot', remedy: 'rkv import --abort' }];
+  const { spool, phase } = checkpoint;
+  if (findSpool(spool, directory)) return [];
+  const data = phase === 'loading' ? 'part of the snapshot' : 'received writes';
+  const place = spool ? `${spool.path} on ${spool.host}` : 'an importer of an older version';
+  const remedy = 'run this on that machine, or with --spool-dir if the spool has moved';
+  return [{ message: `${data} may be only in ${place}`, remedy }];
+}
+
+/**
+ * Lists the masters that may still have data. A Redis Cluster can lose just one master, and a server
+ * that restarts from its AOF loses its replication history but not its keys.
+ */
+export async function findSurvivors(
+  seed: RedisOptions,
+  checkpoint: Checkpoint | null,
+): Promise<Problem[]> {
+  const servers = await findMasters(seed).catch(
+    () => checkpoint?.masters.map(({ server }) => ({ ...seed, ...server })) ?? [],
+  );
+  const remedy = 'follow it again if it has the right data, and otherwise shut it down';
+  const probes = servers.map(async (server): Promise<Problem[]> => {
+    try {
+      const databases = await withRedis(server, async (connection) => {
+        // Unlike INFO, DBSIZE fails while the server is still loading its data.
+        await connection.call('DBSIZE');
+        return countKeys(connection, seed.database);
+      });
+      const keys = databases.reduce((sum, database) => sum + database.keys, 0);
+      const message = `Redis at ${server.host}:${server.port} is up, and its key count is ${keys}`;
+      return keys === 0 ? [] : [{ message, remedy }];
+    } catch (error) {
+      const { code, message } = toRkvError(error);
+      return code === 'UNREACHABLE' ? [] : [{ message, remedy }];
+    }
+  });
+  return (await Promise.all(probes)).flat();
+}

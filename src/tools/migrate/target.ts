@@ -1,0 +1,46 @@
+/** Checks of the cluster, for commands that a user with access to only a few keys may run. */
+import { RkvError } from '../../api/errors.js';
+import type { Client } from '../../client/client.js';
+import { readCheckpoint } from './checkpoint.js';
+
+/** A status request waits for frozen nodes for a share of its timeout. */
+const STATUS_TIMEOUT_MS = 10_000;
+
+/** Resolves to undefined if the user is not allowed to make the call. */
+export const ifAllowed = <T>(call: Promise<T>): Promise<T | undefined> =>
+  call.catch((error: RkvError) =>
+    error.code === 'NOT_ALLOWED' ? undefined : Promise.reject(error),
+  );
+
+export async function readClusterVersion(client: Client): Promise<number | undefined> {
+  return (await ifAllowed(client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS })))?.cluster.version;
+}
+
+/**
+ * Runs `read`, and makes sure that it has not seen a partly loaded import.
+ *
+ * @throws {RkvError} `NOT_READY`.
+ */
+export async function withCompleteKeys<T>(
+  client: Client,
+  warn: (message: string) => void,
+  read: () => Promise<T>,
+): Promise<T> {
+  const open = await ifAllowed(readCheckpoint(client)).catch((error: RkvError) => {
+    // The keys stay readable while the metadata group is down.
+    if (!error.retryable || error.code === 'UNREACHABLE') throw error;
+    warn(`cannot tell whether an import is copying keys: ${error.message}`);
+  });
+  if (open && open.checkpoint?.phase !== 'following')
+    throw new RkvError('NOT_READY', 'the cluster has only part of the keys that it is importing', {
+      hint: 'wait until rkv import --follow has copied them',
+    });
+  const result = await read();
+  if (!open) return result;
+  const latest = await client.admin.backup.getRestore();
+  if (latest?.id === open.id && latest.phase !== 'aborting' && latest.phase !== 'aborted')
+    return result;
+  throw new RkvError('NOT_READY', 'the import was aborted or restarted meanwhile', {
+    hint: 'run this again',
+  });
+}

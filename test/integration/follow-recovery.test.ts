@@ -1,0 +1,324 @@
+/** Interrupts a migration in each phase, follows the advice that is printed, and checks the data. */
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, it, vi } from 'vitest';
+import { IMPORT_BACKUP_ID } from '../../src/api/backup.js';
+import { readCheckpoint } from '../../src/tools/migrate/checkpoint.js';
+import { abortImport, cutOver } from '../../src/tools/migrate/cutover.js';
+import { Follower } from '../../src/tools/migrate/follow.js';
+import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
+import { REDIS_SERVER } from '../redis/differential/server.js';
+import {
+  advice,
+  count,
+  FollowFixture,
+  failed,
+  library,
+  PATIENCE_MS,
+  WITHOUT_SOURCE,
+} from './follow-support.js';
+
+const rkv = new FollowFixture(1);
+const OK = { code: 0 };
+/** Microseconds per key, so that a snapshot never arrives. */
+const STALL = ['rdb-key-save-delay', '1000000000'] as const;
+const sourceOf = (from: string[]) => ({ ...parseRedisUrl(from[1]!), timeoutMs: PATIENCE_MS });
+
+/** Makes a call of this process hang forever at a precise step, as if the process had died there. */
+function dieIn(
+  method: 'startRestore' | 'finishRestore' | 'abortRestore',
+  when: 'before' | 'after',
+) {
+  const { backup } = rkv.client.admin;
+  return new Promise<void>((resolve) => {
+    const spy = vi.spyOn(backup, method).mockImplementation(async (...args: unknown[]) => {
+      spy.mockRestore();
+      if (when === 'after') await Reflect.apply(backup[method], backup, args);
+      resolve();
+      return new Promise<never>((_, reject) => rkv.cleanups.push(() => reject(new Error('died'))));
+    });
+  });
+}
+
+/** Leaves rkv with n = 100, and Redis with n = 2100 and a backlog that does not reach back. */
+async function fallBehind() {
+  const server = await rkv.startRedis(['--repl-backlog-size', '16kb']);
+  await count(server.redis);
+  await (await rkv.startFollowing(server.from)).kill();
+  for (let i = 0; i < 20; i++) await count(server.redis);
+  return server;
+}
+
+async function rescue(from: string[], n: number) {
+  const flags = advice(await rkv.import(...from, '--cutover'), WITHOUT_SOURCE);
+  expect(await rkv.import(...from, ...flags)).toMatchObject(failed(0, 'lacks any writes after'));
+  expect([await rkv.target.incr('n'), await rkv.target.llen('{n}log')]).toEqual([n + 1, n]);
+  expect(await rkv.spools()).toEqual([]);
+}
+
+describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
+  it('during the first copy leaves nothing to cut over to', async () => {
+    const { redis, from, stop } = await rkv.startRedis(['--repl-diskless-sync-delay', '1000']);
+    await count(redis);
+    const importer = rkv.follow(from);
+    await importer.until(async () => (await redis.info('replication')).includes('wait_bgsave'));
+    await stop();
+    const refusal = await rkv.import(...from, '--cutover', '--without-source');
+    expect(refusal).toMatchObject(failed(7, 'not received a complete snapshot'));
+    expect(await rkv.import(...advice(refusal, /--abort/))).toMatchObject(OK);
+    expect(await importer.exited).toMatchObject(failed(7, 'aborted'));
+    expect(await rkv.target.incr('n')).toBe(1);
+    expect(await rkv.spools()).toEqual([]);
+  });
+
+  it('while a new snapshot is spooled keeps the old copy', async () => {
+    const { redis, from } = await fallBehind();
+    await redis.config('SET', ...STALL);
+    const importer = rkv.follow(from);
+    await importer.prints('"phase":"receiving"');
+    // Unlike a signal, this also ends the process that writes the snapshot.
+    redis.shutdown('NOSAVE').catch(() => undefined);
+    await importer.prints('--without-source');
+    await rescue(from, 100);
+  });
+
+  it.for(['before', 'after'] as const)(
+    'and the importer %s the old keys are deleted keeps the new copy',
+    async (when) => {
+      const { from, stop } = await fallBehind();
+      const died = dieIn('startRestore', when);
+      const ignore = () => undefined;
+      const run = new Follower(rkv.client, {
+        source: sourceOf(from),
+        targetDatabase: null,
+        startsAgain: false,
+        ignoresMaxMemory: false,
+        spoolDirectory: rkv.sandbox.home,
+        onUnsupported: ignore,
+        onSkipped: ignore,
+        warn: ignore,
+      }).run();
+      rkv.cleanups.push(() => run.catch(ignore));
+      await Promise.race([died, run]);
+      await stop();
+      expect(await rkv.target.get('n')).toBe(when === 'before' ? '100' : null);
+      expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'only part of the keys'));
+      await rescue(from, 2100);
+    },
+  );
+
+  it('and the importer during the load lets the load resume', async () => {
+    const { redis, from, stop } = await rkv.startRedis();
+    await redis.eval("for i = 1, 20000 do redis.call('rpush', i, i) end", 0);
+    await count(redis);
+    const importer = rkv.follow(from);
+    await importer.until(() => rkv.target.dbsize());
+    importer.child.kill('SIGINT');
+    expect(await importer.exited).toMatchObject(failed(130, 'run this command again'));
+    await stop();
+    await rkv
+      .follow(from)
+      .until(async () => (await readCheckpoint(rkv.client))?.checkpoint?.phase === 'following');
+    await rescue(from, 100);
+    expect(await rkv.target.dbsize()).toBe(20_002);
+  });
+
+  it.for(['moved', 'deleted'])('needs a flag if the spool was %s', async (fate) => {
+    const { from, stop } = await fallBehind();
+    const cutOver = (...flags: string[]) =>
+      rkv.import(...from, '--cutover', '--without-source', ...flags);
+    expect(await cutOver()).toMatchObject(failed(7, 'Redis is up'));
+    await stop();
+    const [name] = (await rkv.spools()) as [string];
+    const path = join(rkv.sandbox.home, name);
+    await (fate === 'moved' ? rename(path, rkv.sandbox.path(name)) : rm(path, { recursive: true }));
+    const refusal = await cutOver();
+    expect(refusal).toMatchObject(failed(7, path));
+    const flags =
+      fate === 'moved' ? [...advice(refusal, /--spool-dir/), '.'] : advice(refusal, /--allow-\w+/);
+    expect(await cutOver(...flags)).toMatchObject(OK);
+    expect(await rkv.target.incr('n')).toBe(101);
+  });
+
+  it('to a server with other data replaces the copy only on request', async () => {
+    const { redis, from, port, stop } = await rkv.startRedis();
+    await count(redis);
+    const importer = await rkv.startFollowing(from);
+    await stop();
+    await (await rkv.startRedis([], undefined, port)).redis.set('new', 1);
+    const refusal = await importer.exited;
+    expect(refusal).toMatchObject(failed(7, 'only copy'));
+    expect(await rkv.import(...from, '--abort')).toMatchObject(failed(7, 'only copy'));
+    expect(await rkv.import(...from, '--cutover', '--without-source')).toMatchObject(
+      failed(7, 'key count is 1'),
+    );
+    for (const mode of ['--verify', '--cutover'])
+      expect(await rkv.import(...from, mode, '--wait-timeout', '1ms')).toMatchObject({ code: 5 });
+    expect(await rkv.target.get('n')).toBe('100');
+    await rkv.finish(rkv.follow([...from, ...advice(refusal, /--discard-copy \d+/)]), from);
+    expect(await rkv.target.keys('*')).toEqual(['new']);
+  });
+});
+
+describe.skipIf(!REDIS_SERVER)('with Redis up', () => {
+  it('resumes from the backlog on a machine without the spool', async () => {
+    const { redis, from } = await rkv.startRedis();
+    await (await rkv.startFollowing(from)).kill();
+    const [name] = (await rkv.spools()) as [string];
+    await rm(join(rkv.sandbox.home, name), { recursive: true });
+    await count(redis);
+    await rkv.finish(rkv.follow(from), from);
+    expect(await redis.info('stats')).toContain('sync_full:1\r');
+    expect(await rkv.spools()).toEqual([]);
+  });
+
+  it('keeps the old copy if the new snapshot has an unsupported key, which then stays absent', async () => {
+    const { redis, from } = await fallBehind();
+    await redis.hset('account', 'balance', 100, 'photo', Buffer.alloc(9 * 2 ** 20));
+    const refusal = await rkv.import(...from, '--follow');
+    expect(await rkv.target.get('n')).toBe('100');
+    const flags = [...from, ...advice(refusal, /--skip-unsupported/)];
+    const first = await rkv.startFollowing(flags);
+    await redis.multi().hincrby('account', 'balance', 5).copy('account', 'old').incr('n').exec();
+    await first.prints('COPY wrote to it');
+    await first.until(async () => (await rkv.target.get('n')) === '2101');
+    await first.kill();
+    await rkv.startFollowing(flags);
+    for (const key of ['account', 'old']) await redis.hincrby(key, 'balance', 5);
+    expect(await rkv.import(...from, '--cutover')).toMatchObject(failed(0, '2 skipped keys'));
+    expect((await rkv.target.keys('*')).sort()).toEqual(['n', '{n}log']);
+  });
+
+  it.for([/repl-backlog-size \w+b/, /maxmemory \w+b/])(
+    'evicts nothing after setting %s',
+    async (setting) => {
+      const { redis, from } = await rkv.startRedis([
+        ...[
+          '--maxmemory',
+          '12mb',
+          '--maxmemory-policy',
+          'allkeys-lru',
+          '--repl-backlog-size',
+          '16mb',
+        ],
+      ]);
+      await redis.eval("for i = 1, 3000 do redis.call('setrange', i, 1000, 'x') end", 0);
+      const refusal = await rkv.import(...from, '--follow');
+      expect(refusal).toMatchObject(failed(7, 'evict keys'));
+      expect(await rkv.importId()).toBeUndefined();
+      await redis.call('CONFIG', 'SET', ...advice(refusal, setting));
+      const importer = await rkv.startFollowing(from);
+      for (let i = 0; i < 200; i++) await redis.set('hot', Buffer.alloc(100_000));
+      await rkv.finish(importer, from);
+      expect(await rkv.target.dbsize()).toBe(3001);
+    },
+  );
+
+  it('cuts over one database while its keys expire and another is written to', async () => {
+    const { redis, port } = await rkv.startRedis(['--repl-backlog-size', '64mb']);
+    const from = (path: string) => ['--from', `redis://127.0.0.1:${port}${path}`];
+    await redis.eval("for i = 1, 3000 do redis.call('set', i, i, 'PX', 100 * i) end", 0);
+    const importer = await rkv.startFollowing(from('/0'));
+    for (const flags of [from('/1'), from(''), [...from('/0'), '--database', '1']])
+      for (const mode of ['--cutover', '--verify'])
+        expect(await rkv.import(...flags, mode)).toMatchObject(failed(7, 'ends in /0'));
+    const write = async () => {
+      for (; ; await sleep(5)) await redis.incr('n');
+    };
+    write().catch(() => undefined);
+    // The writer shares this process with the cutover, so it cannot stall while that runs.
+    const options = { source: sourceOf(from('/0')), timeoutMs: 1 };
+    await expect
+      .poll(() => cutOver(rkv.client, options).catch(({ details }) => details.hint), {
+        timeout: PATIENCE_MS,
+      })
+      .toBe('stop the clients of database 0');
+    await redis.select(1);
+    await rkv.finish(importer, from('/0'));
+  });
+
+  async function interruptCutover(when: 'before' | 'after') {
+    const { redis, from } = await rkv.startRedis();
+    await count(redis);
+    const importer = await rkv.startFollowing(from);
+    const options = { source: sourceOf(from), pauseMs: 3_600_000, timeoutMs: PATIENCE_MS };
+    await Promise.race([dieIn('finishRestore', when), cutOver(rkv.client, options)]);
+    return { redis, from, importer };
+  }
+
+  it.for(['before', 'after'] as const)(
+    'repeats a cutover that died %s opening rkv',
+    async (when) => {
+      const { from, importer } = await interruptCutover(when);
+      await rkv.finish(importer, from, '--pause', '1h');
+      expect(await rkv.target.incr('n')).toBe(101);
+      expect(await rkv.spools()).toEqual([]);
+    },
+  );
+
+  it('lifts the pause of a dead cutover with an abort', async () => {
+    const { redis, from } = await interruptCutover('before');
+    expect(await rkv.import('--abort')).toMatchObject(failed(0, 'again with --from'));
+    expect(await rkv.import('--abort', ...from)).toMatchObject(OK);
+    expect([await redis.incr('n'), await rkv.target.incr('n')]).toEqual([101, 1]);
+  });
+
+  it.for(['whole', 'before', 'after'] as const)(
+    'follows a renamed library after an abort (%s)',
+    async (when) => {
+      const { redis, from } = await rkv.startRedis();
+      await redis.function('LOAD', library('old', 'f'));
+      await (await rkv.startFollowing(from)).kill();
+      if (when !== 'whole')
+        await Promise.race([dieIn('abortRestore', when), abortImport(rkv.client)]);
+      expect(await rkv.import('--abort')).toMatchObject(OK);
+      expect(await rkv.spools()).toEqual([]);
+      await redis.multi().function('DELETE', 'old').function('LOAD', library('new', 'f')).exec();
+      if (when === 'after') {
+        const flush = advice(await rkv.import(...from, '--follow'), /exec FUNCTION FLUSH/);
+        expect(await rkv.cluster.rkv(...flush)).toMatchObject(OK);
+      }
+      await rkv.finish(await rkv.startFollowing(from), from);
+      expect(await rkv.target.fcall('f', 0)).toBe(1);
+    },
+  );
+
+  it('writes no key offline if a library conflicts, and verifies libraries', async () => {
+    const { redis, from } = await rkv.startRedis();
+    await redis.function('LOAD', library('new', 'f'));
+    await rkv.target.function('LOAD', library('old', 'f'));
+    expect(await rkv.import(...from, '--verify')).toMatchObject({
+      code: 8,
+      stdout: expect.stringContaining('library: new'),
+    });
+    await count(redis);
+    const refusal = await rkv.import(...from);
+    expect(await rkv.target.dbsize()).toBe(0);
+    await rkv.cluster.rkv('exec', ...advice(refusal, /FUNCTION DELETE/), 'old');
+    expect(await rkv.import(...from)).toMatchObject(OK);
+    expect(await rkv.import(...from, '--verify')).toMatchObject(OK);
+    expect(await rkv.cluster.rkv('export')).toMatchObject(failed(0, 'libraries are not exported'));
+  });
+
+  it("refuses an importer's delayed start", async () => {
+    await fallBehind();
+    const id = (await rkv.importId())!;
+    const start = (fields: object) =>
+      rkv.client.admin.backup.startRestore({
+        backupId: IMPORT_BACKUP_ID,
+        revision: 0,
+        wallOffsetMs: 0,
+        ...fields,
+      });
+    for (const replaces of [0, id - 1])
+      await expect(start({ replaces, streamId: `${id - 1}` })).rejects.toMatchObject({
+        code: 'CONFLICT',
+      });
+    for (const fields of [{}, { replaces: id - 1, streamId: `${id}` }])
+      expect(await start(fields)).toMatchObject({ id });
+    expect(await rkv.target.get('n')).toBe('100');
+    await abortImport(rkv.client);
+    await expect(start({ replaces: id, streamId: `${id + 1}` })).rejects.toThrow('aborted');
+  });
+});
