@@ -25,6 +25,7 @@ beforeAll(async () => {
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
   await target.flushall();
+  await target.function('FLUSH');
   await target.select(0);
 });
 afterAll(() => target.disconnect());
@@ -165,7 +166,10 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     expect(await contents(target)).toEqual(expected);
 
     const file = sandbox.path('all.ndjson');
-    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 15 keys'));
+    expect(await rkv(['export', file])).toMatchObject({
+      ...succeeded('exported 15 keys'),
+      stderr: expect.stringContaining('libraries are not exported'),
+    });
     await target.flushall();
     expect(await rkv(['import', file])).toMatchObject(succeeded('imported 15 keys'));
     expect(await contents(target)).toEqual(expected);
