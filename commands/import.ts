@@ -155,7 +155,9 @@ export default class Import extends ClientCommand<typeof Import> {
   }
 
   async #follow(source: RedisOptions): Promise<void> {
-    exitOnSignal('rkv stays read-only; run this command again to resume, or rkv import --abort');
+    exitOnSignal(
+      'rkv stays read-only; run this command again to resume, or rkv import --abort with the same --from',
+    );
     const { Follower } = await import('../src/tools/migrate/follow.js');
     const progress = new FollowProgress(this.structured);
     const { keys, commands } = await this.withClient(async (client) => {
@@ -188,7 +190,11 @@ export default class Import extends ClientCommand<typeof Import> {
     const { Follower } = await import('../src/tools/migrate/follow.js');
     const progress = new FollowProgress(this.structured);
     const result = await this.withClient((client) => {
-      const follower = new Follower(client, this.#followOptions(source, progress));
+      const follower = new Follower(client, {
+        ...this.#followOptions(source, progress),
+        // The key can no longer be fixed in Redis, and must not keep the others from being loaded.
+        onUnsupported: () => undefined,
+      });
       const cutover = follower.cutOverWithoutSource(this.flags['allow-incomplete'] === true);
       return progress.showDuring(cutover, () => follower.status);
     });
@@ -288,6 +294,8 @@ export default class Import extends ClientCommand<typeof Import> {
       this.note(
         'Redis stays paused if a cutover with --pause was interrupted; to lift that, run this again with --from',
       );
+    if (result.remainingLibraries > 0)
+      this.note('function libraries remain; if they came from Redis, run: rkv exec FUNCTION FLUSH');
     if (spool) this.note(`unless the importer was running, delete ${spool.path} on ${spool.host}`);
   }
 

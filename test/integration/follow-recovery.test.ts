@@ -25,6 +25,9 @@ const OK = { code: 0 };
 const STALL = ['rdb-key-save-delay', '1000000000'] as const;
 const sourceOf = (from: string[]) => ({ ...parseRedisUrl(from[1]!), timeoutMs: PATIENCE_MS });
 
+const hang = () =>
+  new Promise<never>((_, reject) => rkv.cleanups.push(() => reject(new Error('died'))));
+
 /** Makes a call of this process hang forever at a precise step, as if the process had died there. */
 function dieIn(
   method: 'startRestore' | 'finishRestore' | 'abortRestore',
@@ -36,7 +39,7 @@ function dieIn(
       spy.mockRestore();
       if (when === 'after') await Reflect.apply(backup[method], backup, args);
       resolve();
-      return new Promise<never>((_, reject) => rkv.cleanups.push(() => reject(new Error('died'))));
+      return hang();
     });
   });
 }
@@ -48,6 +51,22 @@ async function fallBehind() {
   await (await rkv.startFollowing(server.from)).kill();
   for (let i = 0; i < 20; i++) await count(server.redis);
   return server;
+}
+
+function followInProcess(from: string[]): Promise<void> {
+  const ignore = () => undefined;
+  const run = new Follower(rkv.client, {
+    source: sourceOf(from),
+    targetDatabase: null,
+    startsAgain: false,
+    ignoresMaxMemory: false,
+    spoolDirectory: rkv.sandbox.home,
+    onUnsupported: ignore,
+    onSkipped: ignore,
+    warn: ignore,
+  }).run();
+  rkv.cleanups.push(() => run.catch(ignore));
+  return run;
 }
 
 async function rescue(from: string[], n: number) {
@@ -88,25 +107,44 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     async (when) => {
       const { from, stop } = await fallBehind();
       const died = dieIn('startRestore', when);
-      const ignore = () => undefined;
-      const run = new Follower(rkv.client, {
-        source: sourceOf(from),
-        targetDatabase: null,
-        startsAgain: false,
-        ignoresMaxMemory: false,
-        spoolDirectory: rkv.sandbox.home,
-        onUnsupported: ignore,
-        onSkipped: ignore,
-        warn: ignore,
-      }).run();
-      rkv.cleanups.push(() => run.catch(ignore));
-      await Promise.race([died, run]);
+      await Promise.race([died, followInProcess(from)]);
       await stop();
       expect(await rkv.target.get('n')).toBe(when === 'before' ? '100' : null);
       expect(await rkv.cluster.rkv('export')).toMatchObject(failed(5, 'only part of the keys'));
       await rescue(from, 2100);
     },
   );
+
+  it('and the importer during the check keeps the new snapshot, except an unsupported key', async () => {
+    const { redis, from, stop } = await fallBehind();
+    await redis.sadd('wide', Buffer.alloc(9 * 2 ** 20));
+    const died = new Promise<void>((resolve) => {
+      const spy = vi.spyOn(rkv.client.admin, 'status').mockImplementation(() => {
+        spy.mockRestore();
+        resolve();
+        return hang();
+      });
+    });
+    await Promise.race([died, followInProcess(from)]);
+    await stop();
+    await rescue(from, 2100);
+  });
+
+  it('keeps a spool that cannot be applied', async () => {
+    const { redis, from, stop } = await rkv.startRedis();
+    const importer = await rkv.startFollowing(from);
+    await redis.pipeline().incr('n').swapdb(1, 2).incr('n').exec();
+    expect(await importer.exited).toMatchObject(failed(2, 'SWAPDB'));
+    await stop();
+    const flags = [...from, '--cutover', '--without-source'];
+    flags.push(...advice(await rkv.import(...flags), /--allow-incomplete/));
+    for (let run = 0; run < 2; run++)
+      expect(await rkv.import(...flags)).toMatchObject(failed(0, 'stay unapplied'));
+    expect(await rkv.target.incr('n')).toBe(2);
+    const spools = await rkv.spools();
+    expect(spools).toHaveLength(1);
+    await rm(join(rkv.sandbox.home, ...spools), { recursive: true });
+  });
 
   it('and the importer during the load lets the load resume', async () => {
     const { redis, from, stop } = await rkv.startRedis();

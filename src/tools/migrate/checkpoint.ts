@@ -23,7 +23,7 @@ const SLOW_MS = 1000;
 export const HISTORY_LOST =
   'Redis no longer has the replication history that rkv followed, so rkv may have the only copy of its data';
 export const WITHOUT_SOURCE_HINT =
-  'if Redis or its data is lost for good, keep what rkv has received with --cutover --without-source';
+  'if Redis or its data is lost for good and no replica takes over, keep what rkv has received with --cutover --without-source';
 
 /** A position in the replication stream of one master. */
 export interface Position {
@@ -67,6 +67,12 @@ export interface Checkpoint {
   readonly spool?: SpoolLocation | undefined;
   /** A spool that is incomplete or superseded, and that the next importer deletes. */
   readonly obsoleteSpool?: SpoolLocation | undefined;
+  /** Snapshots that have arrived in full, and that replace these fields once they are checked. */
+  readonly candidate?:
+    | (Pick<Checkpoint, 'masters' | 'appliedUntil'> & { readonly spool: SpoolLocation })
+    | undefined;
+  /** What a cutover without the source has given up. */
+  readonly problems?: readonly string[];
   /** The import that is about to replace this one, and that inherits this checkpoint. */
   readonly successor?: number | undefined;
   /** `host:port`, from the URL. */
@@ -118,9 +124,10 @@ export const countSkipped = (checkpoint: Checkpoint | null): number =>
   checkpoint?.masters.reduce((sum, { skipped = 0 }) => sum + skipped, 0) ?? 0;
 
 /** Whether the source still has every write that the checkpoint covers. */
-export const hasKeptHistory = ({ masters }: Checkpoint, source: readonly MasterState[]): boolean =>
-  masters.every(({ replicationId, offset, writeOffset = offset }) =>
-    source.some((master) => hasHistory(master, replicationId, writeOffset)),
+export const hasKeptHistory = (checkpoint: Checkpoint, source: readonly MasterState[]): boolean =>
+  (checkpoint.candidate ?? checkpoint).masters.every(
+    ({ replicationId, offset, writeOffset = offset }) =>
+      source.some((master) => hasHistory(master, replicationId, writeOffset)),
   );
 
 /**

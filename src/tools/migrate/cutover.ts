@@ -22,6 +22,7 @@ import {
   WITHOUT_SOURCE_HINT,
 } from './checkpoint.js';
 import { CommandStream } from './command-stream.js';
+import { readLibraries } from './libraries.js';
 import {
   findMasters,
   inspectMaster,
@@ -103,7 +104,7 @@ function tryRemoveSpools(checkpoint: Checkpoint | null): SpoolLocation | null {
 /**
  * Deletes the imported keys and libraries and the spool, and opens the cluster.
  *
- * @returns Whether an earlier command had done so, and a spool that this one could not delete.
+ * @returns Whether an earlier command had done so, and what this one could not safely delete.
  * @throws {RkvError} `NOT_FOUND` after a cutover.
  */
 export async function abortImport(client: Client) {
@@ -114,7 +115,8 @@ export async function abortImport(client: Client) {
       const checkpoint = await effectiveCheckpoint(client, id);
       // With a spool, all libraries are the source's. After an earlier abort, they may be an application's.
       if (checkpoint?.spool && !alreadyAborted) await client.call('FUNCTION|FLUSH', []);
-      return { alreadyAborted, remainingSpool: tryRemoveSpools(checkpoint) };
+      const remainingLibraries = (await readLibraries(client)).length;
+      return { alreadyAborted, remainingLibraries, remainingSpool: tryRemoveSpools(checkpoint) };
     }
     await retryFor(END_TIMEOUT_MS, RETRY_MS, isRepeatable, () =>
       client.admin.backup.abortRestore(id),
@@ -194,7 +196,7 @@ async function drainAndFinish(
   const [{ slots }] = (await findMasters(source).catch((error: RkvError) => {
     if (error.code !== 'UNREACHABLE') throw error;
     throw new RkvError(error.code, error.message, {
-      hint: `check the address; ${WITHOUT_SOURCE_HINT}`,
+      hint: `${error.details.hint}; ${WITHOUT_SOURCE_HINT}`,
     });
   })) as [RedisMaster];
   /** Whether other databases may go on taking writes, which Redis does not count separately. */

@@ -267,17 +267,14 @@ export class Follower {
       await this.#claim(target, (stored) =>
         tolerate([...survivors, ...spoolProblems(stored, this.#options.spoolDirectory)]),
       );
-      if (this.#spool !== null)
-        await this.#drainSpool().catch(async (error) => {
-          await session.checkOwnership();
-          const { kind, code, details } = toRkvError(error);
-          if (!(error instanceof RecopyNeeded) && kind !== 'usage') throw error;
-          const message = `the rest of the spool cannot be applied: ${error.message}`;
-          const remedy = (code === 'LIMIT' && details.hint) || 'bring Redis back';
-          tolerate([...problems, { message, remedy }]);
-        });
-      // Fails if a restarted importer has taken over, which may have received more.
-      await session.commit({});
+      const failure = await this.#drainSpool();
+      if (failure !== null) tolerate([...problems, failure]);
+      // This fails if a restarted importer has taken over, which may have received more. A spool
+      // that the checkpoint does not name is not deleted.
+      await session.commit({
+        problems: problems.map(({ message }) => message),
+        ...(failure && { spool: undefined }),
+      });
     }
     const final = session.id === 0 ? await checkpointOf(this.#client, id) : session.checkpoint;
     checkDatabases(final, this.#options.source.database, target);
@@ -288,7 +285,7 @@ export class Follower {
       receivedUntil: spooledUntil || final?.appliedUntil || null,
       masters: final?.masters.map(({ replicationId, offset }) => ({ replicationId, offset })) ?? [],
       skipped: countSkipped(final),
-      problems: problems.map(({ message }) => message),
+      problems: final?.problems ?? [],
     };
   }
 
@@ -338,6 +335,11 @@ export class Follower {
   }
 
   async #checkResumable(open: OpenImport): Promise<void> {
+    const [seed] = [...this.#seeds.values()] as [RedisOptions];
+    // The node of a Redis Cluster that the URL names may have failed since the last run.
+    if (open.checkpoint?.sourceAddress === this.#sourceAddress)
+      for (const { slots, server } of open.checkpoint.masters)
+        if (slots !== '') this.#addSeed({ ...seed, ...server });
     const source = await this.#inspectKnownSource(open.checkpoint);
     if (source !== null) this.#checkHistory(open, source);
   }
@@ -417,9 +419,10 @@ export class Follower {
     // A takeover also causes errors of the spool, which would be misleading.
     await session.checkOwnership();
     if (checkpoint.owner !== session.owner || latest?.id !== id) return;
+    // Confirms that no other importer has begun to use what is deleted below.
     await session.commit({});
     removeSpools({ obsoleteSpool: checkpoint.obsoleteSpool });
-    if (checkpoint.masters.length === 0)
+    if (checkpoint.masters.length === 0 && !checkpoint.candidate)
       await session.retry(() => this.#client.admin.backup.abortRestore(id));
   }
 
@@ -463,6 +466,7 @@ export class Follower {
   }
 
   async #replicateAndRecopy(signal: AbortSignal): Promise<never> {
+    await this.#resumeCheck(signal);
     for (let recopies = 0; ; recopies++) {
       const needsCopy = recopies > 0 || this.#session.checkpoint.phase === 'copying';
       try {
@@ -513,7 +517,9 @@ export class Follower {
   #adoptSpool(): Partial<Checkpoint> {
     const { spool } = this.#session.checkpoint;
     const { location } = this.#spool as Spool;
-    return spool?.path === location.path ? {} : { spool: location, obsoleteSpool: spool };
+    return spool?.path === location.path
+      ? {}
+      : { spool: location, obsoleteSpool: spool, candidate: undefined };
   }
 
   /** Runs the links until one fails, and throws its error once the spool has been applied. */
@@ -534,12 +540,24 @@ export class Follower {
     }
   }
 
-  async #drainSpool(): Promise<void> {
+  /** Returns the problem if a stream has a command that rkv cannot apply. */
+  async #drainSpool(): Promise<Problem | null> {
     const { signal } = new AbortController();
+    await this.#resumeCheck(signal);
+    if (this.#spool === null) return null;
+    const { path } = this.#spool.location;
     await this.#prepareResumption();
     try {
       await this.#loadSnapshots(signal);
-      await this.#follow(null, signal);
+      return await this.#follow(null, signal).then(
+        () => null,
+        async (error) => {
+          await this.#session.checkOwnership();
+          if (!(error instanceof RecopyNeeded) && toRkvError(error).kind !== 'usage') throw error;
+          const message = `later writes stay unapplied in ${path}: ${error.message}`;
+          return { message, remedy: 'bring Redis back' };
+        },
+      );
     } finally {
       for (const link of this.#links) link.close();
     }
@@ -557,31 +575,59 @@ export class Follower {
       origin?.replicationId === commands.end.replicationId ? [origin] : [],
     );
     this.#checkHistory(session, origins);
-    const { onUnsupported } = this.#options;
-    const clusterVersion = await this.#clusterVersion();
-    const report = () => signal.throwIfAborted();
-    const libraries: Buffer[] = [];
-    for (const index of links.keys()) {
-      const onLibrary = (code: Buffer) => index === 0 && libraries.push(code);
-      const records = this.#readSnapshot(
-        index,
-        { onUnsupported, onLibrary, onChecked: report },
-        signal,
-      );
-      await checkRecords(records, { onUnsupported, report, clusterVersion });
-    }
-    await this.#spool?.syncNames();
+    const spool = this.#spool as Spool;
+    await spool.syncNames();
     const masters = links.map(({ position, isRedis6, server }) => ({
       ...position,
       isRedis6,
       server,
       database: 0,
     }));
-    const appliedUntil = this.#appliedUntil;
-    await session.commit(
-      { ...this.#adoptSpool(), phase: 'loading', masters, appliedUntil, maxLagMs: 0 },
-      [restoreLibraries(libraries, 'FLUSH')],
-    );
+    const candidate = { spool: spool.location, masters, appliedUntil: this.#appliedUntil };
+    await session.commit({ candidate, obsoleteSpool: undefined });
+    await this.#checkSnapshots(candidate, signal);
+  }
+
+  /** Goes on with the snapshots that an earlier importer has received but not finished checking. */
+  async #resumeCheck(signal: AbortSignal): Promise<void> {
+    const { candidate } = this.#session.checkpoint;
+    const location = findSpool(candidate?.spool, this.#options.spoolDirectory);
+    if (!candidate || !location) return;
+    this.#spool = new Spool(location, this.#session.owner);
+    await this.#checkSnapshots(candidate, signal);
+  }
+
+  /** Commits to loading the snapshots, or gives them up if rkv cannot store them. */
+  async #checkSnapshots(
+    candidate: NonNullable<Checkpoint['candidate']>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const session = this.#session;
+    const { onUnsupported } = this.#options;
+    const clusterVersion = await this.#clusterVersion();
+    const report = () => signal.throwIfAborted();
+    const libraries: Buffer[] = [];
+    try {
+      for (const index of candidate.masters.keys()) {
+        const onLibrary = (code: Buffer) => index === 0 && libraries.push(code);
+        const options = { onUnsupported, onLibrary, onChecked: report };
+        await checkRecords(this.#readSnapshot(index, options, signal), {
+          onUnsupported,
+          report,
+          clusterVersion,
+        });
+      }
+      await session.commit({ ...candidate, ...this.#adoptSpool(), phase: 'loading', maxLagMs: 0 }, [
+        restoreLibraries(libraries, 'FLUSH'),
+      ]);
+    } catch (error) {
+      // The next run needs new snapshots, taken after the operator has fixed the source. If that is
+      // lost, these may be the last copy.
+      const source = await this.#inspectSource().catch(() => []);
+      if (toRkvError(error).kind === 'usage' && hasKeptHistory(session.checkpoint, source))
+        await session.commit({ candidate: undefined, obsoleteSpool: candidate.spool });
+      throw error;
+    }
     removeSpools({ obsoleteSpool: session.checkpoint.obsoleteSpool });
   }
 

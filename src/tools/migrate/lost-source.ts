@@ -4,6 +4,9 @@ import type { Checkpoint, Position } from './checkpoint.js';
 import { countKeys, findMasters, type RedisOptions, withRedis } from './redis-source.js';
 import { findSpool } from './spool.js';
 
+/** A server that accepts a connection, and then stalls or fails the TLS handshake, is not lost. */
+const NO_CONNECTION = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|ETIMEDOUT/;
+
 /** What rkv has after a cutover without the source. */
 export interface Salvage {
   /** When every master was last heard from, in Unix milliseconds. Null if unknown. */
@@ -28,11 +31,11 @@ export function refusal(problems: readonly Problem[]): RkvError {
 }
 
 export function spoolProblems(checkpoint: Checkpoint | null, directory: string): Problem[] {
-  if (checkpoint === null || checkpoint.phase === 'copying')
+  if (checkpoint === null || (checkpoint.phase === 'copying' && !checkpoint.candidate))
     return [{ message: 'rkv has not received a complete snapshot', remedy: 'rkv import --abort' }];
-  const { spool, phase } = checkpoint;
+  const { spool } = checkpoint.candidate ?? checkpoint;
   if (findSpool(spool, directory)) return [];
-  const data = phase === 'loading' ? 'part of the snapshot' : 'received writes';
+  const data = checkpoint.phase !== 'following' ? 'part of the snapshot' : 'received writes';
   const place = spool ? `${spool.path} on ${spool.host}` : 'an importer of an older version';
   const remedy = 'run this on that machine, or with --spool-dir if the spool has moved';
   return [{ message: `${data} may be only in ${place}`, remedy }];
@@ -61,8 +64,8 @@ export async function findSurvivors(
       const message = `Redis at ${server.host}:${server.port} is up, and its key count is ${keys}`;
       return keys === 0 ? [] : [{ message, remedy }];
     } catch (error) {
-      const { code, message } = toRkvError(error);
-      return code === 'UNREACHABLE' ? [] : [{ message, remedy }];
+      const { message, details } = toRkvError(error);
+      return NO_CONNECTION.test(message) ? [] : [{ message, remedy: details.hint ?? remedy }];
     }
   });
   return (await Promise.all(probes)).flat();

@@ -53,8 +53,8 @@ export function findSpool(location?: SpoolLocation, directory?: string): SpoolLo
 }
 
 /** Deletes those of the spools that are on this machine. */
-export function removeSpools({ spool, obsoleteSpool }: Partial<Checkpoint>): void {
-  for (const found of [findSpool(spool), findSpool(obsoleteSpool)])
+export function removeSpools({ spool, obsoleteSpool, candidate }: Partial<Checkpoint>): void {
+  for (const found of [findSpool(spool), findSpool(obsoleteSpool), findSpool(candidate?.spool)])
     if (found)
       writeTo(found.path, () =>
         rmSync(found.path, { recursive: true, force: true, maxRetries: 3 }),
