@@ -118,7 +118,7 @@ function checkReplaced({ replaces, streamId }: StartRestoreRequest, latest: Rest
   const isRepeated = latest !== null && latest.streamId === streamId;
   if (isRepeated ? loadingId !== 0 : loadingId === replaces) return;
   throw latest !== null && loadingId !== 0 && replaces === 0
-    ? inProgress(latest)
+    ? restoreInProgress(latest)
     : notRunning(latest);
 }
 
