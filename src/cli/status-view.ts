@@ -228,7 +228,7 @@ export function statusTable(status: ClusterStatus): string {
     `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}`,
     ...(restoring === IMPORT_BACKUP_ID
       ? [
-          "read-only while it follows a Redis server (end that with 'rkv import --cutover' or '--abort')",
+          "read-only while it follows a Redis server (end that with 'rkv import --from URL' and '--cutover' or '--abort')",
         ]
       : []),
     '',

@@ -63,7 +63,7 @@ const ImportBanner = () => (
   <Banner tone="warn">
     <p>
       <strong>The cluster is read-only while it follows a Redis server.</strong> End the import with{' '}
-      <code>rkv import --cutover</code> or <code>--abort</code>.
+      <code>rkv import --from URL</code> and <code>--cutover</code> or <code>--abort</code>.
     </p>
   </Banner>
 );

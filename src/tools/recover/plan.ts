@@ -255,8 +255,8 @@ function* findWarnings(
     yield 'Surviving nodes that were drained return to service. Drain them again before you stop them.';
   if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
     yield restore.phase === 'finishing'
-      ? 'A cutover is unfinished. Run `rkv import --cutover` again, then --verify.'
-      : 'An import was unfinished, and may have lost writes. Run `rkv import --follow` to copy again, or --abort.';
+      ? 'A cutover is unfinished. Run `rkv import --from URL --cutover` again, then --verify.'
+      : 'An import was unfinished, and may have lost writes. Run `rkv import --from URL --follow` to copy again, or --abort.';
   else if (restore !== undefined && isUnfinished(restore))
     yield 'A restore is unfinished. Run `rkv backup restore` again, or with --abort.';
   // In these phases, running the restore again loads nothing.
