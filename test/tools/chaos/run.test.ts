@@ -94,11 +94,10 @@ describe('the injector', () => {
     await supervisor.until(3);
     supervisor.stop.abort();
     await running;
-    // Both faults resume at the same time and must still preserve quorum.
-    expect(supervisor.injected.slice(1)).toEqual([
-      { kind: 'pause', node: 1, forMs: 300 },
-      { kind: 'pause', node: 1, forMs: 300 },
-    ]);
+    // Either fault may notice the restart first. The other must pick the same node to preserve quorum.
+    const [, first, second] = supervisor.injected;
+    expect(first).toEqual({ kind: 'pause', node: expect.toBeOneOf([1, 3]), forMs: 300 });
+    expect(second).toEqual(first);
     expect(supervisor.done).toHaveLength(3);
   });
 
