@@ -16,6 +16,10 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         file: 'test/server/write-fence.test.ts',
         test: 'never applies an abandoned write after a later one',
       },
+      {
+        file: 'test/integration/write-order.test.ts',
+        test: 'keeps the last write of clients that reconnect',
+      },
     ],
   },
   {
