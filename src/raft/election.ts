@@ -23,18 +23,19 @@ export type VoteRequest = MessageOf<'vote' | 'pre-vote'>;
 const EARLY_PRE_VOTE_ATTEMPTS = 4;
 const EARLY_PRE_VOTE_MAX_DELAY_TICKS = 3;
 
+function hasUnappliedConfChange({ log }: Core): boolean {
+  const from = (log.applied + 1) as typeof log.applied;
+  return log.committed > log.applied && log.hasConfChange({ from, to: log.committed });
+}
+
 /** Returns the reason this replica cannot campaign, or null if it can. */
 function checkCanCampaign(core: Core, forced: boolean): string | null {
   const { log, members } = core;
   if (!isVoter(members, core.self)) return 'not a voter';
   if (!core.mayLead) return 'leadership is disabled';
   if (log.installingSnapshot) return 'a snapshot is being installed';
-  if (log.committed > log.applied) {
-    const from = (log.applied + 1) as typeof log.applied;
-    // The voter set may be out of date until the change is applied (§4.1).
-    if (log.hasConfChange({ from, to: log.committed }))
-      return 'a committed configuration change is not applied yet';
-  }
+  // The voter set may be out of date until the change is applied (§4.1).
+  if (hasUnappliedConfChange(core)) return 'a committed configuration change is not applied yet';
   if (!forced && leasesEnabled(core) && hasRecentLeaderContact(core) && !isSoleVoter(core))
     return 'the leader lease has not expired';
   return null;
@@ -53,6 +54,21 @@ export function maybeCampaign(core: Core, options: { early: boolean; forced: boo
   if (core.config.preVote && !options.forced) startPreVote(core, options.early);
   else startElection(core, options.forced);
   return true;
+}
+
+/**
+ * Takes over from the leader (§3.10). A removed leader sends timeout-now right after the commit of its
+ * removal, and then steps down. Dropping the message because that change is not applied yet would leave
+ * the group without a leader for an election timeout. Deferring it is as safe as a delay in the network.
+ */
+export function onTimeoutNow(core: Core): void {
+  core.deferredTimeoutNow = hasUnappliedConfChange(core) ? core.term : null;
+  maybeCampaign(core, { early: false, forced: true });
+}
+
+/** Handles a deferred timeout-now, unless its term has ended. Call after applying entries. */
+export function resumeTimeoutNow(core: Core): void {
+  if (core.deferredTimeoutNow === core.term && !hasUnappliedConfChange(core)) onTimeoutNow(core);
 }
 
 function startPreVote(core: Core, early: boolean): void {

@@ -179,6 +179,7 @@ function createCore(config: RaftConfig, initial: InitialState, random: Prng, tra
     lastLeaderContact: config.leaseTicks > 0 ? (0 as Tick) : null,
     leaderConnected: true,
     earlyPreVote: null,
+    deferredTimeoutNow: null,
     mayLead: true,
     leaseAllowed: true,
     catchUpWindowBytes: Infinity,

@@ -10,6 +10,7 @@
  */
 import { assert } from '../common/assert.js';
 import { maybeCommit } from './commit.js';
+import { resumeTimeoutNow } from './election.js';
 import { maybeAutoLeave } from './membership.js';
 import { forwardReads, hasReadsToForward, shouldBeginRound } from './read-index.js';
 import { broadcast } from './replication.js';
@@ -102,6 +103,7 @@ export function advance(core: Core, completion: Completion): void {
   if (completion.kind === 'applied') {
     core.log.appliedTo(completion.index);
     maybeAutoLeave(core);
+    resumeTimeoutNow(core);
     return;
   }
   const { persist, log } = core;

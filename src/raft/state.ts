@@ -120,6 +120,8 @@ export interface Core {
   leaderConnected: boolean;
   /** The pre-vote scheduled after losing the connection to the leader. */
   earlyPreVote: { delayTicks: number; attemptsLeft: number } | null;
+  /** The term of a timeout-now that waits for a configuration change to be applied. */
+  deferredTimeoutNow: Term | null;
   mayLead: boolean;
   leaseAllowed: boolean;
   /** See `Raft.setCatchUpWindow`. */

@@ -7,8 +7,8 @@
  */
 import type { ReplicaId } from '../shard/ids.js';
 import {
-  maybeCampaign,
   onPreVoteReply,
+  onTimeoutNow,
   onVoteReply,
   onVoteRequest,
   sendVoteReply,
@@ -126,7 +126,7 @@ const table = {
     'pre-vote-reply': ignore('not campaigning'),
     'vote-reply': ignore('not campaigning'),
     'read-index-reply': onReadIndexReply,
-    'timeout-now': (core) => void maybeCampaign(core, { early: false, forced: true }),
+    'timeout-now': onTimeoutNow,
   },
   'pre-candidate': {
     ...fromLeader,
@@ -135,7 +135,7 @@ const table = {
     'pre-vote-reply': onPreVoteReply,
     'vote-reply': ignore('still in the pre-vote phase'),
     'read-index-reply': ignore('no forwarded reads are pending'),
-    'timeout-now': (core) => void maybeCampaign(core, { early: false, forced: true }),
+    'timeout-now': onTimeoutNow,
   },
   candidate: {
     ...fromLeader,

@@ -91,6 +91,24 @@ describe('proposing a change', () => {
     expect(node.raft.status().role).toBe('candidate');
   });
 
+  it.for([
+    ['campaigns', 1, 'candidate'],
+    ['stays a follower of a later term', 2, 'follower'],
+  ] as const)('%s once the change that delayed a timeout-now is applied', ([, term, role]) => {
+    const node = new TestReplica({
+      term: 1,
+      log: entries([1], 1, 'config'),
+      commit: 1,
+      applied: 0,
+    });
+    node.step('timeout-now', 2, 1, {});
+    node.step('vote-reply', 3, term, { granted: false });
+    node.raft.ready();
+    node.raft.applyConfChange(change('v4'), at(1));
+    node.raft.advance({ kind: 'applied', index: at(1) });
+    expect(node.raft.status()).toMatchObject({ role, term: 2 });
+  });
+
   it('ignores a committed change that is invalid when applied', () => {
     const node = new TestReplica({ log: entries([1, 1], 1, 'config'), commit: 2, applied: 0 });
     node.raft.ready();
