@@ -80,7 +80,7 @@ export class Connections {
   readonly #options: HttpServerOptions;
   readonly #log: RateLimitedLog;
   readonly #all = new Map<Socket, Connection>();
-  /** Includes closed connections, whose requests may still be on their way to the router. */
+  /** Includes closed connections, whose requests may not have reached the router yet. */
   readonly #requesters = new WeakMap<Socket, Connection>();
   readonly #pool: ClientPool;
 

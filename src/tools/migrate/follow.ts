@@ -416,7 +416,7 @@ export class Follower {
     const { id, checkpoint } = session;
     const latest = await latestImport(this.#client);
     if (latest?.phase === 'aborting' || latest?.phase === 'aborted') removeSpools(checkpoint);
-    // A takeover also causes errors of the spool, which would be misleading.
+    // If another importer has taken over, the spool fails too, with a misleading error.
     await session.checkOwnership();
     if (checkpoint.owner !== session.owner || latest?.id !== id) return;
     // Confirms that no other importer has begun to use what is deleted below.
