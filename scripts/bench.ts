@@ -22,6 +22,7 @@ import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
 import { IMPORT_SCENARIO } from './bench/import.js';
+import { LEADER_SCENARIOS } from './bench/leader.js';
 import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
@@ -40,6 +41,7 @@ import { runMain, type Scope } from './lib/scope.js';
 const SCENARIOS = [
   WEB_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
+  ...LEADER_SCENARIOS,
   APPLICATION_SCENARIO,
   ...BULLMQ_SCENARIOS,
   ...GROWTH_SCENARIOS,
@@ -57,13 +59,14 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--keys N] [--cases REGEX] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
   against: { type: 'string' },
   chart: { type: 'string' },
   rounds: { type: 'string' },
+  repeats: { type: 'string', default: '1' },
   keys: { type: 'string' },
   cases: { type: 'string' },
   quick: { type: 'boolean', default: false },
@@ -74,7 +77,10 @@ const givenRounds =
   flags.rounds === undefined ? undefined : parseInteger(USAGE, 'rounds', flags.rounds, 1);
 const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
   givenRounds ?? (flags.quick ? 1 : defaultRounds);
-const cases = flags.cases === undefined ? undefined : new RegExp(flags.cases);
+const referencesOf = ({ references = [] }: Scenario) =>
+  flags.against !== undefined && flags.chart === undefined ? [] : references;
+const repeats = parseInteger(USAGE, 'repeats', flags.repeats, 1);
+const cases = new RegExp(flags.cases ?? '');
 const keys = flags.keys === undefined ? undefined : parseInteger(USAGE, 'keys', flags.keys, 1000);
 if (keys !== undefined && keys % 1000 !== 0)
   exitWithUsage(USAGE, '--keys must be a multiple of 1000.');
@@ -107,7 +113,7 @@ async function runScenario(
   baseline?: Baseline,
 ): Promise<Results> {
   const rounds = roundsOf(scenario);
-  const references = baseline && flags.chart === undefined ? [] : (scenario.references ?? []);
+  const references = referencesOf(scenario);
   const systems = [{ name: 'rkv', run: scenario.run }, ...references].map((system) => ({
     ...system,
     root: ROOT,
@@ -121,7 +127,7 @@ async function runScenario(
       const runs = new Map(
         systems.map(({ name, root, run }) => [
           name,
-          run({ scope, root, keys, cases, quick: flags.quick }),
+          run({ scope, root, keys, cases, repeats, quick: flags.quick }),
         ]),
       );
       for await (const [system, sample] of interleave(runs)) {
@@ -158,7 +164,10 @@ await runMain(async (scope) => {
     console.log(
       `\n## ${scenario.name}: ${scenario.description} (${roundsOf(scenario)} round(s))\n`,
     );
-    const missing = scenario.requires?.find((program) => !isInstalled(program));
+    const servers = referencesOf(scenario).flatMap(({ program }) => program ?? []);
+    const missing = [...(scenario.requires ?? []), ...servers].find(
+      (program) => !isInstalled(program),
+    );
     if (missing !== undefined) {
       console.log(`Skipped: install ${missing} to run this scenario.`);
       continue;

@@ -2,7 +2,7 @@
 import { execa } from 'execa';
 import { redisBenchmark } from './redis-benchmark.js';
 import { onRespServers, type RespServer } from './resp-servers.js';
-import type { Sample, Scenario } from './scenario.js';
+import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 const QUEUE_WORKLOADS = [
   { workload: 'SET, cold start', flags: '-c 64 -t set', requests: 30_000 },
@@ -23,7 +23,7 @@ const BOARD_WORKLOADS = [
   { workload: 'Top ten', flags: '-c 64 zrevrange board 0 9 withscores', requests: 30_000 },
 ];
 
-async function* measure(server: RespServer, quick: boolean): AsyncGenerator<Sample> {
+async function* measure(server: RespServer, { quick }: BenchContext): AsyncGenerator<Sample> {
   yield* redisBenchmark(server, quick, QUEUE_WORKLOADS);
   for (let first = 0; first < PLAYERS; first += 1000)
     await execa`redis-cli -e -p ${server.port} eval ${FILL_BOARD} 1 board ${first}`;

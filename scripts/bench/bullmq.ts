@@ -27,7 +27,10 @@ async function runJobs(
   return JSON.parse(stdout);
 }
 
-async function* runWorkloads({ port, settle }: RespServer, quick: boolean): AsyncGenerator<Sample> {
+async function* runWorkloads(
+  { port, settle }: RespServer,
+  { quick }: BenchContext,
+): AsyncGenerator<Sample> {
   for (const { workload, prefix, jobs } of WORKLOADS) {
     const metrics = await runJobs(port, prefix, quick ? jobs / 10 : jobs);
     await settle();
@@ -70,7 +73,7 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
     name: 'bullmq-sharded',
     description: 'the same BullMQ jobs on four shards',
     async *run(context) {
-      yield* runWorkloads(await startRkv(context, ['--shards', '4']), context.quick);
+      yield* runWorkloads(await startRkv(context, ['--shards', '4']), context);
     },
   },
   {

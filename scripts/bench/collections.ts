@@ -4,6 +4,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { TempCluster } from '../lib/cluster.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
+import { warmUp } from './warm-up.js';
 
 const CLIENTS = 64;
 /** Connections that fill a collection concurrently. */
@@ -128,6 +129,12 @@ class Load {
 
 const sizeOf = ({ quick }: BenchContext): number => (quick ? 10_000 : 1_000_000);
 const stringKey = (): string => `{b}${randomInt(STRING_KEYS)}`;
+const updateRandomScore = (size: number): CommandArgs => [
+  'ZADD',
+  ZSET,
+  randomInt(size),
+  numbered(randomInt(size)),
+];
 
 /** Loads the collections, then updates random elements. Leaves `LIST`, `HASH` and `ZSET` full. */
 async function* loadAndUpdate(load: Load, context: BenchContext): AsyncGenerator<Sample> {
@@ -156,7 +163,7 @@ async function* loadAndUpdate(load: Load, context: BenchContext): AsyncGenerator
     yield { workload: `Load ${count}: ${name}`, metrics: { 'elements/s': (1000 * count) / ms } };
   }
   const [zadd, hset] = await load.rates(context.quick ? 2 : 2 * BURSTS, [
-    () => ['ZADD', ZSET, score(), numbered(randomInt(size))],
+    () => updateRandomScore(size),
     () => ['HSET', HASH, numbered(randomInt(size)), score()],
   ]);
   await load.cluster.waitUntilIdle();
@@ -250,6 +257,25 @@ async function* writesOnly(context: BenchContext): AsyncGenerator<Sample> {
   yield* loadAndUpdate(await Load.start(context), context);
 }
 
+async function* randomZadd(context: BenchContext): AsyncGenerator<Sample> {
+  const load = await Load.start(context);
+  const size = sizeOf(context);
+  const workload = `ZADD of a random member among ${size}`;
+  const rate = async (bursts: number) => {
+    const count = (bursts * BURST) / (context.quick ? 10 : 1);
+    return (1000 * count) / (await load.run(count, CLIENTS, () => updateRandomScore(size)));
+  };
+  await load.sendMany(['ZADD', ZSET], size, (id) => [randomInt(size), numbered(id)]);
+  const warmUpTime = await warmUp(workload, () => rate(1));
+  await load.cluster.waitUntilIdle();
+  yield warmUpTime;
+  for (let i = 0; i < context.repeats; i++) {
+    const metrics = { 'ops/s': await rate(BURSTS) };
+    await load.cluster.waitUntilIdle();
+    yield { workload, metrics };
+  }
+}
+
 const QUEUES = [
   { add: 'LPUSH', dequeue: 'RPOP', element: (id: number) => [numbered(id)] },
   { add: 'ZADD', dequeue: 'ZPOPMIN', element: (id: number) => [id, numbered(id)] },
@@ -302,6 +328,11 @@ export const COLLECTION_SCENARIOS: readonly Scenario[] = [
     name: 'collection-writes',
     description: 'only the loading and random updates of `collections`, for use with --against',
     run: writesOnly,
+  },
+  {
+    name: 'zadd',
+    description: 'ZADD of random members of a sorted set of a million, by 64 clients',
+    run: randomZadd,
   },
   {
     name: 'queues',

@@ -1,6 +1,6 @@
 /** A large data set of mixed types, for the growth benchmark and the soak test. */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BUCKETS, keyBucket } from '../../src/shard/slot.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
@@ -42,6 +42,10 @@ function createKey(index: number): CommandArgs {
     ['XADD', `log:${cycle}`, '*', ...pairs],
   ][position - STRINGS_PER_CYCLE]!;
 }
+
+/** A SET of a random string among the first `keys` keys. It keeps the value that `verifyKeys` expects. */
+export const rewriteRandomString = (keys: number): CommandArgs =>
+  createKey(randomInt(keys / TYPE_CYCLE) * TYPE_CYCLE + randomInt(STRINGS_PER_CYCLE));
 
 /** Replaces the plain SETs by one MSET. */
 function mergeSets(commands: readonly CommandArgs[]): CommandArgs[] {

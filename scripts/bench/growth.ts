@@ -4,16 +4,27 @@ import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { TempCluster } from '../lib/cluster.js';
-import { residentMb, timeMs, waitFor } from '../lib/process.js';
+import { diskBytesWritten, residentMb, timeMs, waitFor } from '../lib/process.js';
 import { median } from './compare.js';
-import { countStrings, loadKeys, stringKey, VALUE_BYTES, verifyKeys } from './dataset.js';
+import {
+  countStrings,
+  loadKeys,
+  rewriteRandomString,
+  stringKey,
+  VALUE_BYTES,
+  verifyKeys,
+} from './dataset.js';
 import { runWorkload } from './redis-benchmark.js';
-import { connectResp } from './resp-client.js';
+import { connectPool, connectResp } from './resp-client.js';
 import { onRespServers, type RespServer } from './resp-servers.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
+import { runTraffic } from './traffic.js';
+import { warmUp } from './warm-up.js';
 
 const SMALL_KEYS = 100_000;
 const REQUESTS = { set: 25_000, get: 75_000 };
+/** Enough to fill LevelDB's write buffer several times, so that compactions are included. */
+const SUSTAINED_WRITES = 200_000;
 const AFTER_RESTART_MS = 60_000;
 const OPERATION_TIMEOUT_MS = 3_600_000;
 /** More than a leader keeps in its log for a follower that is down. */
@@ -35,19 +46,31 @@ async function rate(
   return (await runWorkload({ port, pids: [] }, workload)).metrics['ops/s']!;
 }
 
-async function* growth(server: RespServer, quick: boolean): AsyncGenerator<Sample> {
+async function* growth(
+  server: RespServer,
+  { quick, cases, repeats }: BenchContext,
+): AsyncGenerator<Sample> {
   let loaded = 0;
   for (const keys of quick ? [1_000, 10_000] : [10_000, SMALL_KEYS, 1_000_000]) {
     const ms = await timeMs(() => loadKeys(`127.0.0.1:${server.port}`, loaded, keys));
     const loadRate = (1000 * (keys - loaded)) / ms;
-    if (loaded === 0) await rate(server.port, keys, 'set');
     loaded = keys;
     await server.settle();
     yield { workload: `Load up to ${keys} keys`, metrics: { 'ops/s': loadRate } };
     for (const command of ['set', 'get'] as const) {
-      const metrics = { 'ops/s': await rate(server.port, keys, command) };
+      const workload = `${command.toUpperCase()}, ${keys} keys`;
+      if (!cases.test(workload)) continue;
+      const requests = REQUESTS[command] / (quick ? 25 : 1);
+      const warmUpTime = await warmUp(workload, () =>
+        rate(server.port, keys, command, requests / 4),
+      );
       await server.settle();
-      yield { workload: `${command.toUpperCase()}, ${keys} keys`, metrics };
+      yield warmUpTime;
+      for (let i = 0; i < repeats; i++) {
+        const metrics = { 'ops/s': await rate(server.port, keys, command, requests) };
+        await server.settle();
+        yield { workload, metrics };
+      }
     }
   }
 }
@@ -64,8 +87,40 @@ async function measure({ cluster, keys, speedup = 1 }: Loaded, command: Command)
   return rate(await cluster.redisPort(), keys, command, REQUESTS[command] / speedup);
 }
 
-/** Compares the clusters in alternating runs, and then in the first minute after a restart. */
-export async function* compareRates(small: Loaded, large: Loaded): AsyncGenerator<Sample> {
+/**
+ * Measures write amplification, including the compactions that follow the writes. redis-benchmark
+ * would understate it, because it repeats one value, which compresses to almost nothing.
+ */
+async function sustainedWrites(
+  { scope }: BenchContext,
+  { cluster, keys, speedup = 1 }: Loaded,
+): Promise<Sample> {
+  const pids = await cluster.pids();
+  const callers = await connectPool(scope, `127.0.0.1:${await cluster.redisPort()}`, 64, 60_000);
+  const requests = SUSTAINED_WRITES / speedup;
+  const bytesBefore = diskBytesWritten(pids);
+  const metrics = await runTraffic({
+    callers,
+    requests,
+    nextCommand: () => rewriteRandomString(keys),
+  });
+  await cluster.waitUntilIdle();
+  const bytesPerNode = (diskBytesWritten(pids) - bytesBefore) / pids.length;
+  return {
+    workload: `Sustained SET, ${keys} keys`,
+    metrics: {
+      ...metrics,
+      'disk bytes per write and node': bytesPerNode / (requests - metrics.errors),
+    },
+  };
+}
+
+/** Compares the clusters in alternating runs, in disk writes, and in the first minute after a restart. */
+async function* compareRates(
+  context: BenchContext,
+  small: Loaded,
+  large: Loaded,
+): AsyncGenerator<Sample> {
   const baseline = { set: 0, get: 0 };
   const sample = (workload: string, command: Command, perSecond: number): Sample => ({
     workload: `${command.toUpperCase()}${workload}`,
@@ -85,6 +140,10 @@ export async function* compareRates(small: Loaded, large: Loaded): AsyncGenerato
     yield sample(`, ${small.keys} keys`, command, baseline[command]);
     yield sample(`, ${large.keys} keys`, command, median(rates[1]));
   }
+  if (context.cases.test('disk')) {
+    for (const loaded of [large, small]) yield await sustainedWrites(context, loaded);
+  }
+  if (!context.cases.test('restart')) return;
   for (const command of ['set', 'get'] as const) {
     await large.cluster.manage('down');
     const ms = await timeMs(() => large.cluster.manage('up', '-d', '--wait-timeout', '5m'));
@@ -215,12 +274,13 @@ async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
     yield await operation(`Load ${keys} keys`, cluster, () => loadKeys(address, 0, keys));
     await cluster.waitUntilIdle();
   }
-  yield* compareRates(small, large);
+  yield* compareRates(context, small, large);
   await small.cluster.manage('down');
   const { cluster, keys } = large;
   const { shards } = await cluster.status();
   const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0);
   yield { workload: 'Size', metrics: { shards: shards.length, MB: bytes / 1e6 } };
+  if (!context.cases.test('admin')) return;
   yield await catchUp(large);
   yield await operation('Split into four', cluster, () => cluster.rkv('shard', 'split', '4'));
   yield await operation('Verify', cluster, () => verify(context, cluster, keys + CATCH_UP_KEYS));
@@ -236,7 +296,7 @@ export const GROWTH_SCENARIOS: readonly Scenario[] = [
   {
     name: 'ten-million',
     description:
-      'ten million keys (--keys): rates, restart, catch-up, split, a new node, backup and restore',
+      'ten million keys (--keys): rates, disk writes, restart, catch-up, split, a new node, backup and restore',
     requires: ['redis-benchmark'],
     run: atFullSize,
   },

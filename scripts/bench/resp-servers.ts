@@ -51,16 +51,20 @@ const REFERENCES = {
 
 /** The parts of a scenario that runs `measure` on rkv and on the reference servers in `names`. */
 export function onRespServers(
-  measure: (server: RespServer, quick: boolean) => AsyncGenerator<Sample>,
+  measure: (server: RespServer, context: BenchContext) => AsyncGenerator<Sample>,
   names: readonly (keyof typeof REFERENCES)[] = ['Redis', 'Kvrocks'],
 ): Required<Pick<Scenario, 'requires' | 'run' | 'references'>> {
   const on = (start: typeof startRkv) =>
     async function* (context: BenchContext) {
-      yield* measure(await start(context), context.quick);
+      yield* measure(await start(context), context);
     };
   return {
-    requires: ['redis-cli', 'redis-benchmark', ...names.map((name) => REFERENCES[name].program)],
+    requires: ['redis-cli', 'redis-benchmark'],
     run: on(startRkv),
-    references: names.map((name) => ({ name, run: on(REFERENCES[name].start) })),
+    references: names.map((name) => ({
+      name,
+      program: REFERENCES[name].program,
+      run: on(REFERENCES[name].start),
+    })),
   };
 }

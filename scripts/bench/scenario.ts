@@ -13,14 +13,23 @@ export interface BenchContext {
   readonly quick: boolean;
   /** Overrides the number of keys in the `ten-million`, `import` and `commands` scenarios. */
   readonly keys?: number | undefined;
-  /** Selects cases of the `commands` scenario by name. */
-  readonly cases?: RegExp | undefined;
+  /** Selects workloads by name. docs/benchmarks.md lists the scenarios that support this and `repeats`. */
+  readonly cases: RegExp;
+  /** Measurements of each workload within a round, which share its servers, data and warm-up. */
+  readonly repeats: number;
 }
 
 export type { Sample };
 
 /** Runs one round. At each `yield` the driver switches to the next system under comparison. */
 type Round = (context: BenchContext) => AsyncGenerator<Sample>;
+
+interface Reference {
+  readonly name: string;
+  /** Must be on the PATH if this system runs, which it does not with `--against`. */
+  readonly program?: string;
+  readonly run: Round;
+}
 
 export interface Scenario {
   readonly name: string;
@@ -29,7 +38,7 @@ export interface Scenario {
   readonly requires?: readonly string[];
   readonly run: Round;
   /** Other systems that run the same workloads. */
-  readonly references?: readonly { readonly name: string; readonly run: Round }[];
+  readonly references?: readonly Reference[];
   readonly defaultRounds?: number;
   /** Replaces the standard Markdown table. */
   readonly report?: (results: Results) => string;

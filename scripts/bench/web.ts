@@ -1,18 +1,24 @@
 /**
- * The traffic of a web application: a few connections, each shared by concurrent callers, with 70%
- * reads. Most Redis clients multiplex like this, so nearly every command arrives in a pipeline.
+ * The traffic of a web application, with 70% reads. Clients either share a few connections among
+ * concurrent callers, so that nearly every command arrives in a pipeline, or take a connection from
+ * a pool for each request.
  */
 import assert from 'node:assert/strict';
-import { createHistogram } from 'node:perf_hooks';
-import { recordLatency } from '../../src/tools/bench/load.js';
-import { cpuTimeMs } from '../lib/process.js';
+import { cpuTimeMs, timeMs } from '../lib/process.js';
 import { redisBenchmark } from './redis-benchmark.js';
-import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
+import { type CommandArgs, connectPool, isError, type RespClient } from './resp-client.js';
 import { onRespServers, type RespServer, startRkv } from './resp-servers.js';
-import type { Sample, Scenario } from './scenario.js';
+import type { BenchContext, Sample, Scenario } from './scenario.js';
+import { runTraffic, type Traffic } from './traffic.js';
+import { warmUp } from './warm-up.js';
 
-const CONNECTIONS = 8;
+const SHARED_CONNECTIONS = 8;
 const CALLERS_PER_CONNECTION = 16;
+const POOL_CONNECTIONS = 48;
+/** Below the capacity of every system. Otherwise, latency would depend on the length of the run. */
+const ARRIVALS_PER_SECOND = 2000;
+/** Counts instead of durations, so that the lists and hashes of a faster system do not grow larger. */
+const REQUESTS = { coldStart: 60_000, warmUpRun: 15_000, closedLoop: 30_000, openLoop: 10_000 };
 const KEYS_PER_KIND = 20_000;
 const VALUE = 'x'.repeat(256);
 const TIMEOUT_MS = 30_000;
@@ -31,6 +37,7 @@ const MIX: readonly (readonly [percent: number, command: () => CommandArgs])[] =
   [4, () => ['LPUSH', key('feed'), VALUE]],
 ];
 const COMMANDS = MIX.flatMap(([percent, command]) => Array<typeof command>(percent).fill(command));
+const nextCommand = (): CommandArgs => COMMANDS[below(COMMANDS.length)]!();
 
 const PLAIN_WORKLOADS = [
   { workload: 'SET, 64 clients', flags: '-c 64 -t set', requests: 40_000 },
@@ -48,49 +55,59 @@ async function preload(connection: RespClient, keys: number): Promise<void> {
   assert(!(await connection.pipeline(commands.flat())).some(isError), 'The preload failed.');
 }
 
-async function runTraffic(
-  connections: readonly RespClient[],
-  pids: readonly number[],
-  requests: number,
-): Promise<Sample['metrics']> {
-  const latencies = createHistogram();
-  let remaining = requests;
-  let errors = 0;
-  const runCaller = async (connection: RespClient) => {
-    while (remaining-- > 0) {
-      const sentAt = performance.now();
-      if (isError(await connection.callWithArgs(COMMANDS[below(COMMANDS.length)]!()))) errors++;
-      else recordLatency(latencies, (performance.now() - sentAt) * 1000);
-    }
-  };
-  const cpuBefore = cpuTimeMs(pids);
-  const startedAt = performance.now();
-  await Promise.all(Array(CALLERS_PER_CONNECTION).fill(connections).flat().map(runCaller));
-  return {
-    'ops/s': (latencies.count * 1000) / (performance.now() - startedAt),
-    'p50 ms': latencies.percentile(50) / 1000,
-    'p99 ms': latencies.percentile(99) / 1000,
-    'server CPU µs/op': ((cpuTimeMs(pids) - cpuBefore) * 1000) / requests,
-    errors,
-  };
-}
-
-async function* measure(server: RespServer, quick: boolean): AsyncGenerator<Sample> {
+async function* measure(
+  server: RespServer,
+  { scope, quick, cases, repeats }: BenchContext,
+): AsyncGenerator<Sample> {
   const scale = quick ? 1 / 50 : 1;
-  const connections = await Promise.all(
-    Array.from({ length: CONNECTIONS }, () => connectResp(`127.0.0.1:${server.port}`, TIMEOUT_MS)),
-  );
-  try {
-    await preload(connections[0]!, KEYS_PER_KIND * scale);
-    for (const workload of ['Web traffic, cold start', 'Web traffic']) {
-      const metrics = await runTraffic(connections, server.pids, 60_000 * scale);
+  const run = async (traffic: Omit<Traffic, 'nextCommand'>) => {
+    const requests = traffic.requests * scale;
+    const cpuBefore = cpuTimeMs(server.pids);
+    const metrics = await runTraffic({ ...traffic, requests, nextCommand });
+    return {
+      ...metrics,
+      'server CPU µs/op': ((cpuTimeMs(server.pids) - cpuBefore) * 1000) / requests,
+    };
+  };
+  const pool = await connectPool(scope, `127.0.0.1:${server.port}`, POOL_CONNECTIONS, TIMEOUT_MS);
+  const shared = Array<RespClient[]>(CALLERS_PER_CONNECTION)
+    .fill(pool.slice(0, SHARED_CONNECTIONS))
+    .flat();
+  await preload(pool[0]!, KEYS_PER_KIND * scale);
+
+  const coldStart = await run({ callers: shared, requests: REQUESTS.coldStart });
+  // Pipelines and single requests take different code paths, so each run has both.
+  const warmUpTime = await warmUp('Web traffic', async () => {
+    const ms = await timeMs(async () => {
+      for (const callers of [shared, pool])
+        await run({ callers, requests: REQUESTS.warmUpRun / 2 });
+    });
+    return REQUESTS.warmUpRun / ms;
+  });
+  await server.settle();
+  yield { workload: 'Web traffic, cold start', metrics: coldStart };
+  yield warmUpTime;
+
+  const workloads = [
+    { workload: 'Web traffic, shared connections', callers: shared, requests: REQUESTS.closedLoop },
+    { workload: 'Web traffic, pool', callers: pool, requests: REQUESTS.closedLoop },
+    {
+      workload: `Web traffic, ${ARRIVALS_PER_SECOND} arrivals per second`,
+      callers: pool,
+      requests: REQUESTS.openLoop,
+      arrivalsPerSecond: ARRIVALS_PER_SECOND,
+    },
+  ];
+  const isSelected = ({ workload }: { workload: string }) => cases.test(workload);
+  for (let i = 0; i < repeats; i++) {
+    for (const { workload, ...traffic } of workloads.filter(isSelected)) {
+      const metrics = await run(traffic);
       await server.settle();
       yield { workload, metrics };
     }
-  } finally {
-    for (const connection of connections) connection.close();
   }
-  yield* redisBenchmark(server, quick, PLAIN_WORKLOADS);
+  for (let i = 0; i < repeats; i++)
+    yield* redisBenchmark(server, quick, PLAIN_WORKLOADS.filter(isSelected));
 }
 
 const onServers = onRespServers(measure);
@@ -103,7 +120,7 @@ export const WEB_SCENARIO: Scenario = {
     {
       name: 'rkv, 4 shards',
       async *run(context) {
-        yield* measure(await startRkv(context, ['--shards', '4']), context.quick);
+        yield* measure(await startRkv(context, ['--shards', '4']), context);
       },
     },
     ...onServers.references,

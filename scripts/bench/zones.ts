@@ -1,6 +1,6 @@
 /**
  * Latency from the leaders' zone, without and with a delay between three zones. The target is that
- * the delay adds one round trip to every request.
+ * the delay adds at most one round trip to a request.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,12 @@ async function latencyMs(redis: RespClient, commands: CommandArgs[], samples: nu
   return { min: times[0]!, median: times[samples >> 1]! };
 }
 
-async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+async function* run({
+  scope,
+  root,
+  quick,
+  cases: selection,
+}: BenchContext): AsyncGenerator<Sample> {
   const spec = join(scope.tempDir('zones'), 'cluster.yaml');
   writeFileSync(spec, JSON.stringify({ nodes: NODES, shards: 4, options: { leaderZone: 'a' } }));
   const cluster = await TempCluster.start(scope, { root, spec, args: ['--proxied'] });
@@ -62,12 +67,15 @@ async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample
   const cases = Object.entries({
     'leaders on this node': local,
     'a leader on another': remote,
-  }).flatMap(([placement, key]) =>
-    Object.entries(WORKLOADS).map(([name, workload]) => ({
-      workload: `${name}, ${placement}`,
-      measure: () => latencyMs(redis, workload(first, key), quick ? 15 : 101),
-    })),
-  );
+  })
+    .flatMap(([placement, key]) =>
+      Object.entries(WORKLOADS).map(([name, workload]) => ({
+        workload: `${name}, ${placement}`,
+        measure: () => latencyMs(redis, workload(first, key), quick ? 15 : 101),
+      })),
+    )
+    .filter(({ workload }) => selection.test(workload));
+  for (const key of [first, local, remote]) await latencyMs(redis, [['SET', key, '1']], 1);
   // Warm up every code path.
   for (const { measure } of cases) await measure();
   const undelayedMs: number[] = [];
@@ -81,7 +89,9 @@ async function* run({ scope, root, quick }: BenchContext): AsyncGenerator<Sample
   );
   const fault = { kind: 'delay', links, delayMs: ROUND_TRIP_MS / 2, forMs: 600_000 } as const;
   const delay = injectFault(cluster.ref, fault);
-  await waitFor('the delay', async () => (await cases[0]!.measure()).min >= ROUND_TRIP_MS);
+  // A read under a lease would not show the delay.
+  const probe = () => latencyMs(redis, [['SET', local, '1']], 15);
+  await waitFor('the delay', async () => (await probe()).min >= ROUND_TRIP_MS);
   for (const [i, { workload, measure }] of cases.entries()) {
     const { min, median } = await measure();
     const metrics = { 'p50 ms without delay': undelayedMs[i]!, 'p50 ms': median, 'min ms': min };

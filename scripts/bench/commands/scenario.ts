@@ -74,7 +74,7 @@ async function measureCase(socket: Socket, each: CommandCase, runs: number): Pro
 const measureOn = (start: (context: BenchContext) => Promise<RespServer>) =>
   async function* (context: BenchContext): AsyncGenerator<Sample> {
     const { scope, quick, keys: size = quick ? QUICK_SIZE : DEFAULT_SIZE } = context;
-    const cases = commandCases(size).filter(({ name }) => context.cases?.test(name) ?? true);
+    const cases = commandCases(size).filter(({ name }) => context.cases.test(name));
     assert(cases.length > 0, '--cases matches no case.');
     const server = await start(context);
     const socket = connect({ host: '127.0.0.1', port: server.port, noDelay: true });

@@ -1,0 +1,86 @@
+/** What read leases trade against each other: the latency of a read on the leader, and failover time. */
+import assert from 'node:assert/strict';
+import { TempCluster } from '../lib/cluster.js';
+import { killPid, timeMs, waitFor } from '../lib/process.js';
+import type { Scope } from '../lib/scope.js';
+import { runWorkload } from './redis-benchmark.js';
+import { connectPool } from './resp-client.js';
+import type { BenchContext, Sample, Scenario } from './scenario.js';
+import { warmUp } from './warm-up.js';
+
+const KEYS = 1000;
+const GET_REQUESTS = 5000;
+const TIMEOUT_MS = 30_000;
+const RETRY_MS = 5;
+
+/** Returns the leader and a follower of a default cluster's only shard. */
+async function findRoles(cluster: TempCluster) {
+  const nodes = await cluster.runningNodes();
+  const { shards } = await cluster.status();
+  assert.equal(shards.length, 1, 'Expected one shard. Unset any RKV_* variables.');
+  const leader = nodes.find(({ id }) => id === shards[0]!.leader);
+  assert(leader, 'The shard has no leader.');
+  return { leader, follower: nodes.find((node) => node !== leader)! };
+}
+
+async function* leaderReads({ scope, root, quick, repeats }: BenchContext): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root });
+  await cluster.waitForBalancedLeaders();
+  const { leader } = await findRoles(cluster);
+  const target = {
+    port: Number(leader.addresses.redis!.split(':')[1]),
+    pids: await cluster.pids(),
+  };
+  const workload = 'GET, 1 client on the leader';
+  const run = (flags: string, requests: number) =>
+    runWorkload(target, {
+      workload,
+      flags: `${flags} -r ${KEYS}`,
+      requests: requests / (quick ? 50 : 1),
+    });
+  const get = (requests: number) => run('-t get -c 1', requests);
+  // Random writes create nearly all keys.
+  await run('-t set -c 64', 5 * KEYS);
+  yield await warmUp(workload, async () => (await get(GET_REQUESTS / 2)).metrics['ops/s']!);
+  for (let i = 0; i < repeats; i++) yield await get(GET_REQUESTS);
+  assert.equal((await findRoles(cluster)).leader.id, leader.id, 'The leader changed.');
+}
+
+/** Returns the milliseconds from killing the leader until a follower acknowledges a new write. */
+async function timeFailover(scope: Scope, cluster: TempCluster): Promise<number> {
+  const { leader, follower } = await findRoles(cluster);
+  const [onLeader] = await connectPool(scope, leader.addresses.redis!, 1, TIMEOUT_MS);
+  const [onFollower] = await connectPool(scope, follower.addresses.redis!, 1, TIMEOUT_MS);
+  const write = async () => (await onFollower!.call('SET', 'key', 'value')) === '+OK';
+  const writeWithRetries = () => waitFor('a write', write, { intervalMs: RETRY_MS });
+  // An idle shard would have no lease for the election to wait out.
+  await writeWithRetries();
+  assert.equal(await onLeader!.call('GET', 'key'), 'value');
+  assert(killPid(leader.pid), 'The leader had already exited.');
+  const ms = await timeMs(writeWithRetries);
+  await waitFor('the node to restart', async () => !(await cluster.pids()).includes(leader.pid));
+  return ms;
+}
+
+async function* failover({ scope, root, repeats }: BenchContext): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root });
+  for (let i = 0; i < repeats; i++) {
+    await cluster.waitForBalancedLeaders();
+    const ms = await timeFailover(scope, cluster);
+    yield { workload: 'First write after kill -9 of the leader', metrics: { ms } };
+  }
+}
+
+export const LEADER_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'leader-reads',
+    description: 'GET by one client that is connected to the leader',
+    requires: ['redis-benchmark'],
+    run: leaderReads,
+  },
+  {
+    name: 'failover',
+    description: 'the first write through a follower after the leader is killed',
+    run: failover,
+  },
+];
