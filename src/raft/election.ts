@@ -3,7 +3,7 @@
  * connection to the leader starts a pre-vote early instead of waiting for the election timeout.
  */
 import type { Term } from '../shard/ids.js';
-import { hasRecentLeaderContact, leasesEnabled } from './lease.js';
+import { hasRecentLeaderContact, isVoteWithheld, leasesEnabled } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum.js';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './role.js';
@@ -38,6 +38,7 @@ function checkCanCampaign(core: Core, forced: boolean): string | null {
   if (hasUnappliedConfChange(core)) return 'a committed configuration change is not applied yet';
   if (!forced && leasesEnabled(core) && hasRecentLeaderContact(core) && !isSoleVoter(core))
     return 'the leader lease has not expired';
+  if (!forced && isVoteWithheld(core)) return 'the vote is withheld for a leader lease';
   return null;
 }
 
@@ -172,6 +173,7 @@ export function onVoteReply(
 export function tickElection(core: Core): void {
   core.electionElapsed++;
   if (core.electionElapsed >= core.electionTimeout) {
+    if (isVoteWithheld(core)) return;
     core.electionElapsed = 0;
     if (maybeCampaign(core, { early: false, forced: false })) return;
     // This replica cannot campaign, but it should still forget the unresponsive leader.
@@ -181,7 +183,7 @@ export function tickElection(core: Core): void {
     return;
   }
   const { earlyPreVote } = core;
-  if (earlyPreVote === null || --earlyPreVote.delayTicks > 0) return;
+  if (earlyPreVote === null || --earlyPreVote.delayTicks > 0 || isVoteWithheld(core)) return;
   if (!maybeCampaign(core, { early: true, forced: false })) core.earlyPreVote = null;
 }
 

@@ -10,9 +10,13 @@
  *
  * Ticks must track the monotonic clock. After a stall, the application must deliver the missed
  * ticks before it steps any message or relies on the lease.
+ *
+ * An application that needs a shorter lease than ticks can measure keeps it on its own clock instead,
+ * with `leaseIndex` and `isVoteWithheld`.
  */
 import { jointAcked } from './quorum.js';
-import type { Core, Leader } from './state.js';
+import { type Core, isSoleVoter, type Leader } from './state.js';
+import type { EntryId } from './types.js';
 
 const MARGIN_TICKS = 2;
 
@@ -23,6 +27,18 @@ export function hasValidLease(core: Core, leader: Leader): boolean {
   if (!leasesEnabled(core) || startedAt === null || revoked || !core.leaseAllowed) return false;
   return core.now - startedAt < core.config.leaseTicks - MARGIN_TICKS;
 }
+
+/** See `Raft.leaseIndex`. */
+export function leaseIndex({ role, log, term, leaseAllowed }: Core): EntryId | null {
+  if (role.name !== 'leader' || role.lease.revoked || !leaseAllowed) return null;
+  // An entry of an earlier term may remove this leader, which it learns only by applying the entry.
+  if (log.applied < role.noopIndex || role.removal !== null) return null;
+  return { index: log.committed, term };
+}
+
+/** Whether the application has promised a leader that this replica takes part in no election now. */
+export const isVoteWithheld = (core: Core): boolean =>
+  core.config.isVoteWithheld?.() === true && !isSoleVoter(core);
 
 /** Records when the current heartbeat round was sent. */
 export function recordRoundSent(core: Core, leader: Leader): void {

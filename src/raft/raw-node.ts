@@ -9,7 +9,7 @@ import { commitTo } from './commit.js';
 import { checkConfInvariants } from './confchange.js';
 import { maybeCampaign, onConnectionLost } from './election.js';
 import { checkSnapshot } from './follower.js';
-import { hasValidLease } from './lease.js';
+import { hasValidLease, leaseIndex } from './lease.js';
 import { RaftLog } from './log.js';
 import { applyConfChange, proposeConfChange, restoreConfState } from './membership.js';
 import { wake } from './quiesce.js';
@@ -74,6 +74,7 @@ export function createRaft(
       checked(readIndex(core, context, mode));
     },
     hasValidLease: () => core.role.name === 'leader' && hasValidLease(core, core.role),
+    leaseIndex: () => leaseIndex(core),
     transferLeader(to) {
       wake(core);
       if (core.role.name !== 'leader') return rejected('not-leader');

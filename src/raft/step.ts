@@ -15,7 +15,7 @@ import {
   type VoteRequest,
 } from './election.js';
 import { handleAppendEntries, handleHeartbeat, handleSnapshot } from './follower.js';
-import { hasRecentLeaderContact } from './lease.js';
+import { hasRecentLeaderContact, isVoteWithheld } from './lease.js';
 import { maybeFinishLeaderRemoval } from './membership.js';
 import { send } from './outbox.js';
 import { onQuiesce, shouldWake, wake } from './quiesce.js';
@@ -55,8 +55,10 @@ const carriesFutureTerm = (message: Message): boolean =>
  * term.
  */
 function rejectDisruptiveVote(core: Core, message: VoteRequest): boolean {
-  const forced = message.kind === 'vote' && message.forced;
-  if (forced || message.term <= core.term || !hasRecentLeaderContact(core)) return false;
+  if (message.kind === 'vote' && message.forced) return false;
+  const isDisruptive = message.term > core.term && hasRecentLeaderContact(core);
+  // A vote is also withheld in the current term, which may have advanced since the promise was made.
+  if (!isDisruptive && !isVoteWithheld(core)) return false;
   if (message.kind === 'pre-vote') sendVoteReply(core, message, false);
   else traceIgnored(core, message, 'leader contact within the minimum election timeout');
   return true;

@@ -279,6 +279,12 @@ export interface RaftConfig {
    * lease reads.
    */
   readonly leaseTicks: number;
+  /**
+   * For an application that keeps leases on its own clock; see `Raft.leaseIndex`. While this returns
+   * true, the replica neither votes nor campaigns, except in a leadership transfer or as the sole voter.
+   * An election that becomes due meanwhile starts at the first tick afterward.
+   */
+  readonly isVoteWithheld?: () => boolean;
   /** Maximum payload bytes per append message. A larger entry is sent on its own. */
   readonly maxAppendBytes: number;
   /** Maximum unacknowledged append messages per follower. */
@@ -442,6 +448,14 @@ export interface Raft {
   readIndex(context: number, mode: 'confirmed' | 'lease'): void;
   /** Whether this replica is the leader and its lease is valid. Check again after a lease read. */
   hasValidLease(): boolean;
+  /**
+   * For an application that keeps leases on its own clock; see `RaftConfig.isVoteWithheld`.
+   *
+   * @returns The commit index and the current term. The index is a read index if the application holds
+   *   a lease of that term. Null unless this replica leads and has applied an entry of its term, and
+   *   leases are neither revoked nor suspended.
+   */
+  leaseIndex(): EntryId | null;
   /**
    * Starts transferring leadership to voter `to` (§3.10). Proposals are rejected until the transfer
    * completes or is aborted after `electionTicks`.

@@ -252,6 +252,21 @@ describe('lease reads', () => {
     expect(net.raft(1).hasValidLease()).toBe(true);
   });
 
+  it('offers a lease index only on a leader whose lease is not suspended', () => {
+    const net = electedGroup();
+    expect(net.raft(1).leaseIndex()).toEqual({ index: 2, term: 1 });
+    expect(net.raft(2).leaseIndex()).toBeNull();
+    net.raft(1).setLeaseAllowed(false);
+    expect(net.raft(1).leaseIndex()).toBeNull();
+  });
+
+  it('offers no lease index before an entry of the term is applied', () => {
+    const net = new Network([1, 2, 3]);
+    net.shouldDrop = ({ kind }) => kind === 'append';
+    expect(net.campaign(1).leaders()).toEqual([1]);
+    expect(net.raft(1).leaseIndex()).toBeNull();
+  });
+
   it('falls back to ReadIndex when leases are disabled', () => {
     const net = electedGroup();
     net.raft(1).readIndex(3, 'lease');
