@@ -121,7 +121,11 @@ shards: auto
 # an integer from 1 to 7 · --replicas · RKV_REPLICAS
 replicas: 3
 
-# Serve `lease` reads without a quorum round trip. Assumes bounded monotonic clock drift.
+# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, except in a cluster that 1.0.0-rc.2 created without leaseReads.
+# one of auto, on, off · dynamic · --leader-leases · RKV_LEADER_LEASES
+leaderLeases: auto
+
+# Enabled the leases of 1.0.0-rc.2. New clusters use leaderLeases instead.
 # true or false · immutable · --lease-reads · RKV_LEASE_READS
 leaseReads: false
 

@@ -244,17 +244,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'regression: lease trusted despite missed ticks',
+    name: 'regression: lease trusted after a pause',
     edits: [
       {
-        file: 'src/raftstore/replica/read-queue.ts',
-        find: 'this.#context.ticker.upToDate && this.#replica',
-        replace: 'this.#replica',
-      },
-      {
-        file: 'src/raftstore/replica/read-queue.ts',
-        find: ' && this.#context.ticker.upToDate;',
-        replace: ';',
+        file: 'src/raftstore/replica/leader-lease.ts',
+        find: 'if (ageMs >= LEASE_MS) return null;',
+        replace: '',
       },
     ],
     caughtBy: [
@@ -268,15 +263,20 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'regression: lease promise shortened by a pause',
     edits: [
       {
+        file: 'src/raftstore/vote-promises.ts',
+        find: 'const until = this.#deps.clock.monotonic()',
+        replace: 'const until = this.tickedAt',
+      },
+      {
         file: 'src/raftstore/raft-store.ts',
-        find: 'if (this.#context.limits.leaseReads) this.#context.ticker.catchUp();',
-        replace: '',
+        find: 'this.expiry.onTick();',
+        replace: 'this.#promises.tickedAt = now; this.expiry.onTick();',
       },
     ],
     caughtBy: [
       {
         file: 'test/sim/scenarios/leases.test.ts',
-        test: 'is honored by a follower that grants it right after a pause, despite delayed ticks',
+        test: 'makes a full promise right after a pause, despite delayed ticks',
       },
     ],
   },

@@ -1,6 +1,7 @@
 import { BACKUP_MUTANTS } from './backup.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
+import { LEASE_MUTANTS } from './leases.js';
 import { LONG_COMMAND_MUTANTS } from './long-commands.js';
 import { RAFT_MUTANTS } from './raft.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
@@ -13,6 +14,7 @@ import { WATCH_MUTANTS } from './watch.js';
 
 export const MUTANTS = [
   ...RAFT_MUTANTS,
+  ...LEASE_MUTANTS,
   ...WAL_MUTANTS,
   ...STORE_MUTANTS,
   ...KV_MUTANTS,

@@ -70,7 +70,8 @@ export interface RequestId {
  *
  * - `linearizable`: sees every acknowledged write; confirmed with a quorum (ReadIndex).
  * - `follower`: also linearizable, but served by a follower.
- * - `lease`: skips the quorum check while the leader's lease is valid. Assumes bounded clock drift.
+ * - `lease`: like `linearizable`, but a leader with a valid lease skips the quorum. Assumes bounded
+ *   clock drift.
  * - `stale`: may miss writes acknowledged in the last `maxStalenessMs` milliseconds.
  *
  * @see Raft dissertation, section 6.4
@@ -85,6 +86,8 @@ export type ReadMode =
 export type ReadConsistency = Exclude<ReadMode, { readonly kind: 'follower' }>;
 
 export const LINEARIZABLE = { kind: 'linearizable' } as const satisfies ReadMode;
+/** The default for plain reads of applications. A read that guards a write must be `LINEARIZABLE`. */
+export const LEASE = { kind: 'lease' } as const satisfies ReadMode;
 
 /** Whether two IDs belong to tries of the same request. */
 export const isSameRequest = (a: RequestId, b: RequestId | null | undefined): boolean =>

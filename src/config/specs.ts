@@ -125,11 +125,18 @@ export const OPTION_SPECS = {
     ...count(3, { min: 1, max: 7 }),
     help: 'Replicas per shard in a new cluster. Must be odd; reduced if there are too few nodes.',
   },
+  leaderLeases: {
+    type: 'enum',
+    values: ['auto', 'on', 'off'],
+    default: 'auto',
+    dynamic: true,
+    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, except in a cluster that 1.0.0-rc.2 created without leaseReads.',
+  },
   leaseReads: {
     type: 'bool',
     default: false,
     immutable: true,
-    help: 'Serve `lease` reads without a quorum round trip. Assumes bounded monotonic clock drift.',
+    help: 'Enabled the leases of 1.0.0-rc.2. New clusters use leaderLeases instead.',
   },
   electionMs: {
     ...duration(1000, { min: 250, max: 60_000 }),

@@ -3,6 +3,7 @@ import { SLICE_MS } from '../common/steps.js';
 import type { Options } from '../config/options.js';
 import { shortBudget } from '../kv/handler/budget.js';
 import type { RaftStoreLimits } from '../raftstore/types.js';
+import { LEASE_CLUSTER_VERSION } from '../raftstore/vote-promises.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../rpc/transport/options.js';
 
 /** The approximate memory that the WAL's index takes for an entry with a frame of its own. */
@@ -44,6 +45,15 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     budget: shortBudget(options.shortCommandSteps),
     runMs: SLICE_MS.replica,
   };
+}
+
+/** Resolves `leaderLeases`. An upgrade must not add a clock assumption that the operator has not accepted. */
+export function usesLeases(
+  { leaderLeases, leaseReads }: Options,
+  bootstrapVersion: number,
+): boolean {
+  if (leaderLeases !== 'auto') return leaderLeases === 'on';
+  return leaseReads || bootstrapVersion >= LEASE_CLUSTER_VERSION;
 }
 
 export function transportLimits(options: Options): TransportLimits {

@@ -56,7 +56,7 @@ import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults.js';
 import { onRaftStoreFatal } from './fence.js';
 import { Joiner } from './joiner.js';
-import { raftStoreLimits } from './limits.js';
+import { raftStoreLimits, usesLeases } from './limits.js';
 import {
   type LocalState,
   openLocalState,
@@ -375,6 +375,7 @@ function createRaftStore(
     freeDiskBytes: () => diskSpace.availableBytes() ?? Infinity,
     spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
     clusterVersion: () => meta.clusterVersion,
+    usesLeases: () => usesLeases(liveOptions.values, meta.bootstrapVersion),
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => events.flags,
     openStateMachine: async (group, state) => {

@@ -33,6 +33,7 @@ import { SnapshotManager } from './snapshot-manager.js';
 import { SplitManager } from './split-manager.js';
 import { Ticker } from './ticker.js';
 import type { RaftStoreOptions } from './types.js';
+import { VotePromises } from './vote-promises.js';
 
 export class RaftStore {
   readonly node: NodeId;
@@ -52,6 +53,7 @@ export class RaftStore {
   readonly merges: MergeProposer;
   readonly mergeApplier: MergeApplier;
   readonly snapshots: SnapshotManager;
+  readonly #promises: VotePromises;
   readonly #catchUp: CatchUp;
   readonly #context: RaftStoreContext;
   readonly #preferredLeaders: PreferredLeaders;
@@ -83,13 +85,14 @@ export class RaftStore {
     const services = { outbox, clusterClock, ticker, scheduler, health, observer };
     const replicaContext = { ...options, ...services };
     this.heartbeats = new NodeHeartbeats(replicaContext, replicas, leaders);
+    this.#promises = new VotePromises(options);
 
     const context: RaftStoreContext = {
       ...replicaContext,
       replicas,
       leaders,
       heartbeats: this.heartbeats,
-      factory: new ReplicaFactory(replicaContext),
+      factory: new ReplicaFactory(replicaContext, this.#promises),
       desired: EMPTY_DESIRED_STATE,
     };
     this.#context = context;
@@ -140,6 +143,7 @@ export class RaftStore {
    * @param isBootstrap - Whether the groups were created during this start.
    */
   async open(isBootstrap: boolean): Promise<void> {
+    if (isBootstrap) this.#promises.onBootstrap();
     await this.#openReplicas(isBootstrap);
     this.lifecycle.start();
     this.#context.ticker.start();
@@ -206,6 +210,7 @@ export class RaftStore {
     this.mergeApplier.onTick();
     this.snapshots.onTick();
     this.#catchUp.onTick(now);
+    this.#promises.prune(this.replicas);
   }
 
   #updateMayLead(): void {
@@ -217,15 +222,13 @@ export class RaftStore {
   }
 
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void {
-    // Deliver overdue ticks first. A message from the leader renews the follower's lease promise,
-    // and ticks left over from a pause must not shorten it.
-    if (this.#context.limits.leaseReads) this.#context.ticker.catchUp();
     for (const peerMessage of messages) {
       const { group, message, payloads } = peerMessage;
       this.#context.outbox.onMessage(from, peerMessage);
       if (this.splits.bufferIfPending(from, peerMessage)) continue;
       const replica = this.lifecycle.getOrCreate(from, peerMessage);
       if (replica === null || !this.quarantine.admitMessage(group, message.kind)) continue;
+      this.#promises.onMessage(group, message);
       try {
         replica.observeSender(message.from, from);
         replica.step(message, payloads);

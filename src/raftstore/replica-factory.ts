@@ -14,6 +14,7 @@ import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
 import type { RaftStoreLimits } from './types.js';
+import type { VotePromises } from './vote-promises.js';
 
 type LogState = Pick<InitialState, 'hardState' | 'lastCompacted' | 'entries'>;
 
@@ -35,9 +36,11 @@ const NO_MEMBERS: ConfState = {
 
 export class ReplicaFactory {
   readonly #context: ReplicaContext;
+  readonly #promises: VotePromises;
   readonly #random: Prng;
 
-  constructor(context: ReplicaContext) {
+  constructor(context: ReplicaContext, promises: VotePromises) {
+    this.#promises = promises;
     this.#context = context;
     this.#random = createPrng(context.seed);
   }
@@ -97,7 +100,8 @@ export class ReplicaFactory {
     stateMachine: StateMachine | null,
   ): Replica {
     const { limits, trace } = this.#context;
-    const config = raftConfig(limits, group, self);
+    const isVoteWithheld = (): boolean => this.#promises.holds(group);
+    const config = { ...raftConfig(limits, group, self), isVoteWithheld };
     const raft = createRaft(config, restored, this.#random, trace && ((it) => trace(group, it)));
     return new Replica(this.#context, group, self, raft, stateMachine);
   }
@@ -111,7 +115,8 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     heartbeatTicks: ticks(limits.heartbeatMs),
     preVote: true,
     checkQuorum: true,
-    leaseTicks: limits.leaseReads ? ticks(limits.electionMs * 0.9) : 0,
+    // Ticks are too coarse for short leases, so `LeaderLease` keeps them on the node's clocks.
+    leaseTicks: 0,
     maxAppendBytes: limits.maxAppendBytes,
     maxInflightMessages: limits.maxInflightMessages,
     maxInflightBytes: limits.maxInflightBytes,

@@ -1,7 +1,7 @@
 /**
  * Drives Raft ticks for the whole node, based on elapsed monotonic time rather than timer firings.
  * After a process stall it first lets pending I/O be delivered, then delivers at most one election
- * timeout of ticks, which is enough to expire every lease.
+ * timeout of ticks.
  */
 import type { Clock, Timer } from '../common/clock.js';
 import type { MonoMs } from '../common/time.js';
@@ -56,16 +56,6 @@ export class Ticker {
     this.#timer?.cancel();
     this.#lastTickAt = this.#clock.monotonic();
     this.#wait(this.#tickMs);
-  }
-
-  /** Whether no tick is overdue, so that tick-based leases are accurate. */
-  get upToDate(): boolean {
-    return this.#clock.monotonic() - this.#lastTickAt < this.#tickMs;
-  }
-
-  /** Delivers overdue ticks immediately. */
-  catchUp(): void {
-    if (!this.#stopped && !this.upToDate) this.#deliverTicks();
   }
 
   #arm(): void {

@@ -32,6 +32,7 @@ export interface RaftStoreLimits extends ReplicaLimits {
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
+  /** Whether leaders of 1.0.0-rc.2 in this cluster rely on their longer lease. */
   readonly leaseReads: boolean;
   readonly quiesceMs: number;
   readonly maxAppendBytes: number;
@@ -107,6 +108,8 @@ export interface RaftStoreOptions {
   readonly freeDiskBytes: () => number;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
+  /** Whether the settings let this node's leaders rely on leases. May change at any time. */
+  readonly usesLeases: () => boolean;
   /** The replicated difference between Unix time and cluster time. */
   readonly wallOffsetMs: () => number;
   /** The current `notify-keyspace-events` mask. */

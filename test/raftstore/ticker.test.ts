@@ -40,18 +40,6 @@ describe('the ticker', () => {
     expect(counts).toEqual([20, 1]);
   });
 
-  it('reports overdue ticks and delivers them on catchUp', () => {
-    const { clock, counts, ticker, stall } = stallableTicker();
-    ticker.catchUp();
-    expect([ticker.upToDate, ...counts]).toEqual([true]);
-    stall(170);
-    expect(ticker.upToDate).toBe(false);
-    ticker.catchUp();
-    expect([ticker.upToDate, ...counts]).toEqual([true, 3]);
-    clock.advance(50);
-    expect(counts).toEqual([3, 1]);
-  });
-
   it('slows down while all groups are quiesced and resumes when one wakes', () => {
     const clock = manualClock();
     let quiesced = false;

@@ -102,7 +102,6 @@ export class Cluster {
           idle: plan.idle,
           focus: plan.focus,
           swarm: plan.swarm,
-          leases: plan.options.leaseReads === true,
           onDone: (outcome) => this.guard(() => deps.onOutcome(outcome)),
         }),
     );

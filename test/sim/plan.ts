@@ -110,7 +110,7 @@ export function randomPlan(rng: Rng): Plan {
   const hasIdlePeriods = rng.below(4) === 0;
   // High concurrency on one hot key would overwhelm the linearizability checker.
   const maxBatch = rng.pick(focus === 'reads' ? [1, 2] : [1, 4, 16]);
-  const leaseReads = rng.below(4) === 0;
+  const leaderLeases = rng.below(8) === 0 ? 'off' : 'auto';
   const maxAppendBytes = rng.pick([4 * KIB, 16 * KIB, 256 * KIB]);
   return {
     focus,
@@ -135,9 +135,8 @@ export function randomPlan(rng: Rng): Plan {
     limits: [],
     options: {
       shards: 4,
-      leaseReads,
-      // A lease tolerates one tick of clock drift, and simulated clocks differ by up to 8%.
-      tickMs: leaseReads ? 100 : rng.pick([50, 100]),
+      leaderLeases,
+      tickMs: rng.pick([50, 100]),
       heartbeatMs: rng.pick([100, 200]),
       segmentBytes: rng.pick([16, 32, 64]) * KIB,
       frameBytes: 8 * KIB,

@@ -2,13 +2,13 @@
  * Serves a shard's reads with ReadIndex. Queued reads share one round, wait until its index is
  * applied locally, and then read the state machine. Round contexts are never reused, so a retry
  * cannot match an old confirmation. A stale read runs immediately if the last completed round is
- * recent enough; otherwise it joins the next round.
+ * recent enough; otherwise it joins the next round. A lease read needs no round while the leader's lease
+ * is valid.
  *
  * @see Raft dissertation, section 6.4
  */
 
 import { RkvError } from '../../api/errors.js';
-import { LINEARIZABLE } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
 import type { ReadResult } from '../../kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
@@ -18,6 +18,7 @@ import type { StateMachine } from '../../kv/state-machine.js';
 import type { ReadState } from '../../raft/types.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { InternalProposals } from './internal-proposals.js';
+import { LeaderLease, type LeaseStart } from './leader-lease.js';
 import type { PendingRead, ReplicaContext, ReplicaHandle } from './types.js';
 
 interface ConfirmedRound {
@@ -32,6 +33,7 @@ interface Round {
   reads: PendingRead[];
   /** The round's index covers every write acknowledged before this time. */
   readonly startedAt: MonoMs;
+  readonly leaseStart: LeaseStart | null;
   /** The number of reads when the round started, including those that have timed out since. */
   readonly size: number;
 }
@@ -41,6 +43,9 @@ interface ParkedRead {
   readonly read: PendingRead;
   readonly locks: readonly Lock[];
 }
+
+/** The start time for reads without a round of their own, which say nothing about freshness. */
+const NO_ROUND = -Infinity as MonoMs;
 
 /** A read that keeps finding new locks must queue for a shared lock, through the coordinator. */
 const MAX_LOCK_WAITS = 2;
@@ -52,9 +57,15 @@ export const isFrozen = (stateMachine: StateMachine | null): boolean =>
   stateMachine?.state.descriptor.mergeState.kind === 'frozen';
 
 export class ReadQueue {
+  /** The number of reads that the lease has spared a round. */
+  leaseReadCount = 0;
   readonly #context: ReplicaContext;
   readonly #replica: ReplicaHandle;
   readonly #internal: InternalProposals;
+  readonly #lease: LeaderLease;
+  /** Lease reads that have arrived since the last `submit`. They share one check of the lease. */
+  #leaseCandidates: PendingRead[] = [];
+  /** Reads that wait for the next round. */
   #waiting: PendingRead[] = [];
   #rounds = new Map<number, Round>();
   #confirmed: ConfirmedRound[] = [];
@@ -69,10 +80,16 @@ export class ReadQueue {
     this.#context = context;
     this.#replica = replica;
     this.#internal = internal;
+    this.#lease = new LeaderLease(context, replica.raft);
   }
 
-  /** Whether `submit` would start a round now. If it is too early, the group joins the next batch. */
+  /** Whether `submit` has work to do now. */
   get hasWork(): boolean {
+    return this.#leaseCandidates.length > 0 || this.#mayStartRound;
+  }
+
+  /** If it is too early for a round, the group joins the next batch. */
+  get #mayStartRound(): boolean {
     if (this.#waiting.length === 0) return false;
     const { limits, scheduler } = this.#context;
     const { readBatcher } = scheduler;
@@ -116,54 +133,68 @@ export class ReadQueue {
 
   /** Queues a read that needs no further round. It runs within the time budget. */
   requeue(read: PendingRead, timeAdvanced: boolean): void {
-    const startedAt = this.#freshAsOf ?? (-Infinity as MonoMs);
-    this.#confirmed.push({ index: this.#replica.applied, reads: [read], startedAt, timeAdvanced });
+    const index = this.#replica.applied;
+    this.#confirmed.push({ index, reads: [read], startedAt: NO_ROUND, timeAdvanced });
     this.#replica.wake();
   }
 
   /** Returns false if the queue is full. */
   add(read: PendingRead): boolean {
-    if (this.#waiting.length >= this.#context.limits.maxWaitingRequests) return false;
-    this.#waiting.push(read);
+    const queued = this.#waiting.length + this.#leaseCandidates.length;
+    if (queued >= this.#context.limits.maxWaitingRequests) return false;
+    if (read.mode.kind === 'lease' && this.#replica.isLeader && this.#lease.isEnabled)
+      this.#leaseCandidates.push(read);
+    else this.#waiting.push(read);
     return true;
   }
 
-  /** Starts rounds for all queued reads. */
+  /** Runs the queued reads that the lease covers, and starts a round for the others. */
   submit(): void {
     this.#staleReadMs = 0;
+    if (this.#leaseCandidates.length > 0) this.#confirmByLease();
     this.onApplied(this.#replica.applied);
-    if (!this.hasWork) return;
-    const all = this.#waiting;
-    this.#waiting = [];
-    const startedAt = this.#context.clock.monotonic();
-    const lease = all.filter((read) => read.mode.kind === 'lease');
-    const confirmed = lease.length === 0 ? all : all.filter((read) => read.mode.kind !== 'lease');
-    for (const [reads, mode] of [
-      [confirmed, 'confirmed'],
-      [lease, 'lease'],
-    ] as const) {
-      if (reads.length === 0) continue;
-      const context = this.#nextContext++;
-      this.#context.scheduler.readBatcher.onStarted(reads.length);
-      this.#rounds.set(context, { reads, startedAt, size: reads.length });
-      // The lease is measured in ticks, so it may have expired if ticks are overdue.
-      const useLease = mode === 'lease' && this.#context.ticker.upToDate;
-      this.#replica.raft.readIndex(context, useLease ? 'lease' : 'confirmed');
+    if (this.#mayStartRound) this.#startRound();
+  }
+
+  #confirmByLease(): void {
+    const reads = this.#leaseCandidates;
+    this.#leaseCandidates = [];
+    const lease = this.#lease.readIndex();
+    if (lease === null) {
+      for (const read of reads) this.#waiting.push(read);
+      return;
     }
+    this.leaseReadCount += reads.length;
+    this.#confirmed.push({ index: lease.index, reads, startedAt: NO_ROUND });
+    // Every round renews the lease, even one without reads.
+    if (lease.shouldRenew && this.#rounds.size === 0) this.#startRound();
+  }
+
+  #startRound(): void {
+    const { clock, scheduler } = this.#context;
+    const reads = this.#waiting;
+    this.#waiting = [];
+    const context = this.#nextContext++;
+    const startedAt = clock.monotonic();
+    const leaseStart = this.#lease.beginRound();
+    scheduler.readBatcher.onStarted(reads.length);
+    this.#rounds.set(context, { reads, startedAt, leaseStart, size: reads.length });
+    this.#replica.raft.readIndex(context, 'confirmed');
   }
 
   onReadState(state: ReadState): void {
     const round = this.#rounds.get(state.context);
     if (round === undefined) return;
     this.#rounds.delete(state.context);
-    const { reads, startedAt, size } = round;
+    const { reads, startedAt, leaseStart, size } = round;
     const { clock, scheduler } = this.#context;
-    const isRoundTrip = state.outcome === 'ok' && reads[0]?.mode.kind !== 'lease';
-    scheduler.readBatcher.onEnded(size, isRoundTrip ? clock.monotonic() - startedAt : undefined);
+    const elapsedMs = state.outcome === 'ok' ? clock.monotonic() - startedAt : undefined;
+    scheduler.readBatcher.onEnded(size, elapsedMs);
     if (state.outcome === 'lost') {
       for (const read of reads) read.done({ kind: 'not-leader' });
       return;
     }
+    if (leaseStart !== null) this.#lease.onConfirmed(leaseStart);
     const confirmed = { index: state.index, reads, startedAt };
     if (state.index <= this.#replica.applied) this.#runAll([confirmed]);
     else this.#confirmed.push(confirmed);
@@ -287,22 +318,11 @@ export class ReadQueue {
       this.#park(read, result.locks);
       return;
     }
-    // The process may have paused since the lease check. If the lease expired, retry with
-    // ReadIndex.
-    if (read.mode.kind === 'lease' && !this.#leaseHolds) {
-      if (this.add({ ...read, mode: LINEARIZABLE, lockWaits: 0 })) this.#replica.wake();
-      else read.done({ kind: 'refused', code: 'OVERLOADED' });
-      return;
-    }
     // Epochs only increase, so a match now means that the range was unchanged throughout the read.
     const { rangeEpoch } = read;
     const epochChanged = (): boolean =>
       rangeEpoch !== this.#replica.stateMachine?.state.descriptor.rangeEpoch;
     read.done(rangeEpoch !== undefined && epochChanged() ? { kind: 'moved' } : result);
-  }
-
-  get #leaseHolds(): boolean {
-    return this.#context.ticker.upToDate && this.#replica.raft.hasValidLease();
   }
 
   /** The read found an expired key. It runs again once an entry has advanced log time. */
@@ -332,6 +352,7 @@ export class ReadQueue {
   rejectAll(): void {
     const reads = [
       ...this.#waiting,
+      ...this.#leaseCandidates.splice(0),
       ...this.#parked.splice(0).map(({ read }) => read),
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((confirmed) => confirmed.reads),

@@ -243,6 +243,10 @@ const METRICS_BY_NAME = {
     'Cross-shard attempts that met a conflict. The server retries them.',
     ({ metrics }) => metrics.transactions.conflicts,
   ),
+  rkv_lease_reads_total: replicaCounter(
+    'Reads that the leader served under its lease, without waiting for a quorum.',
+    ({ requests }) => requests.reads.leaseReadCount,
+  ),
   rkv_txn_lock_waits_total: replicaCounter(
     "Requests that waited at the replica for a transaction's lock.",
     ({ lockWaits }) => lockWaits,

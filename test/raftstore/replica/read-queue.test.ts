@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
-import { LINEARIZABLE, type ReadConsistency } from '../../../src/api/request.js';
+import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../../src/api/request.js';
 import { PipelineWindow } from '../../../src/common/adaptive-batcher.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import type { ReadResult } from '../../../src/kv/evaluation/shard-source.js';
@@ -13,14 +13,13 @@ import { type MergeState, NOT_MERGING } from '../../../src/shard/descriptor.js';
 import { type LogIndex, logIndex, shardId, term } from '../../../src/shard/ids.js';
 
 const limits = { maxReadRounds: 1, maxWaitingRequests: 3, runMs: 2 } as ReplicaLimits;
-const LEASE: ReadConsistency = { kind: 'lease' };
 const VALUE: ReadResult = { kind: 'reply', reply: 1 };
 
 function setup() {
   const state = {
     applied: logIndex(10) as LogIndex,
     result: VALUE as ReadResult | Promise<ReadResult>,
-    lease: true,
+    term: 1,
     log: [] as string[],
     readIndexCalls: [] as string[],
     needingTime: [] as PendingRead[],
@@ -45,9 +44,9 @@ function setup() {
   } as unknown as StateMachine;
   const context = {
     limits,
-    clock: { monotonic: () => state.now },
+    clock: { monotonic: () => state.now, wall: () => state.now },
     clusterClock: { now: () => 0, wallOffsetMs: 0 },
-    ticker: { upToDate: true },
+    usesLeases: () => true,
     keyspaceEvents: () => 0,
     clusterVersion: () => Infinity,
     scheduler: {
@@ -69,7 +68,7 @@ function setup() {
       return state.applied;
     },
     raft: {
-      hasValidLease: () => state.lease,
+      leaseIndex: () => ({ index: state.applied, term: state.term }),
       readIndex: (round: number, mode: string) => state.readIndexCalls.push(`${round} ${mode}`),
     },
     wake: () => void state.woken++,
@@ -196,18 +195,18 @@ describe('linearizable reads', () => {
     expect(state.log).toEqual(['a:refused TIMEOUT']);
   });
 
-  it('fall back to ReadIndex if the lease expires before the read completes', () => {
+  it('rely on a lease only in the term of the round that granted it', () => {
     const { state, queue, read, begin } = setup();
     read('a', LEASE);
     begin();
-    expect(state.readIndexCalls).toEqual(['1 lease']);
-    state.lease = false;
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    expect(state.log).toEqual([]);
-    // A disk read can complete outside a scheduler run, so it must wake the replica.
-    expect(state.woken).toBe(1);
+    read('b', LEASE);
     begin();
-    expect(state.readIndexCalls).toEqual(['1 lease', '2 confirmed']);
+    state.term++;
+    read('c', LEASE);
+    begin();
+    expect(state.log).toEqual(['a:reply', 'b:reply']);
+    expect(state.readIndexCalls).toEqual(['1 confirmed', '2 confirmed']);
   });
 
   it('advance log time once when they find an expired key', () => {

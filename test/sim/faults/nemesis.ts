@@ -2,6 +2,7 @@
  * Injects faults at random times during a run's fault phase, then heals them. The enabled kinds and
  * their frequency are chosen once per seed.
  */
+
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
 import type { Rng } from '../world/rng.js';
@@ -9,6 +10,7 @@ import { CLOCK_FAULTS } from './clocks.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
 import { DISK_FAULTS } from './disks.js';
 import type { Fault, FaultContext } from './fault.js';
+import { LEASE_FAULTS } from './leases.js';
 import { MEMBER_FAULTS } from './membership.js';
 import { MERGE_FAULTS } from './merges.js';
 import { MOVE_FAULTS } from './moves.js';
@@ -25,6 +27,7 @@ export const ALL_FAULTS: readonly Fault[] = [
   ...NETWORK_FAULTS,
   ...DISK_FAULTS,
   ...CLOCK_FAULTS,
+  ...LEASE_FAULTS,
   ...CORRUPTION_FAULTS,
   ...SNAPSHOT_FAULTS,
   ...SPLIT_FAULTS,

@@ -1,10 +1,14 @@
-/** Deposed leaders must not serve stale lease reads. */
+/** The rules of leader leases (ADR 47). Node 1 holds the lease, and must never serve a stale read. */
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
+import { LEASE } from '../../../src/api/request.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { type GroupId, groupId } from '../../../src/shard/ids.js';
+import { PROMISE_MS } from '../../../src/raftstore/vote-promises.js';
+import { type GroupId, groupId, type Term } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
-import { proposeMetaCommand, requestMerge } from '../jobs.js';
+import type { RespValue } from '../../redis/support/resp-value.js';
+import { proposeMetaCommand, requestJob, requestMerge } from '../jobs.js';
+import { openRedisPort } from '../node/redis-port.js';
 import { type Attempt, command, replyText } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -12,76 +16,338 @@ vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const SHARD = groupId(1);
 const OTHER = groupId(2);
-const ELECTION_MS = 2_000;
 
-const open = (config: ScenarioOptions = {}): Promise<Scenario> =>
-  Scenario.open({
-    ...config,
-    options: { leaseReads: true, electionMs: ELECTION_MS, ...config.options },
-  });
+/** Opens a cluster in which node 1 leads, and `k` is 'one'. */
+async function open(config: ScenarioOptions = {}): Promise<Scenario> {
+  const scenario = await Scenario.open({ ...config, options: { tickMs: 50, ...config.options } });
+  await scenario.makeLeader(1);
+  await scenario.set('k', 'one');
+  await scenario.converge();
+  return scenario;
+}
 
 const replicaOn = (scenario: Scenario, id: number, group = SHARD): Replica | undefined =>
   scenario.node(id).running?.raftStore?.replicas.get(group);
 
-const leads = (scenario: Scenario, id: number): boolean =>
-  replicaOn(scenario, id)?.view().role === 'leader';
-
 const leaseRead = (scenario: Scenario, id: number, key = 'k'): Attempt =>
-  scenario.send(command('get', key), scenario.node(id), null, { kind: 'lease' });
+  scenario.send(command('get', key), scenario.node(id), null, LEASE);
 
-/** The read must be pending, have failed, or return the latest value. */
-function expectNotStale({ reply }: Attempt, value: string): void {
-  if (reply !== undefined && !(reply instanceof RkvError)) expect(replyText(reply)).toBe(value);
+/** Runs a round on node 1, and returns whether the next read relies on a lease. */
+async function acquireLease(scenario: Scenario, key = 'k', group = SHARD): Promise<boolean> {
+  await scenario.get(key, scenario.node(1));
+  const { reads } = replicaOn(scenario, 1, group)!.requests;
+  const before = reads.leaseReadCount;
+  await scenario.awaitReply(leaseRead(scenario, 1, key));
+  return reads.leaseReadCount > before;
 }
 
-describe('a lease', () => {
-  it('does not outlive a pause of the process that holds it', async () => {
-    const scenario = await open();
-    await scenario.makeLeader(1);
-    await scenario.set('k', 'one');
-    expect(await scenario.awaitReply(leaseRead(scenario, 1))).toBe('one');
-    scenario.isolate(1);
-    const { process } = scenario.node(1).running ?? {};
-    process?.pause();
-    await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
-    await scenario.set('k', 'two', [], scenario.node(2));
-    const read = leaseRead(scenario, 1);
-    process?.resume(true);
-    await scenario.advance(100);
-    expectNotStale(read, 'two');
-    scenario.reconnect(1);
-    await scenario.converge();
+/** Cuts followers off from node 1 so that they notice, which leaves only their promise to protect it. */
+function cutOff(scenario: Scenario, ...followers: number[]): void {
+  const { network } = scenario.cluster;
+  const leader = scenario.node(1).id;
+  for (const { id } of followers.map((follower) => scenario.node(follower))) {
+    network.cut(leader, id);
+    network.cut(id, leader);
+    network.disconnect(leader, id, 'reset', 0);
+  }
+}
+
+/** Replaces node 1 as early as the other nodes allow, and sets `k` to 'two'. */
+async function replaceLeader(scenario: Scenario, candidate = 2): Promise<void> {
+  const successor = () => [2, 3].find((id) => replicaOn(scenario, id)?.isLeader);
+  for (let tries = 0; successor() === undefined; tries++) {
+    expect(tries).toBeLessThan(2000);
+    const replica = replicaOn(scenario, candidate);
+    if (replica?.view().role !== 'candidate') replica?.raft.campaign();
+    replica?.wake();
+    await scenario.advance(5);
+  }
+  await scenario.set('k', 'two', [], scenario.node(successor()!));
+}
+
+/** Node 1 is partitioned, so a read must still be pending, or have failed. */
+async function expectNoStaleRead(scenario: Scenario): Promise<void> {
+  const read = leaseRead(scenario, 1);
+  await scenario.advance(20);
+  if (!(read.reply instanceof RkvError))
+    expect(read.reply && replyText(read.reply)).toBeUndefined();
+}
+
+/** Replaces node 1 while its process is paused. The given clocks do not count the pause. */
+async function replaceWhilePaused(scenario: Scenario, ...stopped: ('monotonic' | 'wall')[]) {
+  const { process } = scenario.node(1).running!;
+  const pausedAt = scenario.cluster.timeline.now;
+  process.pause();
+  if (stopped.includes('monotonic')) process.setRate(0);
+  cutOff(scenario, 2, 3);
+  await replaceLeader(scenario);
+  process.setRate(1);
+  if (stopped.includes('wall'))
+    process.hardwareClock.wallOffset -= scenario.cluster.timeline.now - pausedAt;
+  process.resume(true);
+}
+
+/** Sets the one-way latency of everything that the followers send to node 1. */
+function delayReplies(scenario: Scenario, ms: number): void {
+  for (const id of [2, 3])
+    Object.assign(scenario.cluster.network.wire(id, 1), { minLatencyMs: ms, maxLatencyMs: ms });
+}
+
+const setLeases = (scenario: Scenario, leaderLeases: string) =>
+  scenario.administer(({ settings }) => settings.change('ann', { values: { leaderLeases } }, 5000));
+
+describe('a voter', () => {
+  /** Node 3 has lost the leader long ago, so only node 2 will make a promise. */
+  async function openWithOneVoter(config?: ScenarioOptions): Promise<Scenario> {
+    const scenario = await open(config);
+    cutOff(scenario, 3);
+    await scenario.advance(2 * PROMISE_MS);
+    return scenario;
+  }
+
+  it.each([
+    ['does not vote', 3],
+    ['does not campaign', 2],
+  ])('%s until its promise ends', async (_, candidate) => {
+    const scenario = await openWithOneVoter();
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2);
+    await replaceLeader(scenario, candidate);
+    await expectNoStaleRead(scenario);
   });
 
-  it('is honored by a follower that grants it right after a pause, despite delayed ticks', () =>
-    forEachSeed(12, async (seed) => {
-      const scenario = await open({ seed });
-      await scenario.makeLeader(1);
-      await scenario.set('k', 'one');
-      const [one, three] = [scenario.node(1).id, scenario.node(3).id];
-      scenario.cluster.network.cut(one, three);
-      scenario.cluster.network.cut(three, one);
-      const { process } = scenario.node(2).running ?? {};
-      process?.pause();
-      await scenario.advance(ELECTION_MS);
-      const holds = (): boolean => replicaOn(scenario, 1)?.raft.hasValidLease() === true;
-      expect(holds()).toBe(false);
-      process?.resume(true);
-      await scenario.until('node 2 has renewed the lease', holds, 200);
-      scenario.isolate(1);
-      const candidate = scenario.node(3).running;
-      candidate?.process.schedule(0, 'campaign', () => {
-        replicaOn(scenario, 3)?.raft.campaign();
-        candidate.raftStore?.scheduler.wake(SHARD);
-      });
-      await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
-      await scenario.set('k', 'two', [], scenario.node(3));
+  it('keeps its promise in a higher term', async () => {
+    const scenario = await openWithOneVoter();
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2);
+    // A delayed grant makes node 3 a candidate, and its rejection of a delayed pre-vote spreads the term.
+    const [voter, candidate] = [replicaOn(scenario, 2)!, replicaOn(scenario, 3)!];
+    const reply = { kind: 'pre-vote-reply', term: (voter.view().term + 1) as Term } as const;
+    candidate.raft.campaign();
+    candidate.step({ ...reply, from: voter.self, to: candidate.self, granted: true }, []);
+    voter.step({ ...reply, from: candidate.self, to: voter.self, granted: false }, []);
+    await replaceLeader(scenario, 3);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('keeps its promise through a restart', async () => {
+    // A restarted node ignores Raft messages for up to half an election timeout anyway.
+    const scenario = await openWithOneVoter({
+      options: { tickMs: 10, heartbeatMs: 20, electionMs: 150 },
+    });
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2);
+    scenario.kill(2);
+    scenario.node(2).start();
+    await replaceLeader(scenario, 3);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('makes a full promise right after a pause, despite delayed ticks', async () => {
+    const scenario = await openWithOneVoter();
+    const { process } = scenario.node(2).running!;
+    process.pause();
+    await scenario.advance(2 * PROMISE_MS);
+    const read = leaseRead(scenario, 1);
+    await scenario.advance(30);
+    process.resume(true);
+    await scenario.awaitReply(read);
+    cutOff(scenario, 2);
+    await replaceLeader(scenario, 3);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('promises when an append brings the round', async () => {
+    const scenario = await openWithOneVoter();
+    const store = scenario.node(2).running!.raftStore!;
+    const deliver = store.onMessages.bind(store);
+    store.onMessages = (from, all) =>
+      deliver(
+        from,
+        all.filter(({ message }) => message.kind !== 'heartbeat'),
+      );
+    const read = leaseRead(scenario, 1);
+    await scenario.set('other', 'value');
+    await scenario.awaitReply(read);
+    cutOff(scenario, 2);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('keeps the longer promise of leaseReads until the cluster version rises', async () => {
+    for (const holdClusterVersion of [true, false]) {
+      const scenario = await open({ options: { leaseReads: true, holdClusterVersion } });
+      const startedAt = scenario.cluster.timeline.now;
+      await acquireLease(scenario);
+      cutOff(scenario, 2, 3);
+      await replaceLeader(scenario);
+      expect(scenario.cluster.timeline.now - startedAt > 900).toBe(holdClusterVersion);
+    }
+  });
+});
+
+describe('a lease', () => {
+  it('spares steady reads every round trip, for longer than the group stays awake', async () => {
+    const scenario = await open();
+    delayReplies(scenario, 40);
+    await acquireLease(scenario);
+    for (let i = 0; i < 400; i++) {
       const read = leaseRead(scenario, 1);
-      await scenario.advance(100);
-      expectNotStale(read, 'two');
-      scenario.reconnect(1);
-      await scenario.converge();
+      await scenario.until('the read completes', () => read.reply !== undefined, 2);
+      await scenario.advance(20);
+    }
+  });
+
+  it('leaves reads to a round if the quorum is too far away', async () => {
+    const scenario = await open();
+    delayReplies(scenario, PROMISE_MS);
+    expect(await acquireLease(scenario)).toBe(false);
+  });
+
+  it('delays failover by no more than the promise', () =>
+    forEachSeed(5, async (seed) => {
+      const scenario = await open({ seed });
+      await acquireLease(scenario);
+      scenario.kill(1);
+      const killedAt = scenario.cluster.timeline.now;
+      await scenario.set('k', 'two');
+      expect(scenario.cluster.timeline.now - killedAt).toBeLessThan(400);
     }));
+
+  it('counts from the start of its round', async () => {
+    const scenario = await open();
+    delayReplies(scenario, 150);
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2, 3);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('is not renewed by a round that no quorum confirms', async () => {
+    const scenario = await open();
+    await acquireLease(scenario);
+    cutOff(scenario, 2, 3);
+    await scenario.advance(150);
+    expect(await scenario.awaitReply(leaseRead(scenario, 1))).toBe('one');
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('ends before the promises of voters with fast clocks', async () => {
+    const scenario = await open();
+    for (const id of [2, 3]) scenario.node(id).running!.process.setRate(1.25);
+    expect(await acquireLease(scenario)).toBe(true);
+    cutOff(scenario, 2, 3);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  async function expectNoStaleReadAfterPause(...stopped: ('monotonic' | 'wall')[]): Promise<void> {
+    const scenario = await open();
+    expect(await acquireLease(scenario)).toBe(true);
+    await replaceWhilePaused(scenario, ...stopped);
+    await expectNoStaleRead(scenario);
+  }
+
+  it('does not outlive a pause of the process', () => expectNoStaleReadAfterPause());
+  it('does not outlive system sleep', () => expectNoStaleReadAfterPause('monotonic'));
+  it('does not outlive a wall clock that is set back', () => expectNoStaleReadAfterPause('wall'));
+
+  it('ends when a transfer starts', async () => {
+    const scenario = await open();
+    expect(await acquireLease(scenario)).toBe(true);
+    delayReplies(scenario, 1000);
+    transferLeader(scenario, SHARD, 1, 2);
+    await replaceLeader(scenario);
+    await expectNoStaleRead(scenario);
+  });
+
+  it('covers a write that is committed but not yet applied', async () => {
+    const scenario = await open();
+    expect(await acquireLease(scenario)).toBe(true);
+    const leader = replicaOn(scenario, 1)!;
+    const process = leader.process.bind(leader);
+    leader.process = () => process(false);
+    scenario.send(command('set', 'k', 'two'), scenario.node(1));
+    await scenario.advance(30);
+    expect(await scenario.get('k', scenario.node(2))).toBe('two');
+    const read = leaseRead(scenario, 1);
+    await scenario.advance(5);
+    leader.process = process;
+    leader.wake();
+    expect(await scenario.awaitReply(read)).toBe('two');
+  });
+});
+
+describe('a leader that was frozen together with its clocks', () => {
+  it('serves a stale plain read, but no write and no read that guards a write', async () => {
+    const scenario = await open();
+    const connect = openRedisPort(scenario.node(1).running!.resp!);
+    const sessions = [
+      ['PING', 'GET k'],
+      ['WATCH k', 'GET k'],
+      ['HELLO 3\r\nCLIENT TRACKING ON', 'GET k'],
+      ['PING', 'WATCH k'],
+      ['PING', 'SET k three NX'],
+      ['PING', 'FUNCTION LIST'],
+    ].map(([setup, request]) => {
+      const replies: RespValue[] = [];
+      const connection = connect((reply) => replies.push(reply));
+      connection.onData(Buffer.from(`${setup}\r\n`));
+      return { name: `${setup}; ${request}`, request, replies, connection };
+    });
+    await scenario.advance(500);
+    await acquireLease(scenario);
+    await replaceWhilePaused(scenario, 'monotonic', 'wall');
+    for (const { request, replies, connection } of sessions) {
+      replies.length = 0;
+      connection.onData(Buffer.from(`${request}\r\n`));
+    }
+    await scenario.advance(50);
+    const answered = sessions.filter(({ replies }) => replies.length > 0);
+    expect(answered.map(({ name }) => name)).toEqual(['PING; GET k']);
+  });
+
+  it('serves no stale read once leases are turned off', async () => {
+    const scenario = await open();
+    expect(await acquireLease(scenario)).toBe(true);
+    await setLeases(scenario, 'off');
+    await acquireLease(scenario);
+    await replaceWhilePaused(scenario, 'monotonic', 'wall');
+    await expectNoStaleRead(scenario);
+  });
+});
+
+describe('leases', () => {
+  it('are off while the cluster version is held', async () => {
+    const scenario = await open({ options: { holdClusterVersion: true, leaderLeases: 'on' } });
+    expect(await acquireLease(scenario)).toBe(false);
+  });
+
+  it('are off in an upgraded cluster until the operator turns them on', async () => {
+    const scenario = await open({ options: { holdClusterVersion: true } });
+    for (const { id, deps } of scenario.cluster.nodes) {
+      scenario.kill(id);
+      Object.assign(deps.options, { holdClusterVersion: false });
+      await scenario.start(id);
+    }
+    await scenario.advance(8000);
+    await scenario.makeLeader(1);
+    expect(await acquireLease(scenario)).toBe(false);
+    await setLeases(scenario, 'on');
+    expect(await acquireLease(scenario)).toBe(true);
+  });
+
+  it('are on at a node that joins a new cluster, to which the shard moves', async () => {
+    const scenario = await open();
+    await scenario.addNode();
+    await scenario.advance(2000);
+    requestJob(scenario.cluster, { kind: 'move', args: { shard: 1, from: 3, to: 4 } });
+    await scenario.advance(3000);
+    await scenario.makeLeader(4, [SHARD]);
+    for (let i = 0; i < 2; i++) await scenario.awaitReply(leaseRead(scenario, 4));
+    expect(replicaOn(scenario, 4)?.requests.reads.leaseReadCount).toBe(1);
+  });
 });
 
 /**
@@ -145,13 +411,12 @@ describe('a former leader serves no stale lease read', () => {
   it('after leadership of a new split child is transferred', async () => {
     await forEachSeed(2, async (seed) => {
       const scenario = await open({ seed });
-      await scenario.makeLeader(1);
       await scenario.set(KEY, '1');
       const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
       proposeMetaCommand(scenario.cluster, { op: 'start-job', request: 'split it', plan });
-      await scenario.until('the child has a lease', () => {
-        return replicaOn(scenario, 1, OTHER)?.raft.hasValidLease() === true;
-      });
+      await scenario.until('node 1 leads the child', () => scenario.leader(OTHER)?.id === 1);
+      await scenario.get(KEY);
+      expect(await acquireLease(scenario, KEY, OTHER)).toBe(true);
       // Node 1 can send but not receive, so it does not learn of the new leader.
       const { network } = scenario.cluster;
       for (const id of [2, 3]) network.cut(scenario.node(id).id, scenario.node(1).id);

@@ -38,8 +38,6 @@ export interface ClientDeps {
   readonly idle: Plan['idle'];
   readonly focus: Plan['focus'];
   readonly swarm: Plan['swarm'];
-  /** Whether lease reads are enabled. */
-  readonly leases: boolean;
   readonly onDone: (outcome: Outcome) => void;
 }
 
@@ -304,14 +302,14 @@ export class Client {
 
   /** Every mode except `stale` must be linearizable. */
   #readMode({ staleMs }: Operation): ReadMode {
-    const { rng, coverage, leases } = this.#deps;
+    const { rng, coverage } = this.#deps;
     if (staleMs > 0) return { kind: 'stale', maxStalenessMs: staleMs };
     const roll = rng.below(FOLLOWER_READ_ONE_IN);
     if (roll === 0) {
       coverage.hit('read: follower');
       return { kind: 'follower' };
     }
-    if (!leases || roll === 1) return { kind: 'linearizable' };
+    if (roll === 1) return { kind: 'linearizable' };
     coverage.hit('read: lease');
     return { kind: 'lease' };
   }

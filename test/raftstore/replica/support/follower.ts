@@ -167,7 +167,8 @@ export class Follower {
       clusterClock: { now, wallOffsetMs: 0, advanceTo: noop, trusted: true },
       keyspaceEvents: () => 0,
       clusterVersion: () => 1,
-      ticker: { upToDate: true, resumeFullRate: noop },
+      ticker: { resumeFullRate: noop },
+      usesLeases: () => true,
       scheduler: {
         postponeCommands: () => false,
         chargeCommand: () => undefined,

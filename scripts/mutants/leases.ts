@@ -1,0 +1,122 @@
+/** Mutants of the rules of leader leases (ADR 47). */
+import type { Mutant } from './mutant.js';
+
+const LEASE = 'src/raftstore/replica/leader-lease.ts';
+const PROMISES = 'src/raftstore/vote-promises.ts';
+const READ_QUEUE = 'src/raftstore/replica/read-queue.ts';
+
+const mutant = (name: string, test: string, ...edits: Mutant['edits']): Mutant => ({
+  name: `leader lease: ${name}`,
+  edits,
+  caughtBy: [{ file: 'test/sim/scenarios/leases.test.ts', test }],
+});
+
+export const LEASE_MUTANTS: readonly Mutant[] = [
+  mutant('a voter votes despite its promise', 'does not vote', {
+    file: 'src/raft/step.ts',
+    find: '!isDisruptive && !isVoteWithheld(core)',
+    replace: '!isDisruptive',
+  }),
+  mutant('a voter campaigns despite its promise', 'does not campaign', {
+    file: 'src/raft/election.ts',
+    find: '!forced && isVoteWithheld(core)',
+    replace: 'false',
+  }),
+  mutant('a higher term ends the promise', 'keeps its promise in a higher term', {
+    file: 'src/raft/step.ts',
+    find: '!isVoteWithheld(core)',
+    replace: '!(message.term > core.term && isVoteWithheld(core))',
+  }),
+  mutant('a restart ends the promise', 'keeps its promise through a restart', {
+    file: PROMISES,
+    find: 'now < this.#inheritedUntil ||',
+    replace: '',
+  }),
+  mutant('an append makes no promise', 'promises when an append brings the round', {
+    file: PROMISES,
+    find: " && message.kind !== 'append'",
+    replace: '',
+  }),
+  mutant('the promise is too short for older leaders', 'keeps the longer promise', {
+    file: PROMISES,
+    find: 'return mayHaveOldLeaders ?',
+    replace: 'return false ?',
+  }),
+  mutant('the promise drops an early pre-vote', 'delays failover by no more than the promise', {
+    file: 'src/raft/election.ts',
+    find: '> 0 || isVoteWithheld(core)',
+    replace: '> 0',
+  }),
+  mutant('it counts from the confirmation', 'counts from the start of its round', {
+    file: LEASE,
+    find: 'this.#start = start;',
+    replace: 'this.#start = this.beginRound();',
+  }),
+  mutant('it needs no confirmation', 'is not renewed by a round that no quorum confirms', {
+    file: READ_QUEUE,
+    find: 'scheduler.readBatcher.onStarted(',
+    replace:
+      'if (leaseStart) this.#lease.onConfirmed(leaseStart); scheduler.readBatcher.onStarted(',
+  }),
+  mutant('it has no margin for drift', 'ends before the promises of voters with fast clocks', {
+    file: LEASE,
+    find: 'PROMISE_MS / MAX_CLOCK_RATE_RATIO',
+    replace: 'PROMISE_MS',
+  }),
+  mutant('it ignores the wall clock', 'does not outlive system sleep', {
+    file: LEASE,
+    find: 'clock.wall() - start.wall',
+    replace: '0',
+  }),
+  mutant('it ignores the monotonic clock', 'does not outlive a wall clock that is set back', {
+    file: LEASE,
+    find: 'clock.monotonic() - start.monotonic',
+    replace: '0',
+  }),
+  mutant('a transfer does not revoke it', 'ends when a transfer starts', {
+    file: 'src/raft/lease.ts',
+    find: ' || role.lease.revoked',
+    replace: '',
+  }),
+  mutant('reads do not wait for apply', 'covers a write that is committed but not yet applied', {
+    file: READ_QUEUE,
+    find: 'index: lease.index',
+    replace: 'index: this.#replica.applied',
+  }),
+  mutant('reads do not renew it', 'spares steady reads every round trip', {
+    file: READ_QUEUE,
+    find: 'lease.shouldRenew &&',
+    replace: 'false &&',
+  }),
+  mutant('the setting is ignored', 'once leases are turned off', {
+    file: LEASE,
+    find: 'this.#deps.usesLeases() &&',
+    replace: '',
+  }),
+  mutant(
+    'the cluster version is ignored',
+    'while the cluster version is held',
+    { file: LEASE, find: '>= LEASE_CLUSTER_VERSION', replace: '>= 0' },
+    { file: 'src/cluster/router/shard-request.ts', find: ' || isLeaseTooNew', replace: '' },
+  ),
+  mutant('an upgrade turns it on', 'are off in an upgraded cluster', {
+    file: 'src/node/limits.ts',
+    find: 'bootstrapVersion >= LEASE_CLUSTER_VERSION',
+    replace: 'true',
+  }),
+  mutant('linearizable reads rely on it', 'no read that guards a write', {
+    file: READ_QUEUE,
+    find: "read.mode.kind === 'lease' &&",
+    replace: '',
+  }),
+  mutant('reads after WATCH rely on it', 'no read that guards a write', {
+    file: 'src/redis/client.ts',
+    find: 'watched !== null || tracker',
+    replace: 'tracker',
+  }),
+  mutant('tracked reads rely on it', 'no read that guards a write', {
+    file: 'src/redis/client.ts',
+    find: ' || tracker !== null) return LINEARIZABLE',
+    replace: ') return LINEARIZABLE',
+  }),
+];

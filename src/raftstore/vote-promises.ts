@@ -1,0 +1,78 @@
+/**
+ * The voters' side of leader leases. A replica that receives a new ReadIndex round promises neither to
+ * vote nor to campaign for `PROMISE_MS`. Once a quorum has acknowledged the round, the leader therefore
+ * knows that no other leader can be elected for that long after it began the round.
+ *
+ * The node keeps the promises, because a split can replace a replica that has made one.
+ *
+ * @see Raft dissertation, section 6.4.1
+ * @see docs/adr/0047-short-leader-leases.md
+ */
+import type { Message } from '../raft/types.js';
+import type { GroupId, Term } from '../shard/ids.js';
+import type { RaftStoreOptions } from './types.js';
+
+/** Part of the peer protocol: leaders of other releases rely on it, so it must never be lowered. */
+export const PROMISE_MS = 250;
+
+/** From this cluster version on, every node keeps the promise. */
+export const LEASE_CLUSTER_VERSION = 10;
+
+interface VotePromise {
+  /** The latest round that the group's replica has received, and its term. */
+  readonly term: Term;
+  readonly round: number;
+  /** On the monotonic clock. */
+  readonly until: number;
+}
+
+type Deps = Pick<RaftStoreOptions, 'clock' | 'limits' | 'clusterVersion'>;
+
+export class VotePromises {
+  readonly #deps: Deps;
+  readonly #promises = new Map<GroupId, VotePromise>();
+  /** When the promises of the node's previous process end at the latest. */
+  #inheritedUntil: number;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#inheritedUntil = deps.clock.monotonic() + this.#durationMs;
+  }
+
+  /** The groups were created during this start, so no previous process has made a promise in them. */
+  onBootstrap(): void {
+    this.#inheritedUntil = -Infinity;
+  }
+
+  /** Must see every message before the group's replica can acknowledge it. */
+  onMessage(group: GroupId, message: Message): void {
+    if (message.kind !== 'heartbeat' && message.kind !== 'append') return;
+    const { term, round } = message;
+    // Round 0 means that the leader has begun none in its term.
+    if (round === 0) return;
+    // A lease counts from the start of its round, so a round that arrives again needs no new promise.
+    const last = this.#promises.get(group);
+    if (last && (term < last.term || (term === last.term && round <= last.round))) return;
+    const until = this.#deps.clock.monotonic() + this.#durationMs;
+    this.#promises.set(group, { term, round, until });
+  }
+
+  /** Whether this node must neither vote nor campaign in the group now. */
+  holds(group: GroupId): boolean {
+    const now = this.#deps.clock.monotonic();
+    return now < this.#inheritedUntil || now < (this.#promises.get(group)?.until ?? now);
+  }
+
+  /** Forgets the expired promises of groups that have left the node. */
+  prune(replicas: ReadonlyMap<GroupId, unknown>): void {
+    for (const group of this.#promises.keys())
+      if (!replicas.has(group) && !this.holds(group)) this.#promises.delete(group);
+  }
+
+  /** With `leaseReads`, leaders of 1.0.0-rc.2 rely on a promise of 90% of an election timeout. */
+  get #durationMs(): number {
+    const { limits, clusterVersion } = this.#deps;
+    const mayHaveOldLeaders = limits.leaseReads && clusterVersion() < LEASE_CLUSTER_VERSION;
+    return mayHaveOldLeaders ? Math.max(PROMISE_MS, 0.9 * limits.electionMs) : PROMISE_MS;
+  }
+}
