@@ -40,7 +40,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
     }),
     read: Flags.option({
       options: READ_MODES,
-      default: 'linearizable',
+      default: 'lease',
       description: 'Read consistency mode',
     })(),
     duration: durationFlag({

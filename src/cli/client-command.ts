@@ -207,6 +207,8 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       ...(await credentialsFromFlags(this.flags as LoginFlags)),
       ...(hasTimeout && { timeoutMs: this.timeoutMs }),
       onUnreachable: (error) => this.#warnOfOutage(error),
+      // Tools such as the importer act on what they read, so only the data commands rely on leases.
+      read: { kind: 'linearizable' },
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));
     try {

@@ -12,7 +12,7 @@ const READ_MODES = ['linearizable', 'follower', 'lease', 'stale'] as const;
 export const dataFlags = {
   read: Flags.option({
     options: READ_MODES,
-    description: 'Read consistency mode [default: linearizable]',
+    description: 'Read consistency mode [default: lease]',
     helpGroup: 'DATA',
   })(),
   'max-staleness': durationFlag({
@@ -54,7 +54,7 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
       return { read: { kind: 'stale', maxStalenessMs } };
     }
     if (maxStalenessMs !== undefined) this.usageError('--max-staleness requires --read stale');
-    return read === undefined ? {} : { read: { kind: read } };
+    return { read: { kind: read ?? 'lease' } };
   }
 
   protected key(arg: string): Buffer {

@@ -8,7 +8,7 @@
 import type { Interceptor } from '@grpc/grpc-js';
 import { RkvError } from '../api/errors.js';
 import { SESSION_WINDOW_MS } from '../api/limits.js';
-import { type Command, LINEARIZABLE, type ReadMode } from '../api/request.js';
+import { type Command, LEASE, type ReadMode } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep, systemClock, type Timer } from '../common/clock.js';
@@ -82,7 +82,7 @@ export class Dispatcher implements ConnectionOwner {
     this.clock = options.clock ?? systemClock;
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#hasOwnTimeout = options.timeoutMs !== undefined;
-    this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
+    this.#read = normalizeReadMode(options.read ?? LEASE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
     this.#maxPendingBytes = options.maxPendingBytes ?? DEFAULT_MAX_PENDING_BYTES;
     this.interceptors = loginInterceptors(options);

@@ -58,7 +58,7 @@ export interface ConnectOptions {
   readonly waitForReady?: boolean;
   /** Default database, 0 to 15. Default: 0. */
   readonly database?: number;
-  /** Default read consistency. Default: linearizable. */
+  /** Default read consistency. Default: `lease`. Transactions and locks always use a quorum. */
   readonly read?: ReadMode;
   /** Pending requests above which calls fail with `OVERLOADED`. Default: 100,000. */
   readonly maxPending?: number;

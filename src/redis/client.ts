@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import type { KeyReport } from '../api/reply.js';
-import { LINEARIZABLE, type ReadMode } from '../api/request.js';
+import { LEASE, LINEARIZABLE, type ReadMode } from '../api/request.js';
 import type { Waiter } from '../cluster/blocking/blocking-service.js';
 import type { KeyChange } from '../cluster/watch/key-change-feed.js';
 import type { ByteKey } from '../common/bytes.js';
@@ -148,17 +148,17 @@ export interface Watched {
 }
 
 /**
- * READONLY allows stale reads, except while keys are watched: EXEC validates the latest revisions,
- * so the reads it depends on must be linearizable too. So must those of a tracking client, since a
- * stale read could return a value whose invalidation has already been sent.
+ * Reads rely on the leader's lease, and READONLY allows stale ones. Neither applies while keys are
+ * watched: EXEC validates the latest revisions, so the reads it depends on need a quorum too. So do those
+ * of a tracking client, since a stale read could return a value whose invalidation has already been sent.
  */
-export const selectReadMode = (
+export function selectReadMode(
   { readonlyReads, watched, tracker }: Client,
   { staleReadMs }: { readonly staleReadMs: number },
-): ReadMode =>
-  readonlyReads && watched === null && tracker === null
-    ? { kind: 'stale', maxStalenessMs: staleReadMs }
-    : LINEARIZABLE;
+): ReadMode {
+  if (watched !== null || tracker !== null) return LINEARIZABLE;
+  return readonlyReads ? { kind: 'stale', maxStalenessMs: staleReadMs } : LEASE;
+}
 
 /** Each node has its own range of IDs, so that an ID from one node matches no client of another. */
 const IDS_PER_NODE = 1e11;

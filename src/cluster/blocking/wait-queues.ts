@@ -5,6 +5,7 @@
  */
 
 import { RkvError } from '../../api/errors.js';
+import { LEASE } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
 import { mapKey } from '../../common/map-key.js';
@@ -231,7 +232,7 @@ export class WaitQueues {
     return executeAsync(router, {
       work: commandRequest(readinessCheck(condition)),
       requestId: null,
-      read: { kind: 'lease' },
+      read: LEASE,
       deadline: (clock.monotonic() + options.requestTimeoutMs) as MonoMs,
     });
   }

@@ -2,7 +2,7 @@
 
 import { isErrorCode, RkvError } from '../../api/errors.js';
 import { fromRecorded, toRecorded } from '../../api/reply.js';
-import { LINEARIZABLE, type ReadConsistency } from '../../api/request.js';
+import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../api/request.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
@@ -331,7 +331,7 @@ export function* decodeForwardInSteps(
 
 function readMode(reader: ByteReader, kind: number): ReadConsistency {
   if (kind === READ) return LINEARIZABLE;
-  if (kind === LEASE_READ) return { kind: 'lease' };
+  if (kind === LEASE_READ) return LEASE;
   if (kind === STALE_READ) return { kind: 'stale', maxStalenessMs: reader.varint() };
   throw new MalformedRecord(`forward kind ${kind}`);
 }

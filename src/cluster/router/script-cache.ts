@@ -217,6 +217,10 @@ function libraryBytes(request: Request): number {
   return bytes;
 }
 
+/** Deployment tools act on the replies of FUNCTION LIST and the like, so these do not rely on a lease. */
+const readsCodeByLease = ({ read }: Routed, commands: readonly CommandRequest[]): boolean =>
+  read.kind === 'lease' && commands.some(({ name }) => /^(function|script)\|/.test(name));
+
 export class ScriptCache implements Router {
   readonly #router: Router;
   readonly #routing: Pick<Routing, 'clock' | 'clusterNow'>;
@@ -297,7 +301,7 @@ export class ScriptCache implements Router {
         return;
       }
       // A write sees the latest data whatever the client's read mode is, also if it has become a read.
-      const read = work.isWrite ? LINEARIZABLE : routed.read;
+      const read = work.isWrite || readsCodeByLease(routed, commands) ? LINEARIZABLE : routed.read;
       this.#router.execute({ ...routed, read, work: { ...rewritten, bytes } }, (response) => {
         if (response instanceof RkvError) return done(response);
         const stale: CacheName[] = [];

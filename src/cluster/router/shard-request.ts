@@ -20,6 +20,7 @@ import {
 } from '../../kv/routing.js';
 import { scopeSession } from '../../kv/sessions/owner.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
+import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
 import type { Routed } from './types.js';
@@ -427,7 +428,9 @@ export class ShardRequest {
   #read(route: ShardRoute): void {
     const { routing } = this.#context;
     const { deadline, read, work } = this.#routed;
-    const mode = read.kind === 'follower' ? LINEARIZABLE : read;
+    // A leader of 1.0.0-rc.2 would spend two rounds on a lease read, or rely on its longer lease.
+    const isLeaseTooNew = read.kind === 'lease' && routing.clusterVersion() < LEASE_CLUSTER_VERSION;
+    const mode = read.kind === 'follower' || isLeaseTooNew ? LINEARIZABLE : read;
     const local = routing.local(route.group);
     const node = this.#pickReadNode(route, local);
     // A scan takes several steps, and must not span a split or merge.
@@ -463,7 +466,6 @@ export class ShardRequest {
       const others = route.nodes.filter((node) => node !== leader && routing.alive(node));
       return others[this.#tries % Math.max(1, others.length)] ?? leader ?? localNode;
     }
-    if (this.#routed.read.kind === 'lease') return leader ?? localNode;
     // Stale reads need no leader. Alternate between the local replica and each remote one.
     if (this.#routed.read.kind === 'stale' && this.#routed.read !== UNCONFIRMED) {
       if (localNode !== null && this.#tries % 2 === 1) return localNode;

@@ -18,6 +18,7 @@ import {
   watchMessageJson,
 } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
+import { LINEARIZABLE } from '../../api/request.js';
 import type { WatchMessage } from '../../api/watch.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
@@ -131,13 +132,12 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),
     isTimeoutStrict: Boolean(parseDuration('timeout', query.timeout)),
-    read: toReadMode(
-      query.read ?? 'linearizable',
-      parseDuration('maxStaleness', query.maxStaleness),
-    ),
+    read: toReadMode(query.read ?? 'lease', parseDuration('maxStaleness', query.maxStaleness)),
   });
   const writeContext = (request: Origin): CallContext => ({
     ...context(request),
+    // A transaction without writes runs as a read, and must not rely on a lease.
+    read: LINEARIZABLE,
     idempotencyKey: request.headers['idempotency-key'],
   });
   const unconditionalContext = (request: Origin): CallContext => {

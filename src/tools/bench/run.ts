@@ -278,7 +278,7 @@ function toConfiguration(status: ClusterStatus, options: NodeOptionValues) {
     engines: [...new Set(nodes.map(({ engine }) => engine ?? 'unknown'))],
     /** Whether WAL writes are synced to disk. */
     sync: nodes.every(({ sync }) => sync === true),
-    leaseReads: options.leaseReads === true,
+    leaderLeases: options.leaderLeases !== 'off',
     health: status.cluster.health,
     /** Effective options of the queried node. */
     options,
@@ -287,7 +287,7 @@ function toConfiguration(status: ClusterStatus, options: NodeOptionValues) {
 
 /** Lists the differences from a plain `cluster up -n 3`. */
 export function deviations(configuration: Configuration): string[] {
-  const { nodes, shards, votersPerShard, engines, sync, leaseReads, health } = configuration;
+  const { nodes, shards, votersPerShard, engines, sync, leaderLeases, health } = configuration;
   const found: string[] = [];
   if (nodes !== DEFAULT_NODES) found.push(`${nodes} nodes instead of ${DEFAULT_NODES}`);
   if (shards !== DEFAULT_SHARDS) found.push(`${shards} shards instead of ${DEFAULT_SHARDS}`);
@@ -295,7 +295,7 @@ export function deviations(configuration: Configuration): string[] {
     found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
   if (engines.some((engine) => engine !== 'level')) found.push(`engine ${engines.join(', ')}`);
   if (!sync) found.push('sync is off');
-  if (leaseReads) found.push('lease reads are on');
+  if (!leaderLeases) found.push('leader leases are off');
   if (health !== 'ok') found.push(`health is ${health}`);
   return found;
 }

@@ -47,7 +47,7 @@ function fakeStatus(nodes: number, sync = true): ClusterStatus {
 function fakeClient(target: MemoryTarget, status = fakeStatus(3)): Client {
   return {
     submit: target.submit.bind(target),
-    admin: { status: async () => status, options: async () => ({ leaseReads: false }) },
+    admin: { status: async () => status, options: async () => ({ leaderLeases: 'auto' }) },
   } as unknown as Client;
 }
 
