@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../src/common/clock.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { PrefetchRequest } from '../../../../src/storage/store/types.js';
+import { manualClock } from '../../../support/manual-clock.js';
 import { openShard, put, refFor } from '../helpers.js';
 
 const SIZE = 1000;
@@ -48,7 +49,9 @@ describe('a load', () => {
   });
 
   it("keeps an entry's logged metadata when its other keys exceed the limit", async () => {
-    const { state, shard } = await openShard({ syncReadBudgetMs: 0 });
+    // Timers do not fire, so the grace period after the load cannot end before the eviction.
+    const clock = { ...systemClock, after: manualClock().after };
+    const { state, shard } = await openShard({ clock, syncReadBudgetMs: 0 });
     const keys = Array.from({ length: 120 }, (_, i) => `k${i}`);
     for (const key of keys) await put(shard, key, Buffer.alloc(200_000));
     await state.flush();
