@@ -28,6 +28,9 @@ export const startFlags = {
   }),
   replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
   engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
+  memory: Flags.string({
+    description: "Memory limit of each node, such as 512MiB [default: 1536MiB, or the container's]",
+  }),
   secure: Flags.boolean({
     description: 'Use TLS and authentication, with generated certificates and admin password',
   }),

@@ -213,6 +213,7 @@ export interface SpecFlags {
   readonly shards?: number | string | undefined;
   readonly replicas?: number | undefined;
   readonly engine?: string | undefined;
+  readonly memory?: string | undefined;
   readonly ports?: string | undefined;
   readonly basePort?: number | undefined;
   readonly dataDir?: string | undefined;
@@ -230,7 +231,12 @@ export async function loadClusterSpec(sources: {
   const builder = new OptionsBuilder();
   const file = sources.file === undefined ? null : await readClusterFile(sources.file, builder);
   builder.applyEnv(sources.env, SHARED_OPTIONS);
-  builder.applyFlags({ shards: flags.shards, replicas: flags.replicas, engine: flags.engine });
+  builder.applyFlags({
+    shards: flags.shards,
+    replicas: flags.replicas,
+    engine: flags.engine,
+    memory: flags.memory,
+  });
 
   const name = flags.name ?? (sources.env.RKV_CLUSTER || undefined) ?? file?.name;
   const nodes = resolveNodes(flags, file);

@@ -18,7 +18,7 @@ import { Supervisor } from './supervisor.js';
 import { clusterEnvironment } from './view.js';
 
 export interface TemporaryClusterOptions
-  extends Pick<SpecFlags, 'nodes' | 'shards' | 'replicas' | 'engine'> {
+  extends Pick<SpecFlags, 'nodes' | 'shards' | 'replicas' | 'engine' | 'memory'> {
   readonly file?: string | undefined;
   readonly secure?: boolean | undefined;
   /** Source of `RKV_*` server options. */
@@ -31,9 +31,9 @@ export interface TemporaryClusterOptions
 
 /** Starts a cluster on free ports. If a node fails, the error says where the logs were kept. */
 export async function startTemporaryCluster(options: TemporaryClusterOptions) {
-  const { nodes, shards, replicas, engine, file, env, program, waitMs, signal } = options;
+  const { nodes, shards, replicas, engine, memory, file, env, program, waitMs, signal } = options;
   const name = 'temporary';
-  const flags = { name, nodes, shards, replicas, engine, ports: 'auto' };
+  const flags = { name, nodes, shards, replicas, engine, memory, ports: 'auto' };
   const spec = await loadClusterSpec({ file, env, flags });
   const home = await makeTempDir([tmpdir(), process.env.RKV_HOME || '/tmp']);
   const logDir = clusterDir(home, name);
