@@ -109,6 +109,9 @@ export interface MemoryStatus {
   readonly sharedBytes: number;
   /** The use of `sharedBytes`, by component. */
   readonly usedBytes: Readonly<Record<string, number>>;
+  /** Reads of records and pages since the node started that a cache served, and that it did not. */
+  readonly cacheHits?: number;
+  readonly cacheMisses?: number;
 }
 
 /** From this cluster version on, the metadata records which drains belong to a resize. */

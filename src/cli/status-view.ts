@@ -215,9 +215,12 @@ function memoryLines(nodes: readonly NodeStatus[]): string[] {
       .map(([component, bytes]) => `${component} ${formatSize(bytes)}`);
     const resident = residentBytes === 0 ? null : formatSize(residentBytes);
     const limit = `${formatSize(limitBytes)} (${source})`;
-    return [[id, resident, limit, formatSize(sharedBytes), largest.join(', ') || null]];
+    const { cacheHits = 0, cacheMisses = 0 } = memory;
+    const lookups = cacheHits + cacheMisses;
+    const hitRate = lookups === 0 ? null : `${((100 * cacheHits) / lookups).toFixed(1)}%`;
+    return [[id, resident, limit, formatSize(sharedBytes), hitRate, largest.join(', ') || null]];
   });
-  const columns = ['NODE', 'MEMORY', 'LIMIT', 'FOR REQUESTS', 'USED BY'];
+  const columns = ['NODE', 'MEMORY', 'LIMIT', 'FOR REQUESTS', 'CACHE HITS', 'USED BY'];
   return rows.length === 0 ? [] : ['', table(columns, rows)];
 }
 

@@ -20,14 +20,20 @@ const WORKING_BYTES = 98 * MIB;
 const HOST_SHARE = 0.9;
 /** Fits the default caches, and one long command of 1 GiB beside ordinary traffic. */
 const DEFAULT_LIMIT_BYTES = 1536 * MIB;
-/** Total size of the caches at scale 1, including the garbage that the page cache leaves. */
-const DEFAULT_CACHE_BYTES = 64 * MIB;
-/** The caches' share of the limit minus `fixedParts`. Yields their default in a 512 MiB container. */
-const CACHE_SHARE = 0.3;
+/** Total size of the fixed caches at scale 1. */
+const DEFAULT_CACHE_BYTES = 31 * MIB;
+/** The fixed caches' share of the limit minus `fixedParts`. Yields scale 1 in a 512 MiB container. */
+const CACHE_SHARE = 0.145;
 /** The minimum beyond `fixedParts`: the caches, and a worker thread or a few maximum-size values. */
 const MIN_SPARE_BYTES = 72 * MIB;
 /** Cached pages are strings and objects, so V8 lets garbage grow in proportion to them. */
 export const PAGE_CACHE_COST = 1 + HEAP_GROWTH_PERCENT / 100;
+/** The shares of `sharedBytes` that the caches may borrow as the data grows. */
+const PAGE_CACHE_SHARE = 0.3;
+const RECORD_CACHE_SHARE = 0.4;
+/** Cached pages, and the index of the record cache, count toward V8's heap limit. */
+const MAX_PAGE_CACHE_BYTES = 512 * MIB;
+const MAX_RECORD_CACHE_BYTES = 2048 * MIB;
 
 /** All sizes are in bytes. `reserved` and `sharedBytes` add up to `limitBytes`. */
 export interface MemoryPlan {
@@ -47,7 +53,8 @@ export interface MemoryPlan {
   };
   /** The size of the `MemoryBudget`. */
   readonly sharedBytes: number;
-  /** The largest size of the page cache, which borrows from `sharedBytes`. */
+  /** The largest sizes of the caches that borrow from `sharedBytes`. */
+  readonly recordCacheBytes: number;
   readonly pageCacheBytes: number;
 }
 
@@ -98,7 +105,7 @@ function findLimit(
 export function planMemory(options: Options, host: HostMemory): MemoryPlan {
   const { limitBytes, source } = findLimit(options, host);
   const fixed = fixedParts(options);
-  // A node that was given no limit may share its machine, so its caches do not grow with the limit.
+  // A node that was given no limit may share its machine, so its fixed caches stay small.
   const maxScale = source === 'option' || source === 'container' ? Infinity : 1;
   const cacheBytes = CACHE_SHARE * (limitBytes - total(fixed));
   const scale = Math.min(maxScale, cacheBytes / DEFAULT_CACHE_BYTES);
@@ -113,6 +120,18 @@ export function planMemory(options: Options, host: HostMemory): MemoryPlan {
     tombstones: share(3, 48),
   };
   const sharedBytes = limitBytes - total(reserved);
-  // The page cache counts toward V8's heap limit.
-  return { limitBytes, source, reserved, sharedBytes, pageCacheBytes: share(15, 512) };
+  const pageCacheBytes = Math.min(
+    (PAGE_CACHE_SHARE * sharedBytes) / PAGE_CACHE_COST,
+    MAX_PAGE_CACHE_BYTES,
+  );
+  const recordCacheBytes = Math.min(RECORD_CACHE_SHARE * sharedBytes, MAX_RECORD_CACHE_BYTES);
+  return {
+    limitBytes,
+    source,
+    reserved,
+    sharedBytes,
+    pageCacheBytes: Math.floor(pageCacheBytes),
+    // The memory engine would only hold each record twice.
+    recordCacheBytes: options.engine === 'memory' ? 0 : Math.floor(recordCacheBytes),
+  };
 }

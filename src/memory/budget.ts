@@ -58,7 +58,7 @@ export class MemoryBudget {
     this.limitBytes = limitBytes;
   }
 
-  /** Memory that the page cache borrows counts as free. Negative if charges exceed the budget. */
+  /** Memory that the caches borrow counts as free. Negative if charges exceed the budget. */
   get freeBytes(): number {
     return this.sharedBytes - this.#usedBytes;
   }

@@ -1,4 +1,4 @@
-/** Connects the replicas, the page cache and the process's real memory to the node's budget. */
+/** Connects the replicas, the caches and the process's real memory to the node's budget. */
 
 import type { MemoryStatus } from '../api/status.js';
 import { PAGE_CACHE_COST } from '../config/memory.js';
@@ -10,7 +10,7 @@ import type { NodeState } from '../storage/store/node-state.js';
 import type { NodeContext } from './context.js';
 
 /** The page cache keeps this share of its size, so that the inner pages of trees stay cached. */
-const MIN_PAGE_CACHE_SHARE = 1 / 4;
+const MIN_PAGE_CACHE_SHARE = 1 / 8;
 
 const SOURCES = {
   option: 'set by --memory',
@@ -23,7 +23,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { pageCache }: NodeState,
+  { pageCache, recordCache }: NodeState,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
   logger.info(
@@ -39,20 +39,31 @@ export function startMemoryAccounting(
   meterReplicas('longCommands', ({ lockBytes }) => lockBytes);
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);
-  const cacheBytes = (): number =>
+  // Each of the two caches may borrow half of what requests leave free.
+  const pageLimitBytes = (): number =>
     Math.min(
       pageCacheBytes,
-      Math.max(MIN_PAGE_CACHE_SHARE * pageCacheBytes, memory.freeBytes / PAGE_CACHE_COST),
+      Math.max(MIN_PAGE_CACHE_SHARE * pageCacheBytes, memory.freeBytes / 2 / PAGE_CACHE_COST),
     );
-  memory.onRefresh(() => pageCache.resize(cacheBytes()));
+  memory.onRefresh(() => {
+    pageCache.resize(pageLimitBytes());
+    recordCache.resize(memory.freeBytes / 2);
+  });
+  const borrowedBytes = (): number => PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes;
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
-  memory.residentBytes = monitor?.(memory, () => PAGE_CACHE_COST * cacheBytes()) ?? null;
+  memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;
   return () => ({
     limitBytes,
     source,
     residentBytes: memory.residentBytes?.() ?? 0,
     sharedBytes,
-    usedBytes: { ...memory.usage(), pageCache: pageCache.cachedBytes },
+    usedBytes: {
+      ...memory.usage(),
+      pageCache: pageCache.cachedBytes,
+      recordCache: recordCache.cachedBytes,
+    },
+    cacheHits: pageCache.lookups.hits + recordCache.lookups.hits,
+    cacheMisses: pageCache.lookups.misses + recordCache.lookups.misses,
   });
 }

@@ -126,6 +126,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     flushAgeMs: options.flushAgeMs,
     writeStallBytes: options.writeStallBytes,
     keyCacheBytes: memory.reserved.keyCache,
+    recordCacheBytes: memory.recordCacheBytes,
     pageCacheBytes: memory.pageCacheBytes,
     tombstoneBytes: memory.reserved.tombstones,
     pageBytes: options.pageBytes,

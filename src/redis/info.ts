@@ -107,6 +107,8 @@ function memory({ context, localStats }: InfoRequest): Fields {
     ['mem_allocator', 'v8'],
     // Not `maxmemory`, which tools take for a limit on the data.
     ['rkv_memory_limit', budget.limitBytes],
+    ['rkv_cache_hits', budget.cacheHits ?? 0],
+    ['rkv_cache_misses', budget.cacheMisses ?? 0],
     ['rkv_memory_limit_source', budget.source],
     ['rkv_memory_shared', budget.sharedBytes],
     ...Object.entries(budget.usedBytes).map(

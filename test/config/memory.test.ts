@@ -14,16 +14,17 @@ const plan = (memoryMib: number, containerBytes?: number, machineBytes = 16_384 
   planMemory(defaultOptions({ memory: memoryMib * MIB }), { containerBytes, machineBytes });
 
 test.each([320, 400, 777, 100_000])('requests get most of the spare memory of %d MiB', (mib) => {
-  const { reserved, sharedBytes, pageCacheBytes } = plan(mib);
+  const { reserved, sharedBytes, pageCacheBytes, recordCacheBytes } = plan(mib);
   expect(Object.values(reserved).reduce((sum, bytes) => sum + bytes, sharedBytes)).toBe(mib * MIB);
   expect(sharedBytes).toBeGreaterThan(5 * reserved.keyCache);
-  expect(sharedBytes).toBeGreaterThan(PAGE_CACHE_COST * pageCacheBytes);
+  expect(sharedBytes).toBeGreaterThan(PAGE_CACHE_COST * pageCacheBytes + recordCacheBytes);
 });
 
 test.each([undefined, 0, 2 ** 64])(
-  'a limit of %s gives small caches and a long command',
+  'a limit of %s gives small fixed caches and a long command',
   (limit) => {
-    expect(plan(0, limit)).toMatchObject({ source: 'default', pageCacheBytes: 15 * MIB });
+    expect(plan(0, limit)).toMatchObject({ source: 'default', reserved: { keyCache: 15 * MIB } });
+    expect(plan(0, limit).recordCacheBytes).toBeGreaterThan(400 * MIB);
     expect(plan(0, limit).sharedBytes).toBeGreaterThan(1200 * MIB);
   },
 );

@@ -48,6 +48,7 @@ const Node = Type.Object({
     Type.Object({
       ...fields(Type.Integer(), 'limitBytes', 'residentBytes', 'sharedBytes'),
       source: Type.String(),
+      ...fields(Type.Optional(Type.Integer()), 'cacheHits', 'cacheMisses'),
       usedBytes: Type.Object({}, { additionalProperties: Type.Number() }),
     }),
   ),

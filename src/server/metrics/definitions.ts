@@ -407,17 +407,18 @@ const METRICS_BY_NAME = {
     return (user + system) / 1e6;
   }),
   rkv_memory_budget_bytes: gauge(
-    'The parts of `--memory`. `shared` is for the components that have no part of their own, and lends `page_cache` its part.',
+    'The parts of `--memory`. `shared` is for the components that have no part of their own, and lends `page_cache` and `record_cache` theirs.',
     perProperty('component', ({ memoryPlan }) => ({
       ...memoryPlan.reserved,
       pageCache: memoryPlan.pageCacheBytes,
+      recordCache: memoryPlan.recordCacheBytes,
       shared: memoryPlan.sharedBytes,
     })),
   ),
   rkv_memory_used_bytes: gauge(
     'Memory held by each component, excluding the runtime and LevelDB.',
     perProperty('component', ({ memory, memoryPlan, storeStats, wal }) => {
-      const { activeBytes, flushingBytes, pageCacheBytes } = storeStats();
+      const { activeBytes, flushingBytes, pageCacheBytes, recordCacheBytes } = storeStats();
       return {
         ...memory.usage(),
         writeBuffer: activeBytes + flushingBytes,
@@ -425,9 +426,18 @@ const METRICS_BY_NAME = {
         keyCache: memoryPlan.reserved.keyCache,
         tombstones: memoryPlan.reserved.tombstones,
         pageCache: pageCacheBytes,
+        recordCache: recordCacheBytes,
         walCache: wal.stats().cachedBytes,
       };
     }),
+  ),
+  rkv_cache_hits_total: counter(
+    'Reads of key records and of pages of collections that a cache served.',
+    perProperty('cache', ({ storeStats }) => storeStats().cacheHits),
+  ),
+  rkv_cache_misses_total: counter(
+    'Reads of key records and of pages of collections that went to the store.',
+    perProperty('cache', ({ storeStats }) => storeStats().cacheMisses),
   ),
   rkv_clients_evicted_total: counter(
     'Connections closed because they held too much memory, usually by not reading.',

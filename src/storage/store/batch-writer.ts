@@ -5,14 +5,19 @@
  * batch stores a sequence number, and the numbers of the last 64 MiB are retained: a gap at startup
  * means that a batch was lost. A failed write is fatal, and nothing is written after it.
  */
+import { type Clock, yieldToEventLoop } from '../../common/clock.js';
 import { getUint56, putUint56 } from '../../common/integers.js';
 import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
-import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
+import { NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
+import type { RecordCache } from './read/record-cache.js';
 
 /** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
 export const LOSS_DETECTION_WINDOW_BYTES = 64 * 1024 * 1024;
+
+/** Caching this many records blocks the event loop for a few milliseconds. */
+const CACHED_RECORDS_PER_STEP = 2000;
 
 export interface BatchSequence {
   readonly number: number;
@@ -39,6 +44,9 @@ export interface BatchWriterOptions {
   readonly prefixes: PrefixCounter;
   /** Updated with each key before the key is written. */
   readonly keyFilter: KeyFilter;
+  /** Updated after a batch is written. Until then, its keys and values must not be modified. */
+  readonly records: RecordCache;
+  readonly clock: Clock;
   readonly onFatal: (error: unknown) => void;
   /** For tests; see LOSS_DETECTION_WINDOW_BYTES. */
   readonly lossDetectionWindowBytes?: number | undefined;
@@ -134,6 +142,12 @@ export class BatchWriter {
     if (sync) prefixes.durable = Math.max(prefixes.durable, nextPrefix);
     this.written++;
     this.writtenBytes += tracked.bytes;
+    // Not before the write, or a read in between could put the old record back into the cache.
+    const { records, clock } = this.#options;
+    for (const [i, { key, value }] of tracked.keyRecords.entries()) {
+      records.set(key, value);
+      if ((i + 1) % CACHED_RECORDS_PER_STEP === 0) await yieldToEventLoop(clock);
+    }
   }
 
   /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
@@ -207,6 +221,8 @@ export function decodeBatchHistory(records: readonly NodeRecord[]): {
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class TrackedBatch implements BatchBuilder {
   bytes = 0;
+  /** The changes to table `keys`, in order. A null value is a deletion. */
+  readonly keyRecords: { readonly key: Uint8Array; readonly value: Uint8Array | null }[] = [];
   readonly #batch: BatchBuilder;
   readonly #keyFilter: KeyFilter;
 
@@ -218,11 +234,13 @@ class TrackedBatch implements BatchBuilder {
   put(key: Uint8Array, value: Uint8Array): void {
     this.bytes += key.length + value.length;
     this.#keyFilter.add(key);
+    if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
     this.#batch.put(key, value);
   }
 
   del(key: Uint8Array): void {
     this.bytes += key.length;
+    if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value: null });
     this.#batch.del(key);
   }
 }

@@ -10,6 +10,7 @@ import type { PageStore } from './pages/page-store.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { ReadValidator } from './read/read-validator.js';
+import type { RecordCache } from './read/record-cache.js';
 import type { ScanLimiter } from './scan/scan-limiter.js';
 import type { KeyRef, NodeStateHooks, ShardState } from './types.js';
 
@@ -31,6 +32,7 @@ export interface StoreContext {
   readonly metaCache: KeyMetaCache;
   /** Avoids store reads for most absent keys. */
   readonly keyFilter: KeyFilter;
+  readonly records: RecordCache;
   readonly pages: PageStore;
   /** See `ShardState.syncReadBudgetMs`. */
   readonly syncReadBudgetMs: number;

@@ -40,6 +40,7 @@ import {
 import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
 import { PageStore } from './pages/page-store.js';
 import { createKeyCaches } from './read/key-filter.js';
+import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
@@ -64,6 +65,8 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly hooks: NodeStateHooks;
   /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
   readonly keyCacheBytes?: number;
+  /** The largest size of the cache of key records. Default: none. */
+  readonly recordCacheBytes?: number;
   /** Size of the cache of tree pages. Default: 16 MiB. */
   readonly pageCacheBytes?: number;
   /** Memory for recent deletions. Default: 1 MiB. */
@@ -79,6 +82,9 @@ export interface NodeStateOptions extends FlusherOptions {
   /** Overrides `LOSS_DETECTION_WINDOW_BYTES`. For tests. */
   readonly lossDetectionWindowBytes?: number;
 }
+
+/** A cache that borrows from the node's memory budget. */
+type ResizableCache = Pick<RecordCache, 'cachedBytes' | 'lookups' | 'resize'>;
 
 /** Ends `holdWrites`. Only the first call of either method has an effect. */
 export interface HeldWrites {
@@ -134,7 +140,10 @@ export class NodeState {
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
     const caches = createKeyCaches(options, opened.nextPrefix);
     const pages = new PageStore(store.getSync, options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
+    const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
     this.#writer = new BatchWriter({
+      clock,
+      records,
       store,
       keyFilter: caches.keyFilter,
       numbers: opened.numbers,
@@ -155,6 +164,7 @@ export class NodeState {
       hooks,
       overlay,
       ...caches,
+      records,
       pages,
       tombstones: new Tombstones(
         options.tombstoneBytes ?? DEFAULT_TOMBSTONE_BYTES,
@@ -388,13 +398,17 @@ export class NodeState {
     return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
   }
 
-  get pageCache(): Pick<PageStore, 'cachedBytes' | 'resize'> {
+  get recordCache(): ResizableCache {
+    return this.#context.records;
+  }
+
+  get pageCache(): ResizableCache {
     return this.#context.pages;
   }
 
   /** Lets metrics and tests observe writes, caching and garbage collection. */
   stats() {
-    const { store, overlay, pages, metaCache } = this.#context;
+    const { store, overlay, pages, records, metaCache } = this.#context;
     const shards = [...this.#replicas.shards.values()];
     return {
       batches: this.#writer.written,
@@ -407,6 +421,9 @@ export class NodeState {
       recordsInMemory: shards.reduce((sum, { keys }) => sum + keys.size, 0),
       flushingBytes: overlay.flushingBytes,
       pageCacheBytes: pages.cachedBytes,
+      recordCacheBytes: records.cachedBytes,
+      cacheHits: { record: records.lookups.hits, page: pages.lookups.hits },
+      cacheMisses: { record: records.lookups.misses, page: pages.lookups.misses },
       metaCacheEntries: metaCache.size,
       /** GC markers whose pages are still to be deleted. */
       pendingGcMarkers: this.#pageGc.size,

@@ -29,6 +29,7 @@ it('matches an in-memory keyspace, however apply, flushes and crashes interleave
   });
   const caches = fc.record({
     keyCacheBytes: fc.constantFrom(0, 16_000, 256_000),
+    recordCacheBytes: fc.constantFrom(0, 2000, 256_000),
     pageCacheBytes: fc.constantFrom(1, 2000, 256_000),
     syncReadBudgetMs: fc.constantFrom(0, 1000),
   });

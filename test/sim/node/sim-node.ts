@@ -348,7 +348,7 @@ export class SimNode {
         const plan = planMemory(options, { machineBytes: Infinity });
         const bytes = this.deps.keyCacheBytes;
         const reserved = { ...plan.reserved, keyCache: bytes, tombstones: bytes };
-        return { ...plan, reserved, pageCacheBytes: bytes };
+        return { ...plan, reserved, pageCacheBytes: bytes, recordCacheBytes: bytes };
       },
       cleanupBatchRecords: this.deps.gcBatchSize,
       syncReadBudgetMs: this.deps.syncReadBudgetMs,

@@ -69,7 +69,7 @@ const MIN_CLEAN_SHARE = 1 / 2;
 /** Eviction frees this share of the cache, so that it runs rarely. */
 const EVICTED_SHARE = 1 / 8;
 
-/** Like string values, out-of-line values are not cached. */
+/** Like large strings, out-of-line values are not cached. */
 const isCacheable = (page: Page | null): boolean => page !== null && page.kind !== 'value';
 
 export const pageKey = (tree: StoredTree, pageId: number): ByteKey =>
@@ -109,6 +109,8 @@ export class PageStore {
   #unflushedBytes = 0;
   /** Size of the pages that the next flush will write. */
   dirtyBytes = 0;
+  /** Lookups since the start. */
+  readonly lookups = { hits: 0, misses: 0 };
 
   constructor(getSync: (key: Uint8Array) => Uint8Array | undefined, cacheBytes: number) {
     this.#getSync = getSync;
@@ -133,7 +135,11 @@ export class PageStore {
   find(stored: StoredTree, { id, version }: PageVersion): Page | null {
     const tree = this.#open(stored);
     const slot = tree.slots.get(id);
-    if (slot !== undefined) slot.wasUsed = true;
+    if (slot === undefined) this.lookups.misses++;
+    else {
+      this.lookups.hits++;
+      slot.wasUsed = true;
+    }
     const page = slot === undefined ? this.#read(tree, id) : slot.page;
     return page?.version === version ? page : null;
   }
@@ -203,7 +209,7 @@ export class PageStore {
     }
     this.#flushing = [];
     // Deleted pages would otherwise stay in the eviction queue for as long as the cache has room.
-    if (this.#evictionQueue.length * DELETED_PAGE_BYTES > this.#maxBytes)
+    if (this.#evictionQueue.length * DELETED_PAGE_BYTES > this.#cleanBytes)
       this.#evictionQueue = this.#evictionQueue.filter(({ state }) => state !== 'gone');
     this.#evict();
   }

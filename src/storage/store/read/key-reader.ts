@@ -138,10 +138,16 @@ export class KeyReader {
 
   /** Returns the stored record, even if FLUSHDB has removed the key. */
   #read(ref: KeyRef): KeyRecord | null {
-    const { store, keyFilter } = this.#shard.context;
+    const { store, keyFilter, records } = this.#shard.context;
     const key = this.#storeKey(ref);
+    if (!keyFilter.mayContain(key)) return null;
+    const cached = records.get(key);
+    if (cached !== undefined) return this.#decode(ref, key, cached);
     try {
-      return this.#decode(ref, key, keyFilter.mayContain(key) ? store.getSync(key) : undefined);
+      const stored = store.getSync(key);
+      const record = this.#decode(ref, key, stored);
+      if (stored !== undefined) records.set(key, stored);
+      return record;
     } catch (error) {
       throw toCorruptionError(this.#shard, error);
     }

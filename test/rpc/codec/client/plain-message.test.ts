@@ -104,6 +104,8 @@ const status: Complete<ClusterStatus> = {
         source: 'option',
         residentBytes: 1,
         sharedBytes: 2,
+        cacheHits: 5,
+        cacheMisses: 1,
         usedBytes: { longCommands: 2 ** 33 },
       },
       engine: 'memory',
