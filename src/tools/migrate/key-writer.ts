@@ -115,10 +115,7 @@ export class KeyWriter {
     );
     const [revision] = unwrapReply<[number]>(reply as Reply);
     if (revision <= 0 && this.#mustExist) throw lostStagingKey();
-    const { watched, commands } = this.#transaction([
-      [this.#stagingKey, EXISTS, expiryOperation(plan), operation('rename', plan.key)],
-      [this.#leaseKey, DELETE],
-    ]);
+    const { watched, commands } = this.#renameTransaction(plan);
     return {
       watched: [...watched, { database: this.#database, key: this.#stagingKey, revision }],
       commands,
@@ -160,16 +157,20 @@ export class KeyWriter {
   }
 
   async #commit(plan: WritePlan): Promise<void> {
-    const replies = await this.#run(
-      this.#transaction([
-        [this.#stagingKey, EXISTS],
-        [plan.key, operation('del', this.#leaseKey)],
-        [this.#stagingKey, operation('rename', plan.key)],
-        [plan.key, expiryOperation(plan)],
-      ]),
-    );
+    const replies = await this.#run(this.#renameTransaction(plan));
     this.#leaseRevision = null;
     this.checkCommit(replies);
+    // Only now is it known that a failed rename means an expired value, and not a lost one.
+    if (replies.some(isErrorReply))
+      throwFirstError(await this.#run(this.#transaction([[plan.key, DELETE]])));
+  }
+
+  /** Leaves the key unchanged if there is no staged value. */
+  #renameTransaction(plan: WritePlan): Transaction {
+    return this.#transaction([
+      [this.#stagingKey, EXISTS, expiryOperation(plan), operation('rename', plan.key)],
+      [this.#leaseKey, DELETE],
+    ]);
   }
 
   #transaction(steps: readonly Step[]): Transaction {
