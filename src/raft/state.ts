@@ -93,7 +93,7 @@ export interface Lease {
   readonly unconfirmedRounds: { readonly round: number; readonly sentAt: Tick }[];
   /** Send time of the latest round acknowledged by a quorum, or null if there is no lease. */
   startedAt: Tick | null;
-  /** A leadership handoff was started, which disables the lease for the rest of the term. */
+  /** A successor may be told to campaign, which disables the lease for the rest of the term. */
   revoked: boolean;
 }
 

@@ -60,6 +60,7 @@ function rejectDisruptiveVote(core: Core, message: VoteRequest): boolean {
   // A vote is also withheld in the current term, which may have advanced since the promise was made.
   if (!isDisruptive && !isVoteWithheld(core)) return false;
   if (message.kind === 'pre-vote') sendVoteReply(core, message, false);
+  else if (!isDisruptive) traceIgnored(core, message, 'the vote is withheld for a leader lease');
   else traceIgnored(core, message, 'leader contact within the minimum election timeout');
   return true;
 }

@@ -20,10 +20,6 @@ export function startTransfer(core: Core, leader: Leader, to: ReplicaId): Propos
   abortTransfer(core, leader, 'superseded by a new request');
   if (to === core.self) return accepted;
   leader.transfer = { to, elapsed: 0, timeoutNowSent: false };
-  // Revoke the lease before sending timeout-now, and for the rest of the term: that message may
-  // arrive long after the transfer is aborted.
-  leader.lease.revoked = true;
-  dropLease(leader);
   leader.shouldSendAppends = true;
   core.trace({ kind: 'transfer', step: 'started', to, reason: '' });
   maybeSendTimeoutNow(core, leader, progress);
@@ -36,6 +32,9 @@ export function maybeSendTimeoutNow(core: Core, leader: Leader, progress: Progre
   if (transfer === null || transfer.timeoutNowSent || transfer.to !== progress.replica) return;
   if (progress.match < core.log.last) return;
   transfer.timeoutNowSent = true;
+  // Revoke the lease for the rest of the term: the message may arrive long after the transfer is aborted.
+  leader.lease.revoked = true;
+  dropLease(leader);
   send(core, { kind: 'timeout-now', from: core.self, to: transfer.to, term: core.term });
   core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, reason: '' });
 }

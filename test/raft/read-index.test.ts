@@ -244,6 +244,13 @@ describe('lease reads', () => {
     expect(net.raft(1).hasValidLease()).toBe(false);
   });
 
+  it('survives a transfer whose target never catches up', () => {
+    const net = leased().isolate(2).propose(1);
+    net.raft(1).transferLeader(id(2));
+    net.tickAll(15);
+    expect(net.raft(1).hasValidLease()).toBe(true);
+  });
+
   it('setLeaseAllowed suspends and resumes the lease', () => {
     const net = leased();
     net.raft(1).setLeaseAllowed(false);
