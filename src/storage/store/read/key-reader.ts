@@ -109,9 +109,14 @@ export class KeyReader {
   async #loadSlice(requests: readonly PrefetchRequest[]): Promise<number> {
     const { context, readValidator } = this.#shard;
     const { version } = readValidator;
-    const reads = requests
-      .map((request) => ({ request, key: this.#storeKey(request) }))
-      .filter(({ key }) => context.keyFilter.mayContain(key));
+    const reads: { request: PrefetchRequest; key: Buffer }[] = [];
+    for (const request of requests) {
+      const key = this.#storeKey(request);
+      if (!context.keyFilter.mayContain(key)) continue;
+      const cached = context.records.get(key);
+      if (cached === undefined) reads.push({ request, key });
+      else if (this.#needsRead(request)) this.#cache(request, this.#decode(request, key, cached));
+    }
     const values = await (reads.length === 0
       ? yieldToEventLoop(context.clock).then(() => [])
       : context.store.getMany(reads.map(({ key }) => key))

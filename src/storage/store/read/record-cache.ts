@@ -64,7 +64,7 @@ class Partition {
     return value;
   }
 
-  /** Only removes the previous record if the new one cannot fit in `limitBytes`. */
+  /** If the record is too large for `limitBytes`, removes the key's old one and caches nothing. */
   put(hash: number, key: Uint8Array, value: Uint8Array, limitBytes: number): void {
     const size = HEADER_BYTES + key.length + value.length;
     let at = this.#offsets.get(hash);

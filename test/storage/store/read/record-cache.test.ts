@@ -69,6 +69,21 @@ describe('RecordCache', () => {
   });
 });
 
+it('a background load asks the store only for records that are not cached', async () => {
+  const store = await openMemoryStore();
+  const getMany = vi.fn(store.getMany);
+  const options = { store: { ...store, getMany }, syncReadBudgetMs: 0, recordCacheBytes: MIB };
+  const { state, shard } = await openShard(options);
+  await put(shard, 'small', Buffer.from('value'));
+  await put(shard, 'large', Buffer.alloc(MAX_CACHED_RECORD_BYTES));
+  await state.flush();
+  getMany.mockClear();
+  await shard.load(['small', 'large'].map((key) => ({ ...refFor(key), need: 'value' })));
+  expect(getMany.mock.calls.map(([keys]) => keys.length)).toEqual([1]);
+  expect(String(shard.cachedValue(refFor('small')))).toBe('value');
+  await state.close();
+});
+
 it('a shard reads small flushed records from the cache, and never an older one', async () => {
   const store = await openMemoryStore();
   const getSync = vi.fn(store.getSync);
@@ -82,7 +97,7 @@ it('a shard reads small flushed records from the cache, and never an older one',
     expect(Buffer.compare(shard.keyRecord(refFor('k'))!.value, value)).toBe(0);
     expect(getSync).toHaveBeenCalledTimes(size === MAX_CACHED_RECORD_BYTES ? 1 : 0);
   }
-  shard.deleteKey(refFor('k'));
+  shard.deleteKey(refFor('k'), shard.keyRecord(refFor('k'))!.revision);
   await state.flush();
   expect(shard.keyRecord(refFor('k'))).toBeNull();
   await state.close();
