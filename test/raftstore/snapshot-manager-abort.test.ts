@@ -28,7 +28,7 @@ function startReceiving() {
 it('keeps the data if the stream breaks after Raft was offered the snapshot', async () => {
   const { sink, deleteData, offer } = startReceiving();
   void sink.finish({} as never);
-  await vi.waitFor(() => expect(offer).toHaveBeenCalled());
+  await expect.poll(() => offer).toHaveBeenCalled();
   sink.abort('connection reset');
   expect(deleteData).not.toHaveBeenCalled();
 });

@@ -1,5 +1,5 @@
 /** Races between a split and a snapshot of its child. */
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import type { CommittedEntry, StateMachine } from '../../src/kv/state-machine.js';
 import type { RaftStoreContext } from '../../src/raftstore/context.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
@@ -117,5 +117,5 @@ it('a child opens from its snapshot if the parent is removed during the split', 
   expect(replicas.size).toBe(0);
   // The parent was removed, so the split entry is never applied.
   for (const run of deferred) run();
-  await vi.waitFor(() => expect(replicas.get(CHILD)).toBe(child));
+  await expect.poll(() => replicas.get(CHILD)).toBe(child);
 });

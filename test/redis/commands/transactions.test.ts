@@ -1,7 +1,7 @@
 /**
  * MULTI, EXEC, DISCARD and WATCH in the RESP server. Execution on the shard is tested in test/kv.
  */
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from '../support/fake-server.js';
 import { type Plain, RespClient } from '../support/resp-client.js';
@@ -193,7 +193,7 @@ describe('in a transaction', () => {
     const client = await connect(fake);
     await client.pipeline([['MULTI'], ['DEBUG', 'OBJECT', 'a'], ['PING']]);
     const reply = client.call('EXEC');
-    await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+    await expect.poll(() => fake.router.held).toHaveLength(1);
     fake.router.held[0]?.respond(new RkvError('NO_LEADER', 'no leader'));
     expect(await reply).toEqual([expect.stringMatching(/^-CLUSTERDOWN no leader/), '+PONG']);
     expect(await client.call('ECHO', 'in step')).toBe('in step');
@@ -242,7 +242,7 @@ describe('WATCH', () => {
     const { fake, client } = await open('manual');
     const readAs = async (): Promise<string | undefined> => {
       const reply = client.call('GET', 'a');
-      await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+      await expect.poll(() => fake.router.held).toHaveLength(1);
       const { read } = fake.router.held[0] ?? {};
       fake.router.held[0]?.finish();
       await reply;
@@ -251,7 +251,7 @@ describe('WATCH', () => {
     await client.call('READONLY');
     expect(await readAs()).toBe('stale');
     const watched = client.call('WATCH', 'a');
-    await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+    await expect.poll(() => fake.router.held).toHaveLength(1);
     fake.router.held[0]?.finish();
     await watched;
     expect(await readAs()).toBe('linearizable');

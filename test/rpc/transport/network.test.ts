@@ -226,9 +226,9 @@ describe('bad networks', () => {
     const peers = new Map(nodes.map(({ id, transport }) => [id, transport.address]));
     for (const { transport } of nodes) transport.setPeers(peers);
     for (const a of nodes) for (const b of nodes) if (a !== b) await waitUntilConnected(a, b);
-    for (const { handler } of nodes) {
-      const others = handler.events.map((event) => event.kind === 'up' && event.peer);
-      expect(new Set(others).size).toBe(4);
+    for (const { id, handler } of nodes) {
+      const reported = handler.events.flatMap((event) => (event.kind === 'up' ? [event.peer] : []));
+      expect(new Set(reported)).toEqual(new Set([...peers.keys()].filter((peer) => peer !== id)));
     }
   });
 });

@@ -108,7 +108,7 @@ describe('login', () => {
       expect(await login(auth, 'app', 's3cret', 'b:1')).toBe('OK');
       clock.advance(FAILED_LOGIN_DELAY_MS);
     }
-    await vi.waitFor(() => expect(succeeded).toHaveBeenCalledWith('OK'));
+    await expect.poll(() => succeeded).toHaveBeenCalledWith('OK');
   });
 
   it("reuses a connection's login until the header or the user changes", async () => {
