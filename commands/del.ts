@@ -52,6 +52,8 @@ export default class Del extends DataCommand<typeof Del> {
         prefix,
         keysOnly: true,
         unordered: true,
+        // A stale page would leave keys behind, although the command succeeds.
+        read: { kind: 'linearizable' },
         pageSize: KEYS_PER_BATCH,
       });
       for await (const { items } of pages)
