@@ -278,7 +278,7 @@ function toConfiguration(status: ClusterStatus, options: NodeOptionValues) {
     engines: [...new Set(nodes.map(({ engine }) => engine ?? 'unknown'))],
     /** Whether WAL writes are synced to disk. */
     sync: nodes.every(({ sync }) => sync === true),
-    leaderLeases: options.leaderLeases !== 'off',
+    leaderLeases: String(options.leaderLeases ?? 'off'),
     health: status.cluster.health,
     /** Effective options of the queried node. */
     options,
@@ -295,7 +295,7 @@ export function deviations(configuration: Configuration): string[] {
     found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
   if (engines.some((engine) => engine !== 'level')) found.push(`engine ${engines.join(', ')}`);
   if (!sync) found.push('sync is off');
-  if (!leaderLeases) found.push('leader leases are off');
+  if (leaderLeases === 'off') found.push('leader leases are off');
   if (health !== 'ok') found.push(`health is ${health}`);
   return found;
 }
