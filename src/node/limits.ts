@@ -47,7 +47,10 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
   };
 }
 
-/** Resolves `leaderLeases`. An upgrade must not add a clock assumption that the operator has not accepted. */
+/**
+ * Resolves `leaderLeases`. An upgrade must not add a clock assumption that the operator has not accepted.
+ * `bootstrapVersion` is never below `MIN_CLUSTER_VERSION`, so store this choice before dropping version 9.
+ */
 export function usesLeases(
   { leaderLeases, leaseReads }: Options,
   bootstrapVersion: number,

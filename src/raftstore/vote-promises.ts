@@ -60,7 +60,7 @@ export class VotePromises {
   /** Whether this node must neither vote nor campaign in the group now. */
   holds(group: GroupId): boolean {
     const now = this.#deps.clock.monotonic();
-    return now < this.#inheritedUntil || now < (this.#promises.get(group)?.until ?? now);
+    return now < this.#inheritedUntil || now < (this.#promises.get(group)?.until ?? -Infinity);
   }
 
   /** Forgets the expired promises of groups that have left the node. */

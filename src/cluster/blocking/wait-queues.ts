@@ -226,7 +226,7 @@ export class WaitQueues {
     queue.isServing = false;
   }
 
-  /** A lease read saves a round trip. No client sees the result, so a wrong clock does no harm. */
+  /** A lease read saves a round trip. A stale result is harmless: waiters register again with the next leader. */
   #check({ condition }: Queue): Promise<RoutedResponse> {
     const { clock, router, options } = this.#deps;
     return executeAsync(router, {

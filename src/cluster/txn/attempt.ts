@@ -508,6 +508,7 @@ export class Attempt {
         { kind: 'read-keys', onLocked: 'wait', items: keys },
         (answer, own) => collect(own, this.#onRead(answer, own)),
         {
+          // Validation confirms the read later. A follower read must keep its own routing.
           read: isLocal && read.kind !== 'follower' ? UNCONFIRMED : read,
           tryLocally: (part) =>
             (isLocal && this.#localShard(part.items[0]?.bucket ?? 0)?.readNow(part)) || null,

@@ -14,7 +14,7 @@ import type { ReplicaContext } from './types.js';
 
 /** A voter's clock may run this many times as fast as the leader's. */
 const MAX_CLOCK_RATE_RATIO = 1.25;
-export const LEASE_MS = PROMISE_MS / MAX_CLOCK_RATE_RATIO;
+const LEASE_MS = PROMISE_MS / MAX_CLOCK_RATE_RATIO;
 /** Leaves the other half of the lease for the renewal's round trip. */
 const RENEW_AFTER_MS = LEASE_MS / 2;
 
