@@ -203,6 +203,8 @@ export default class Import extends ClientCommand<typeof Import> {
       { cutover: true, ...result, receivedUntil },
       { text: () => 'cut over without the source: rkv accepts writes' },
     );
+    if (result.alreadyCutOver)
+      this.note('warning: an earlier command cut over; this one applied nothing');
     const offsets = result.masters.map(({ offset }) => offset).join(', ');
     if (receivedUntil)
       this.note(

@@ -130,6 +130,23 @@ describe.skipIf(!REDIS_SERVER)('losing Redis', () => {
     await rescue(from, 2100);
   });
 
+  it('keeps a spool that turns up after the cutover, and says that it was not applied', async () => {
+    const { redis, from, stop } = await rkv.startRedis();
+    const importer = await rkv.startFollowing(from);
+    await redis.pipeline().swapdb(1, 2).incr('n').exec();
+    await importer.exited;
+    await stop();
+    const spool = join(rkv.sandbox.home, ...(await rkv.spools()));
+    const elsewhere = join(rkv.sandbox.home, 'elsewhere');
+    await rename(spool, elsewhere);
+    const flags = [...from, '--cutover', '--without-source'];
+    expect(await rkv.import(...flags, '--allow-incomplete')).toMatchObject(failed(0, 'only in'));
+    await rename(elsewhere, spool);
+    expect(await rkv.import(...flags)).toMatchObject(failed(7, 'already cut over'));
+    expect(await rkv.spools()).toHaveLength(1);
+    await rm(spool, { recursive: true });
+  });
+
   it('keeps a spool that cannot be applied', async () => {
     const { redis, from, stop } = await rkv.startRedis();
     const importer = await rkv.startFollowing(from);

@@ -109,7 +109,7 @@ export class OnlineRestore {
     return new OnlineRestore(target, backup, options, progress);
   }
 
-  /** Handles the remaining keys. Until `finish`, a rerun changes nothing more. */
+  /** Handles the remaining keys. The checkpoint stays until `finish`, so a rerun before that writes no key again. */
   async run(report?: (totals: Totals) => void): Promise<OnlineResult> {
     const progress = this.#progress;
     const { databases, keyCount, manifest } = this.#backup;
@@ -168,6 +168,7 @@ class DatabaseWriter {
     if (holdsLock(key)) return this.#enqueue('locks', 0);
     const { plan, commands } = first.value;
     this.#options.onPart(plan);
+    // Only a key that fits in one transaction comes with its commands.
     if (commands !== null || this.#options.isDryRun)
       return this.#enqueue({ key: plan.key, commands: commands ?? [] }, planWeight(plan));
     await this.flush();
@@ -214,7 +215,7 @@ class DatabaseWriter {
       commands: written.flatMap(({ commands }) => commands),
     };
     if (await this.#commit([...skipped, ...decided.map(({ outcome }) => outcome)], transaction)) {
-      for (const { key, outcome } of decided) this.#list(key, outcome);
+      for (const { key, outcome } of decided) this.#reportIfExisting(key, outcome);
       return;
     }
     // A client has just written one of the keys. Smaller batches are less likely to conflict again. A single
@@ -248,7 +249,7 @@ class DatabaseWriter {
     }
     if (decision.outcome === 'kept')
       await this.#commit(['kept'], { watched: [], commands: writer.cleanupCommands() });
-    this.#list(key, decision.outcome);
+    this.#reportIfExisting(key, decision.outcome);
   }
 
   /** Returns a key's outcome, and what must be watched for it to hold. */
@@ -289,7 +290,7 @@ class DatabaseWriter {
     return (await readRevisions(this.#target, this.#database, [key]))[0] as number;
   }
 
-  #list(key: Buffer, outcome: Outcome): void {
+  #reportIfExisting(key: Buffer, outcome: Outcome): void {
     if (outcome !== 'created') this.#options.onExisting?.(this.#describe(key));
   }
 

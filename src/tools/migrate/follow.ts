@@ -248,7 +248,7 @@ export class Follower {
    *
    * @param allowsIncomplete - Whether to open rkv despite the `problems` of the result.
    * @throws {RkvError} `NOT_FOUND` without an import. `CONFLICT` if the source is intact, or for such
-   *   a problem. The import then stays open.
+   *   a problem. The import then stays open, unless an earlier command has cut over despite the problem.
    */
   async cutOverWithoutSource(allowsIncomplete: boolean): Promise<Salvage> {
     const session = this.#session;
@@ -259,14 +259,17 @@ export class Follower {
       problems = found;
       if (found.length > 0 && !allowsIncomplete) throw refusal(found);
     };
-    if (phase !== 'finishing' && phase !== 'finished') {
+    const alreadyCutOver = phase === 'finishing' || phase === 'finished';
+    if (!alreadyCutOver) {
       const { checkpoint } = (await readCheckpoint(this.#client)) ?? noImport();
       const [seed] = this.#seeds.values();
       await this.#checkSourceIsLost(checkpoint);
       const survivors = await findSurvivors(seed as RedisOptions, checkpoint);
-      await this.#claim(target, (stored) =>
-        tolerate([...survivors, ...spoolProblems(stored, this.#options.spoolDirectory)]),
-      );
+      let missingSpools: Problem[] = [];
+      await this.#claim(target, (stored) => {
+        missingSpools = spoolProblems(stored, this.#options.spoolDirectory);
+        tolerate([...survivors, ...missingSpools]);
+      });
       const failure = await this.#drainSpool();
       if (failure !== null) tolerate([...problems, failure]);
       // This fails if a restarted importer has taken over, which may have received more. A spool
@@ -274,17 +277,27 @@ export class Follower {
       await session.commit({
         problems: problems.map(({ message }) => message),
         ...(failure && { spool: undefined }),
+        ...(missingSpools.length > 0 && { spool: undefined, candidate: undefined }),
       });
     }
     const final = session.id === 0 ? await checkpointOf(this.#client, id) : session.checkpoint;
     checkDatabases(final, this.#options.source.database, target);
     await finishImport(this.#client, session.id || id);
+    if (final?.problems?.length && !allowsIncomplete)
+      throw new RkvError(
+        'CONFLICT',
+        `rkv was already cut over with --allow-incomplete, and cannot apply more: ${final.problems.join('; ')}`,
+        {
+          hint: "keep the spool: its .rdb files are snapshots, which 'rkv import FILE' can load into another cluster",
+        },
+      );
     const heardAt = this.#links.map(({ commands }) => commands.modifiedAt);
     const spooledUntil = problems.length === 0 && heardAt.length > 0 ? Math.min(...heardAt) : 0;
     return {
       receivedUntil: spooledUntil || final?.appliedUntil || null,
       masters: final?.masters.map(({ replicationId, offset }) => ({ replicationId, offset })) ?? [],
       skipped: countSkipped(final),
+      alreadyCutOver,
       problems: final?.problems ?? [],
     };
   }

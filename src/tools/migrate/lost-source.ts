@@ -14,6 +14,8 @@ export interface Salvage {
   /** rkv lacks the writes after these positions. */
   readonly masters: readonly Pick<Position, 'replicationId' | 'offset'>[];
   readonly skipped: number;
+  /** An earlier command had decided the cutover, so this one applied nothing. */
+  readonly alreadyCutOver: boolean;
   /** Why rkv may lack data that was received, or that a master still has. */
   readonly problems: readonly string[];
 }
@@ -35,7 +37,10 @@ export function spoolProblems(checkpoint: Checkpoint | null, directory: string):
     return [{ message: 'rkv has not received a complete snapshot', remedy: 'rkv import --abort' }];
   const { spool } = checkpoint.candidate ?? checkpoint;
   if (findSpool(spool, directory)) return [];
-  const data = checkpoint.phase !== 'following' ? 'part of the snapshot' : 'received writes';
+  const data =
+    checkpoint.phase !== 'following'
+      ? 'the copy is unfinished, and any number of keys'
+      : 'received writes';
   const place = spool ? `${spool.path} on ${spool.host}` : 'an importer of an older version';
   const remedy = 'run this on that machine, or with --spool-dir if the spool has moved';
   return [{ message: `${data} may be only in ${place}`, remedy }];
