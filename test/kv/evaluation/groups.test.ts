@@ -114,7 +114,7 @@ it.each([
 ])('reruns $member $loads times if a read takes $readMs ms', async ({ member, readMs, loads }) => {
   const store = await openMemoryStore();
   const reads = vi.spyOn(store, 'getSync');
-  const clock = { ...testClock, monotonic: () => (readMs * reads.mock.calls.length) as MonoMs };
+  const clock = { ...testClock(), monotonic: () => (readMs * reads.mock.calls.length) as MonoMs };
   const driver = await Driver.open({ store, node: { clock, syncReadBudgetMs: 50 } });
   const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);
   await driver.write('mset', ...keys.flatMap((key) => [key, 1]));

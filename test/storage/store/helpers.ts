@@ -1,7 +1,7 @@
 /** Shared fixtures and fault injection for store tests. */
 import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { type Clock, systemClock } from '../../../src/common/clock.js';
-import type { EpochMs } from '../../../src/common/time.js';
+import type { EpochMs, MonoMs } from '../../../src/common/time.js';
 import type { Descriptor } from '../../../src/shard/descriptor.js';
 import {
   type GroupId,
@@ -83,18 +83,38 @@ export function recordingHooks(): RecordingHooks {
 
 const NEVER_MS = 1_000_000;
 
-/** Drops the flush timer, which would keep every unclosed state and its caches in memory. */
-export const testClock: Clock = {
-  ...systemClock,
-  after: (ms, callback) => (ms === NEVER_MS ? { cancel() {} } : systemClock.after(ms, callback)),
-};
+const CLOCK_READ_MS = 0.01;
+
+/**
+ * Returns a clock whose monotonic time advances only when it is read or a timer fires. Time slices
+ * and scan budgets then end at the same point on any machine.
+ */
+export function testClock(): Clock {
+  let now = 0;
+  return {
+    ...systemClock,
+    monotonic() {
+      now += CLOCK_READ_MS;
+      return now as MonoMs;
+    },
+    after(ms, callback) {
+      // The flush timer would keep every unclosed state and its caches in memory.
+      if (ms === NEVER_MS) return { cancel() {} };
+      const dueAt = now + ms;
+      return systemClock.after(ms, () => {
+        now = Math.max(now, dueAt);
+        callback();
+      });
+    },
+  };
+}
 
 /** Opens a node state that, by default, does not flush on a timer. */
 export async function openState(options: Partial<NodeStateOptions> = {}) {
   const store = options.store ?? (await openMemoryStore());
   const hooks = (options.hooks as RecordingHooks | undefined) ?? recordingHooks();
   const state = await openNodeState({
-    clock: testClock,
+    clock: testClock(),
     flushAgeMs: NEVER_MS,
     hashSeed: 1,
     ...options,
