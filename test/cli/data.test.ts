@@ -19,6 +19,7 @@ import Ttl from '../../commands/ttl.js';
 import { MAX_KEY_BYTES } from '../../src/api/limits.js';
 import { errorReply } from '../../src/api/reply.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
+import { useClientClock } from './support/client-clock.js';
 import { type CommandResult, runCommand } from './support/run.js';
 
 let node: FakeNode;
@@ -343,7 +344,10 @@ describe('errors', () => {
 
   it('prints an error object with -o json', async () => {
     const { RkvError } = await import('../../src/api/errors.js');
+    const clock = useClientClock();
     node.setHandler((_request, reply) => {
+      // Leaves no time for a retry.
+      clock.advance(399);
       reply(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
     });
     const result = await json(SetCommand, 'k', 'v', '--timeout', '400ms');
@@ -365,7 +369,8 @@ describe('errors', () => {
   });
 
   it('a timeout exits with 6 for a write and 5 for a read', async () => {
-    node.setHandler(() => undefined);
+    const clock = useClientClock();
+    node.setHandler(() => clock.advance(400));
     expect((await run(SetCommand, 'k', 'v', '--timeout', '400ms')).code).toBe(6);
     expect((await run(Get, 'k', '--timeout', '400ms')).code).toBe(5);
   });

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import Exec from '../../commands/exec.js';
 import * as connectModule from '../../src/client/connect.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
+import { useClientClock } from './support/client-clock.js';
 import { runCommand } from './support/run.js';
 
 let node: FakeNode;
@@ -62,7 +63,8 @@ it.each([
 });
 
 it('reports an unknown outcome only for writes', async () => {
-  node.setHandler(() => undefined);
+  const clock = useClientClock();
+  node.setHandler(() => clock.advance(1000));
   const codes = [
     (await exec('LLEN k --timeout 1s')).code,
     (await exec('LPOP k --timeout 1s')).code,

@@ -16,6 +16,7 @@ import { RkvError } from '../../src/api/errors.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { until } from '../client/support/harness.js';
+import { useClientClock } from './support/client-clock.js';
 import { runCommand } from './support/run.js';
 
 let node: FakeNode;
@@ -139,6 +140,7 @@ describe('shard move, merge and create', () => {
 
 describe('node remove', () => {
   it('explains how to finish the removal after an interrupt or a timeout', async () => {
+    useClientClock();
     const noLeader = new RkvError('NO_LEADER', 'no leader');
     node.jobs.states = [fakeJob(), fakeJob(), fakeJob(), noLeader];
     const exit = vi.spyOn(process, 'exit').mockImplementation(() => undefined as never);
@@ -194,6 +196,7 @@ describe('waiting for a job', () => {
   });
 
   it('explains how to resume after a timeout', async () => {
+    useClientClock();
     node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'no leader')];
     expect(await run(ShardSplit, '--shard', '4', '--timeout', '200ms')).toEqual({
       stdout: '',

@@ -50,9 +50,10 @@ it('reports OUTCOME_UNKNOWN for a sent change and UNREACHABLE for an unsent one'
   acceptJobsWithoutReplying(node);
   const client = await connectTo([node]);
   const unknown = { code: 'OUTCOME_UNKNOWN', kind: 'unknown' };
-  await expect(client.admin.startJob(SPLIT, { timeoutMs: 1 })).rejects.toMatchObject(unknown);
   const start = expect(client.admin.startJob(SPLIT)).rejects.toMatchObject(unknown);
-  await until(() => node.jobs.requests.size === 2);
+  await until(() => node.jobs.requests.size === 1);
+  // The channel is connected by now, so this call is sent before it times out.
+  await expect(client.admin.startJob(SPLIT, { timeoutMs: 1 })).rejects.toMatchObject(unknown);
   await node.server.close(0);
   await start;
   await expect(client.admin.startJob(SPLIT)).rejects.toMatchObject({ code: 'UNREACHABLE' });

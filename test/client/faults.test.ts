@@ -2,12 +2,38 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
-import { connect } from '../../src/client/connect.js';
 import { Dispatcher } from '../../src/client/dispatcher.js';
-import { FakeStore, oneNodeTopology } from './support/fake-node.js';
-import { cleanUpAfterEach, connectTo, fakeNode, until } from './support/harness.js';
+import type { PendingRequest } from '../../src/client/pending-request.js';
+import { manualClock } from '../support/manual-clock.js';
+import { type FakeNode, FakeStore, oneNodeTopology } from './support/fake-node.js';
+import { cleanUpAfterEach, connectTo, fakeNode, loopIterations, until } from './support/harness.js';
 
 cleanUpAfterEach();
+
+/** Connects a client whose clock advances only when the test asks. */
+async function connectWithManualClock(nodes: readonly FakeNode[]) {
+  const clock = manualClock(undefined, setImmediate);
+  const client = await connectTo(nodes, { clock });
+  const submit = vi.spyOn(Dispatcher.prototype, 'submit');
+  onTestFinished(() => submit.mockRestore());
+  const pending = () =>
+    submit.mock.results
+      .map(({ value }) => value as PendingRequest)
+      .filter(({ completed }) => !completed);
+  /**
+   * Advances the clock until all requests have completed. Time stands still while a request or
+   * response is on the network, so that a slow machine cannot make it miss its deadline.
+   *
+   * @param heldCount - Returns how many requests the nodes have received and not answered.
+   */
+  async function settle(heldCount = () => 0): Promise<void> {
+    while (pending().length > 0) {
+      await loopIterations(1);
+      if (pending().filter(({ sent }) => sent).length <= heldCount()) clock.advance(2);
+    }
+  }
+  return { client, clock, settle };
+}
 
 describe('retries', () => {
   it('retries a retryable rejection with the same sequence number', async () => {
@@ -40,11 +66,10 @@ describe('retries', () => {
     node.setHandler((_request, respond) =>
       respond(new RkvError('NO_LEADER', 'none', { shard: 3 })),
     );
-    const client = await connectTo([node], { timeoutMs: 150 });
-    await expect(client.set('k', 'v')).rejects.toMatchObject({
-      code: 'NO_LEADER',
-      details: { shard: 3 },
-    });
+    const { client, settle } = await connectWithManualClock([node]);
+    const write = client.set('k', 'v', { timeoutMs: 150 }).catch((error) => error);
+    await settle();
+    expect(await write).toMatchObject({ code: 'NO_LEADER', details: { shard: 3 } });
   });
 
   it.each([
@@ -52,19 +77,23 @@ describe('retries', () => {
     ['plus an unreachable node', 2],
   ])('reports the last rejection when nodes reject slowly: %s', async (_what, given) => {
     const node = await fakeNode();
+    const nodes = [node, { ...node, address: '127.0.0.1:1' }].slice(0, given);
+    const { client, clock, settle } = await connectWithManualClock(nodes);
+    let heldCount = 0;
     // Like a partitioned node, reject after a delay or at the request deadline.
     node.setHandler(({ deadline }, respond) => {
-      const left = deadline - performance.now();
-      setTimeout(() => respond(new RkvError('NO_LEADER', 'none')), Math.min(left, 90));
+      const left = Math.max(0, deadline - performance.now());
+      heldCount++;
+      clock.after(Math.min(left, 90), () => {
+        heldCount--;
+        respond(new RkvError('NO_LEADER', 'none'));
+      });
     });
-    const client = await connect({ endpoints: [node.address, '127.0.0.1:1'].slice(0, given) });
     const codes = Array.from({ length: 40 }, (_, i) =>
       client.set('k', 'v', { timeoutMs: 500 + 7 * i }).catch((error) => error.code),
     );
-    const late = (await Promise.all(codes)).filter((code) => code !== 'NO_LEADER');
-    // Allow a few late responses on a loaded machine.
-    expect(late.length).toBeLessThan(4);
-    await client.close();
+    await settle(() => heldCount);
+    expect(await Promise.all(codes)).toEqual(Array(40).fill('NO_LEADER'));
   });
 
   it('retries in-flight writes on another node and applies them once', async () => {
@@ -85,13 +114,15 @@ describe('retries', () => {
   it('keeps the outcome unknown when a retry of a lost attempt is rejected', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
-    const client = await connectTo([a, b], { timeoutMs: 400 });
+    const { client, settle } = await connectWithManualClock([a, b]);
     a.setHandler(() => undefined);
     b.setHandler((_request, respond) => respond(new RkvError('NO_LEADER', 'none')));
-    const write = client.set('k', 'v');
+    const write = client.set('k', 'v', { timeoutMs: 400 });
     write.catch(() => undefined);
     await until(() => a.requests.length === 1);
     await a.server.close(0);
+    await until(() => b.requests.length > 0);
+    await settle();
     await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', kind: 'unknown' });
   });
 
@@ -107,13 +138,15 @@ describe('retries', () => {
 
   it('reports UNREACHABLE when all nodes are down and nothing was sent', async () => {
     const a = await fakeNode();
-    const client = await connectTo([a], { timeoutMs: 200 });
+    const client = await connectTo([a]);
     const onBroken = vi.spyOn(Dispatcher.prototype, 'onBroken');
     onTestFinished(() => onBroken.mockRestore());
     await a.close();
     // Until the client has seen its stream end, it would still send the request.
     await until(() => onBroken.mock.calls.length > 0);
-    await expect(client.get('k')).rejects.toMatchObject({ code: 'UNREACHABLE' });
+    await expect(client.get('k', { timeoutMs: 200 })).rejects.toMatchObject({
+      code: 'UNREACHABLE',
+    });
   });
 });
 
@@ -121,9 +154,11 @@ describe('deadlines and cancellation', () => {
   it('reports OUTCOME_UNKNOWN for a write and TIMEOUT for a read on an unresponsive node', async () => {
     const node = await fakeNode();
     node.setHandler(() => undefined);
-    const client = await connectTo([node]);
+    const { client, clock } = await connectWithManualClock([node]);
     const write = client.set('k', 'v', { timeoutMs: 100 });
     const read = client.get('k', { timeoutMs: 100 });
+    await until(() => node.requests.length === 2);
+    clock.advance(100);
     await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
     await expect(read).rejects.toMatchObject({ code: 'TIMEOUT' });
     const { deadline } = node.requests[0]!;
@@ -133,12 +168,12 @@ describe('deadlines and cancellation', () => {
   it('expires requests in deadline order', async () => {
     const node = await fakeNode();
     node.setHandler(() => undefined);
-    const client = await connectTo([node]);
+    const { client, settle } = await connectWithManualClock([node]);
     const ended: string[] = [];
     const end = (name: string) => () => void ended.push(name);
     const slow = client.get('slow', { timeoutMs: 300 }).catch(end('slow'));
     const fast = client.get('fast', { timeoutMs: 60 }).catch(end('fast'));
-    await Promise.all([slow, fast]);
+    await Promise.all([slow, fast, settle(() => node.requests.length)]);
     expect(ended).toEqual(['fast', 'slow']);
   });
 

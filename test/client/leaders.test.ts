@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import { systemClock } from '../../src/common/clock.js';
 import type { MonoMs } from '../../src/common/time.js';
+import { manualClock } from '../support/manual-clock.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
 import {
   cleanUpAfterEach,
@@ -102,9 +103,13 @@ describe('limits', () => {
   it('rejects requests above maxPending', async () => {
     const node = await fakeNode();
     node.setHandler(() => undefined);
-    const client = await connectTo([node], { maxPending: 2, timeoutMs: 200 });
+    const clock = manualClock(undefined, setImmediate);
+    const client = await connectTo([node], { maxPending: 2, timeoutMs: 200, clock });
     const calls = [client.get('a'), client.get('b'), client.get('c')];
-    const [first, second, third] = await Promise.allSettled(calls);
+    const outcomes = Promise.allSettled(calls);
+    await until(() => node.requests.length === 2);
+    clock.advance(200);
+    const [first, second, third] = await outcomes;
     expect(third).toMatchObject({ reason: { code: 'OVERLOADED' } });
     expect(first).toMatchObject({ reason: { code: 'TIMEOUT' } });
     expect(second).toMatchObject({ reason: { code: 'TIMEOUT' } });

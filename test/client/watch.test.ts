@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import type { WatchKeyEvent, WatchSource } from '../../src/api/watch.js';
+import { manualClock } from '../support/manual-clock.js';
 import { cleanUpAfterEach, connectTo, fakeNode, until } from './support/harness.js';
 
 cleanUpAfterEach();
@@ -50,9 +51,13 @@ it('delivers every event before a fatal error, which has the last token', async 
 
 it('gives up on a watch that cannot be established', async () => {
   const node = await fakeNode();
-  const client = await connectTo([node], { timeoutMs: 1000 });
+  const clock = manualClock(undefined, setImmediate);
+  const client = await connectTo([node], { timeoutMs: 1000, clock });
   await node.close();
-  await expect(client.watch({ key: 'k' }).next()).rejects.toMatchObject({ code: 'UNREACHABLE' });
+  const onRetry = () => clock.defer(() => clock.advance(500));
+  await expect(client.watch({ key: 'k', onRetry }).next()).rejects.toMatchObject({
+    code: 'UNREACHABLE',
+  });
 });
 
 it('applies back-pressure, and resumes after being disconnected for not reading', async () => {

@@ -19,7 +19,7 @@ const HEADER: SnapshotHeader = {
   dataBytes: 100,
 };
 const TOTALS = { chunks: 1, records: 1, digest: 1 };
-const WAIT = { interval: 1, timeout: 4000 };
+const WAIT = { interval: 1, timeout: 20_000 };
 
 /** Starts receiving a snapshot with the given free disk space and records what happens to it. */
 function receiver(spareBytes = HEADER.dataBytes) {

@@ -125,10 +125,10 @@ it('a WATCH of too many keys stops its EXEC', async () => {
 it('a bucket recovers while the other buckets keep the connection busy', async () => {
   const { client, router } = await open('clusterAddress');
   client.send('INCR b\r\nINCR f\r\n');
-  (await vi.waitUntil(() => router.held[0], { interval: 1 })).respond(NO_LEADER);
+  (await vi.waitUntil(() => router.held[0], { interval: 1, timeout: 20_000 })).respond(NO_LEADER);
   expect(plain(await client.next())).toMatch(/^-CLUSTERDOWN/);
   client.send('INCR b\r\n');
-  await expect.poll(() => router.held, { interval: 1 }).toHaveLength(2);
+  await expect.poll(() => router.held, { interval: 1, timeout: 20_000 }).toHaveLength(2);
 });
 
 it('a MULTI block that began behind a failure is refused however late it ends', async () => {

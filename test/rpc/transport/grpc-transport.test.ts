@@ -104,6 +104,7 @@ describe('calls', () => {
     const [a, b] = await pair();
     b.handler.onCall = () => undefined;
     const call = a.transport.call(b.id, 1, Buffer.from('x'), 30);
+    a.transport.flush();
     await expect(call).rejects.toMatchObject({ outcome: 'unknown' });
   });
 });

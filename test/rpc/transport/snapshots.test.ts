@@ -19,6 +19,7 @@ import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/options.js'
 import { SnapshotFetch } from '../../../src/rpc/transport/snapshots.js';
 import type { SnapshotHeader, SnapshotSink } from '../../../src/rpc/transport/transport.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../../src/shard/ids.js';
+import { manualClock } from '../../support/manual-clock.js';
 import { logRecorder, openPair, recorder, until } from './harness.js';
 
 const cleanups: (() => unknown)[] = [];
@@ -139,13 +140,17 @@ describe('between two nodes', () => {
   });
 
   test('times out a stalled receiver and closes the source', async () => {
-    const [a, b] = await openPair({ limits: { snapshotStallMs: 50 } });
+    const clock = manualClock(undefined, setImmediate);
+    const [a, b] = await openPair({ limits: { snapshotStallMs: 50 }, over: { clock } });
     cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
     const sink = createSink();
-    sink.chunk = () => new Promise<void>(() => undefined);
+    sink.chunk = () => {
+      clock.advance(50);
+      return new Promise<void>(() => undefined);
+    };
     let closed = false;
     b.handler.onSnapshot = () => sink;
     async function* source(): AsyncGenerator<Uint8Array> {
@@ -163,8 +168,9 @@ describe('between two nodes', () => {
   });
 
   test('fails as not-sent if the offer is not fetched in time', async () => {
+    const clock = manualClock(undefined, setImmediate);
     const [a, b] = await openPair(
-      { limits: { handshakeTimeoutMs: 60 } },
+      { limits: { handshakeTimeoutMs: 60 }, over: { clock } },
       { limits: { maxSnapshotFetches: 0 } },
     );
     cleanups.push(
@@ -172,6 +178,9 @@ describe('between two nodes', () => {
       () => b.transport.close(),
     );
     const sent = a.transport.sendSnapshot(b.id, HEADER, createChunks(1), createSummary(1));
+    // A round trip lets the offer reach the receiver.
+    await a.transport.call(b.id, 1, Buffer.from('x'), 20_000);
+    clock.advance(120);
     await expect(sent).rejects.toMatchObject({ name: 'SnapshotError', outcome: 'not-sent' });
   });
 });

@@ -116,12 +116,16 @@ describe('before login', () => {
     expect(session.remoteSettings.maxConcurrentStreams).toBe(8);
   });
 
-  it('rejects corrupt, truncated and late messages', async () => {
-    const { call, open } = await (await start({ receiveTimeoutMs: 500 })).connect();
+  it('rejects corrupt and truncated messages', async () => {
+    const { call } = await (await start()).connect();
     const junk = framed(Buffer.from('junk'), true);
     expect(await call(CHECK, junk, GZIP)).toBe(status.INVALID_ARGUMENT);
     expect(await call(CHECK, junk, { 'grpc-encoding': 'br' })).toBe(status.UNIMPLEMENTED);
     expect(await call(CHECK, junk.subarray(0, 7))).toBe(status.INVALID_ARGUMENT);
+  });
+
+  it('rejects a late message', async () => {
+    const { open } = await (await start({ receiveTimeoutMs: 50 })).connect();
     expect((await once(open(CHECK), 'response'))[0]['rkv-error-code']).toBe('TIMEOUT');
   });
 

@@ -1,5 +1,5 @@
 /** Tests the load generator against an asynchronous in-memory target. */
-import { describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { Ledger } from '../../../src/tools/bench/history.js';
 import {
@@ -9,6 +9,7 @@ import {
   type Operation,
   runLoad,
 } from '../../../src/tools/bench/load.js';
+import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
 
 const OPTIONS: LoadOptions = {
@@ -38,6 +39,8 @@ async function run(
 }
 
 describe('runLoad', () => {
+  beforeEach(useVirtualTime);
+
   it('keeps clients × inFlight requests outstanding and waits for the last reply', async () => {
     const { result, operations, target } = await run({});
     expect(target.maxInFlight).toBe(8);
@@ -63,8 +66,8 @@ describe('runLoad', () => {
       setTimeout(() => submit(command, done), 20);
     };
     const held = await run({ rate: 2_000, durationMs: 300 });
-    expect(held.result.perSecond).toBeGreaterThan(800);
-    expect(held.result.perSecond).toBeLessThan(2_500);
+    expect(held.result.perSecond).toBeGreaterThan(1_950);
+    expect(held.result.perSecond).toBeLessThan(2_050);
     // One client with 20 ms latency cannot sustain 200 ops/s, so queueing must show in the latency.
     const late = await run({ rate: 200, callers: 1, inFlight: 1, durationMs: 300 }, slow);
     expect(late.result.writes.maxUs).toBeGreaterThan(60_000);
@@ -102,7 +105,7 @@ describe('runLoad', () => {
       const stop = new AbortController();
       const options = { ...OPTIONS, warmupMs: 0, durationMs: 3_600_000, rate };
       const ended = runLoad(target, options, () => undefined, stop.signal);
-      await vi.waitUntil(() => target.submitted === 100 && target.inFlight === 0);
+      while (target.submitted < 100 || target.inFlight > 0) await new Promise(setImmediate);
       await new Promise((resolve) => setTimeout(resolve, 50));
       stop.abort();
       await new Promise((resolve) => setTimeout(resolve, 50));
@@ -118,7 +121,7 @@ describe('runLoad', () => {
       const resume = stalling(target);
       const stop = new AbortController();
       const ended = runLoad(target, { ...OPTIONS, warmupMs: 0 }, () => undefined, stop.signal);
-      await vi.waitUntil(() => target.submitted === 100 && target.inFlight === 0);
+      while (target.submitted < 100 || target.inFlight > 0) await new Promise(setImmediate);
       stop.abort();
       await new Promise((resolve) => setTimeout(resolve, 0));
       target.failWith = new RkvError('OUTCOME_UNKNOWN', 'late');

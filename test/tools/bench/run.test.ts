@@ -2,12 +2,13 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import type { Client } from '../../../src/client/client.js';
 import { type BenchOptions, formatBenchReport, runBench } from '../../../src/tools/bench/run.js';
 import { RECORDING_END } from '../../../src/tools/verify/history.js';
+import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
 
 const OPTIONS: BenchOptions = {
@@ -55,6 +56,8 @@ const run = (options: Partial<BenchOptions>, target = new MemoryTarget(), status
   runBench(fakeClient(target, status), { ...OPTIONS, ...options }, () => undefined);
 
 describe('runBench', () => {
+  beforeEach(useVirtualTime);
+
   it('rejects a non-default configuration unless --any is set', async () => {
     const subject = run({}, new MemoryTarget(), fakeStatus(5, false));
     await expect(subject).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });

@@ -17,6 +17,7 @@ import { Workload } from '../../../src/tools/chaos/workload.js';
 import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
 import { HistoryRecorder } from '../../../src/tools/history-recorder.js';
 import { formatHistoryLine, type HistoryOp } from '../../../src/tools/verify/history.js';
+import { useVirtualTime } from '../../support/virtual-time.js';
 
 const pause = (atMs: number, index: number): PlannedFault => ({
   atMs,
@@ -68,6 +69,8 @@ class FakeSupervisor {
 }
 
 describe('the injector', () => {
+  beforeEach(useVirtualTime);
+
   it('injects overlapping faults on schedule and reports their completion', async () => {
     const supervisor = new FakeSupervisor();
     const running = supervisor.run([pause(0, 0), pause(30, 1)]);

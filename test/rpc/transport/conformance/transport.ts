@@ -201,6 +201,7 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         requested += 1;
       };
       const late = a.call(two, 1, Buffer.from('x'), 30);
+      a.flush();
       await expect(late).rejects.toMatchObject({ name: 'CallError', outcome: 'unknown' });
       const lost = a.call(two, 1, Buffer.from('y'), 60_000);
       const ended = expect(lost).rejects.toMatchObject({ outcome: 'unknown' });
