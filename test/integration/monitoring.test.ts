@@ -108,7 +108,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
 
   it('reports memory by component', async () => {
     await eventually('count(0 < rkv_memory_used_bytes{component="wal_cache"})').toEqual([3]);
-    await eventually('count(rkv_memory_used_bytes <= rkv_memory_budget_bytes)').toEqual([15]);
+    await eventually('count(rkv_memory_used_bytes <= rkv_memory_budget_bytes)').toEqual([18]);
   });
 
   it('returns data for every Grafana panel', async () => {
