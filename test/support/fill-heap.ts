@@ -22,6 +22,8 @@ for (let i = 0; i < CLIENTS; i++) {
   slot.setUser('user');
   slot.charge(Math.floor(HELD_BYTES / 2));
 }
+// The monitor measures the old generation, and V8 has promoted a varying share of the arrays so far.
+for (let i = 0; i < 2; i++) gc!();
 while (memory.evictions === 0) await sleep(10);
 const remaining = held.size;
 for (const slot of held.keys()) slot.evict('done');
