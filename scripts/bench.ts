@@ -25,6 +25,7 @@ import { IMPORT_SCENARIO } from './bench/import.js';
 import { LEADER_SCENARIOS } from './bench/leader.js';
 import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
+import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
@@ -40,6 +41,7 @@ import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
   WEB_SCENARIO,
+  SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
   ...LEADER_SCENARIOS,
   APPLICATION_SCENARIO,
@@ -145,7 +147,8 @@ async function runScenario(
   }
   if (flags.chart !== undefined) {
     const caption = 'Operations per second (higher is better; each workload has its own scale)';
-    writeFileSync(flags.chart, barChart(caption, results.toBarGroups('ops/s', charted)));
+    const groups = scenario.chart?.(results) ?? results.toBarGroups('ops/s', charted);
+    writeFileSync(flags.chart, barChart(caption, groups));
   }
   return results;
 }

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import type { LoadResult } from '../../src/tools/bench/load.js';
 import type { Scope } from '../lib/scope.js';
+import type { BarGroup } from './chart.js';
 import type { Results, Sample } from './compare.js';
 
 export interface BenchContext {
@@ -42,6 +43,8 @@ export interface Scenario {
   readonly defaultRounds?: number;
   /** Replaces the standard Markdown table. */
   readonly report?: (results: Results) => string;
+  /** Replaces the standard chart, which has a bar for each system. */
+  readonly chart?: (results: Results) => BarGroup[];
 }
 
 export const countErrors = (result: LoadResult): number =>

@@ -3,7 +3,7 @@ import { createHistogram } from 'node:perf_hooks';
 import { recordLatency } from '../../src/tools/bench/load.js';
 import { type CommandArgs, isError, type RespClient } from './resp-client.js';
 
-type Connection = Pick<RespClient, 'callWithArgs'>;
+export type Connection = Pick<RespClient, 'callWithArgs'>;
 
 export interface Traffic {
   /** The connection of each caller. A caller has at most one request in flight. */
@@ -12,6 +12,8 @@ export interface Traffic {
   readonly nextCommand: () => CommandArgs;
   /** Schedules requests at a fixed rate (open loop). By default, callers never pause (closed loop). */
   readonly arrivalsPerSecond?: number;
+  /** Ends the run early, once the requests in flight are answered. */
+  readonly signal?: AbortSignal;
 }
 
 /** Loops because a timer can fire up to a millisecond early. */
@@ -27,13 +29,14 @@ async function sleepUntil(time: number): Promise<void> {
  * @returns The rate and latency of successful requests, and the number of error replies.
  * @throws If a connection fails.
  */
-export async function runTraffic({ callers, requests, nextCommand, arrivalsPerSecond }: Traffic) {
+export async function runTraffic(traffic: Traffic) {
+  const { callers, requests, nextCommand, arrivalsPerSecond, signal } = traffic;
   const latencies = createHistogram();
   const startedAt = performance.now();
   let next = 0;
   let errors = 0;
   const runCaller = async (connection: Connection) => {
-    for (let index = next++; index < requests; index = next++) {
+    for (let index = next++; index < requests && !signal?.aborted; index = next++) {
       const scheduledAt =
         arrivalsPerSecond === undefined
           ? performance.now()

@@ -3,14 +3,14 @@
  * concurrent callers, so that nearly every command arrives in a pipeline, or take a connection from
  * a pool for each request.
  */
-import assert from 'node:assert/strict';
 import { cpuTimeMs, timeMs } from '../lib/process.js';
 import { redisBenchmark } from './redis-benchmark.js';
-import { type CommandArgs, connectPool, isError, type RespClient } from './resp-client.js';
+import { connectPool, type RespClient } from './resp-client.js';
 import { onRespServers, type RespServer, startRkv } from './resp-servers.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { runTraffic, type Traffic } from './traffic.js';
 import { warmUp } from './warm-up.js';
+import { KEYS_PER_KIND, preloadWebKeys, webCommands } from './web-mix.js';
 
 const SHARED_CONNECTIONS = 8;
 const CALLERS_PER_CONNECTION = 16;
@@ -19,25 +19,7 @@ const POOL_CONNECTIONS = 48;
 const ARRIVALS_PER_SECOND = 2000;
 /** Counts instead of durations, so that the lists and hashes of a faster system do not grow larger. */
 const REQUESTS = { coldStart: 60_000, warmUpRun: 15_000, closedLoop: 30_000, openLoop: 10_000 };
-const KEYS_PER_KIND = 20_000;
-const VALUE = 'x'.repeat(256);
 const TIMEOUT_MS = 30_000;
-
-const below = (limit: number): number => Math.floor(Math.random() * limit);
-const key = (kind: string, id = below(KEYS_PER_KIND)): string => `${kind}:${id}`;
-
-const MIX: readonly (readonly [percent: number, command: () => CommandArgs])[] = [
-  [40, () => ['GET', key('page')]],
-  [15, () => ['HGETALL', key('user')]],
-  [10, () => ['MGET', ...Array.from({ length: 5 }, () => key('page'))]],
-  [5, () => ['LRANGE', key('feed'), '0', '9']],
-  [14, () => ['SET', key('page'), VALUE, 'EX', '3600']],
-  [6, () => ['INCR', key('views')]],
-  [6, () => ['HSET', key('user'), `field${below(4)}`, VALUE]],
-  [4, () => ['LPUSH', key('feed'), VALUE]],
-];
-const COMMANDS = MIX.flatMap(([percent, command]) => Array<typeof command>(percent).fill(command));
-const nextCommand = (): CommandArgs => COMMANDS[below(COMMANDS.length)]!();
 
 const PLAIN_WORKLOADS = [
   { workload: 'SET, 64 clients', flags: '-c 64 -t set', requests: 40_000 },
@@ -45,21 +27,12 @@ const PLAIN_WORKLOADS = [
   { workload: 'GET, 64 clients, pipeline 16', flags: '-c 64 -P 16 -t get', requests: 160_000 },
 ];
 
-/** Creates the keys that are read, so that the results do not depend on how long the load has run. */
-async function preload(connection: RespClient, keys: number): Promise<void> {
-  const commands = Array.from({ length: keys }, (_, id) => [
-    ['SET', key('page', id), VALUE],
-    ['HSET', key('user', id), 'field0', VALUE],
-    ['LPUSH', key('feed', id), VALUE],
-  ]);
-  assert(!(await connection.pipeline(commands.flat())).some(isError), 'The preload failed.');
-}
-
 async function* measure(
   server: RespServer,
   { scope, quick, cases, repeats }: BenchContext,
 ): AsyncGenerator<Sample> {
   const scale = quick ? 1 / 50 : 1;
+  const nextCommand = webCommands();
   const run = async (traffic: Omit<Traffic, 'nextCommand'>) => {
     const requests = traffic.requests * scale;
     const cpuBefore = cpuTimeMs(server.pids);
@@ -73,7 +46,7 @@ async function* measure(
   const shared = Array<RespClient[]>(CALLERS_PER_CONNECTION)
     .fill(pool.slice(0, SHARED_CONNECTIONS))
     .flat();
-  await preload(pool[0]!, KEYS_PER_KIND * scale);
+  await preloadWebKeys(pool[0]!, KEYS_PER_KIND * scale);
 
   const coldStart = await run({ callers: shared, requests: REQUESTS.coldStart });
   // Pipelines and single requests take different code paths, so each run has both.
