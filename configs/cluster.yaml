@@ -7,7 +7,7 @@ name: example
 # A number, or a list when the nodes differ (see cluster-three-zones.yaml).
 nodes: 3
 
-# Initial shard count and replication factor. auto is one shard, or enough to use every node.
+# Initial shard count and replication factor. auto is one shard, split for size or load.
 shards: auto
 replicas: 3
 

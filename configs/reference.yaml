@@ -113,7 +113,7 @@ tlsPeerNames: rkv-node
 # true or false · --tls-client-auth · RKV_TLS_CLIENT_AUTH
 tlsClientAuth: false
 
-# Initial number of shards. auto is one, or enough to use every node. See `rkv shard split`.
+# Initial number of shards. auto is one, which the balancer splits for size or load. See `rkv shard split`.
 # an integer from 1 to 256, or auto · immutable · --shards · RKV_SHARDS
 shards: auto
 

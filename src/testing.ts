@@ -10,7 +10,7 @@ import { startTemporaryCluster } from './launcher/temporary-cluster.js';
 export interface TestClusterOptions {
   /** Number of nodes, with IDs from 1. Default: 3. */
   readonly nodes?: number;
-  /** Initial number of shards. Default: one, or enough to use every node. */
+  /** Initial number of shards. Default: 1. */
   readonly shards?: number;
   /** Replicas per shard; must be odd. Default: 3, or 1 with fewer than three nodes. */
   readonly replicas?: number;

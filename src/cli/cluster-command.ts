@@ -23,8 +23,7 @@ export const nameFlag = Flags.string({
 export const startFlags = {
   nodes: Flags.integer({ char: 'n', description: 'Number of nodes [default: 3]' }),
   shards: Flags.string({
-    description:
-      'Initial number of shards; auto is one, or enough to use every node [default: auto]',
+    description: 'Initial number of shards; auto is one, split for size or load [default: auto]',
   }),
   replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
   engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),

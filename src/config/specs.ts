@@ -119,7 +119,7 @@ export const OPTION_SPECS = {
     ...count(1, { min: 1, max: 256 }),
     default: 'auto',
     immutable: true,
-    help: 'Initial number of shards. auto is one, or enough to use every node. See `rkv shard split`.',
+    help: 'Initial number of shards. auto is one, which the balancer splits for size or load. See `rkv shard split`.',
   },
   replicas: {
     ...count(3, { min: 1, max: 7 }),

@@ -21,7 +21,6 @@ import {
   type YamlMap,
   type YamlNode,
 } from '../config/yaml.js';
-import { shardsNeeded } from '../shard/bootstrap.js';
 import { clusterDir, DEFAULT_CLUSTER, type Environment, validateClusterName } from './home.js';
 import {
   consecutivePorts,
@@ -462,13 +461,12 @@ export function requireMatchingSpec(record: ClusterRecord, spec: ClusterSpec): v
   if (spec.explicitNodes === 'list' && actual.join(' ') !== requested.join(' ')) {
     throwMismatch('nodes', actual.join(' '), requested.join(' '), nodeHint());
   }
-  const shards =
-    recorded.shards === 'auto' ? shardsNeeded(actual.length, recorded.replicas) : recorded.shards;
+  const shards = recorded.shards === 'auto' ? 1 : recorded.shards;
   const requestedShards = spec.options.shards;
   if (requestedShards !== 'auto' && requestedShards !== shards) {
     const command =
       requestedShards > shards ? `shard split ${requestedShards}` : 'shard merge INTO FROM';
-    throwMismatch('shards', shards, requestedShards, resizeHint(command));
+    throwMismatch('shards', recorded.shards, requestedShards, resizeHint(command));
   }
   for (const name of ['replicas', 'engine', 'leaseReads'] as const) {
     if (!spec.explicitOptions.includes(name) || spec.options[name] === recorded[name]) continue;

@@ -15,8 +15,8 @@ import { must } from '../common/assert.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
-import type { GroupPlan } from '../shard/bootstrap.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
+import { planCluster } from './bootstrap-plan.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
 import type { Environment } from './environment.js';
 import { Joiner } from './joiner.js';
@@ -33,13 +33,14 @@ export async function bootstrapCluster(
   context: NodeContext,
   { storage, meta }: LocalState,
   link: PeerLink,
-  plans: readonly GroupPlan[],
 ): Promise<void> {
   const { self, dataDir, failure } = context;
   await waitForBootstrapNodes(context, link);
   const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
   meta.bootstrapVersion = version;
-  await failure.race(createInitialGroups(self, plans, meta, storage.log, storage.state));
+  const { groups, metadata } = planCluster(context, version);
+  meta.adopt(metadata);
+  await failure.race(createInitialGroups(self, groups, meta, storage.log, storage.state));
   // Files are written in order, so the peers' disk IDs are durable once this resolves.
   await dataDir.update({ bootstrapped: true, bootstrapVersion: version, clusterVersion: version });
 }

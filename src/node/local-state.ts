@@ -5,16 +5,15 @@
 
 import { RkvError, toRkvError } from '../api/errors.js';
 import type { NodeStatus } from '../api/status.js';
-import { initialMetadata } from '../cluster/membership/initial-groups.js';
 import type { LogEnd } from '../cluster/membership/join-protocol.js';
 import { MetadataState } from '../cluster/metadata/metadata-state.js';
 import { must } from '../common/assert.js';
-import { type GroupPlan, initialGroups } from '../shard/bootstrap.js';
 import { META_GROUP } from '../shard/ids.js';
 import { type DiskSpaceOptions, monitorDiskSpace } from '../storage/disk-space.js';
 import { isStoreCorruption } from '../storage/engine/ordered-store.js';
 import { isLogError, type Log, type LogRecord } from '../storage/wal/log.js';
-import type { NodeContext } from './context.js';
+import { planCluster } from './bootstrap-plan.js';
+import { maxClusterVersion, type NodeContext } from './context.js';
 import { LostLogError } from './errors.js';
 import { fencedError } from './fence.js';
 import { openLog, openStorage, type Storage, type StorageOptions } from './storage.js';
@@ -23,8 +22,6 @@ export interface LocalState {
   readonly storage: Storage;
   readonly diskSpace: Awaited<ReturnType<typeof monitorNodeDiskSpace>>;
   readonly meta: MetadataState;
-  /** The initial groups to create, or null if the node is already bootstrapped. */
-  readonly bootstrapPlans: readonly GroupPlan[] | null;
 }
 
 export async function openLocalState(context: NodeContext): Promise<LocalState> {
@@ -46,17 +43,9 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
   const { boots, bootEnds } = dataDir.identity;
   const ends = boots.slice(1).map((boot) => [boot, bootEnds?.[boot] ?? storage.log.lastFrame]);
   await dataDir.persistBoot({ bootEnds: Object.fromEntries(ends) });
-  const bootstrapNodes = nodeOptions.bootstrap ?? new Map([[self, options.listenPeer]]);
-  const { clusterName, shards, replicas } = options;
-  const hasOrdinals = nodeOptions.ordinal !== undefined;
-  // Zones are not known yet, but the orchestrator puts the lowest ordinals in different ones.
-  const maxHosts = hasOrdinals ? replicas : bootstrapNodes.size;
-  const plans = initialGroups([...bootstrapNodes.keys()], shards, replicas, maxHosts);
-  const initial = initialMetadata(clusterName, bootstrapNodes, plans, replicas, shards === 'auto');
-  // A disk can be lost before its node has registered its labels.
-  const labeled = initial.nodes.map((node) => ({ ...node, labels: { ordinal: `${node.id}` } }));
-  const meta = new MetadataState(hasOrdinals ? { ...initial, nodes: labeled } : initial);
-  if (!dataDir.identity.bootstrapped) return { storage, diskSpace, meta, bootstrapPlans: plans };
+  // A placeholder that lists the peers, until the bootstrap, the store or a peer provides the metadata.
+  const meta = new MetadataState(planCluster(context, maxClusterVersion(context)).metadata);
+  if (!dataDir.identity.bootstrapped) return { storage, diskSpace, meta };
   meta.bootstrapVersion = dataDir.identity.bootstrapVersion ?? meta.bootstrapVersion;
   if (storage.state.descriptors.has(META_GROUP)) {
     await meta.restore(storage.state.shard(META_GROUP));
@@ -68,7 +57,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
     const { metadata } = await context.joiner.fetchMembership(dataDir.identity);
     meta.adopt(metadata);
   }
-  return { storage, diskSpace, meta, bootstrapPlans: null };
+  return { storage, diskSpace, meta };
 }
 
 function storageOptions(context: NodeContext): StorageOptions {

@@ -176,11 +176,12 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const startHttpServer =
     options.listenHttp === OFF ? undefined : await environment.loadHttpServer?.();
   const local = await openLocalState(context);
-  const { storage, meta, bootstrapPlans } = local;
+  const { storage, meta } = local;
+  const isBootstrapping = !context.dataDir.identity.bootstrapped;
   const link = await openPeerLink(context, local);
   const { transport } = link;
   closers.push(() => transport.close());
-  if (bootstrapPlans !== null) await bootstrapCluster(context, local, link, bootstrapPlans);
+  if (isBootstrapping) await bootstrapCluster(context, local, link);
   const messenger = new Messenger(self, transport);
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, transport, peers);
@@ -266,7 +267,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     registration.stop();
     raftStore.stop();
   });
-  await raftStore.open(bootstrapPlans !== null);
+  await raftStore.open(isBootstrapping);
   for (const [group, reason] of storage.state.corrupt) raftStore.quarantine.add(group, reason);
   const balancer = new Balancer(cluster);
   const accessControl = startAccessControl(context, cluster, longCommands);
@@ -290,7 +291,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     settings,
     longCommands: new LongCommandService(cluster, messenger, longCommands),
   });
-  const readiness = new Readiness(cluster, auth, admin, bootstrapPlans !== null);
+  const readiness = new Readiness(cluster, auth, admin, isBootstrapping);
   const watches = new WatchApi(watch, clock);
   const servers = await startApiServers(context, cluster, {
     messenger,

@@ -75,6 +75,12 @@ export async function openPeerLink(
     // If this write fails, the next start adopts the version again.
     dataDir.update({ bootstrapVersion: version, clusterVersion }).catch(() => undefined);
   };
+  // The initial groups depend on the version. A node that has not registered may have yet to create
+  // them, and must choose the version that this node chose, even if both were upgraded in between.
+  const maxOfferedVersion = (): number =>
+    dataDir.identity.bootstrapped && meta.metadata.nodes.some((node) => node.diskId === null)
+      ? Math.max(meta.clusterVersion, dataDir.identity.clusterVersion)
+      : maxClusterVersion(context);
   const handler: TransportHandler = {
     onMessages(from, messages) {
       // A pre-vote binds neither side, and a stale copy sends them before it is exposed.
@@ -140,7 +146,7 @@ export async function openPeerLink(
       get versions() {
         return {
           min: Math.max(meta.bootstrapVersion, SUPPORTED_VERSIONS.min),
-          max: maxClusterVersion(context),
+          max: maxOfferedVersion(),
         };
       },
       get metadataAt() {

@@ -26,10 +26,6 @@ export function effectiveReplicationFactor(nodes: number, requestedFactor: numbe
   return Math.max(1, Math.min(requestedFactor, odd));
 }
 
-/** The fewest shards that give each of `nodes` nodes a replica, at `replicas` replicas per shard. */
-export const shardsNeeded = (nodes: number, replicas: number): number =>
-  Math.min(BUCKETS, Math.max(1, Math.ceil(nodes / replicas)));
-
 const members = (nodes: readonly NodeId[], voters: number): Member[] =>
   nodes.map((node, i) => ({
     replica: replicaId(i + 1),
@@ -42,11 +38,13 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
 /**
  * Plans the metadata group (1, 3 or 5 voters; other nodes are learners) and the shards.
  *
+ * @param requestedShards - `every-node` is the default layout at cluster version 9: the fewest shards
+ *   that give every node a replica.
  * @param maxHosts - Places the shards on only this many nodes, those with the lowest IDs.
  */
 export function initialGroups(
   nodes: readonly NodeId[],
-  requestedShards: number | 'auto',
+  requestedShards: number | 'every-node',
   requestedFactor: number,
   maxHosts = nodes.length,
 ): readonly GroupPlan[] {
@@ -56,10 +54,10 @@ export function initialGroups(
     { group: META_GROUP, range: { first: 0, last: 0 }, members: members(sorted, metaVoters) },
   ];
   const factor = effectiveReplicationFactor(sorted.length, requestedFactor);
-  const isAuto = requestedShards === 'auto';
-  const shards = isAuto ? shardsNeeded(sorted.length, requestedFactor) : requestedShards;
-  // `auto` makes just enough shards to use every node, so each starts where the previous one ended.
-  const stride = isAuto ? factor : 1;
+  const [shards, stride] =
+    requestedShards === 'every-node'
+      ? [Math.min(BUCKETS, Math.ceil(sorted.length / requestedFactor)), factor]
+      : [requestedShards, 1];
   for (let i = 0; i < shards; i++) {
     const first = Math.floor((i * BUCKETS) / shards);
     const last = Math.floor(((i + 1) * BUCKETS) / shards) - 1;

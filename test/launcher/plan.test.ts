@@ -81,7 +81,7 @@ describe('an existing cluster', () => {
     ['more shards', { shards: 8 }, 'rkv shard split 8 --cluster default'],
     ['fewer shards', { shards: 1 }, 'rkv shard merge INTO FROM --cluster default'],
   ])('suggests the right command when asked for %s', async (_, flags, command) => {
-    const record = await existingCluster(null, { nodes: 4 });
+    const record = await existingCluster(null, { nodes: 4, shards: 2 });
     const hint = `rkv cluster up -d --name default && ${command}`;
     await expect(plan(null, flags, record)).rejects.toMatchObject({ details: { hint } });
     const running = { ...record, supervisor: identifyProcess(process.pid) };

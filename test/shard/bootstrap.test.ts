@@ -45,13 +45,13 @@ describe('the groups of a new cluster', () => {
     [6, 3, 2],
     [7, 3, 3],
     [3, 1, 3],
-  ])('%i nodes with %i replicas get %i shards by default', (count, replicas, shards) => {
-    expect(initialGroups(nodes(count), 'auto', replicas).slice(1)).toHaveLength(shards);
+  ])('%i nodes with %i replicas get %i shards at version 9', (count, replicas, shards) => {
+    expect(initialGroups(nodes(count), 'every-node', replicas).slice(1)).toHaveLength(shards);
   });
 
-  it.each([1, 3, 5])('the default shards use every node, with %i replicas', (replicas) => {
+  it.each([1, 3, 5])('the shards of version 9 use every node, with %i replicas', (replicas) => {
     for (let count = replicas; count <= 40; count++) {
-      const plans = initialGroups(nodes(count), 'auto', replicas).slice(1);
+      const plans = initialGroups(nodes(count), 'every-node', replicas).slice(1);
       const used = plans.flatMap(({ members }) => members.map(({ node }) => node));
       expect(new Set(used).size).toBe(count);
     }

@@ -1,6 +1,5 @@
 /** Assembles the nodes, network and clients of one simulated cluster in a single process. */
 
-import { shardsNeeded } from '../../src/shard/bootstrap.js';
 import { type GroupId, groupId, type NodeId, nodeId } from '../../src/shard/ids.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
@@ -127,8 +126,8 @@ export class Cluster {
   }
 
   get #initialShards(): number {
-    const { nodes, replicas, options } = this.plan;
-    return options.shards === 'auto' ? shardsNeeded(nodes, replicas) : Number(options.shards);
+    const { options } = this.plan;
+    return options.shards === 'auto' ? 1 : Number(options.shards);
   }
 
   /** Number of groups, including the metadata group and the children of pending splits. */

@@ -1,7 +1,7 @@
 /**
  * Plans splits and merges (ADR 35). Requests that span shards are expensive, so the balancer splits
- * only to give an added node a shard, for size or for load. It merges across its own boundaries once
- * none of these applies. Boundaries that an operator chose stay.
+ * only for size or for load. It merges across its own boundaries once neither applies.
+ * Boundaries that an operator chose stay.
  *
  * Hysteresis prevents split/merge cycles: the merged shard must be well below the size and CPU
  * thresholds, and must have been so for a while (`ClusterView.mergeableBoundaries`).
@@ -9,7 +9,6 @@
 
 import type { BalanceStep } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';
-import { shardsNeeded } from '../../shard/bootstrap.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
@@ -19,11 +18,10 @@ import { LeaderPlanner } from './leaders.js';
 
 export const SPLIT_REASONS = {
   bytes: 'too large to copy in reasonable time (--split-bytes)',
-  share: 'an added node needs a share',
   load: 'its leader is saturated, another node has room, and the clients would follow',
 } as const;
 
-const MERGE_REASON = 'no longer needed to use every node, for size or for load';
+const MERGE_REASON = 'no longer needed for size or for load';
 
 /** A shard is overloaded at this multiple of the mean load per node. */
 const OVERLOAD_FACTOR = 1.25;
@@ -36,11 +34,7 @@ export function nextSplit(view: ClusterView): BalanceStep | null {
   const available = view.metadata.shards.filter(
     (shard) => shard.range.first < shard.range.last && index.isAvailable(shard),
   );
-  return (
-    splitBySize(view, available) ??
-    splitForShare(view, available, index) ??
-    splitByLoad(view, available, index.eligibleNodes.length)
-  );
+  return splitBySize(view, available) ?? splitByLoad(view, available, index.eligibleNodes.length);
 }
 
 function splitBySize(view: ClusterView, shards: readonly ShardRecord[]): BalanceStep | null {
@@ -57,21 +51,6 @@ function split(
   at = first + Math.ceil((last - first) / 2),
 ): BalanceStep {
   return { do: 'split', shard: id, at: at * SLOTS_PER_BUCKET, why: SPLIT_REASONS[reason] };
-}
-
-function splitForShare(
-  { metadata }: ClusterView,
-  shards: readonly ShardRecord[],
-  index: PlannerIndex,
-): BalanceStep | null {
-  if (metadata.nodes.length <= (metadata.manuallyShardedNodes ?? 0)) return null;
-  const usable = index.eligibleNodes.filter((node) => index.canAcceptVoter(node, 0));
-  if (metadata.shards.length >= shardsNeeded(usable.length, metadata.replicationFactor))
-    return null;
-  // A running job may be about to add shards or to take a node away.
-  if (!metadata.jobs.every(isFinished)) return null;
-  const widest = minBy(shards, ({ range }) => [range.first - range.last]);
-  return widest === undefined ? null : split(widest, 'share');
 }
 
 function splitByLoad(
@@ -108,7 +87,7 @@ export interface Merge {
 
 /** Two shards merge only if their total size is at most this fraction of `splitBytes`. */
 const MERGE_BYTES_RATIO = 0.75;
-/** Load returns sooner than nodes or data do, so a split for load lasts this many times longer. */
+/** Load returns sooner than data does, so a split for load lasts this many times longer. */
 const LOAD_MERGE_DELAY_FACTOR = 20;
 
 /** How long a boundary must stay a merge candidate, in milliseconds. */
@@ -121,9 +100,7 @@ export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number
 /** Adjacent pairs that currently have no reason to be apart, regardless of for how long. */
 export function mergeCandidates(view: ClusterView): readonly Merge[] {
   const { metadata, policy } = view;
-  const { eligibleNodes } = new PlannerIndex(view);
-  const needed = shardsNeeded(eligibleNodes.length, metadata.replicationFactor);
-  if (policy.mergeAfterMs === 0 || metadata.shards.length <= needed) return [];
+  if (policy.mergeAfterMs === 0) return [];
   const leaders = new LeaderPlanner(view);
   const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {

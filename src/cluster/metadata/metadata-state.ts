@@ -46,7 +46,7 @@ export class MetadataState {
     return this.#hasLocalReplica;
   }
 
-  /** Uses metadata fetched from a peer. Ignored once this node has its own replica. */
+  /** Uses metadata from a peer or the bootstrap. Ignored once this node has its own replica. */
   adopt(metadata: ClusterMetadata): void {
     if (!this.#hasLocalReplica) this.#publish(metadata);
   }

@@ -48,7 +48,7 @@ const anyView = fc
     const autoSplitBoundaries = boundaries.map((at) => view.metadata.shards[at]?.range.first ?? 0);
     return {
       ...view,
-      metadata: { ...view.metadata, autoSplitBoundaries, manuallyShardedNodes: 0 },
+      metadata: { ...view.metadata, autoSplitBoundaries },
     };
   });
 

@@ -101,28 +101,9 @@ describe('the shard count', () => {
   const splitReasons = (view: ClusterView) =>
     [...planAll(view)].flatMap((step) => (step.do === 'split' ? [step.why] : []));
 
-  it('grows just enough to use every node that is up', () => {
-    const counts = [3, 4, 6, 7].map(
-      (nodes) => splitReasons(viewWithSizes(automatic(nodes))).length,
-    );
-    expect(counts).toEqual([0, 1, 1, 2]);
-    const view = viewWithSizes(automatic(4));
-    expect(splitReasons(view)).toEqual(['an added node needs a share']);
-    const nodes = new Map(view.nodes).set(4, { state: 'unreachable', availableBytes: null });
-    expect(splitReasons({ ...view, nodes })).toEqual([]);
-    // A brief outage does not undo the split either.
-    const halves = viewWithSizes(split(view.metadata, 1, 'balancer'));
-    expect(plannedMerges({ ...halves, nodes })).toEqual([]);
-  });
-
-  it('stays as an operator set it at the start or by a merge', () => {
-    expect(splitReasons(viewWithSizes(newMetadata(6, 1)))).toEqual([]);
-    const plan = { kind: 'merge', args: { target: 1, source: 2 } } as const;
-    const halves = split(automatic(6), 1, 'balancer');
-    const running = applyAll(halves, { op: 'start-job', request: 'merge', plan });
-    const merged = new ModelLeaders(running).converge(running);
-    expect(merged.shards).toHaveLength(1);
-    expect(splitReasons(viewWithSizes(merged))).toEqual([]);
+  it.each([4, 9])('does not grow for %i nodes, which do not prevent a merge either', (nodes) => {
+    expect(splitReasons(viewWithSizes(automatic(nodes)))).toEqual([]);
+    expect(plannedMerges(viewWithSizes(split(automatic(nodes), 1, 'balancer')))).toEqual([[2, 1]]);
   });
 
   it('is one for 3.2 GB by default', () => {

@@ -40,3 +40,23 @@ it('the only node that holds the version still holds it after losing its disk', 
   for (const { dataDir } of scenario.cluster.nodes)
     expect(dataDir.identity?.clusterVersion).toBe(SUPPORTED_VERSIONS.min);
 });
+
+it('a node that finishes its bootstrap after an upgrade creates the same shards as the others', async () => {
+  const scenario = Scenario.create({ nodes: 5, replicas: 3, options: { shards: 2 } });
+  const { nodes } = scenario.cluster;
+  // The simulator's checks expect the two shards that `auto` means at version 9.
+  for (const { deps, id } of nodes)
+    Object.assign(deps.options, { shards: 'auto', holdClusterVersion: id === 1 });
+  const isBootstrapped = ({ dataDir }: (typeof nodes)[number]) => dataDir.identity?.bootstrapped;
+  scenario.cluster.start();
+  await scenario.until('a node has bootstrapped', () => nodes.some(isBootstrapped));
+  for (const { id } of nodes) scenario.kill(id);
+  expect(nodes.every(isBootstrapped)).toBe(false);
+  Object.assign(scenario.node(1).deps.options, { holdClusterVersion: false });
+  await scenario.start(1, 2, 3, 4, 5);
+  await scenario.advance(SETTLE_MS);
+  for (const { running, dataDir } of nodes) {
+    expect(running!.grpc!.admin.topology().shards).toHaveLength(2);
+    expect(dataDir.identity).toMatchObject({ bootstrapVersion: 9, clusterVersion: 10 });
+  }
+});

@@ -1,4 +1,4 @@
-/** The balancer splits for added nodes and for load, and merges once the reason has gone. */
+/** The balancer splits for load but not for added nodes, and merges once the reason has gone. */
 
 import { describe, expect, it, vi } from 'vitest';
 import { command } from './client.js';
@@ -49,26 +49,18 @@ const drain = (scenario: Scenario, node: number) =>
 const shardIds = async (scenario: Scenario) => (await status(scenario)).shards.map(({ id }) => id);
 
 describe('a default cluster', () => {
-  it('uses all nodes after growing from three to six', async () => {
+  it('keeps its one shard in place when it grows from three nodes to six', async () => {
     const scenario = await open(3);
     for (let i = 0; i < 3; i++) await scenario.addNode();
-    await writeUntil(scenario, 2, [1, 2, 3, 4, 5, 6]);
-    await scenario.advance(10 * MERGE_AFTER_MS);
-    expect(await shardIds(scenario)).toEqual([1, 2]);
+    await scenario.advance(15_000);
+    expect(await shardIds(scenario)).toEqual([1]);
+    await writeUntil(scenario, 1, [1, 2, 3]);
   });
 
-  it('has one shard after shrinking from six to three', async () => {
+  it('starts with one shard on six nodes, and drains onto a spare', async () => {
     const scenario = await open(6);
-    await writeUntil(scenario, 2, [1, 2, 3, 4, 5, 6]);
+    expect(await shardIds(scenario)).toEqual([1]);
     for (const node of [1, 5, 6]) await drain(scenario, node);
-    await writeUntil(scenario, 1, [2, 3, 4]);
-  });
-
-  it('has one shard again after a node is replaced', async () => {
-    const scenario = await open(3);
-    await scenario.addNode();
-    await writeUntil(scenario, 2, [1, 2, 3, 4]);
-    await drain(scenario, 1);
     await writeUntil(scenario, 1, [2, 3, 4]);
   });
 
