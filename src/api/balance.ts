@@ -33,7 +33,7 @@ export interface NodeLeadership {
   readonly leaders: number;
   /** Requests from clients that use this node wherever the leaders are. */
   readonly requestsPerSecond: number;
-  /** Percentage of the time that the node's main thread ran. */
+  /** Usage of the node's main thread or of its CPU quota, whichever is higher. */
   readonly cpuPercent: number;
   /** A human-readable reason for the number of leaders. */
   readonly why: string;

@@ -5,7 +5,7 @@
 
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
+import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { WatchSource } from '../api/watch.js';
 import type { BlockingService } from '../cluster/blocking/blocking-service.js';
@@ -42,6 +42,7 @@ import { type DamagedStore, lockDamagedStore } from '../storage/engine/store-loc
 import { FileMonitor, type FileMonitorOptions } from '../storage/file-monitor.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import type { Log } from '../storage/wal/log.js';
+import { readCpuQuota } from './cpu-quota.js';
 import { checkPortsAvailable } from './listen-ports.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
@@ -76,6 +77,8 @@ export interface Environment {
   readonly pid: number;
   readonly clock: Clock;
   mainThreadTime(): ThreadTime;
+  /** Cumulative milliseconds that all threads have run, and the cores that they may currently use. */
+  processCpu(): { readonly cpuMs: number; readonly cores: number };
   /** Returns an integer from 0 to `bound` - 1. */
   random(bound: number): number;
   randomBytes(count: number): Buffer;
@@ -126,6 +129,11 @@ function openStore(dir: string, options: Options): Promise<OrderedStore> {
   });
 }
 
+function processCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 /** Measures this thread. `process.threadCpuUsage` needs Node 22.19 and omits run-queue time. */
 function threadTimeMeter(): () => ThreadTime {
   const last = { cpuMs: 0, waitMs: 0, processMs: 0, activeMs: 0 };
@@ -138,8 +146,7 @@ function threadTimeMeter(): () => ThreadTime {
       // Not Linux, or out of file descriptors.
     }
     // The thread ran no longer than the event loop was active, or than the whole process ran.
-    const { user, system } = process.cpuUsage();
-    const processMs = (user + system) / 1000;
+    const processMs = processCpuMs();
     const activeMs = performance.eventLoopUtilization().active;
     const cpuMs = last.cpuMs + Math.min(processMs - last.processMs, activeMs - last.activeMs);
     return { ...Object.assign(last, { cpuMs, waitMs: activeMs - cpuMs, processMs, activeMs }) };
@@ -152,6 +159,7 @@ export const systemEnvironment: Environment = {
   startCommandWorker: (memoryBytes) => new WorkerThread(memoryBytes),
   clock: systemClock,
   mainThreadTime: threadTimeMeter(),
+  processCpu: () => ({ cpuMs: processCpuMs(), cores: readCpuQuota() ?? availableParallelism() }),
   random: (bound) => randomInt(bound),
   randomBytes: (count) => randomBytes(count),
   openDataDir,

@@ -57,6 +57,7 @@ import { faultyEnvironment } from './faults.js';
 import { onRaftStoreFatal } from './fence.js';
 import { Joiner } from './joiner.js';
 import { raftStoreLimits, usesLeases } from './limits.js';
+import { createLoadMeter } from './load-meter.js';
 import {
   type LocalState,
   openLocalState,
@@ -188,6 +189,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   context.raftStore = raftStore;
   const memoryStatus = startMemoryAccounting(context, raftStore, storage.state);
   const { clusterId } = context.dataDir.identity;
+  const load = createLoadMeter(environment, context.metrics, () => shardRouter.spans.counts);
   const cluster: ClusterContext = {
     node: self,
     clusterId,
@@ -199,7 +201,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     meta,
     metaClient: new MetaClient(clock, raftStore, messenger),
     peers,
-    localReport: localReport(context, raftStore, local, memoryStatus),
+    localReport: localReport(context, raftStore, local, memoryStatus, load),
   };
   const settings = new ClusterSettings({ ...context, cluster, messenger, store: storage.state });
   const { randomBytes } = environment;
@@ -406,22 +408,11 @@ function localReport(
   raftStore: RaftStore,
   { storage, diskSpace }: LocalState,
   memoryStatus: () => MemoryStatus,
+  load: () => NodeReport['load'],
 ): () => NodeReport {
-  const { self, nodeOptions, clock, environment, metrics } = context;
+  const { self, nodeOptions, clock, environment } = context;
   const { options, labels, faults } = nodeOptions;
   const rates = new Rates(clock);
-  const load = (): NodeReport['load'] => {
-    const { cpuMs, waitMs } = environment.mainThreadTime();
-    const { resp, grpc, http } = metrics.api;
-    const following = resp.followingRequests + grpc.followingRequests;
-    const fixed = resp.count + grpc.count + http.count - following;
-    // Ten milliseconds per second are one percent.
-    const [requests = 0, followingRequests = 0, cpuPercent = 0, waitPercent = 0] = rates.sample(
-      metrics,
-      [fixed, following, cpuMs / 10, waitMs / 10],
-    );
-    return { requests, followingRequests, cpuPercent, waitPercent };
-  };
   const started = clock.monotonic();
   const { tornTail } = storage.log.restored;
   return () => ({

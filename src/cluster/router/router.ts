@@ -60,6 +60,7 @@ import { OperationClient } from './operation-client.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
+import { SpanSampler } from './span-sampler.js';
 import type { Routed, RoutedResponse, Router } from './types.js';
 
 type Done = (response: RoutedResponse) => void;
@@ -72,6 +73,7 @@ const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 export class ShardRouter implements Router {
   readonly operations: OperationClient;
   readonly resolver: Resolver;
+  readonly spans: SpanSampler;
   readonly #context: RoutingContext;
   readonly #coordinator: Coordinator;
   readonly #pubsub: AttemptDeps['pubsub'];
@@ -82,6 +84,7 @@ export class ShardRouter implements Router {
   constructor(deps: Omit<AttemptDeps, 'operations' | 'resolver'> & { scriptLog: ScriptLog }) {
     const { routing, pubsub, scheduler } = deps;
     this.#context = new RoutingContext(routing);
+    this.spans = new SpanSampler((bucket) => routing.route(bucket)?.group);
     this.#pubsub = pubsub;
     this.#scriptLog = deps.scriptLog;
     this.#scheduler = scheduler;
@@ -141,6 +144,7 @@ export class ShardRouter implements Router {
   };
 
   #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: OnResult): void {
+    this.spans.record(routed.work, otherBuckets);
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
       if (response instanceof RkvError || response.kind !== 'handover')
         done(response as Replied | RkvError);

@@ -32,6 +32,7 @@ import {
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import { nextFreeNodeId } from '../metadata/nodes.js';
+import type { CommandSpans } from '../router/span-sampler.js';
 
 export interface ProgressReport {
   readonly replica: number;
@@ -55,6 +56,8 @@ export interface GroupReport {
   readonly bytes: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
+  /** The rate of `LoadSampler.commands`, of which `hottest` is a part. 1.0.0-rc.2 omits it. */
+  readonly commandsPerSecond?: number;
   /** The bucket boundary that best halves the load, and the lighter half's share. Leaders only. */
   readonly loadSplit: { readonly bucket: number; readonly lighterFraction: number } | null;
   /** Based on the requests that this node served. */
@@ -72,10 +75,14 @@ export interface NodeLoadReport {
   readonly requests: number;
   /** Requests per second from clients that do. */
   readonly followingRequests: number;
-  /** Percentage of the time that the main thread ran. */
+  /** The main thread's share of one core, or the process's share of `cpuCores` if that is higher. */
   readonly cpuPercent: number;
-  /** Percentage of the time that the main thread waited for a core. */
+  /** Percentage of the time, beyond `cpuPercent`, that the main thread waited for a core. */
   readonly waitPercent: number;
+  /** The node's CPU quota, or else the machine's cores. 1.0.0-rc.2 omits it. */
+  readonly cpuCores?: number;
+  /** Commands per second that this node has routed. 1.0.0-rc.2 omits it. */
+  readonly commands?: Readonly<CommandSpans>;
 }
 
 export interface NodeReport {
@@ -124,7 +131,8 @@ function groupReport(raftStore: RaftStore, rates: Rates, replica: Replica): Grou
   const { descriptor } = replica;
   const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
   const { traffic, loadSampler } = replica.requests;
-  const [reads = 0, writes = 0] = rates.sample(replica, [traffic.reads, traffic.writes]);
+  const counters = [traffic.reads, traffic.writes, loadSampler.commands];
+  const [reads = 0, writes = 0, commands = 0] = rates.sample(replica, counters);
   return {
     group: replica.group,
     replica: replica.self,
@@ -138,8 +146,9 @@ function groupReport(raftStore: RaftStore, rates: Rates, replica: Replica): Grou
     bytes: counts.bytes,
     readsPerSecond: reads,
     writesPerSecond: writes,
+    commandsPerSecond: commands,
     loadSplit: replica.isLeader ? loadSampler.bestSplitPoint(descriptor.range) : null,
-    hottest: localHotKeys(loadSampler, reads + writes),
+    hottest: localHotKeys(loadSampler, commands),
     rangeEpoch: descriptor.rangeEpoch,
     membersEpoch: descriptor.membersEpoch,
     members: descriptor.members.map((member) => ({

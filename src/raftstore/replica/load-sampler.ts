@@ -1,16 +1,20 @@
 /**
  * Estimates a shard's hottest keys and buckets with a Space-Saving sketch (Metwally et al. 2005)
- * and per-bucket counters. On average one request in 32 is sampled; the others cost one decrement.
+ * and per-bucket counters. On average one command in 32 is sampled; the others cost one decrement.
  * Counts decay exponentially as new samples arrive.
  */
-import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { createPrng, type Prng } from '../../common/prng.js';
-import { isRequest, type ShardWork } from '../../kv/operation.js';
-import { namedKeys } from '../../kv/request.js';
+import { SampleCountdown } from '../../common/sampling.js';
+import { isRequest, type LockItem, type Operation, type ShardWork } from '../../kv/operation.js';
+import { fromKeyId } from '../../kv/participant/intent.js';
+import { membersOf, namedKeys, toKeyRef } from '../../kv/request.js';
 import type { BucketRange } from '../../shard/descriptor.js';
-import { BUCKETS, keyBucket } from '../../shard/slot.js';
+import { BUCKETS } from '../../shard/slot.js';
+import type { KeyRef } from '../../storage/store/types.js';
 
-const MEAN_SAMPLE_INTERVAL = 32;
+/** Bounds the time spent on one request, and its weight in the estimates. */
+const MAX_SAMPLES_PER_REQUEST = 8;
 const MAX_KEYS = 32;
 /** All counts are halved after this many samples. */
 const DECAY_INTERVAL = 512;
@@ -23,7 +27,7 @@ const MAX_KEY_BYTES = 256;
 export interface HotKey {
   readonly key: ByteKey;
   readonly database: number;
-  /** Lower bound on the key's fraction of the shard's requests. */
+  /** Lower bound on the key's fraction of the shard's commands. */
   readonly part: number;
 }
 
@@ -35,32 +39,61 @@ interface TrackedKey {
   error: number;
 }
 
+/** The keys that a cross-shard transaction opens. Its validation and commit only revisit them. */
+function openedItems(operation: Operation): readonly LockItem[] {
+  if (operation.kind === 'lock') return operation.items;
+  return operation.kind === 'read-keys' && operation.onLocked === 'wait' ? operation.items : [];
+}
+
+function commandCount(work: ShardWork): number {
+  if (!isRequest(work)) return openedItems(work).length;
+  return work.kind === 'group' ? work.members.length : 1;
+}
+
 export class LoadSampler {
+  /** Commands so far. Each key of a cross-shard transaction counts as one. */
+  commands = 0;
   readonly #keys: TrackedKey[] = [];
   readonly #buckets = new Float64Array(BUCKETS);
   readonly #prng: Prng;
-  #untilSample = 1;
+  readonly #countdown: SampleCountdown;
   #samples = 0;
   #untilDecay = DECAY_INTERVAL;
 
   constructor(seed: number) {
     this.#prng = createPrng(seed);
+    this.#countdown = new SampleCountdown(seed + 1);
   }
 
   record(work: ShardWork): void {
-    if (--this.#untilSample <= 0) this.#sample(work);
+    const commands = commandCount(work);
+    this.commands += commands;
+    const samples = Math.min(this.#countdown.advance(commands), MAX_SAMPLES_PER_REQUEST);
+    for (let i = 0; i < samples; i++) {
+      const key = this.#pickKey(work);
+      if (key !== undefined) this.#sample(key);
+    }
   }
 
-  #sample(work: ShardWork): void {
-    this.#untilSample = 1 + this.#prng.below(2 * MEAN_SAMPLE_INTERVAL - 1);
-    const keys = isRequest(work) ? [...namedKeys(work)] : [];
-    const named = keys[keys.length > 1 ? this.#prng.below(keys.length) : 0];
-    if (named === undefined) return;
-    const { key, database } = named;
+  #pickKey(work: ShardWork): KeyRef | undefined {
+    if (!isRequest(work)) {
+      const item = this.#pick(openedItems(work));
+      return item && 'key' in item ? fromKeyId(item.bucket, item.key) : undefined;
+    }
+    const member = this.#pick(membersOf(work));
+    const named = member && this.#pick([...namedKeys(member)]);
+    return named && toKeyRef(named);
+  }
+
+  #pick<T>(items: readonly T[]): T | undefined {
+    return items[items.length > 1 ? this.#prng.below(items.length) : 0];
+  }
+
+  #sample({ bucket, database, key }: KeyRef): void {
     this.#samples++;
-    const bucket = keyBucket(key);
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + 1;
-    this.#count(toByteKey(key.subarray(0, MAX_KEY_BYTES)), database);
+    // The copy keeps a slice from retaining the whole of a long key.
+    this.#count(toByteKey(fromByteKey(key.slice(0, MAX_KEY_BYTES))), database);
     if (--this.#untilDecay <= 0) this.#decay();
   }
 

@@ -5,7 +5,12 @@
 
 import type { MonoMs } from '../../common/time.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
-import { growsData, isRequest, type OperationOf } from '../../kv/operation.js';
+import {
+  growsData,
+  isRequest,
+  type OperationOf,
+  type OperationResults,
+} from '../../kv/operation.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { EntryCache } from './entry-cache.js';
@@ -89,7 +94,16 @@ export class PendingRequests {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
     if (this.#context.health.diskSpaceLow && lock.growsData) return null;
-    return this.#writeQueue(stateMachine).lockNow(lock);
+    const result = this.#writeQueue(stateMachine).lockNow(lock);
+    if (result !== null) this.loadSampler.record(lock);
+    return result;
+  }
+
+  /** See `ReadQueue.readNow`. */
+  readNow(read: OperationOf<'read-keys'>): OperationResults['read-keys'] {
+    const result = this.reads.readNow(read);
+    if (result !== null) this.loadSampler.record(read);
+    return result;
   }
 
   /** Null unless this replica leads, and has had a write in this term. */

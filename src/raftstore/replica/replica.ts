@@ -193,7 +193,7 @@ export class Replica implements ReplicaHandle {
 
   /** Reads keys without a read index, so they may be stale. Returns null if that would have to wait. */
   readNow(read: OperationOf<'read-keys'>): OperationResults['read-keys'] {
-    return this.unavailable ? null : this.#failOnError(() => this.requests.reads.readNow(read));
+    return this.unavailable ? null : this.#failOnError(() => this.requests.readNow(read));
   }
 
   #failOnError<T>(work: () => T): T | null {

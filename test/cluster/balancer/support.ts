@@ -72,7 +72,13 @@ export const anyShard: fc.Arbitrary<ShardSpec> = fc.record({
   ),
 });
 
-const IDLE: NodeLoadReport = { requests: 0, followingRequests: 0, cpuPercent: 0, waitPercent: 0 };
+const IDLE: NodeLoadReport = {
+  commands: { total: 0, crossShard: 0, multiBucket: 0 },
+  requests: 0,
+  followingRequests: 0,
+  cpuPercent: 0,
+  waitPercent: 0,
+};
 
 /** Builds a view of these nodes and shards, both numbered from 1. */
 export function buildView(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { commandRequest } from '../../../src/kv/request.js';
+import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/shard/slot.js';
 
@@ -52,6 +52,14 @@ describe('LoadSampler', () => {
     expect(single?.lighterFraction).toBe(0);
     const skewed = sampledLoad(2).bestSplitPoint({ first: bucket, last: BUCKETS - 1 });
     expect(skewed?.bucket).toBe(bucket + 1);
+  });
+
+  it('counts each command of a pipeline', () => {
+    const sampler = new LoadSampler(3);
+    const group = groupRequest(Array(9).fill(get('pipelined')));
+    for (let i = 0; i < 2_000; i++) for (const work of [group, get('single')]) sampler.record(work);
+    expect(sampler.commands).toBe(20_000);
+    expect(sampler.hottest(1)).toMatchObject([{ key: 'pipelined', part: expect.closeTo(0.9, 1) }]);
   });
 
   it('samples multi-key commands and ignores keyless ones', () => {

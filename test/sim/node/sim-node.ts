@@ -331,6 +331,7 @@ export class SimNode {
       pid: process.boot,
       clock: process,
       mainThreadTime: this.#threadTimeMeter(running),
+      processCpu: () => ({ cpuMs: 0, cores: 1 }),
       random: (bound) => rng.below(bound),
       randomBytes: (count) => rng.bytes(count),
       openDataDir: (request) => this.dataDir.open(request, process),
