@@ -52,7 +52,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       description: 'Maximum time to wait for ports that are in use',
     }),
     label: Flags.string({
-      description: 'Placement label, such as zone=a',
+      description: 'Placement label, such as zone=a or host=db1',
       helpValue: 'k=v',
       multiple: true,
     }),

@@ -12,6 +12,7 @@ import {
   type NodeRecord,
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
+import { domainOverlap } from '../metadata/failure-domains.js';
 import type { NodeLoadReport } from '../status/reports.js';
 
 export interface NodeView {
@@ -90,6 +91,15 @@ export class PlannerIndex {
 
   zone(node: number): string | null {
     return this.#nodes.get(node)?.labels.zone ?? null;
+  }
+
+  /** The `domainOverlap` of a node with a shard's other voters. */
+  overlap(node: number, voters: readonly { readonly node: number }[]): number {
+    const labels = (id: number) => this.#nodes.get(id)?.labels ?? {};
+    return domainOverlap(
+      labels(node),
+      voters.map((voter) => labels(voter.node)),
+    );
   }
 
   isUp(node: number): boolean {

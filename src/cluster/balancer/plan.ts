@@ -139,13 +139,13 @@ export function* planAll(view: ClusterView): Generator<BalanceStep> {
 }
 
 const MOVE_REASONS = {
-  place: 'replicas over zones',
+  place: 'replicas over zones and hosts',
   count: 'replicas by number',
   bytes: 'replicas by size',
   load: 'replicas by load',
 } as const;
 
-/** Larger than any zone penalty. */
+/** Larger than any overlap of zones and hosts. */
 const INELIGIBLE_NODE_PENALTY = 10;
 
 function replicaItem(
@@ -162,10 +162,6 @@ function replicaItem(
       index.isUp(replica.node) && (replica.role === 'voter' || !index.mayVote(replica.node)),
   );
   const isImmovable = !isHealthy || index.isBusy(shard);
-  const votersInSameZone = (candidate: number): number => {
-    const zone = index.zone(candidate);
-    return zone === null ? 0 : voters.filter(({ node }) => index.zone(node) === zone).length;
-  };
   return {
     shard: shard.id,
     node,
@@ -174,9 +170,9 @@ function replicaItem(
     moveCost: size.bytes + (preferredLeaderNode(shard) === node ? Number.MAX_SAFE_INTEGER / 4 : 0),
     penaltyAt(candidate) {
       if (candidate === node)
-        return index.mayVote(node) ? votersInSameZone(node) : INELIGIBLE_NODE_PENALTY;
+        return index.mayVote(node) ? index.overlap(node, voters) : INELIGIBLE_NODE_PENALTY;
       if (isImmovable || includesNode(others, candidate)) return null;
-      return index.canAcceptVoter(candidate, size.bytes) ? votersInSameZone(candidate) : null;
+      return index.canAcceptVoter(candidate, size.bytes) ? index.overlap(candidate, voters) : null;
     },
   };
 }

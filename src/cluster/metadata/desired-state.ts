@@ -16,6 +16,7 @@ import {
   type NodeRecord,
   type Placement,
 } from './cluster-metadata.js';
+import { sharesHost } from './failure-domains.js';
 
 export const desiredState = (raftStore: RaftStore, metadata: ClusterMetadata): DesiredState => ({
   leader(group) {
@@ -102,8 +103,8 @@ export interface NodeHealth {
 
 /**
  * Placement of the metadata group. Every node has a replica, so routing lookups are local. One,
- * three or five replicas vote, spread across zones. Current voters are preferred, so that a joining
- * or flapping node causes no churn.
+ * three or five replicas vote, spread across zones and hosts. Current voters are preferred, so that a
+ * joining or flapping node causes no churn.
  *
  * A node with a lost disk gets no replica until it rejoins, but still counts toward the number of
  * voters: two voters waiting for a third are safer than one.
@@ -147,6 +148,7 @@ function chooseVoters(
     const best = minBy(remaining, ({ id, labels }) => [
       isShrinking && !isAlive(id) ? 1 : 0,
       chosen.filter((voter) => (voter.labels.zone ?? '') === (labels.zone ?? '')).length,
+      chosen.filter((voter) => sharesHost(voter.labels, labels)).length,
       isVoter(id) ? 0 : 1,
       id,
     ]);

@@ -24,6 +24,7 @@ import {
   upsertById,
   withShard,
 } from './cluster-metadata.js';
+import { domainOverlap, HOST_LABEL_CLUSTER_VERSION, sharesZone } from './failure-domains.js';
 
 export const currentPlacement = (shard: ShardRecord): readonly Placement[] =>
   shard.members.map(({ node, role }) => ({ node, role }));
@@ -142,7 +143,7 @@ export const currentReplicationFactor = (metadata: ClusterMetadata): number =>
  * Picks the node to take over the replica on `from`, or null if there is none.
  *
  * Candidates are serving, reachable and not yet members: voting nodes for a voter, non-voting nodes
- * for a read replica. They are ranked by not being nearly full, being in an unused zone, fewest
+ * for a read replica. They are ranked by not being nearly full, an unused zone and host, fewest
  * replicas, and lowest ID.
  */
 export function pickTargetNode(
@@ -153,14 +154,22 @@ export function pickTargetNode(
   const leaving = shard.members.find((member) => member.node === from);
   const needsReadReplica = leaving !== undefined && isReadReplica(metadata, leaving);
   const remaining = shard.members.filter((member) => member.node !== from);
-  const zones = new Set(remaining.map(({ node }) => findNode(metadata, node)?.labels.zone));
+  const labelsOf = ({ node }: Placement) => findNode(metadata, node)?.labels ?? {};
+  const sameKind = remaining.filter(
+    (member) => isReadReplica(metadata, member) === needsReadReplica,
+  );
+  // This runs as the metadata log applies, so replicas on 1.0.0-rc.2 must pick the same node.
+  const overlap = (labels: NodeRecord['labels']): number =>
+    metadata.clusterVersion >= HOST_LABEL_CLUSTER_VERSION
+      ? domainOverlap(labels, sameKind.map(labelsOf))
+      : Number(remaining.some((member) => sharesZone(labels, labelsOf(member))));
   const candidates = metadata.nodes
     .filter((node) => node.lifecycle === 'serving' && mayVote(node) !== needsReadReplica)
     .filter(({ id }) => !metadata.unreachableNodes.includes(id))
     .filter(({ id }) => id !== from && !includesNode(remaining, id));
-  const best = minBy(candidates, ({ id, nearlyFull, labels: { zone } }) => [
+  const best = minBy(candidates, ({ id, nearlyFull, labels }) => [
     nearlyFull ? 1 : 0,
-    zone !== undefined && zones.has(zone) ? 1 : 0,
+    overlap(labels),
     metadata.shards.filter(({ members, desired }) => includesNode(desired ?? members, id)).length,
     id,
   ]);

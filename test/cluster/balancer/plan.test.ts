@@ -156,7 +156,7 @@ describe('the balancer', () => {
     const zones = (['a', 'a', 'b', 'c'] as const).map((zone) => ({ ...HEALTHY_NODE, zone }));
     expect(fullPlan(buildView(zones, [small]))[0]).toMatchObject({
       to: 4,
-      why: 'replicas over zones',
+      why: 'replicas over zones and hosts',
     });
   });
 

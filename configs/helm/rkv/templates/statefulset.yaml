@@ -73,7 +73,8 @@ spec:
           args:
             - |
               zone=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels "$LABEL")
-              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}' }" > /run/rkv/zone.yaml
+              host=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels kubernetes.io/hostname)
+              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}', host: '${host:-$MACHINE}' }" > /run/rkv/zone.yaml
           env:
             - { name: LABEL, value: {{ .Values.zones.topologyKey }} }
             - name: MACHINE
