@@ -242,7 +242,10 @@ export async function startFakeServer(
   debugCommand = false,
 ): Promise<FakeServer> {
   const router = new FakeRouter(completionOrder);
-  const server = await startRespServer({ ...serverOptions(router), debugCommand, limits });
+  const options = serverOptions(router);
+  // A time slice that ends on a busy machine would divide the groups that such a test expects.
+  if (completionOrder === 'manual') options.scheduler.charge = () => undefined;
+  const server = await startRespServer({ ...options, debugCommand, limits });
   return {
     server,
     router,
