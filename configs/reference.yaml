@@ -197,6 +197,10 @@ adminPasswordFile: null
 # true or false · --reset-admin-password · RKV_RESET_ADMIN_PASSWORD
 resetAdminPassword: false
 
+# Which pipelined Redis commands take effect in order: all of a connection, or only those on the same hash slot, which lets shared connections scale with the shards.
+# one of connection, slot · dynamic · --redis-order · RKV_REDIS_ORDER
+redisOrder: connection
+
 # Maximum staleness of reads on a Redis connection in READONLY mode.
 # a duration from 0ms to 3600000ms · dynamic · --redis-stale-read-ms · RKV_REDIS_STALE_READ_MS
 redisStaleReadMs: 1000ms

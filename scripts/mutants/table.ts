@@ -1,6 +1,7 @@
 import { BACKUP_MUTANTS } from './backup.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
+import { LANE_MUTANTS } from './lanes.js';
 import { LEASE_MUTANTS } from './leases.js';
 import { LONG_COMMAND_MUTANTS } from './long-commands.js';
 import { RAFT_MUTANTS } from './raft.js';
@@ -22,6 +23,7 @@ export const MUTANTS = [
   ...EVALUATION_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...LONG_COMMAND_MUTANTS,
+  ...LANE_MUTANTS,
   ...WATCH_MUTANTS,
   ...SHARD_MUTANTS,
   ...BACKUP_MUTANTS,

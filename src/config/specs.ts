@@ -275,6 +275,13 @@ export const OPTION_SPECS = {
   ),
 
   // The Redis protocol server.
+  redisOrder: {
+    type: 'enum',
+    values: ['connection', 'slot'],
+    default: 'connection',
+    dynamic: true,
+    help: 'Which pipelined Redis commands take effect in order: all of a connection, or only those on the same hash slot, which lets shared connections scale with the shards.',
+  },
   redisStaleReadMs: {
     ...duration(1000, { min: 0, max: HOUR }),
     dynamic: true,

@@ -198,6 +198,7 @@ function respLimits(options: Options, { maxBytes }: ClientMemory): Partial<RespL
     largeRequestBytes: maxBytes / 8,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,
+    order: options.redisOrder,
   };
 }
 

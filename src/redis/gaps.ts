@@ -29,15 +29,22 @@ function leavesGap(result: RoutedResponse): boolean {
 }
 
 export class Gaps {
-  /** The first failed command for each value of `PendingCommand.bucket`. */
-  readonly #failed = new Map<number | null, PendingCommand>();
+  /**
+   * For each value of `PendingCommand.bucket`, the commands whose replies end the gap: the first that
+   * failed, and those that were refused while in a lane. If later arrivals counted too, the gap would
+   * never end on a busy connection.
+   */
+  readonly #failed = new Map<number | null, PendingCommand[]>();
 
   /** @param result - The response to a request of the command, or what its handler threw. */
   onResult(command: PendingCommand, result: RoutedResponse): void {
+    if (!leavesGap(result)) return;
+    const wasInLane = command.lane !== null;
     // All later commands are refused already. A gap in this bucket would also stop its lane's earlier ones.
-    if (result === SKIPPED && this.#failed.has(null)) return;
-    if (leavesGap(result) && !this.#failed.has(command.bucket))
-      this.#failed.set(command.bucket, command);
+    if (result === SKIPPED && !wasInLane && this.#failed.has(null)) return;
+    const failed = this.#failed.get(command.bucket);
+    if (failed === undefined) this.#failed.set(command.bucket, [command]);
+    else if (wasInLane) failed.push(command);
   }
 
   /** Whether the commands left in a lane must be refused. A gap elsewhere is not ordered before them. */
@@ -46,14 +53,17 @@ export class Gaps {
   }
 
   /** Whether a command that was sent after the failed ones must be refused. */
-  refuses({ bucket }: PendingCommand): boolean {
+  refuses({ ordering }: PendingCommand): boolean {
     const failed = this.#failed;
-    return failed.size > 0 && (bucket === null || failed.has(null) || failed.has(bucket));
+    if (failed.size === 0) return false;
+    if (typeof ordering === 'string' || failed.has(null)) return true;
+    return ordering.some((bucket) => failed.has(bucket));
   }
 
   /** Call between pipelines. Forgets the failures that the client has been told about. */
   clearReported(): void {
     if (this.#failed.size === 0) return;
-    for (const [bucket, { isReplied }] of this.#failed) if (isReplied) this.#failed.delete(bucket);
+    for (const [bucket, commands] of this.#failed)
+      if (commands.every(({ isReplied }) => isReplied)) this.#failed.delete(bucket);
   }
 }

@@ -2,25 +2,20 @@
  * A lane is a queue of one connection's data commands that take effect in order. It has one request
  * in flight, because the router might retry an earlier request after a later one has succeeded. The
  * commands that queue up meanwhile form the next group.
- *
- * A connection to the standard port has one lane. On the cluster port each bucket has its own, which
- * orders the commands on a key and keeps every group within one shard.
+ * lane-table.ts assigns commands to lanes.
  */
 
 import type { RoutedResponse } from '../cluster/router/types.js';
-import { ITEMS_PER_STEP } from '../common/steps.js';
-import { planWait } from '../kv/commands/blocking.js';
 import type { Args } from '../kv/commands/spec.js';
 import {
-  isImportBatch,
   isPublishRequest,
   MAX_GROUP_BYTES,
   MAX_GROUP_MEMBERS,
   type Request,
 } from '../kv/request.js';
-import { keyBucket } from '../shard/slot.js';
-import type { Mode, QueuedCommand, TrackedCommand } from './client.js';
-import { type Ordering, type RegisteredCommand, register } from './registry.js';
+import type { QueuedCommand, TrackedCommand } from './client.js';
+import type { Ordering } from './ordering.js';
+import { type RegisteredCommand, register } from './registry.js';
 
 const PLACEHOLDER_ENTRY = register({
   kind: 'local',
@@ -41,12 +36,16 @@ export class PendingCommand {
   /** Null for a local command. */
   request: Request | null = null;
   next: PendingCommand | null = null;
+  /** Stays set after the command has left the lane. */
+  lane: Lane | null = null;
   nextInLane: PendingCommand | null = null;
   ordering: Ordering = 'barrier';
   /** The client's permissions have changed since the command was authorized. */
   needsAuthorization = false;
   /** A group with this command was refused as a whole, and the command may be the reason. */
   wasGroupRefused = false;
+  /** A command that this one waited for in another lane has failed, so this one must be refused. */
+  followsGap = false;
   /** Whether a request with this command is in flight. */
   isRouted = false;
   /** For an EXEC, the commands of its transaction. */
@@ -76,14 +75,16 @@ export class PendingCommand {
     this.arrivedAt = arrivedAt;
   }
 
-  /** The bucket within which the command is ordered, or null if it is ordered with all commands. */
+  /** The only bucket whose commands a failure of this one stops, or null if it stops all. */
   get bucket(): number | null {
-    return this.ordering === 'by-bucket' ? (this.request as Request).primaryBucket : null;
+    if (this.lane !== null) return this.lane.bucket;
+    const { ordering } = this;
+    return typeof ordering !== 'string' && ordering.length === 1 ? (ordering[0] as number) : null;
   }
 
   /** A command that may be refused stays out of groups, which can only be refused as a whole. */
   get mayJoinGroup(): boolean {
-    return !this.needsAuthorization && !this.wasGroupRefused;
+    return !this.needsAuthorization && !this.wasGroupRefused && !this.followsGap;
   }
 
   get argumentCount(): number {
@@ -104,25 +105,8 @@ export class PendingCommand {
   }
 }
 
-/** Returns how a data command or a transaction is ordered on its connection. */
-export function orderingOf(
-  mode: Mode,
-  { ordering }: RegisteredCommand,
-  request: Request,
-): Ordering {
-  if (request.kind !== 'command') return isImportBatch(request) ? 'barrier' : 'sequential';
-  if (request.spec.flags.includes('blocking') && planWait(request) !== null) return 'barrier';
-  if (ordering !== 'by-bucket') return ordering;
-  if (mode === 'standalone') return 'sequential';
-  const { keyIndexes, args, primaryBucket } = request;
-  const isInOneBucket =
-    keyIndexes.length <= ITEMS_PER_STEP &&
-    keyIndexes.every((at, i) => i === 0 || keyBucket(args[at] as Uint8Array) === primaryBucket);
-  return isInOneBucket ? 'by-bucket' : 'sequential';
-}
-
 export class Lane {
-  /** Null for the lane of `sequential` commands. */
+  /** Null for the sequential and the multi-bucket lane. */
   readonly bucket: number | null;
   /** The unfinished commands, including those in flight, linked by `nextInLane`. */
   head: PendingCommand | null = null;
@@ -137,6 +121,7 @@ export class Lane {
   }
 
   push(pending: PendingCommand): void {
+    pending.lane = this;
     if (this.#tail === null) this.head = pending;
     else this.#tail.nextInLane = pending;
     this.#tail = pending;
@@ -150,8 +135,12 @@ export class Lane {
     return first;
   }
 
-  /** Returns the commands to send next, which stay in the lane. The lane must not be empty. */
-  nextGroup(): PendingCommand[] {
+  /**
+   * Returns the commands to send next, which stay in the lane. The lane must not be empty.
+   *
+   * @param isBlocked - Ends the group before a command. It must be false for the first.
+   */
+  nextGroup(isBlocked: (command: PendingCommand) => boolean): PendingCommand[] {
     const first = this.head as PendingCommand;
     if (first.nextInLane === null || !first.mayJoinGroup) return [first];
     const group: PendingCommand[] = [];
@@ -161,7 +150,7 @@ export class Lane {
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
       const isFull = bytes > MAX_GROUP_BYTES || group.length === this.#maxMembers;
-      if (next !== first && (isFull || !next.mayJoinGroup)) break;
+      if (next !== first && (isFull || !next.mayJoinGroup || isBlocked(next))) break;
       if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);
     }

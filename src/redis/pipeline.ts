@@ -3,7 +3,7 @@
  *
  * Data commands wait in lanes (see lane.ts), which send them in groups. A barrier (a blocking,
  * keyspace-wide or multi-step local command) waits for all earlier commands and holds back later
- * ones. A command whose `Ordering` differs from that of the running commands waits in the same way,
+ * ones. A command whose lane cannot overlap the running ones (see lane-table.ts) waits in the same way,
  * and then joins its lane.
  *
  * reply-queue.ts writes the replies in request order, and gaps.ts decides what may run after a failure.
@@ -41,11 +41,12 @@ import {
   UNTIL_PIPELINE_END,
 } from './commands/transactions.js';
 import { Gaps, mayHaveApplied, SKIPPED } from './gaps.js';
-import { Lane, orderingOf, PendingCommand } from './lane.js';
+import { type Lane, PendingCommand } from './lane.js';
+import { LaneTable } from './lane-table.js';
 import { feedMonitors } from './monitor.js';
+import { orderingOf } from './ordering.js';
 import {
   type LocalSpec,
-  type Ordering,
   type RegisteredCommand,
   type RespContext,
   resolveCommand,
@@ -82,14 +83,10 @@ export class Pipeline implements Requester {
   readonly #client: Client;
   readonly #out: ReplyWriter;
   readonly #connection: ClientControl;
-  readonly #sequentialLane = new Lane(null);
-  /** The cluster port's lanes that have commands. */
-  readonly #bucketLanes = new Map<number, Lane>();
+  readonly #lanes = new LaneTable();
   /** The lanes that have commands but no request in flight. */
   #readyLanes: Lane[] = [];
   readonly #gaps = new Gaps();
-  /** The number of commands in lanes. */
-  #runningCount = 0;
   /** The last command, while it must wait for the earlier ones or runs alone. No other is accepted. */
   #barrier: PendingCommand | null = null;
   #barrierRunning = false;
@@ -99,10 +96,6 @@ export class Pipeline implements Requester {
   #mayBlock = true;
   #hasInputEnded = false;
   #isMuted = false;
-  /** The ordering that all running commands have in common. */
-  #ordering: Ordering = 'sequential';
-  /** Until this `sequential` command completes, `by-bucket` commands join its lane. */
-  #lastSequential: PendingCommand | null = null;
   /** Immediate replies since the last clock check. */
   #immediateReplies = 0;
   /** Whether the pipeline accepts no command until the scheduler's next time slice. */
@@ -341,7 +334,7 @@ export class Pipeline implements Requester {
     const client = this.#client;
     const { entry, args } = pending;
     pending.request = request;
-    pending.ordering = orderingOf(client.mode, entry, request);
+    pending.ordering = orderingOf(request, client.mode, this.#context.limits.order);
     // Before any redirect, which would make the client run the command on another node.
     if (this.#gaps.refuses(pending)) {
       this.replies.push(pending);
@@ -368,26 +361,13 @@ export class Pipeline implements Requester {
 
   /** Returns false if the command is a barrier, or cannot overlap the running commands. */
   #joinLane(pending: PendingCommand): boolean {
-    const own = pending.ordering;
-    if (own === 'barrier') return false;
-    // Otherwise, alternating between the two orderings would cost a round trip per command.
-    const ordering = this.#lastSequential === null ? own : 'sequential';
-    if (this.#runningCount > 0 && ordering !== this.#ordering) return false;
-    if (own === 'sequential') this.#lastSequential = pending;
-    pending.ordering = ordering;
-    this.#ordering = ordering;
-    this.#runningCount++;
-    const lane = this.#laneOf(pending.bucket);
-    if (lane.head === null) this.#readyLanes.push(lane);
-    lane.push(pending);
-    return true;
+    const lane = this.#lanes.add(pending);
+    if (lane?.head === pending) this.#readyLanes.push(lane);
+    return lane !== null;
   }
 
   #completeFirst(lane: Lane, result: RoutedResponse): void {
-    const pending = lane.shift();
-    this.#runningCount--;
-    if (pending === this.#lastSequential) this.#lastSequential = null;
-    this.#complete(pending, result);
+    this.#complete(this.#lanes.shift(lane), result);
   }
 
   #track(pending: PendingCommand, request: Request): void {
@@ -395,18 +375,9 @@ export class Pipeline implements Requester {
     if (tracker !== null) pending.tracked = this.#context.tracking.begin(tracker, request);
   }
 
-  #laneOf(bucket: number | null): Lane {
-    if (bucket === null) return this.#sequentialLane;
-    let lane = this.#bucketLanes.get(bucket);
-    if (lane === undefined) {
-      lane = new Lane(bucket);
-      this.#bucketLanes.set(bucket, lane);
-    }
-    return lane;
-  }
-
   #maySend(lane: Lane): boolean {
     if (this.replies.isEncoding || this.#connection.awaitsMemory) return false;
+    if (this.#lanes.isBlocked(lane.head as PendingCommand)) return false;
     const room = this.#context.limits.unsentBytes - this.#connection.unsentBytes;
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
     if (lane.head === this.replies.head) return room + this.replies.bufferedBytes > 0;
@@ -414,8 +385,12 @@ export class Pipeline implements Requester {
   }
 
   #send(lane: Lane): void {
-    const group = lane.nextGroup();
+    const group = lane.nextGroup(this.#lanes.isBlocked);
     const first = group[0] as PendingCommand;
+    if (first.followsGap) {
+      this.#onResponse(lane, group, SKIPPED);
+      return;
+    }
     const work =
       group.length === 1
         ? (first.request as Request)
@@ -445,9 +420,11 @@ export class Pipeline implements Requester {
       lane.onResponse(group.length, response.length);
       for (const reply of response) this.#completeFirst(lane, reply);
     }
-    if (this.#gaps.isInLane(lane)) while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
+    if (this.#gaps.isInLane(lane)) {
+      this.#lanes.markDependents(lane);
+      while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
+    }
     if (lane.head !== null) this.#readyLanes.push(lane);
-    else if (lane.bucket !== null) this.#bucketLanes.delete(lane.bucket);
     this.#onProgress();
   }
 
@@ -458,7 +435,7 @@ export class Pipeline implements Requester {
   #shouldReread(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
     const mayWait = this.#context.pool.memory.isLow && group.every(isPlainRead);
     if (mayWait && !this.#connection.admitReply(resultBytes(response))) return true;
-    if (lane.head === this.replies.head || lane.bucket === null) return false;
+    if (lane.head === this.replies.head || lane === this.#lanes.sequentialLane) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
     const bytes = this.#connection.unsentBytes + resultBytes(response);

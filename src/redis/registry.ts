@@ -36,22 +36,12 @@ import { type CommandInfo, newCommandStats, type RespStats } from './stats.js';
 import type { Tracking } from './tracking.js';
 import type { RespLimits, RespServerOptions } from './types.js';
 
-/**
- * How a pipeline orders a data command. Commands of different kinds never overlap.
- *
- * - `sequential`: after the previous command, or in one group with it.
- * - `by-bucket`: on the cluster port, sequential among the commands on the bucket of its keys.
- * - `barrier`: alone. A command that may block is also a barrier.
- */
-export type Ordering = 'sequential' | 'by-bucket' | 'barrier';
-
 export interface RegisteredCommand extends CommandInfo {
   readonly spec: RespSpec;
   readonly acl: AclCommand;
   /** Number of tokens before the arguments: 2 for a subcommand. */
   readonly nameTokens: 1 | 2;
   readonly isKeyspaceWide: boolean;
-  readonly ordering: Ordering;
   /** Argument index of the key of a single-key command; otherwise -1. */
   readonly singleKeyIndex: number;
   readonly subcommands: ReadonlyMap<string, RegisteredCommand> | null;
@@ -59,12 +49,6 @@ export interface RegisteredCommand extends CommandInfo {
   readonly subentries: readonly RegisteredCommand[];
   /** Runs when a container command is called without a subcommand. */
   readonly bare: RegisteredCommand | null;
-}
-
-function orderingOf(spec: RespSpec): Ordering {
-  if (spec.kind !== 'data') return 'barrier';
-  if (spec.group === 'pubsub' || spec.hasUndeclaredKeys) return 'sequential';
-  return (spec.keys ?? spec.movableKeys) === undefined ? 'barrier' : 'by-bucket';
 }
 
 const byName = (entries: readonly RegisteredCommand[]) =>
@@ -88,7 +72,6 @@ export function register(spec: RespSpec, container: string | null = null): Regis
       spec.kind === 'data'
         ? spec.handler === undefined
         : spec.kind === 'local' && spec.isKeyspaceWide === true,
-    ordering: orderingOf(spec),
     singleKeyIndex: single ? keys.first - nameTokens : -1,
     subcommands: isContainer ? byName(subentries) : null,
     subentries,

@@ -53,6 +53,8 @@ export interface RespLimits extends RequestLimits {
   readonly timeoutMs: number;
   /** Maximum staleness of reads after READONLY. */
   readonly staleReadMs: number;
+  /** The `redisOrder` setting. See ordering.ts. */
+  readonly order: 'connection' | 'slot';
 }
 
 const KIB = 1024;
@@ -86,6 +88,7 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   keysReplyBytes: 1024 * MIB,
   timeoutMs: 5000,
   staleReadMs: 1000,
+  order: 'connection',
 };
 
 /** This node's identity and its view of the cluster, for INFO, CLUSTER and SENTINEL. */

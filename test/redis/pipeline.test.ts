@@ -46,6 +46,12 @@ async function serve(fake: FakeServer, names: string, response?: RoutedResponse)
   else fake.router.held[0]?.respond(response);
 }
 
+async function untilReceived(fake: FakeServer, name: string): Promise<void> {
+  const observer = await RespClient.connect(fake.address);
+  cleanups.push(() => observer.close());
+  await expect.poll(() => observer.call('CLIENT', 'LIST')).toContain(`cmd=${name}`);
+}
+
 const UNKNOWN = new RkvError('OUTCOME_UNKNOWN', 'the deadline passed');
 const NO_LEADER = new RkvError('NO_LEADER', 'no leader');
 const unknown = expect.stringMatching(/^-UNKNOWNOUTCOME/);
@@ -86,12 +92,16 @@ async function read(client: RespClient, count: number): Promise<Plain[]> {
 const counted = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
 describe('a pipeline', () => {
-  it.each(['address', 'clusterAddress'] as const)(
-    'matches sequential execution in any shard completion order: %s',
-    async (port) => {
+  it.each([
+    ['address', 'connection'],
+    ['clusterAddress', 'connection'],
+    ['address', 'slot'],
+  ] as const)(
+    'matches sequential execution in any shard completion order: %s, order per %s',
+    async (port, order) => {
       await fc.assert(
         fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
-          const batched = await open(randomOrder(seed), {}, port);
+          const batched = await open(randomOrder(seed), { order }, port);
           const sequential = await open();
           const expected: Plain[] = [];
           for (const tokens of commands) expected.push(await sequential.client.call(...tokens));
@@ -109,9 +119,7 @@ describe('a pipeline', () => {
     await until(() => fake.router.held.length === 1);
     expect(fake.router.held[0]?.work.kind).toBe('command');
     client.send('SET b 1\r\nGET a\r\n');
-    const observer = await RespClient.connect(fake.address);
-    cleanups.push(() => observer.close());
-    await expect.poll(() => observer.call('CLIENT', 'LIST')).toContain('cmd=get');
+    await untilReceived(fake, 'get');
     await serve(fake, 'set');
     await serve(fake, 'set get');
     expect(await read(client, 3)).toEqual(['+OK', '+OK', '1']);
@@ -349,5 +357,105 @@ describe('on the cluster port', () => {
     await serve(fake, 'incr');
     await serve(fake, 'incr');
     expect(await replies).toEqual([clusterDown, skipped, 1, 2]);
+  });
+});
+
+describe('with order per slot', () => {
+  const openPerSlot = () => open('manual', { order: 'slot' });
+
+  /** Waits for as many requests as expected, and checks their commands. */
+  async function expectInFlight(fake: FakeServer, ...expected: string[]): Promise<void> {
+    await until(() => fake.router.held.length >= expected.length);
+    expect(inFlight(fake)).toEqual(expected);
+  }
+
+  it('a multi-key command holds up only the commands on its buckets', async () => {
+    const { fake, client } = await openPerSlot();
+    const replies = client.pipeline(split('SET a 1', 'MGET a b', 'INCR b', 'DECR f'));
+    await expectInFlight(fake, 'set', 'decr');
+    fake.router.held[0]?.finish();
+    await expectInFlight(fake, 'decr', 'mget incr');
+    for (const held of fake.router.held.toReversed()) held.finish();
+    expect(await replies).toEqual(['+OK', ['1', null], 1, -1]);
+  });
+
+  it('a group of multi-key commands ends before one that must wait', async () => {
+    const { fake, client } = await openPerSlot();
+    const replies = client.pipeline(split('MGET a b', 'DEL a b', 'INCR f', 'EXISTS a f'));
+    await expectInFlight(fake, 'mget del', 'incr');
+    for (const held of [...fake.router.held]) held.finish();
+    await serve(fake, 'exists');
+    expect(await replies).toEqual([[null, null], 0, 1, 1]);
+
+    client.send('GET a\r\nGET b\r\n');
+    await expectInFlight(fake, 'get', 'get');
+  });
+
+  it('a busy bucket returns to its own lane', async () => {
+    const { fake, client } = await openPerSlot();
+    client.send('MGET a b\r\nINCR a\r\nINCR b\r\n');
+    await serve(fake, 'mget incr incr', [[null, null]]);
+    client.send('DECR a\r\nDECR b\r\n');
+    await untilReceived(fake, 'decr');
+    await serve(fake, 'incr');
+    await serve(fake, 'incr');
+    await expectInFlight(fake, 'decr', 'decr');
+  });
+
+  it('a failure does not stop a multi-key command on other buckets', async () => {
+    const { fake, client } = await openPerSlot();
+    client.send('GET c\r\nINCR a\r\n');
+    await expectInFlight(fake, 'get', 'incr');
+    fake.router.held[1]?.respond(NO_LEADER);
+    client.send('MGET b f\r\n');
+    await expectInFlight(fake, 'get', 'mget');
+  });
+
+  it('a key stays refused until the client has been told of its failed write', async () => {
+    const { fake, client } = await openPerSlot();
+    client.send('MSET a 1 b 1\r\nGET f\r\nMSET c 1 d 1\r\n');
+    await expectInFlight(fake, 'mset mset', 'get');
+    fake.router.held[0]?.respond(UNKNOWN);
+    expect(await read(client, 1)).toEqual([unknown]);
+    client.send('SET c 2\r\n');
+    await untilReceived(fake, 'set');
+    await serve(fake, 'get');
+    expect(await read(client, 3)).toEqual([null, unknown, skipped]);
+  });
+
+  it('a transaction is ordered by its keys', async () => {
+    const { fake, client } = await openPerSlot();
+    client.send('MULTI\r\nINCR a\r\nEXPIRE a 60\r\nEXEC\r\nGET a\r\nDECR f\r\n');
+    await expectInFlight(fake, 'incr expire get', 'decr');
+  });
+
+  it.each([
+    'EVAL return(1) 1 b',
+    'SORT b BY a*',
+    'SPUBLISH b m',
+    'MULTI,INCR b,PUBLISH c m,EXEC',
+    'MULTI,INCR b,EVAL return(1) 1 b,EXEC',
+  ])('%s waits for every earlier command', async (lines) => {
+    const { fake, client } = await openPerSlot();
+    const replies = client.pipeline(split('MSET a 1 f 1', ...lines.split(',')));
+    await serve(fake, 'mset', NO_LEADER);
+    expect((await replies).at(-1)).toEqual(skipped);
+  });
+
+  it('a failure stops the commands that are ordered after it through a multi-key command', async () => {
+    const { fake, client } = await openPerSlot();
+    client.send('INCR a\r\nMGET b f\r\nRENAME a b\r\nINCR b\r\n');
+    await expectInFlight(fake, 'incr', 'mget');
+    fake.router.held[0]?.respond(UNKNOWN);
+    // The failure is reported, and so forgotten, before the RENAME has its turn.
+    expect(await read(client, 1)).toEqual([unknown]);
+    await serve(fake, 'mget');
+    expect(await read(client, 1)).toEqual([[null, null]]);
+    expect(inFlight(fake)).toEqual([]);
+    expect(await read(client, 2)).toEqual([skipped, skipped]);
+
+    const next = client.call('INCR', 'b');
+    await serve(fake, 'incr');
+    expect(await next).toBe(1);
   });
 });

@@ -157,6 +157,7 @@ const TRANSACTION_COVERAGE: readonly string[] = [
   ),
   ...TRANSACTION_OPERATIONS.map((name) => `operation: ${name}`),
   ...['group', 'completed', 'failed'].map((what) => `pipeline: ${what}`),
+  ...['completed', 'failed'].map((what) => `pipeline: ${what} with order per slot`),
   ...CHUNK_PHASES.flatMap((phase) => CHUNK_EVENTS.map((event) => `chunks ${phase}: ${event}`)),
   ...['apply', 'drop'].map((step) => `chunks: ${step} in recovery`),
   ...['running', 'staging', 'too late'].map((phase) => `cancel: ${phase}`),

@@ -201,6 +201,12 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
 const times = <T>(length: number, create: (index: number) => T): T[] =>
   Array.from({ length }, (_, index) => create(index));
 
+/** Whether a pipeline keeps its order only if its keys share a hash tag. */
+async function ordersPerSlot(client: Client): Promise<boolean> {
+  const { settings } = await client.admin.settings();
+  return settings.some(({ name, value }) => name === 'redisOrder' && value === 'slot');
+}
+
 /**
  * @param connections - One per node, each preferring a different endpoint. gRPC workloads share them.
  * @param redisClient - Null if the nodes have no Redis listener.
@@ -220,6 +226,7 @@ async function run(
   const createClient = via === 'redis' && redisClient ? redisClient : grpcClient;
   const clients = times(options.clients + TRANSACTION_CLIENTS, createClient);
   const orderingClients = verify && redisClient ? times(ORDERING_CLIENTS, redisClient) : null;
+  const orderingPrefix = (await ordersPerSlot(client)) ? '{order}' : 'order';
   const beginUs = nowUs();
   const stats = new RunStats(beginUs, rates.keys());
   const checker = new HistoryChecker();
@@ -232,7 +239,7 @@ async function run(
   });
   const transactionClients = clients.slice(options.clients);
   const transactions = new TransactionWorkload(transactionClients, `${prefix}txn:`, seed);
-  const orderingKeys = times(ORDERING_KEYS, (index) => `${prefix}order:${index}`);
+  const orderingKeys = times(ORDERING_KEYS, (index) => `${prefix}${orderingPrefix}:${index}`);
   const inject = async (fault: Fault): Promise<void> => {
     const callUs = nowUs();
     log(describeFault(fault));

@@ -4,7 +4,7 @@ import { PROBE_DATABASE } from '../../../src/api/limits.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import type { Operation } from '../../../src/kv/operation.js';
 import { groupRequest, toRequest } from '../../../src/kv/request.js';
-import { orderingOf } from '../../../src/redis/lane.js';
+import { orderingOf } from '../../../src/redis/ordering.js';
 import { revision } from '../../../src/shard/ids.js';
 import { bucketOf, command, Driver, lockOperation } from '../driver.js';
 
@@ -75,7 +75,7 @@ it('lets probes through, and has a pipeline send its requests separately', async
   expect(await shard.send({ ...parse('set p 1'), database: PROBE_DATABASE })).toBe('OK');
   const group = groupRequest(['get a', 'incr a'].map(parse).map(toRequest));
   expect(await shard.send(group)).toBe('IMPORTING');
-  expect(orderingOf('standalone', {} as never, toRequest(exec('rkv.import 1')))).toBe('barrier');
+  expect(orderingOf(toRequest(exec('rkv.import 1')), 'standalone', 'connection')).toBe('barrier');
 });
 
 it('waits for a reader before an abort, but not before a cutover', async () => {

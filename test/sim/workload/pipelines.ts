@@ -7,7 +7,7 @@ import { RkvError } from '../../../src/api/errors.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { EMPTY_BYTES } from '../../../src/common/bytes.js';
 import { commandsOf } from '../../../src/kv/request.js';
-import type { RespServerOptions } from '../../../src/redis/types.js';
+import type { RespLimits, RespServerOptions } from '../../../src/redis/types.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
 import type { RespValue } from '../../redis/support/resp-value.js';
 import type { Cluster } from '../cluster.js';
@@ -17,6 +17,7 @@ import type { Rng } from '../world/rng.js';
 import { toText } from './operation.js';
 
 export type Command = readonly (string | number)[];
+type Order = RespLimits['order'];
 
 /** One key in each quarter of the slots. */
 export const ORDERED_KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
@@ -32,7 +33,10 @@ export class PipelineWorkload {
   readonly #cluster: Cluster;
   readonly #order: ConnectionOrder;
   readonly #rng: Rng;
-  readonly #ports = new WeakMap<RespServerOptions, RedisPort>();
+  readonly #ports = {
+    connection: new WeakMap<RespServerOptions, RedisPort>(),
+    slot: new WeakMap<RespServerOptions, RedisPort>(),
+  };
   #nextBit = 0;
   #isStopped = false;
 
@@ -77,9 +81,10 @@ export class PipelineWorkload {
 
   #write(): void {
     const bit = this.#nextBit++;
-    const commands = ORDERED_KEYS.flatMap((key) => {
+    const order = bit % 3 === 2 ? 'slot' : 'connection';
+    const commands = ORDERED_KEYS.flatMap((key, i) => {
       const set = ['SETBIT', key, bit, 1];
-      return this.#rng.pick<Command[]>([
+      const write = this.#rng.pick<Command[]>([
         [set],
         [set],
         [['MGET', ...PADDING_KEYS, key], set],
@@ -88,14 +93,21 @@ export class PipelineWorkload {
         // A local command makes the transaction a barrier.
         [['MULTI'], set, ['PING'], ['EXEC']],
       ]);
+      // With order per slot, only a command on both keys orders their writes.
+      const needsLink = order === 'slot' && i > 0;
+      return needsLink ? [['EXISTS', ORDERED_KEYS[i - 1] as string, key], ...write] : write;
     });
-    this.send(commands, (replies) => this.#onWritten(bit, commands, replies));
+    const onReplies = (replies: readonly RespValue[]): void => {
+      const outcome = replies.some(({ kind }) => kind === 'error') ? 'failed' : 'completed';
+      const kind = order === 'slot' ? `${outcome} with order per slot` : outcome;
+      this.#cluster.coverage.hitKind('pipeline', kind);
+      this.#onWritten(bit, commands, replies);
+    };
+    this.send(commands, onReplies, undefined, order);
   }
 
   #onWritten(bit: number, commands: readonly Command[], replies: readonly RespValue[]): void {
     const cluster = this.#cluster;
-    const hasFailed = replies.some(({ kind }) => kind === 'error');
-    cluster.coverage.hitKind('pipeline', hasFailed ? 'failed' : 'completed');
     if (this.#order.exempt.has(bit)) return;
     for (const [i, reply] of replies.entries()) {
       if (commands[i]?.[0] === 'GETBIT' && reply.kind === 'integer' && Number(reply.value) !== 1)
@@ -111,12 +123,16 @@ export class PipelineWorkload {
     commands: readonly Command[],
     done: (replies: readonly RespValue[]) => void,
     node = this.#rng.pick(this.#cluster.entryNodes),
+    order: Order = 'connection',
   ): void {
     const { timeline } = this.#cluster;
     const { process, resp } = node.running ?? {};
     if (!node.serving || !process || !resp) return;
     const replies: RespValue[] = [];
-    const connection = this.#portOf(resp)((reply) => {
+    const connection = this.#portOf(
+      resp,
+      order,
+    )((reply) => {
       if (!process.alive || replies.push(reply) < commands.length) return;
       process.defer(() => connection.onClose());
       timeline.after(1, null, 'pipeline', () => done(replies));
@@ -139,15 +155,15 @@ export class PipelineWorkload {
     return [bytes.subarray(0, cut), bytes.subarray(cut)];
   }
 
-  #portOf(options: RespServerOptions): RedisPort {
+  #portOf(options: RespServerOptions, order: Order): RedisPort {
     const port =
-      this.#ports.get(options) ??
+      this.#ports[order].get(options) ??
       openRedisPort({
         ...options,
         router: this.#observe(options.router),
-        limits: { ...options.limits, inFlight: this.#rng.pick(IN_FLIGHT_LIMITS) },
+        limits: { ...options.limits, order, inFlight: this.#rng.pick(IN_FLIGHT_LIMITS) },
       });
-    this.#ports.set(options, port);
+    this.#ports[order].set(options, port);
     return port;
   }
 
