@@ -61,6 +61,8 @@ export interface KeySnapshot extends SourceKey {
 export interface ReadItem extends BucketItem {
   readonly key: KeyId;
   readonly maxValueBytes: number;
+  /** For a lock: the attempt does not expect to write this key. */
+  readonly isShared?: true | undefined;
   /** For a validation: at most the shard's revision when the key was read. */
   readonly readAt?: Revision;
   /** Pages of the key's tree. None are returned if the key no longer has this revision. */
@@ -92,6 +94,7 @@ export type Operation =
       /** Identifies one attempt at a transaction. */
       readonly id: string;
       readonly leaseMs: number;
+      /** `shared` is for a read-only attempt. With `exclusive`, single items can still be shared. */
       readonly mode: 'shared' | 'exclusive';
       /** If false, waits only for intents. */
       readonly waits: boolean;
@@ -224,6 +227,8 @@ export interface OperationResults {
   /** After any outcome but `prepared`, the grant is revoked. */
   prepare:
     | { readonly outcome: 'prepared' | 'conflict' | 'key-expired' }
+    /** The attempt writes a key that it holds in shared mode, or shares one that has expired. */
+    | { readonly outcome: 'needs-exclusive' }
     /** An earlier try of the request with this ID has committed. */
     | { readonly outcome: 'duplicate'; readonly requestId: RequestId; readonly result: Result }
     | { readonly outcome: 'refused'; readonly code: ErrorCode; readonly message: string };

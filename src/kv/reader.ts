@@ -26,6 +26,7 @@ import {
   type ShardWork,
 } from './operation.js';
 import { fromKeyId } from './participant/intent.js';
+import { isEmptyScope } from './participant/lock-scope.js';
 import { RemoteReads } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
@@ -140,7 +141,7 @@ export class Reader {
       const held = time.hasWaitedForLocks ? [] : table.all();
       const now = Math.max(time.now, state.descriptor.clusterTime);
       const locks = held
-        .filter(({ state, keys, ranges }) => state !== 'chunk' && keys.length + ranges.length > 0)
+        .filter((lock) => lock.state !== 'chunk' && !isEmptyScope(lock))
         .concat(table.chunkedIntents(), table.locksOnExpiredKeys(now));
       if (locks.length > 0) return { kind: 'locked', locks };
     }

@@ -92,6 +92,7 @@ let evaluatorCount = 0;
 /** Requests that reach a leader together. */
 export interface WriteStep {
   readonly time: number;
+  readonly clusterVersion?: number;
   readonly writes: readonly {
     readonly command: Command | ShardWork;
     readonly requestId: RequestId | null;
@@ -101,7 +102,7 @@ export interface WriteStep {
 /** Evaluates writes into the payload of one entry. Those after a barrier are left out. */
 export async function evaluateStep(
   machine: StateMachine,
-  { time, writes }: WriteStep,
+  { time, clusterVersion = 0, writes }: WriteStep,
   evaluator = new Evaluator(machine, `leader${evaluatorCount++}`),
 ) {
   const now = at(Math.max(time, machine.clusterTime));
@@ -110,7 +111,11 @@ export async function evaluateStep(
   let loads = 0;
   const requests = writes.map(({ command, requestId }) => ({ work: toWork(command), requestId }));
   while (outcomes.length < writes.length && !batches.at(-1)?.clears.length) {
-    const evaluation = evaluator.evaluate(requests[outcomes.length]!, { now, wallOffsetMs: 0 });
+    const evaluation = evaluator.evaluate(requests[outcomes.length]!, {
+      now,
+      wallOffsetMs: 0,
+      clusterVersion,
+    });
     if (evaluation.kind === 'loading') {
       loads++;
       await evaluation.loaded;
@@ -138,6 +143,7 @@ export class Driver {
   readonly machine: StateMachine;
   readonly evaluator: Evaluator;
   time: number;
+  clusterVersion = 0;
   term = 1 as Term;
   readonly #options: DriverOptions;
   readonly #kill: () => Promise<void>;
@@ -180,6 +186,7 @@ export class Driver {
   async crash(): Promise<Driver> {
     await this.#kill();
     const driver = await Driver.open({ ...this.#options, time: this.time });
+    driver.clusterVersion = this.clusterVersion;
     driver.#sequence = this.#sequence;
     return driver;
   }
@@ -219,7 +226,8 @@ export class Driver {
 
   /** Evaluates a write without applying it. Proposals must be committed in order. */
   async propose(request: Command | ShardWork, requestId = this.nextRequestId()) {
-    const step = { time: this.time, writes: [{ command: request, requestId }] };
+    const { time, clusterVersion } = this;
+    const step = { time, clusterVersion, writes: [{ command: request, requestId }] };
     const { payload, outcomes, loads } = await evaluateStep(this.machine, step, this.evaluator);
     const commit = async (): Promise<void> => {
       // A leader applies the payload that it evaluated. A follower, like `apply`, decodes it.
@@ -240,7 +248,7 @@ export class Driver {
     const request = { work: lockOperation(id, keys, options), requestId: null };
     const evaluation = this.evaluator.evaluate(
       request,
-      { now: at(this.time), wallOffsetMs: 0 },
+      { now: at(this.time), wallOffsetMs: 0, clusterVersion: this.clusterVersion },
       [],
       false,
     );

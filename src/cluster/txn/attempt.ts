@@ -38,7 +38,7 @@ import {
   type KeyId,
   type KeyIdRange,
 } from '../../kv/participant/intent.js';
-import { inRanges } from '../../kv/participant/lock-table.js';
+import { inRanges } from '../../kv/participant/lock-scope.js';
 import type { Refusal } from '../../kv/participant/participant.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Revision } from '../../shard/ids.js';
@@ -665,5 +665,7 @@ export function refusalOutcome(
   if (error !== null && !hasConflict) return { kind: 'failed', error };
   if (refusals.some(({ outcome }) => outcome === 'key-expired'))
     return { kind: 'key-expired', hasListedKeys };
+  if (refusals.some(({ outcome }) => outcome === 'needs-exclusive'))
+    return { kind: 'needs-exclusive' };
   return refusals.length > 0 ? CONFLICT : null;
 }

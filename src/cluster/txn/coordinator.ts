@@ -16,8 +16,9 @@ import type { MonoMs } from '../../common/time.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { mutationBytes } from '../../kv/handler/source.js';
+import { declaredLocks } from '../../kv/participant/declared-locks.js';
 import { INLINE_VALUE_BYTES } from '../../kv/participant/remote-reads.js';
-import { commandsOf, isBlindWrite, namedKeys } from '../../kv/request.js';
+import { commandsOf, isBlindWrite } from '../../kv/request.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
@@ -29,7 +30,7 @@ import {
   MAX_WHOLE_GROUP_RUNS,
 } from './limits.js';
 import { WorkerRunner } from './long/worker-runner.js';
-import { type Fetched, RemoteSource, toBucketKey } from './remote-source.js';
+import { type Fetched, RemoteSource } from './remote-source.js';
 import { type Identity, NO_ID, type Outcome, Transaction, timedOut } from './transaction.js';
 
 function inheritedIdentity({ mayBeApplied, requestId, end }: Handover): Identity {
@@ -78,7 +79,7 @@ export class Coordinator {
     txn.waitingSince = handover.waitingSince;
     if (handover.reason === 'over-budget') txn.next({ kind: 'over-budget' });
     else {
-      const listing = mapInSteps(namedKeys(work), toBucketKey);
+      const listing = mapInSteps(declaredLocks(work), (lock) => lock);
       const keys = runSliced(scheduler, work.argumentCount, listing);
       txn.footprint = { keys: keys instanceof Promise ? await keys : keys, queries: [] };
     }
@@ -205,7 +206,8 @@ export class EventLoopRunner {
       return started && { kind: 'ran', result: mode.result, writes: [] };
     }
     const valueBytes = [...commandsOf(request.work)].every(isBlindWrite) ? 0 : INLINE_VALUE_BYTES;
-    const plan = () => source.firstFetches(footprint, valueBytes);
+    const sharesLocks = this.#txn.sharesLocks && attempt.lockMode === 'exclusive';
+    const plan = () => source.firstFetches(footprint, valueBytes, sharesLocks);
     let fetches = footprint.keys.length > ITEMS_PER_STEP ? await scheduler.runTimed(plan) : plan();
     for (let runs = 0; runs < EVENT_LOOP_LIMITS.runs; runs++) {
       this.#checkLimits();

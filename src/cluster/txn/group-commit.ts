@@ -1,13 +1,14 @@
 /**
  * Queues a node's transactions by key, and combines those that wait together into a group. At most
- * one transaction per node then competes for a lock, and a hot key costs one commit per group instead
- * of one per request. Correctness does not depend on the queue's order.
+ * one transaction per node then competes for an exclusive lock, and a hot key costs one commit per group
+ * instead of one per request. Transactions that only read a key do not wait for each other. Correctness does
+ * not depend on the queue's order.
  *
  * A transaction takes the first of these steps that applies:
  *
  * 1. It joins an open group, and gets its outcome from the group's commit.
  * 2. If others are queued for its keys, it waits for them. Meanwhile it keeps a group open for the
- *    requests that share a key with a member.
+ *    requests that contend with a member for a key.
  * 3. If the node is under load, it waits for one iteration of the event loop. Meanwhile it keeps a
  *    group open for the requests that span the same shards.
  * 4. It runs at once.
@@ -20,7 +21,7 @@ import { fromRecorded, isGroupResult, type Result } from '../../api/reply.js';
 import { isSameRequest, type RequestId } from '../../api/request.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { NameMap } from '../../common/map-key.js';
-import type { KeyId } from '../../kv/participant/intent.js';
+import type { KeyLock } from '../../kv/participant/declared-locks.js';
 import {
   type GroupMember,
   groupRequest,
@@ -85,49 +86,80 @@ function clientIdsOf({
   return [{ index: 0, requestId: clientId, bucket: request.work.primaryBucket }];
 }
 
-const keysOf = ({ footprint }: Transaction): KeyId[] =>
-  footprint.keys.slice(0, MAX_QUEUED_KEYS).map(({ id }) => id);
+function keysOf({ footprint, sharesLocks }: Transaction): KeyLock[] {
+  const keys = footprint.keys.slice(0, MAX_QUEUED_KEYS);
+  return sharesLocks ? keys : keys.map(({ id, bucket }) => ({ id, bucket, isShared: false }));
+}
 
-/** A place in the FIFO queues of some keys. Each queue is represented only by its last ticket. */
+/** The end of one key's queue. */
+interface Tail {
+  /** The last ticket that wants the key exclusively, until it is released. */
+  writer: Ticket | null;
+  /** The later tickets, which share the key. */
+  readonly readers: Ticket[];
+}
+
+/**
+ * A place in the FIFO queues of some keys. A reader waits for the last writer before it, and a writer
+ * also for the readers in between, so neither can starve.
+ */
 class Ticket {
   /** Resolve when the tickets directly ahead of this one are released. */
   readonly ahead = new Set<Promise<void>>();
-  readonly #tails: NameMap<Ticket>;
-  readonly #keys: KeyId[] = [];
+  readonly #tails: NameMap<Tail>;
+  readonly #keys: KeyLock[] = [];
   #onReleased!: () => void;
   readonly #released = new Promise<void>((resolve) => {
     this.#onReleased = resolve;
   });
 
-  /** @param tails - The last ticket for each key, shared by all tickets. */
-  constructor(tails: NameMap<Ticket>, keys: readonly KeyId[]) {
+  /** @param tails - By key, shared by all tickets. */
+  constructor(tails: NameMap<Tail>, keys: readonly KeyLock[]) {
     this.#tails = tails;
     for (const key of keys) {
-      const tail = tails.get(key);
-      // A request may name a key twice.
-      if (tail !== undefined && tail !== this) this.ahead.add(tail.#released);
+      for (const other of this.#conflicts(key)) this.ahead.add(other.#released);
       this.#append(key);
     }
   }
 
-  /** Whether no other ticket is last in the queue of any of the keys. */
-  canClaim(keys: readonly KeyId[]): boolean {
-    return keys.every((key) => (this.#tails.get(key) ?? this) === this);
+  /** Whether the ticket could take all the keys without waiting. */
+  canClaim(keys: readonly KeyLock[]): boolean {
+    return keys.every((key) => this.#conflicts(key).length === 0);
   }
 
-  /** Extends the ticket to those of the keys whose queues are empty. */
-  claim(keys: readonly KeyId[]): void {
-    for (const key of keys) if (this.#tails.get(key) === undefined) this.#append(key);
+  /** Extends the ticket to those of the keys for which it need not wait. */
+  claim(keys: readonly KeyLock[]): void {
+    for (const key of keys) if (this.#conflicts(key).length === 0) this.#append(key);
   }
 
   /** Idempotent. */
   release(): void {
-    for (const key of this.#keys) if (this.#tails.get(key) === this) this.#tails.delete(key);
+    for (const { id } of this.#keys.splice(0)) {
+      const tail = this.#tails.get(id);
+      if (tail === undefined) continue;
+      const position = tail.readers.indexOf(this);
+      if (position >= 0) tail.readers.splice(position, 1);
+      if (tail.writer === this) tail.writer = null;
+      if (tail.writer === null && tail.readers.length === 0) this.#tails.delete(id);
+    }
     this.#onReleased();
   }
 
-  #append(key: KeyId): void {
-    this.#tails.set(key, this);
+  /** The tickets to wait for. That excludes this one, since a request may name a key twice. */
+  #conflicts({ id, isShared }: KeyLock): Ticket[] {
+    const tail = this.#tails.get(id);
+    if (tail === undefined) return [];
+    const tickets = isShared ? [tail.writer] : [tail.writer, ...tail.readers];
+    return tickets.filter((each): each is Ticket => each !== null && each !== this);
+  }
+
+  #append(key: KeyLock): void {
+    const { id, isShared } = key;
+    const tail = isShared ? this.#tails.get(id) : undefined;
+    if (tail?.readers.includes(this)) return;
+    if (tail !== undefined) tail.readers.push(this);
+    else if (isShared) this.#tails.set(id, { writer: null, readers: [this] });
+    else this.#tails.set(id, { writer: this, readers: [] });
     this.#keys.push(key);
   }
 }
@@ -188,8 +220,8 @@ function memberOutcome(response: Result | RkvError, work: Request, offset: numbe
 export class TransactionQueue {
   readonly #routing: Environment & Pick<Routing, 'route'>;
   readonly #runGroup: RunGroup;
-  readonly #tails = new NameMap<Ticket>();
-  /** The open groups that wait for other transactions, under each key of each member. */
+  readonly #tails = new NameMap<Tail>();
+  /** The open groups that wait for other transactions, under each contended key of each member. */
   readonly #groupsByKey = new NameMap<OpenGroup>();
   /** The open groups that start in the next iteration of the event loop. */
   readonly #groupsByShardSet = new Map<string, OpenGroup>();
@@ -227,19 +259,22 @@ export class TransactionQueue {
 
   #findGroup(txn: Groupable): OpenGroup | null {
     const keys = keysOf(txn);
-    for (const key of keys) {
-      const group = this.#groupsByKey.get(key);
+    for (const { id } of keys) {
+      const group = this.#groupsByKey.get(id);
       if (group !== undefined) return group;
     }
     // Requests without a common key must not stall each other while a shard is down. So they combine
-    // only if they need the same shards, and no other transaction has any of their keys.
+    // only if they need the same shards, and need not wait for any of their keys.
     const group = this.#groupsByShardSet.get(this.#shardSetOf(txn));
     return group?.ticket.canClaim(keys) ? group : null;
   }
 
   #add(group: OpenGroup, txn: Groupable): Promise<MemberOutcome> {
-    if (group.shardSet === null) for (const key of keysOf(txn)) this.#groupsByKey.set(key, group);
-    else {
+    if (group.shardSet === null) {
+      // A key that is only being read is no reason for its other readers to wait with this group.
+      for (const { id, isShared } of keysOf(txn))
+        if (!isShared || this.#tails.get(id)?.writer) this.#groupsByKey.set(id, group);
+    } else {
       this.#groupsByShardSet.set(group.shardSet, group);
       group.ticket.claim(keysOf(txn));
     }
@@ -265,8 +300,8 @@ export class TransactionQueue {
     const { shardSet, members, ticket } = group;
     if (shardSet === null) {
       const keys = members.flatMap(({ txn }) => keysOf(txn));
-      for (const key of keys)
-        if (this.#groupsByKey.get(key) === group) this.#groupsByKey.delete(key);
+      for (const { id } of keys)
+        if (this.#groupsByKey.get(id) === group) this.#groupsByKey.delete(id);
       // Otherwise each later request for a joiner's key would compete with the group for its lock.
       ticket.claim(keys);
     } else if (this.#groupsByShardSet.get(shardSet) === group)
@@ -311,6 +346,7 @@ export class TransactionQueue {
     const request = { ...first.request, work, deadline: first.deadline, onLong };
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
+    group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);
     group.prepareBy = first.prepareBy;
     // Only a group that is not contended queues again after a conflict, so none does so forever.
     group.isContended = members.some(({ txn }) => txn.isContended);

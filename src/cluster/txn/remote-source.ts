@@ -10,7 +10,7 @@ import { toRkvError } from '../../api/errors.js';
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { isGroupResult } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
-import { EMPTY_BYTES, fromByteKey } from '../../common/bytes.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { type Budget, OVER_BUDGET } from '../../kv/handler/budget.js';
@@ -26,11 +26,16 @@ import {
 } from '../../kv/handler/source.js';
 import { NONE } from '../../kv/handler/txn.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
-import { type KeyId, LOCK_OVERHEAD_BYTES, toKeyId } from '../../kv/participant/intent.js';
+import type { KeyLock } from '../../kv/participant/declared-locks.js';
+import {
+  type KeyId,
+  keyIdBucket,
+  LOCK_OVERHEAD_BYTES,
+  toKeyId,
+} from '../../kv/participant/intent.js';
 import { fitsReadAhead } from '../../kv/participant/remote-reads.js';
-import { type NamedKey, type Request, toKeyRef } from '../../kv/request.js';
+import type { Request } from '../../kv/request.js';
 import type { Revision } from '../../shard/ids.js';
-import { keyBucket } from '../../shard/slot.js';
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import {
   DEFAULT_PAGE_BYTES,
@@ -47,14 +52,9 @@ import {
 import type { RerunReason } from './attempt-clock.js';
 import { queryId } from './key-query.js';
 
-export interface BucketKey {
-  readonly id: KeyId;
-  readonly bucket: number;
-}
-
 /** The keys and key queries that a request is known to need. A key may be listed twice. */
 export interface Footprint {
-  readonly keys: readonly BucketKey[];
+  readonly keys: readonly KeyLock[];
   readonly queries: readonly KeyQuery[];
   /** Whether the last attempt has added keys, which the request had not declared. */
   readonly hasGrown?: boolean;
@@ -116,7 +116,8 @@ export interface SourceHost {
   fetchBlocking?(fetch: Fetch): Fetched | null;
 }
 
-interface RemoteKey extends BucketKey {
+interface RemoteKey extends KeyLock {
+  isShared: boolean;
   /** The key's position in the order of first use. */
   readonly index: number;
   /** Null until the key has been acquired. */
@@ -152,12 +153,7 @@ const MISSED_TREE = encodeTreeValue(emptyRoot(DEFAULT_PAGE_BYTES));
 /** The zeros parse as the value of any data type's element. */
 const MISSED_VALUE: Page = { kind: 'value', version: 0, value: Buffer.alloc(16) };
 
-export function toBucketKey(key: NamedKey): BucketKey {
-  const ref = toKeyRef(key);
-  return { id: toKeyId(ref), bucket: ref.bucket };
-}
-
-const toItem = ({ bucket, id }: BucketKey, maxValueBytes: number): ReadItem => ({
+const toItem = ({ bucket, id }: KeyLock, maxValueBytes: number): ReadItem => ({
   bucket,
   key: id,
   maxValueBytes,
@@ -248,16 +244,27 @@ export class RemoteSource implements TxnSource {
 
   /** Everything that the attempt has asked for. It does not keep the fetched data alive. */
   footprint(): Footprint {
-    const keys = this.#keyList.map(({ id, bucket }) => ({ id, bucket }));
+    const keys = this.#keyList.map(({ id, bucket, isShared }) => ({ id, bucket, isShared }));
     return { keys, queries: this.queries, hasGrown: keys.length > this.#initialCount };
   }
 
-  /** Returns what to fetch before the first run. */
-  firstFetches({ keys, queries }: Footprint, maxValueBytes: number): Fetch[] {
-    for (const { id, bucket } of keys) this.#key(id, bucket);
+  /**
+   * Returns what to fetch before the first run.
+   *
+   * @param sharesLocks - Whether to ask for shared locks on the keys whose every use is shared.
+   */
+  firstFetches({ keys, queries }: Footprint, maxValueBytes: number, sharesLocks = false): Fetch[] {
+    for (const { id, bucket, isShared } of keys) this.#key(id, bucket, true).isShared &&= isShared;
     this.#initialCount = this.keyCount;
     this.queries.push(...queries);
-    const items = this.#keyList.map((key) => toItem(key, maxValueBytes));
+    const items = this.#keyList.map(
+      ({ id, bucket, isShared }): ReadItem => ({
+        bucket,
+        key: id,
+        maxValueBytes,
+        isShared: (sharesLocks && isShared) || undefined,
+      }),
+    );
     const start: Fetch = { kind: 'start', items, queries: [...queries] };
     return [start, ...queries.map((query): Fetch => ({ kind: 'query', query }))];
   }
@@ -339,7 +346,7 @@ export class RemoteSource implements TxnSource {
   }
 
   /** The acquired keys that the last run has read or written. */
-  openedKeys(): readonly BucketKey[] {
+  openedKeys(): readonly KeyLock[] {
     return this.#keyList.filter((key) => key.snapshot && key.openedIn === this.#runCount);
   }
 
@@ -424,10 +431,19 @@ export class RemoteSource implements TxnSource {
     if (!this.#listings.has(queryId(query))) this.queries.push(query);
   }
 
-  #key(id: KeyId, bucket: number): RemoteKey {
+  /** @param isShared - Applies only if the key is new. */
+  #key(id: KeyId, bucket: number, isShared = false): RemoteKey {
     let key = this.#keys.get(id);
     if (key === undefined) {
-      key = { id, bucket, index: this.#keys.size, snapshot: null, value: null, openedIn: 0 };
+      key = {
+        id,
+        bucket,
+        isShared,
+        index: this.#keys.size,
+        snapshot: null,
+        value: null,
+        openedIn: 0,
+      };
       this.#keys.set(id, key);
       this.#keyList.push(key);
       this.lockedBytes += LOCK_OVERHEAD_BYTES + id.length;
@@ -500,7 +516,7 @@ export class RemoteSource implements TxnSource {
     const start = position - (position % count);
     return this.#listed
       .slice(start, start + count)
-      .map((id) => this.#key(id, keyBucket(fromByteKey(id.slice(1)))))
+      .map((id) => this.#key(id, keyIdBucket(id)))
       .filter(({ snapshot }) => snapshot === null);
   }
 

@@ -10,6 +10,8 @@ import { type ErrorReply, errorReply, type Result } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import { hasWritingScript } from '../../kv/participant/declared-locks.js';
+import { SHARED_INTENT_CLUSTER_VERSION } from '../../kv/participant/intent.js';
 import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
@@ -64,6 +66,8 @@ export type Outcome =
   | { readonly kind: 'conflict' | 'lease-expired' | 'busy' | 'over-budget' }
   /** Something that the handler saw alive expired before the prepare. */
   | { readonly kind: 'key-expired'; readonly hasListedKeys: boolean }
+  /** A key that was locked in shared mode was written by the handler, or has expired. */
+  | { readonly kind: 'needs-exclusive' }
   /** A long command was canceled or exceeded a limit. */
   | { readonly kind: 'stopped'; readonly reply: ErrorReply }
   | { readonly kind: 'unknown'; readonly identity: InDoubt }
@@ -75,7 +79,10 @@ export type Transition =
 
 /** A request's ID is part of its `Identity` instead. */
 export type TransactionRequest = Omit<Routed, 'requestId'>;
-export type Environment = Pick<Routing, 'clock' | 'clusterNow' | 'maxBusyMs' | 'metrics'>;
+export type Environment = Pick<
+  Routing,
+  'clock' | 'clusterNow' | 'clusterVersion' | 'maxBusyMs' | 'metrics'
+>;
 
 /** Any result without `memberResults` makes a group's members run alone. No client sees it. */
 const DISSOLVED: Result = { reply: errorReply('CANCELLED', 'ERR the group was dissolved') };
@@ -101,6 +108,8 @@ export class Transaction {
   leaseMs: number;
   /** Whether to lock in bucket order and wait, instead of trying all shards in parallel. */
   isContended = false;
+  /** Whether the footprint's lock modes apply. Otherwise a write locks all its keys exclusively. */
+  sharesLocks: boolean;
   /** Which locks the next attempt stages, at least. */
   staging: Staging = 'none';
   /** When the request first waited for a long command, or became one. Leaders rank waiters by it. */
@@ -124,6 +133,9 @@ export class Transaction {
     this.seed = seed;
     this.memberIds = memberIds;
     this.mode = this.#firstMode();
+    this.sharesLocks =
+      environment.clusterVersion() >= SHARED_INTENT_CLUSTER_VERSION &&
+      !hasWritingScript(request.work);
     const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
     this.leaseMs = isLarge ? LONG_LEASE_MS : LEASE_MS;
     const now = environment.clock.monotonic();
@@ -171,6 +183,11 @@ export class Transaction {
         // A key that was only listed has no lock to stage, so readers can still see it expire. The retry
         // instead blocks readers from every key that it might write.
         this.staging = outcome.hasListedKeys ? 'all' : 'expiring';
+        // Staged locks are exclusive.
+        this.sharesLocks = false;
+        return this.#retryConflict();
+      case 'needs-exclusive':
+        this.sharesLocks = false;
         return this.#retryConflict();
       case 'lease-expired':
         this.leaseMs = LONG_LEASE_MS;

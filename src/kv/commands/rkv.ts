@@ -139,7 +139,7 @@ function itemAccesses(keyword: string, args: Args): Access[] {
 function parseProgram(
   args: Args,
   isReadOnly: boolean,
-  onItem?: (keyword: string, args: Args) => void,
+  onItem?: (keyword: string, args: Args, start: number) => void,
 ): Program {
   const keyIndexes: number[] = [];
   let index = 0;
@@ -156,7 +156,7 @@ function parseProgram(
       index = start + arity;
       if (index > args.length) throw SYNTAX_ERROR;
       if (keyword !== 'COUNT') keyIndexes.push(start);
-      onItem?.(keyword, args.slice(start, index));
+      onItem?.(keyword, args.slice(start, index), start);
       steps.push(parse(keyword, args.slice(start, index)));
     }
   };
@@ -167,6 +167,14 @@ function parseProgram(
   const failure = parseList(operations, parseOperation);
   if (index < args.length) throw SYNTAX_ERROR;
   return { compare, success, failure, keyIndexes };
+}
+
+function writtenKeys(args: Args): Set<number> {
+  const indexes = new Set<number>();
+  parseProgram(args, false, (keyword, _, start) => {
+    if (OPERATION_ARITY.has(keyword) && keyword !== 'GET') indexes.add(start);
+  });
+  return indexes;
 }
 
 const txnCommand = (name: string, isReadOnly: boolean, summary: string): CommandSpec => ({
@@ -183,6 +191,7 @@ const txnCommand = (name: string, isReadOnly: boolean, summary: string): Command
     '[<VALUE key | INTEGER key | REVISION key | COUNT from to> operator operand ...] ' +
     '[operation ...] [ELSE operation ...]',
   movableKeys: (args) => unlessInvalid(() => parseProgram(args, isReadOnly).keyIndexes),
+  writtenKeys: (args) => unlessInvalid(() => writtenKeys(args)),
   accesses(args) {
     const accesses: Access[] = [];
     parseProgram(args, isReadOnly, (keyword, item) =>

@@ -131,6 +131,11 @@ export interface CommandSpec extends BaseSpec {
   readonly plan?: (args: Args) => KeyspacePlan;
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;
+  /**
+   * Returns the indexes in `args` of the keys that may be written, if the key flags cannot tell them
+   * from those that are only read. Returns null for invalid arguments.
+   */
+  readonly writtenKeys?: (args: Args) => ReadonlySet<number> | null;
   /** Exempts a call of a `denyoom` command from being rejected on a nearly full disk. */
   readonly allowsFullDisk?: (args: Args) => boolean;
   /** Limits its own work, and is exempt from the budget. */

@@ -39,7 +39,9 @@ import {
   type OperationOf,
   type ShardWork,
 } from '../operation.js';
-import { fromKeyId, type IntentReply, toKeyId } from '../participant/intent.js';
+import { declaredLocks } from '../participant/declared-locks.js';
+import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
+import { NO_LOCKS } from '../participant/lock-scope.js';
 import { type Lock, LockTable, type Reservations } from '../participant/lock-table.js';
 import {
   type Blocked,
@@ -50,7 +52,7 @@ import {
   type QueuedWaiter,
   type Refusal,
 } from '../participant/participant.js';
-import { type CommandRequest, coveredBuckets, declaredKeys, type Request } from '../request.js';
+import { type CommandRequest, coveredBuckets, type Request } from '../request.js';
 import { type Completed, type RouteResult, replied } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import type { Sessions } from '../sessions/sessions.js';
@@ -99,11 +101,7 @@ export type Evaluation =
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
-const PAUSED: Blocked = {
-  kind: 'blocked',
-  lock: null,
-  wants: { isShared: true, keys: NOTHING, ranges: NOTHING },
-};
+const PAUSED: Blocked = { kind: 'blocked', lock: null, wants: NO_LOCKS };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
 /** For this long, a script that keeps exceeding its budget goes straight to a worker. */
@@ -129,11 +127,13 @@ function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly byte
   return { batch, bytes: batchBytes(batch) };
 }
 
-const blockedOnKeys = (lock: Lock, refs: readonly KeyRef[]): Blocked => ({
-  kind: 'blocked',
-  lock,
-  wants: { isShared: false, keys: refs.map(toKeyId), ranges: NOTHING },
-});
+/** The request wants the key that has blocked it exclusively, since it may not have declared a write. */
+function blockedOnKey(lock: Lock, ref: KeyRef, request: Request): Blocked {
+  const keys = [toKeyId(ref)];
+  const sharedKeys: KeyId[] = [];
+  for (const { id, isShared } of declaredLocks(request)) (isShared ? sharedKeys : keys).push(id);
+  return { kind: 'blocked', lock, wants: { keys, sharedKeys, ranges: NOTHING } };
+}
 
 export class Evaluator {
   /** While set, writes are blocked, except those of transactions that already hold their locks. */
@@ -306,7 +306,7 @@ export class Evaluator {
     const recorded = this.#recordedReply(requestId, bucket);
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
     const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
-    if (pending !== undefined) return blockedOnKeys(pending, NOTHING);
+    if (pending !== undefined) return { kind: 'blocked', lock: pending, wants: NO_LOCKS };
     // `ShardSource` fences each key. That misses a batch without keys, and a shard without markers.
     const header = request.kind === 'batch' ? request.importHeader : null;
     if (header !== null && checkFence(this.#locks.restores.get(bucket), header.id, 'no-key'))
@@ -319,8 +319,7 @@ export class Evaluator {
     )
       return refused('IMPORTING');
     const attempt = this.#attempt(source, request);
-    if (attempt.kind === 'locked')
-      return blockedOnKeys(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
+    if (attempt.kind === 'locked') return blockedOnKey(attempt.locks[0], attempt.ref, request);
     if (attempt.kind !== 'ran') return attempt as Evaluation;
     const { result, writes } = attempt;
     const stored = toStoredResult(request, result);
@@ -395,11 +394,12 @@ export class Evaluator {
       }
       case 'stage':
         return this.#acceptEffects(source, participant.stage(operation));
-      case 'prepare':
-        return this.#acceptEffects(
-          source,
-          participant.prepare(operation, (reply) => this.#checkReply(reply, source.now)),
+      case 'prepare': {
+        const planned = participant.prepare(operation, (reply) =>
+          this.#checkReply(reply, source.now),
         );
+        return planned.kind === 'effects' ? this.#acceptEffects(source, planned) : planned;
+      }
       case 'resolve': {
         const planned = participant.resolve(operation);
         const needsLog = operation.isCommit || planned.changes.length > 0;

@@ -15,7 +15,7 @@ import type { LockChange, RestoreMarker } from '../entry/types.js';
 import type { Mutation } from '../handler/source.js';
 import { LIST, STRING } from '../handler/txn.js';
 import type { OperationOf } from '../operation.js';
-import type { LockTable } from '../participant/lock-table.js';
+import { belongsToWriter, type LockTable } from '../participant/lock-table.js';
 import { type Blocked, type Effects, effects } from '../participant/participant.js';
 import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import { valueType } from '../types/registry.js';
@@ -75,7 +75,7 @@ export class RestoreOperations {
       return effects('not-empty');
     // The counters include neither proposed writes nor those that a transaction has yet to send.
     const hasProposedWrites = this.#source.revision > this.#state.descriptor.revision + 1;
-    if (hasProposedWrites || this.#locks.hasExclusiveLock) return effects('busy');
+    if (hasProposedWrites || this.#locks.hasWriter) return effects('busy');
     const marker = {
       id,
       hasEnded: false,
@@ -114,7 +114,7 @@ export class RestoreOperations {
       .filter((bucket) => !this.#hasEnded(bucket, id));
     if (buckets.some((bucket) => this.#locks.isImporting(bucket))) {
       // An import batch that holds locks could otherwise commit into a cleared or opened bucket.
-      const lock = this.#locks.all().find(({ isShared }) => isAbort || !isShared);
+      const lock = this.#locks.all().find((each) => isAbort || belongsToWriter(each));
       if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
     }
     const marker = endedMarker(id);

@@ -21,7 +21,7 @@ import { type Execution, execute, failedExecution } from '../handler/execute.js'
 import { type Absence, firstExpiry, type TxnSource } from '../handler/source.js';
 import { NONE } from '../handler/txn.js';
 import { type FenceRole, isRequest, type ShardWork } from '../operation.js';
-import type { ChunkLock, IntentWrite } from '../participant/intent.js';
+import { type ChunkLock, type IntentWrite, toKeyId } from '../participant/intent.js';
 import {
   type Lock,
   type LockTable,
@@ -116,6 +116,8 @@ export class ShardSource implements TxnSource {
   /** Limited only while a handler runs. */
   #readBytesLeft = Infinity;
   #mustBlock = false;
+  /** Whether the attempt has read a key that a transaction has locked. */
+  #hasPassedLock = false;
 
   /** @param proposed - Null for a read. */
   constructor(state: ShardState, proposed: ProposedState | null, work: ShardWork, seed: number) {
@@ -146,6 +148,7 @@ export class ShardSource implements TxnSource {
     this.#locks = locks;
     this.#firstRef = null;
     this.#blockedMs = 0;
+    this.#hasPassedLock = false;
   }
 
   /** Prepares to turn mutations into the key writes of `revision`, which must not be interrupted. */
@@ -170,7 +173,10 @@ export class ShardSource implements TxnSource {
     const isBounded = request.kind === 'command' && request.spec.isBounded;
     if (!isBounded) this.#readBytesLeft = MAX_READ_BYTES;
     try {
-      return execute(this, request, this.#seed, isBounded ? UNLIMITED_STEPS : this.#budget);
+      const budget = isBounded ? UNLIMITED_STEPS : this.#budget;
+      const execution = execute(this, request, this.#seed, budget);
+      if (this.#hasPassedLock && this.#proposed !== null) this.#checkWrites(execution);
+      return execution;
     } catch (thrown) {
       if (thrown === OVER_BUDGET) return { kind: 'over-budget' };
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
@@ -262,14 +268,26 @@ export class ShardSource implements TxnSource {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
     if (this.#locks?.restores.size) this.#checkFence(this.#locks, ref);
-    const lock = this.#locks?.findBlocker(ref);
+    if (this.#locks === null || this.#locks.isEmpty) return this.#read(ref);
+    const key = toKeyId(ref);
+    const exclusive = this.#locks.findExclusive(key);
+    const lock = exclusive ?? this.#locks.findShared(key);
     if (lock === undefined) return this.#read(ref);
-    if (this.#proposed === null && onlyReads(lock, ref)) {
+    if (exclusive === undefined || (this.#proposed === null && onlyReads(lock, ref))) {
+      this.#hasPassedLock = true;
       // A reader that saw the key expire would have to see the holder's writes in all shards.
       const version = this.#read(ref);
       if (version === null || firstExpiry(version) > this.now) return version;
     }
     return this.#interrupt({ kind: 'locked', locks: [lock], ref });
+  }
+
+  /** A write request may read the keys that others share, but must wait if it has changed one. */
+  #checkWrites({ writes }: Execution): void {
+    for (const { ref } of writes.flat()) {
+      const lock = this.#locks?.findBlocker(ref);
+      if (lock !== undefined) this.#interrupt({ kind: 'locked', locks: [lock], ref });
+    }
   }
 
   #checkFence({ restores }: LockTable, ref: KeyRef): void {

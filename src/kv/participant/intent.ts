@@ -48,10 +48,18 @@ export const fromKeyId = (bucket: number, id: KeyId): KeyRef => ({
   key: id.slice(1),
 });
 
-/** Keys and key ranges. Ranges are always shared, and cover the whole shard. */
+export const keyIdBucket = (id: KeyId): number => keyBucket(fromByteKey(id.slice(1)));
+
+/** From this cluster version on, an intent can have `sharedKeys`. */
+export const SHARED_INTENT_CLUSTER_VERSION = 10;
+
+/** What a lock covers. */
 export interface LockScope {
-  readonly isShared: boolean;
+  /** Locked exclusively. */
   readonly keys: readonly KeyId[];
+  /** Locked against writers, but not against other attempts that only read them. */
+  readonly sharedKeys: readonly KeyId[];
+  /** Always shared. A range covers the whole shard. */
   readonly ranges: readonly KeyIdRange[];
 }
 
@@ -69,13 +77,11 @@ export interface IntentReply {
   readonly result: Result;
 }
 
-const STATES = ['prepared', 'committed'] as const;
-
 /** One attempt's replicated state in some buckets of a shard. */
 export interface Intent extends LockScope {
   readonly id: string;
   /** `committed` is a commit marker, which has no keys, writes or replies. */
-  readonly state: (typeof STATES)[number];
+  readonly state: 'prepared' | 'committed';
   /** Not empty. */
   readonly buckets: readonly number[];
   /** The buckets of all of the attempt's intents. */
@@ -122,12 +128,15 @@ export function divideByBucket(intent: Intent): readonly Intent[] {
         ...intent,
         buckets: [bucket],
         keys: [] as KeyId[],
+        sharedKeys: [] as KeyId[],
         writes: [] as IntentWrite[],
         replies: intent.replies.filter((reply) => reply.bucket === bucket),
       },
     ]),
   );
-  for (const id of intent.keys) parts.get(keyBucket(fromByteKey(id.slice(1))))?.keys.push(id);
+  const partOf = (id: KeyId) => parts.get(keyIdBucket(id));
+  for (const id of intent.keys) partOf(id)?.keys.push(id);
+  for (const id of intent.sharedKeys) partOf(id)?.sharedKeys.push(id);
   for (const write of writesOf(intent)) parts.get(write.mutation.ref.bucket)?.writes.push(write);
   return [...parts.values()];
 }
@@ -137,9 +146,10 @@ export const LOCK_OVERHEAD_BYTES = 8;
 
 /** Returns an upper bound on the encoded size. */
 export function intentBytes(intent: Intent): number {
-  const { id, buckets, participants, keys, ranges, writes, replies } = intent;
-  let size = 48 + id.length + buckets.length + participants.length;
+  const { id, buckets, participants, keys, sharedKeys, ranges, writes, replies } = intent;
+  let size = 56 + id.length + buckets.length + participants.length;
   for (const key of keys) size += LOCK_OVERHEAD_BYTES + key.length;
+  for (const key of sharedKeys) size += LOCK_OVERHEAD_BYTES + key.length;
   for (const [from, to] of ranges) size += LOCK_OVERHEAD_BYTES + from.length + to.length;
   for (const { result } of replies) size += 80 + replyBytes(toRecorded(result));
   if (writes instanceof Uint8Array) return size + writes.length;
@@ -196,22 +206,46 @@ const INTENT_REPLY = struct<IntentReply>({
   ),
 });
 
-export const INTENT = struct<Intent>({
-  id: text,
-  state: oneOf('intent state', STATES),
-  isShared: constant(false),
-  buckets: list(byte),
-  participants: bytes,
-  expiresAt: uint(epochMs),
-  keys: list(text),
-  ranges: list(KEY_RANGE),
-  writes: layout<Intent['writes']>(
-    (out, writes) =>
-      writes instanceof Uint8Array ? out.bytes(writes) : out.bytesFrom(toScratch(writes)),
-    (reader) => reader.bytes(),
-  ),
-  replies: list(INTENT_REPLY),
-});
+const KEYS = list(text);
+const BUCKETS = list(byte);
+const KEY_RANGES = list(KEY_RANGE);
+const INTENT_REPLIES = list(INTENT_REPLY);
+/** `shared` is a prepared intent that ends with its `sharedKeys`, which 1.0.0-rc.2 cannot read. */
+const INTENT_FORMAT = oneOf('intent state', ['prepared', 'committed', 'shared']);
+
+export const INTENT = layout<Intent>(
+  (out, intent) => {
+    const { writes, sharedKeys } = intent;
+    const isShared = sharedKeys.length > 0;
+    out.text(intent.id);
+    INTENT_FORMAT.write(out, isShared ? 'shared' : intent.state);
+    BUCKETS.write(out, intent.buckets);
+    out.bytes(intent.participants);
+    out.varint(intent.expiresAt);
+    KEYS.write(out, intent.keys);
+    KEY_RANGES.write(out, intent.ranges);
+    if (writes instanceof Uint8Array) out.bytes(writes);
+    else out.bytesFrom(toScratch(writes));
+    INTENT_REPLIES.write(out, intent.replies);
+    if (isShared) KEYS.write(out, sharedKeys);
+  },
+  (reader) => {
+    const id = reader.text();
+    const format = INTENT_FORMAT.read(reader);
+    return {
+      id,
+      state: format === 'shared' ? 'prepared' : format,
+      buckets: BUCKETS.read(reader),
+      participants: reader.bytes(),
+      expiresAt: epochMs(reader.varint()),
+      keys: KEYS.read(reader),
+      ranges: KEY_RANGES.read(reader),
+      writes: reader.bytes(),
+      replies: INTENT_REPLIES.read(reader),
+      sharedKeys: format === 'shared' ? KEYS.read(reader) : [],
+    };
+  },
+);
 
 /** Returns an upper bound on the encoded size. */
 export const chunkBytes = ({ id, keys, writes }: Pick<Chunk, 'id' | 'keys' | 'writes'>): number =>
@@ -220,13 +254,13 @@ export const chunkBytes = ({ id, keys, writes }: Pick<Chunk, 'id' | 'keys' | 'wr
 export const CHUNK = struct<Chunk>({
   id: text,
   state: constant('chunk'),
-  isShared: constant(false),
   bucket: byte,
   sequence: uint(),
   weight: uint(),
   expiresAt: uint(epochMs),
   firstKeyExpiry: optional(uint(epochMs)),
-  keys: list(text),
+  keys: KEYS,
+  sharedKeys: constant<Chunk['sharedKeys']>([]),
   ranges: constant<Chunk['ranges']>([]),
   writes: bytes,
 });

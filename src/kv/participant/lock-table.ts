@@ -29,6 +29,13 @@ import {
   toKeyId,
   writesOf,
 } from './intent.js';
+import { inRanges, writesInRanges } from './lock-scope.js';
+
+/** The keys of a `LockScope` that is still growing. */
+export interface LockedKeys {
+  readonly keys: KeyId[];
+  readonly sharedKeys: KeyId[];
+}
 
 /** The locks that one attempt holds in a leader's memory. */
 export interface Grant extends LockScope {
@@ -37,15 +44,24 @@ export interface Grant extends LockScope {
   readonly token: string;
   /** A long command locks its keys in the log with chunks, not with its intent. */
   readonly isLong: boolean;
+  /** The attempt writes in no shard, and logs no intent. */
+  readonly isReadOnly: boolean;
   expiresAt: EpochMs;
   readonly keys: KeyId[];
+  readonly sharedKeys: KeyId[];
   readonly ranges: KeyIdRange[];
   /** The keys of each bucket that has not been prepared yet. */
-  readonly unprepared: Map<number, KeyId[]>;
+  readonly unprepared: Map<number, LockedKeys>;
 }
 
 export type Lock = Grant | Intent | ChunkLock;
-type LockedItem = { readonly bucket: number; readonly key?: KeyId };
+
+/** A bucket that a grant covers, and optionally a key in it. */
+export interface LockedItem {
+  readonly bucket: number;
+  readonly key: KeyId | null;
+  readonly isShared: boolean;
+}
 
 /** Followed by the attempt's ID. */
 const INTENTS = 'i';
@@ -54,17 +70,14 @@ const CHUNKS = 'c';
 const RESTORE = 'r';
 const NONE: readonly never[] = [];
 
-export const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
-  ranges.some(([from, to]) => from <= key && key < to);
-
-/** Whether the scope has an exclusive lock on a key in one of the ranges. */
-export const writesInRanges = (scope: LockScope, ranges: readonly KeyIdRange[]): boolean =>
-  ranges.length > 0 && !scope.isShared && scope.keys.some((key) => inRanges(ranges, key));
+/** Whether the lock's attempt may write in any shard, even if it only shares keys in this one. */
+export const belongsToWriter = (lock: Lock): boolean =>
+  lock.state !== 'granted' || !lock.isReadOnly;
 
 /** Filled on demand, since most intents never meet a reader. */
 const writtenKeys = new WeakMap<Intent, NameSet>();
 
-/** Whether the holder of this lock on the key is certain not to write it. */
+/** Whether the holder of this exclusive lock on the key is certain not to write it. */
 export function onlyReads(lock: Lock, ref: KeyRef): boolean {
   if (lock.state !== 'prepared') return false;
   const written =
@@ -126,8 +139,11 @@ interface Reservation {
 
 function lockNames(wants: Waiter['wants']): string[] {
   if (wants === 'everything') return [wants];
-  const mode = wants.isShared ? 's' : 'x';
-  return [...wants.keys.map((key) => mode + key), ...wants.ranges.map((range) => `r${range}`)];
+  return [
+    ...wants.keys.map((key) => `x${key}`),
+    ...wants.sharedKeys.map((key) => `s${key}`),
+    ...wants.ranges.map((range) => `r${range}`),
+  ];
 }
 
 /**
@@ -177,6 +193,12 @@ export class Reservations {
 /** The heap that a lock on this key takes up in a table, in bytes. */
 export const lockMemory = (key: KeyId): number => 128 + key.length;
 
+/** The holders of each key, by mode. */
+interface KeyIndex {
+  readonly exclusive: NameMap<Lock[]>;
+  readonly shared: NameMap<Lock[]>;
+}
+
 export class LockTable {
   /** The `lockMemory` of the indexed keys. */
   memoryBytes = 0;
@@ -194,7 +216,7 @@ export class LockTable {
   readonly ended = new LRUCache<string, true>({ maxSize: 1024, sizeCalculation: () => 1 });
   readonly #locks = new Set<Lock>();
   /** Read it through `#byKey`. */
-  readonly #keyIndex = new NameMap<Lock[]>();
+  readonly #keyIndex: KeyIndex = { exclusive: new NameMap(), shared: new NameMap() };
   /** The intents that are not in `#keyIndex` yet. On a follower, most end before any key is looked up. */
   readonly #unindexed = new Set<Lock>();
   readonly #withRanges = new Set<Lock>();
@@ -270,9 +292,16 @@ export class LockTable {
   /** Whether a request for `wants` would have to wait for this grant. */
   isBlocking(grant: Grant, wants: LockScope | 'everything'): boolean {
     if (wants === 'everything') return true;
-    if (wants.isShared && grant.isShared) return false;
-    if (wants.keys.some((key) => this.#byKey.get(key)?.includes(grant))) return true;
+    const { exclusive, shared } = this.#byKey;
+    const isExclusive = (key: KeyId) => exclusive.get(key)?.includes(grant);
+    if (wants.keys.some((key) => isExclusive(key) || shared.get(key)?.includes(grant))) return true;
+    if (wants.sharedKeys.some(isExclusive)) return true;
     return writesInRanges(wants, grant.ranges) || writesInRanges(grant, wants.ranges);
+  }
+
+  /** Whether the grant holds the key in shared mode. */
+  isSharing(grant: Grant, key: KeyId): boolean {
+    return this.#keyIndex.shared.get(key)?.includes(grant) ?? false;
   }
 
   /** The grants, the chunks and the unresolved intents. */
@@ -280,16 +309,18 @@ export class LockTable {
     return [...this.#locks];
   }
 
-  /** Whether a transaction may still have writes to apply here. */
-  get hasExclusiveLock(): boolean {
-    return this.all().some(({ isShared }) => !isShared);
+  /** Whether a transaction may still have writes to apply, here or in another shard. */
+  get hasWriter(): boolean {
+    return this.all().some(belongsToWriter);
   }
 
-  /** Like `hasExclusiveLock`, but ignores the long commands that have yet to prepare. */
+  /** Like `hasWriter`, but ignores the long commands that have yet to prepare. */
   get hasImminentWrites(): boolean {
     return this.all().some(
       (lock) =>
-        !lock.isShared && lock.state !== 'chunk' && !(lock.state === 'granted' && lock.isLong),
+        belongsToWriter(lock) &&
+        lock.state !== 'chunk' &&
+        !(lock.state === 'granted' && lock.isLong),
     );
   }
 
@@ -322,21 +353,60 @@ export class LockTable {
     return undefined;
   }
 
-  /** Returns a lock on the key, or else on a range that contains it. A reader may pass if it `onlyReads`. */
-  findBlocker(ref: KeyRef): Lock | undefined {
-    if (this.#locks.size === 0) return undefined;
-    return this.#findHolder(toKeyId(ref), false, null);
+  /** Returns an exclusive lock on the key. A reader may pass if it `onlyReads`. */
+  findExclusive(key: KeyId, exceptId?: string): Lock | undefined {
+    return this.#byKey.exclusive.get(key)?.find(({ id }) => id !== exceptId);
   }
 
-  /** Returns another attempt's lock that conflicts with `scope`. */
-  findConflict(id: string, { keys, ranges, isShared }: LockScope): Lock | undefined {
+  /** Returns the newest shared lock on the key, which usually ends last, or else a lock on its range. */
+  findShared(key: KeyId, exceptId?: string): Lock | undefined {
+    const holder = this.#byKey.shared.get(key)?.findLast(({ id }) => id !== exceptId);
+    return holder ?? this.findRange(key, exceptId);
+  }
+
+  /** Returns a lock on a range that contains the key. */
+  findRange(key: KeyId, exceptId?: string): Lock | undefined {
+    for (const lock of this.#withRanges)
+      if (lock.id !== exceptId && inRanges(lock.ranges, key)) return lock;
+    return undefined;
+  }
+
+  /** Returns a lock that a write to the key must wait for. */
+  findBlocker(ref: KeyRef): Lock | undefined {
+    if (this.#locks.size === 0) return undefined;
+    const key = toKeyId(ref);
+    return this.findExclusive(key) ?? this.findShared(key);
+  }
+
+  /** Returns another attempt's lock whose mode conflicts with the scope. */
+  findConflict(id: string, { keys, sharedKeys, ranges }: LockScope): Lock | undefined {
     if (this.#locks.size === 0) return undefined;
     for (const key of keys) {
-      const holder = this.#findHolder(key, isShared, id);
+      const holder = this.findExclusive(key, id) ?? this.findShared(key, id);
       if (holder !== undefined) return holder;
+    }
+    for (const key of sharedKeys) {
+      const writer = this.findExclusive(key, id);
+      if (writer !== undefined) return writer;
     }
     if (ranges.length === 0) return undefined;
     return this.all().find((lock) => lock.id !== id && writesInRanges(lock, ranges));
+  }
+
+  /** Lists the keys that other attempts' intents share with the grant's keys or ranges. */
+  *sharedWithIntents(grant: Grant): Generator<{ key: KeyId; intent: Intent }, void, undefined> {
+    const isOther = (lock: Lock): lock is Intent =>
+      lock.state === 'prepared' && lock.id !== grant.id;
+    const { shared } = this.#byKey;
+    const withRanges = [...this.#withRanges].filter(isOther);
+    for (const key of grant.sharedKeys) {
+      const intent =
+        shared.get(key)?.find(isOther) ?? withRanges.find(({ ranges }) => inRanges(ranges, key));
+      if (intent !== undefined) yield { key, intent };
+    }
+    if (grant.ranges.length === 0) return;
+    for (const intent of this.all().filter(isOther))
+      for (const key of intent.sharedKeys) if (inRanges(grant.ranges, key)) yield { key, intent };
   }
 
   /** Returns the unresolved intent that holds a reply to this request. */
@@ -351,13 +421,14 @@ export class LockTable {
   grant(grant: Grant, items: readonly LockedItem[], ranges: readonly KeyIdRange[]): void {
     this.grants.set(grant.id, grant);
     this.#locks.add(grant);
-    for (const { bucket, key } of items) {
-      const keys = grant.unprepared.get(bucket) ?? [];
-      grant.unprepared.set(bucket, keys);
-      if (key === undefined || this.#byKey.get(key)?.includes(grant)) continue;
-      keys.push(key);
-      grant.keys.push(key);
-      this.#indexKey(key, grant);
+    for (const { bucket, key, isShared } of items) {
+      const own = grant.unprepared.get(bucket) ?? { keys: [], sharedKeys: [] };
+      grant.unprepared.set(bucket, own);
+      const index = isShared ? this.#byKey.shared : this.#byKey.exclusive;
+      if (key === null || index.get(key)?.includes(grant)) continue;
+      (isShared ? own.sharedKeys : own.keys).push(key);
+      (isShared ? grant.sharedKeys : grant.keys).push(key);
+      this.#indexKey(index, key, grant);
     }
     for (const range of ranges) grant.ranges.push(range);
     if (ranges.length > 0) this.#withRanges.add(grant);
@@ -423,20 +494,11 @@ export class LockTable {
     }
   }
 
-  get #byKey(): NameMap<Lock[]> {
+  get #byKey(): KeyIndex {
     if (this.#unindexed.size === 0) return this.#keyIndex;
-    for (const lock of this.#unindexed) for (const key of lock.keys) this.#indexKey(key, lock);
+    for (const lock of this.#unindexed) this.#indexKeys(lock);
     this.#unindexed.clear();
     return this.#keyIndex;
-  }
-
-  #findHolder(key: KeyId, isShared: boolean, exceptId: string | null): Lock | undefined {
-    for (const lock of this.#byKey.get(key) ?? NONE)
-      if (lock.id !== exceptId && !(isShared && lock.isShared)) return lock;
-    if (isShared) return undefined;
-    for (const lock of this.#withRanges)
-      if (lock.id !== exceptId && inRanges(lock.ranges, key)) return lock;
-    return undefined;
   }
 
   #add(intent: Intent): void {
@@ -464,22 +526,31 @@ export class LockTable {
     this.#locks.add(lock);
     if (lock.ranges.length > 0) this.#withRanges.add(lock);
     if (lock.state === 'prepared') this.#unindexed.add(lock);
-    else for (const key of lock.keys) this.#indexKey(key, lock);
+    else this.#indexKeys(lock);
   }
 
-  #indexKey(key: KeyId, lock: Lock): void {
+  #indexKeys(lock: Lock): void {
+    for (const key of lock.keys) this.#indexKey(this.#keyIndex.exclusive, key, lock);
+    for (const key of lock.sharedKeys) this.#indexKey(this.#keyIndex.shared, key, lock);
+  }
+
+  #indexKey(index: NameMap<Lock[]>, key: KeyId, lock: Lock): void {
     this.memoryBytes += lockMemory(key);
-    addTo(this.#keyIndex, key, lock);
+    addTo(index, key, lock);
+  }
+
+  #unindexKey(index: NameMap<Lock[]>, key: KeyId, lock: Lock): void {
+    this.memoryBytes -= lockMemory(key);
+    removeFrom(index, key, lock);
   }
 
   #unindex(lock: Lock): void {
     this.#locks.delete(lock);
     this.#withRanges.delete(lock);
-    if (!this.#unindexed.delete(lock))
-      for (const key of lock.keys) {
-        removeFrom(this.#keyIndex, key, lock);
-        this.memoryBytes -= lockMemory(key);
-      }
+    if (!this.#unindexed.delete(lock)) {
+      for (const key of lock.keys) this.#unindexKey(this.#keyIndex.exclusive, key, lock);
+      for (const key of lock.sharedKeys) this.#unindexKey(this.#keyIndex.shared, key, lock);
+    }
     if (lock.state === 'granted' || lock.state === 'chunk') return;
     for (const { requestId } of lock.replies)
       removeFrom(this.#bySequence, requestId.sequence, lock);
@@ -507,7 +578,6 @@ export function selectResolved(intents: readonly Intent[], buckets: readonly num
 export const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Intent => ({
   id,
   state: 'committed',
-  isShared: false,
   buckets,
   participants,
   expiresAt,
@@ -515,4 +585,5 @@ export const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Inte
   ranges: NONE,
   writes: NONE,
   replies: NONE,
+  sharedKeys: NONE,
 });

@@ -6,12 +6,11 @@
  */
 
 import { isGroupResult } from '../../api/reply.js';
-import { NameSet } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
 import type { ShardSource } from '../evaluation/shard-source.js';
-import type { Mutation } from '../handler/source.js';
+import { firstExpiry, type Mutation } from '../handler/source.js';
 import type {
   LockItem,
   OperationKind,
@@ -26,17 +25,23 @@ import {
   type Intent,
   type IntentReply,
   type KeyId,
+  type KeyIdRange,
+  keyIdBucket,
   type LockScope,
+  SHARED_INTENT_CLUSTER_VERSION,
+  toKeyId,
   writesOf,
 } from './intent.js';
+import { conflictsWith, NO_LOCKS } from './lock-scope.js';
 import {
   type Grant,
   type Lock,
+  type LockedItem,
+  type LockedKeys,
   type LockTable,
   selectResolved,
   toMarker,
   type Waiter,
-  writesInRanges,
 } from './lock-table.js';
 import { RemoteReads } from './remote-reads.js';
 
@@ -86,14 +91,15 @@ export const hasKey = (item: LockItem): item is ReadItem => 'key' in item;
 /** Returns the waiters that would have to wait longer if `scope` were granted. */
 function delayedBy(scope: LockScope, waiters: readonly Waiter[]): readonly Waiter[] {
   if (waiters.length === 0) return NONE;
-  const keys = new NameSet(scope.keys);
-  return waiters.filter(
-    ({ wants }) =>
-      wants === 'everything' ||
-      (!(wants.isShared && scope.isShared) && wants.keys.some((key) => keys.has(key))) ||
-      writesInRanges(wants, scope.ranges) ||
-      writesInRanges(scope, wants.ranges),
-  );
+  const conflicts = conflictsWith(scope);
+  return waiters.filter(({ wants }) => wants === 'everything' || conflicts(wants));
+}
+
+function toScope(items: readonly LockedItem[], ranges: readonly KeyIdRange[]): LockScope {
+  const keys: KeyId[] = [];
+  const sharedKeys: KeyId[] = [];
+  for (const { key, isShared } of items) if (key !== null) (isShared ? sharedKeys : keys).push(key);
+  return { keys, sharedKeys, ranges };
 }
 
 /**
@@ -126,9 +132,9 @@ export class Participant {
     const source = this.#source;
     const locks = this.#locks;
     if (locks.ended.has(id)) return effects({ logTime: source.now, grant: null });
-    const keyItems = items.filter(hasKey);
-    const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
     const held = locks.grants.get(id);
+    const lockedItems = this.#withModes(operation, held);
+    const wants = toScope(lockedItems, ranges);
     const lock = locks.findConflict(id, wants) ?? null;
     const mustYield = lock === null && this.#mustYield(operation, wants, waiters);
     // `busy` makes an attempt release its other locks and poll. A short transaction would otherwise
@@ -141,7 +147,7 @@ export class Participant {
       if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
       return effects({ logTime: source.now, grant: null });
     }
-    source.keysToLoad = keyItems.map(({ bucket, key }) => fromKeyId(bucket, key));
+    source.keysToLoad = items.filter(hasKey).map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
     const results = items.map((item) => (hasKey(item) ? reads.read(item) : null));
     const expiresAt = (source.now + leaseMs) as EpochMs;
@@ -151,15 +157,16 @@ export class Participant {
       token: newToken(),
       isLong: isLong === true,
       expiresAt,
-      isShared: wants.isShared,
+      isReadOnly: mode === 'shared',
       keys: [],
+      sharedKeys: [],
       ranges: [],
       unprepared: new Map(),
     };
     grant.expiresAt = expiresAt;
     if (isLong && waits && waitingSince !== undefined)
       locks.reservations.release(waitingSince, wants);
-    locks.grant(grant, items, ranges);
+    locks.grant(grant, lockedItems, ranges);
     const revision = (source.revision - 1) as Revision;
     return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
@@ -167,10 +174,11 @@ export class Participant {
   stage({ id, leaseMs, items }: OperationOf<'stage'>): Effects<'stage'> {
     const { now } = this.#source;
     const grant = this.#heldGrant(id, items);
-    if (grant === undefined) return this.#refuse(id, null);
+    // A chunk locks its keys exclusively, and locks are never upgraded.
+    if (grant === undefined || grant.sharedKeys.length > 0) return this.#refuse(id, null);
     const expiresAt = (now + leaseMs) as EpochMs;
     grant.expiresAt = expiresAt;
-    const common = { id, state: 'chunk', isShared: false, ranges: NONE, expiresAt } as const;
+    const common = { id, state: 'chunk', sharedKeys: NONE, ranges: NONE, expiresAt } as const;
     const changes = items
       .filter(({ sequence }) => this.#locks.findChunk(id, sequence) === undefined)
       .map(({ token: _, ...item }) => ({ kind: 'chunk', chunk: { ...common, ...item } }) as const);
@@ -181,18 +189,22 @@ export class Participant {
   prepare(
     { id, leaseMs, participants, items }: OperationOf<'prepare'>,
     checkReply: (reply: IntentReply) => Refusal | null,
-  ): Effects<'prepare'> {
+  ): Effects<'prepare'> | Blocked {
     const { now } = this.#source;
     const buckets = items.map(({ bucket }) => bucket);
     if (this.#attemptState(id, buckets) !== 'missing') return effects({ outcome: 'prepared' });
     const grant = this.#heldGrant(id, items);
     if (grant === undefined) return this.#refuse(id, { outcome: 'conflict' });
     const keys: KeyId[] = [];
+    const sharedKeys: KeyId[] = [];
     const writes = [];
     const replies: IntentReply[] = [];
     for (const item of items) {
-      if (!grant.isLong)
-        for (const key of grant.unprepared.get(item.bucket) as KeyId[]) keys.push(key);
+      if (!grant.isLong) {
+        const own = grant.unprepared.get(item.bucket) as LockedKeys;
+        for (const key of own.keys) keys.push(key);
+        for (const key of own.sharedKeys) sharedKeys.push(key);
+      }
       for (const write of item.writes) writes.push(write);
       for (const reply of item.replies) replies.push(reply);
     }
@@ -202,13 +214,19 @@ export class Participant {
     }
     if (items.some(({ validUntil }) => validUntil <= now))
       return this.#refuse(id, { outcome: 'key-expired' });
-    if (participants === null) return effects({ outcome: 'prepared' });
+    const expiryConflict = this.#findExpiryConflict(grant);
+    // Only a read can wait here. Two writes might each wait for the other's intent.
+    if (participants === null) return expiryConflict ?? effects({ outcome: 'prepared' });
+    const writesSharedKey = writes.some(({ mutation }) =>
+      this.#locks.isSharing(grant, toKeyId(mutation.ref)),
+    );
+    if (writesSharedKey || expiryConflict !== null)
+      return this.#refuse(id, { outcome: 'needs-exclusive' });
     for (const bucket of buckets) grant.unprepared.delete(bucket);
     if (grant.unprepared.size === 0) this.#locks.revoke(id);
     const intent: Intent = {
       id,
       state: 'prepared',
-      isShared: false,
       buckets,
       participants,
       expiresAt: (now + leaseMs) as EpochMs,
@@ -216,6 +234,7 @@ export class Participant {
       ranges: grant.ranges.length === 0 ? NONE : [...grant.ranges],
       writes,
       replies,
+      sharedKeys,
     };
     return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
   }
@@ -252,6 +271,43 @@ export class Participant {
     const known = items.filter(({ id }) => this.#locks.intents.has(id));
     const changes = known.map(({ id }): LockChange => ({ kind: 'forget', id }));
     return effects(null, changes);
+  }
+
+  /**
+   * Looks for an expired key that the grant shares with another attempt's intent. An expiry acts like
+   * a write that takes no lock, so sharing that key would allow this race:
+   *
+   * 1. Attempt A sees the key alive and prepares here. In another shard it still has only a grant.
+   * 2. Attempt B sees the key expired, which orders it after A, and replies.
+   * 3. B's client reads past A's grant in the other shard, and misses A's write.
+   *
+   * A check at B's lock would be too early, since B's time can still advance past the expiry.
+   */
+  #findExpiryConflict(grant: Grant): Blocked | null {
+    for (const { key, intent } of this.#locks.sharedWithIntents(grant)) {
+      const meta = this.#source.meta(fromKeyId(keyIdBucket(key), key));
+      if (meta !== null && firstExpiry(meta) <= this.#source.now)
+        return { kind: 'blocked', lock: intent, wants: { ...NO_LOCKS, keys: [key] } };
+    }
+    return null;
+  }
+
+  /** Decides the mode of each key. Locking exclusively instead of in shared mode is always safe. */
+  #withModes({ mode, items }: OperationOf<'lock'>, held: Grant | undefined): LockedItem[] {
+    const isShared = (item: ReadItem): boolean => {
+      if (mode === 'shared') return true;
+      // A key keeps its mode. New keys are exclusive: holders skip the queue, so overlapping ones
+      // could otherwise starve a writer.
+      if (held !== undefined) return this.#locks.isSharing(held, item.key);
+      if (this.#source.clusterVersion < SHARED_INTENT_CLUSTER_VERSION) return false;
+      // A range lock holds up purges. Its owner would keep meeting intents on expired keys.
+      return item.isShared === true && this.#locks.findRange(item.key) === undefined;
+    };
+    return items.map((item) =>
+      hasKey(item)
+        ? { bucket: item.bucket, key: item.key, isShared: isShared(item) }
+        : { bucket: item.bucket, key: null, isShared: false },
+    );
   }
 
   /**

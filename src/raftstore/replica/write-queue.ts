@@ -13,6 +13,7 @@
 import { RkvError } from '../../api/errors.js';
 import { replyBytes } from '../../api/reply.js';
 import { assert } from '../../common/assert.js';
+import { NameSet } from '../../common/map-key.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
@@ -119,6 +120,17 @@ function requestCount(work: ShardWork): number {
 /** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
 const endsWithClear = (entry: WriteEntry | undefined): boolean =>
   (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
+
+/**
+ * A script finds its keys one by one, and keeps its place for those that it has already waited for.
+ * Otherwise overlapping readers of two keys could block it in turns forever.
+ */
+function wantedLocks({ work, blocked }: QueuedWrite, { wants }: Blocked): Blocked['wants'] {
+  const earlier = blocked?.wants ?? wants;
+  if (work.kind === 'lock' || earlier === wants) return wants;
+  if (earlier === 'everything' || wants === 'everything') return wants;
+  return { ...wants, keys: [...new NameSet(earlier.keys.concat(wants.keys))] };
+}
 
 export class WriteQueue {
   readonly stateMachine: StateMachine;
@@ -456,6 +468,7 @@ export class WriteQueue {
     const since = pending.waitingSince ?? firstTryAt ?? now;
     this.#parked.push({
       ...blocked,
+      wants: wantedLocks(pending, blocked),
       since,
       pending: { ...pending, blockedAt, waitingSince: since },
     });

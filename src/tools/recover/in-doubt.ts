@@ -6,6 +6,7 @@ import { fromByteKey } from '../../common/bytes.js';
 import { NameSet } from '../../common/map-key.js';
 import { decodeEntry } from '../../kv/entry/codec.js';
 import { fromKeyId, type Intent, toKeyId, writesOf } from '../../kv/participant/intent.js';
+import { lockedKeys } from '../../kv/participant/lock-scope.js';
 import { type LockTable, readStagedWrites } from '../../kv/participant/lock-table.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { KeyRef } from '../../storage/store/types.js';
@@ -101,9 +102,8 @@ export function findInDoubt(
     .map(
       ([attempt, intents]): InDoubtTransaction => ({
         outcome: missingBuckets(intents).length === 0 ? 'commit' : 'abort',
-        keys: Array.from(
-          new Set(intents.flatMap(({ keys }) => keys).concat(chunkedKeys(attempt))),
-          (id) => toListedKey(fromKeyId(0, id)),
+        keys: Array.from(new Set(intents.flatMap(lockedKeys).concat(chunkedKeys(attempt))), (id) =>
+          toListedKey(fromKeyId(0, id)),
         ),
       }),
     )

@@ -195,3 +195,80 @@ describe('under load, while a shard is down', () => {
     expect((await send(...requests)).finished).toContain('a7 b7');
   });
 });
+
+describe('lock modes', () => {
+  const pipeline = (...commands: [string, ...string[]][]) =>
+    groupRequest(commands.map((each) => commandRequest(command(...each))));
+  const reader = (own: string) => pipeline(['get', 'flags'], ['incr', own]);
+
+  /** `start` queues a request. Each has its own user by default, so that they form no groups. */
+  function openQueue() {
+    const clock = manualClock();
+    const groups: Transaction[] = [];
+    const queue = new TransactionQueue(environment(clock), async (group) => {
+      groups.push(group);
+      return { memberResults: [1, 2, 3, 4] };
+    });
+    const turns = new Map<string, Turn>();
+    const settle = async (): Promise<void> => {
+      await new Promise(setImmediate);
+      clock.runDeferred();
+      await new Promise(setImmediate);
+    };
+    const start = (name: string, work: ReturnType<typeof pipeline>, user = name) => {
+      void queue
+        .wait(newTransaction({ work, user }, clock))
+        .then((waited) => waited.kind === 'turn' && turns.set(name, waited));
+      return settle();
+    };
+    const end = (name: string) => {
+      turns.get(name)!.end();
+      turns.delete(name);
+      return settle();
+    };
+    return { start, end, groups, running: () => [...turns.keys()] };
+  }
+
+  it.each([
+    ['a write', pipeline(['incr', 'flags'])],
+    ['a read and a write', pipeline(['get', 'flags'], ['incr', 'flags'], ['get', 'flags'])],
+    ['a read and a script', pipeline(['get', 'flags'], ['eval', 'return 1', '0'])],
+  ])('runs readers together, and %s in arrival order', async (_, writer) => {
+    const { start, end, running } = openQueue();
+    await start('first', reader('a'));
+    await start('second', reader('b'));
+    await start('writer', writer);
+    await start('third', reader('c'));
+    await start('fourth', reader('d'));
+    expect(running()).toEqual(['first', 'second']);
+    await end('second');
+    expect(running()).toEqual(['first']);
+    await end('first');
+    expect(running()).toEqual(['writer']);
+    await end('writer');
+    expect(running()).toEqual(['third', 'fourth']);
+  });
+
+  it('does not make a reader wait with a group that only reads the same key', async () => {
+    const { start, running } = openQueue();
+    await start('first', reader('a'), 'app');
+    await start('waiting', reader('a'), 'app');
+    await start('other', reader('b'), 'app');
+    expect(running()).toEqual(['first', 'other']);
+  });
+
+  it.each([
+    [true, reader('b')],
+    [false, pipeline(['get', 'flags'], ['eval', 'return 1', '0'])],
+  ])(
+    'combines the readers behind a writer, and shares their locks: %s',
+    async (sharesLocks, last) => {
+      const { start, end, groups } = openQueue();
+      await start('writer', pipeline(['incr', 'flags']));
+      await start('first', reader('a'), 'app');
+      await start('last', last, 'app');
+      await end('writer');
+      expect(groups).toMatchObject([{ sharesLocks }]);
+    },
+  );
+});

@@ -1,5 +1,5 @@
 import { LINEARIZABLE, type RequestId } from '../../../src/api/request.js';
-import { toBucketKey } from '../../../src/cluster/txn/remote-source.js';
+import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
 import {
   type Identity,
   type InDoubt,
@@ -10,7 +10,8 @@ import {
 } from '../../../src/cluster/txn/transaction.js';
 import { CommitMetrics } from '../../../src/common/metrics.js';
 import { type EpochMs, epochMs, type MonoMs } from '../../../src/common/time.js';
-import { commandRequest, namedKeys } from '../../../src/kv/request.js';
+import { declaredLocks } from '../../../src/kv/participant/declared-locks.js';
+import { commandRequest } from '../../../src/kv/request.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
 
@@ -44,6 +45,7 @@ export interface TransactionOptions extends Partial<TransactionRequest> {
 export const environment = (clock: ReturnType<typeof manualClock>) => ({
   clock,
   clusterNow: () => (5000 + clock.monotonic()) as EpochMs,
+  clusterVersion: () => SUPPORTED_VERSIONS.max,
   maxBusyMs: () => MAX_BUSY_MS,
   metrics: new CommitMetrics(),
   route: () => null,
@@ -55,7 +57,7 @@ export function newTransaction(options: TransactionOptions = {}, clock = manualC
   const deadline = (clock.monotonic() + TIMEOUT_MS) as MonoMs;
   const request = { work: MSET, read: LINEARIZABLE, deadline, ...overrides };
   const txn = new Transaction(environment(clock), request, identity, 1, memberIds);
-  txn.footprint = { keys: Array.from(namedKeys(request.work), toBucketKey), queries: [] };
+  txn.footprint = { keys: [...declaredLocks(request.work)], queries: [] };
   txn.isContended = isContended;
   return txn;
 }

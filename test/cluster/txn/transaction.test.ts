@@ -24,6 +24,7 @@ const OUTCOMES = {
   conflict: { kind: 'conflict' },
   'key-expired': { kind: 'key-expired', hasListedKeys: false },
   'lease-expired': { kind: 'lease-expired' },
+  'needs-exclusive': { kind: 'needs-exclusive' },
   busy: { kind: 'busy' },
   'over-budget': { kind: 'over-budget' },
   stopped: { kind: 'stopped', reply: CANCELED },
@@ -86,6 +87,7 @@ it.each<[keyof typeof REQUESTS, Outcome['kind'][], string]>([
   ['write handed over in doubt', ['failed'], 'OUTCOME_UNKNOWN'],
   ['group', ['conflict'], 'locking'],
   ['group', ['key-expired'], 'locking'],
+  ['group', ['needs-exclusive'], 'locking'],
   ['group', ['busy'], 'dissolved'],
   ['group', ['lease-expired'], 'dissolved'],
   ['group', ['over-budget'], 'dissolved'],
@@ -116,6 +118,14 @@ it('retries a conflict at once and in bucket order, and backs off from then on',
   const transitions = [1, 2, 3, 4].map(() => txn.next(OUTCOMES.conflict));
   expect(transitions).toEqual([0, 1, 2, 4].map((delayMs) => ({ kind: 'retry', delayMs })));
   expect(txn.isContended).toBe(true);
+});
+
+it.each(['needs-exclusive', 'key-expired'] as const)('stops sharing locks after %s', (kind) => {
+  const txn = newTransaction();
+  txn.next(OUTCOMES.conflict);
+  expect(txn.sharesLocks).toBe(true);
+  txn.next(OUTCOMES[kind]);
+  expect(txn.sharesLocks).toBe(false);
 });
 
 it('stages its locks after a key has expired, and takes a long lease after a lease has', () => {

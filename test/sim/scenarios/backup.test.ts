@@ -72,7 +72,7 @@ async function readValues(scenario: Scenario, backup: OpenedBackup): Promise<str
 const leadersWithIntents = ({ cluster }: Scenario) =>
   cluster.nodes
     .flatMap(({ running }) => [...running!.raftStore!.replicas.values()])
-    .filter(({ isLeader, stateMachine }) => isLeader && stateMachine!.locks.hasExclusiveLock);
+    .filter(({ isLeader, stateMachine }) => isLeader && stateMachine!.locks.hasWriter);
 
 it('captures whole transactions while they run without a break, and fails none', async () => {
   const scenario = await open();

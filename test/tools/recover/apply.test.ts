@@ -180,7 +180,7 @@ it('reports the transactions that the logs leave unfinished, and drops those tha
       intent: {
         id: key,
         state: 'prepared',
-        isShared: false,
+        sharedKeys: [],
         buckets: [keyBucket(Buffer.from(key))],
         participants: Uint8Array.from([keyBucket(Buffer.from(key)), ...participants]),
         expiresAt: 1 as EpochMs,

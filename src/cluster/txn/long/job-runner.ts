@@ -24,6 +24,7 @@ import type { Execution } from '../../../kv/handler/execute.js';
 import { ReplyStream, STREAMED } from '../../../kv/handler/reply-stream.js';
 import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
+import { declaredLocks } from '../../../kv/participant/declared-locks.js';
 import {
   chunkBytes,
   encodeWrites,
@@ -31,7 +32,7 @@ import {
   type KeyId,
   toKeyId,
 } from '../../../kv/participant/intent.js';
-import { type GroupMember, namedKeys } from '../../../kv/request.js';
+import type { GroupMember } from '../../../kv/request.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import type { Revision } from '../../../shard/ids.js';
 import { countCells } from '../../../storage/tree/cells.js';
@@ -39,13 +40,7 @@ import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../../storage/tree/tree.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
-import {
-  type Fetch,
-  type Fetched,
-  MAX_READ_AHEAD_KEYS,
-  RemoteSource,
-  toBucketKey,
-} from '../remote-source.js';
+import { type Fetch, type Fetched, MAX_READ_AHEAD_KEYS, RemoteSource } from '../remote-source.js';
 import { type Answer, type Call, ITEM_HEAP_BYTES, type Job, MIN_WORKER_BYTES } from './protocol.js';
 
 /** The thread that runs the jobs. */
@@ -89,7 +84,7 @@ export function jobRunner(thread: Thread): (job: Job) => void {
       ? (runToEnd(readWork(new ByteReader(job.request))) as GroupMember)
       : must(last, 'the request to repeat').request;
     const { keys, queries } = job.request
-      ? { keys: Array.from(namedKeys(request), toBucketKey), queries: [] }
+      ? { keys: [...declaredLocks(request)], queries: [] }
       : must(last, 'the request to repeat').source.footprint();
     const running = new RunningJob(job, thread);
     last = { request, source: running.source };
