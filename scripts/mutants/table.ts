@@ -7,6 +7,7 @@ import { LONG_COMMAND_MUTANTS } from './long-commands.js';
 import { RAFT_MUTANTS } from './raft.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
 import { SHARD_MUTANTS } from './shards.js';
+import { SHARED_LOCK_MUTANTS } from './shared-locks.js';
 import { STORE_MUTANTS } from './store.js';
 import { TRANSACTION_MUTANTS } from './transactions.js';
 import { TREE_MUTANTS } from './trees.js';
@@ -22,6 +23,7 @@ export const MUTANTS = [
   ...TREE_MUTANTS,
   ...EVALUATION_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...SHARED_LOCK_MUTANTS,
   ...LONG_COMMAND_MUTANTS,
   ...LANE_MUTANTS,
   ...WATCH_MUTANTS,

@@ -35,6 +35,7 @@ const FEATURE_RATES = {
   'tiny limits': 200,
   nemesis: 400,
   instants: 250,
+  'popular key': 300,
 };
 export type Feature = keyof typeof FEATURE_RATES;
 export const FEATURES = Object.keys(FEATURE_RATES) as Feature[];

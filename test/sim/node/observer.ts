@@ -169,6 +169,7 @@ export class Observer {
     this.#notify('onOpened', (watcher) => watcher.onOpened?.(node, group, machine));
     const { coverage } = this.#deps;
     if (hasFlushedRecords(machine.state)) coverage.hit('gc: flushed records found at startup');
+    if (hasSharedIntent(machine)) coverage.hitKind('shared intent', 'loaded from the store');
     const logEnd = running.restored?.groups.get(group)?.entries.at(-1)?.index ?? 0;
     if (machine.state.descriptor.applied.index < logEnd) {
       coverage.hit('recovery: log replayed');
@@ -181,6 +182,7 @@ export class Observer {
         if (result.split !== undefined) coverage.hit('applied: split');
         if (result.merge !== undefined) coverage.hit('applied: merge');
         if (result.payload?.kind === 'writes') countBatches(coverage, result.payload.batches);
+        countSharedLocks(coverage, machine, result);
         const applied = { entry, result, machine, raftStore: running.raftStore };
         this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
       }
@@ -204,6 +206,23 @@ export class Observer {
       this.#watchers.set(event, watchers);
     }
     return watchers;
+  }
+}
+
+const hasSharedIntent = ({ locks }: StateMachine): boolean =>
+  locks.all().some(({ sharedKeys }) => sharedKeys.length > 0);
+
+function countSharedLocks(coverage: Coverage, machine: StateMachine, entry: AppliedEntry): void {
+  const { payload, split, merge } = entry;
+  if ((split ?? merge) !== undefined && hasSharedIntent(machine))
+    coverage.hitKind('shared intent', split ? 'split' : 'merged');
+  if (payload?.kind !== 'writes') return;
+  for (const change of payload.batches.flatMap(({ extra }) => extra?.changes ?? [])) {
+    if (change.kind !== 'intent' || change.intent.sharedKeys.length === 0) continue;
+    const { id, keys, sharedKeys } = change.intent;
+    coverage.hitKind('shared intent', keys.length > 0 ? 'with exclusive keys' : 'only reads');
+    if (sharedKeys.some((key) => machine.locks.findShared(key, id)))
+      coverage.hitKind('shared intent', 'overlaps another');
   }
 }
 

@@ -20,6 +20,7 @@ import {
 } from './hot-keys.js';
 import { instants } from './instants.js';
 import type { Operation } from './operation.js';
+import { popularKey, readAllPopularKeyLists } from './popular-key.js';
 import { locateAllRenamed, renames } from './renames.js';
 import { readAllRewrites, rewrites } from './rewrites.js';
 import { scans } from './scans.js';
@@ -161,6 +162,7 @@ const SWARM_WORKLOADS: readonly {
   { feature: 'long reads', generate: longRead },
   { feature: 'expiring keys', generate: expiringExec },
   { feature: 'instants', generate: instants },
+  { feature: 'popular key', generate: popularKey, readBack: readAllPopularKeyLists },
 ];
 
 const swarmWorkloads = (features: ReadonlySet<Feature>) =>
