@@ -26,8 +26,9 @@ import {
   type ShardStats,
 } from './cluster-view.js';
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
+import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
 import { nextLeaderTransfers, nextMoves, planAll, simulateSteps } from './plan.js';
-import { mergeCandidates, mergeDelayMs, nextMerges, SPLIT_REASONS } from './resharding.js';
+import { SPLIT_REASONS } from './splits.js';
 
 const TIMEOUT_MS = 2_000;
 /** Rounds run this many times more often while there is work. */
@@ -38,6 +39,8 @@ const MAX_LEADER_CHANGES_PER_ROUND = 64;
  * starts. A brief spike then moves nothing, and the effect of earlier transfers has been measured.
  */
 const WORKLOAD_DELAY_INTERVALS = 2;
+/** For this long after a step, rates may predate it. Even `rkv balance` must not split again on those. */
+const STALE_RATES_MS = 5_000;
 
 export class Balancer {
   readonly #cluster: ClusterContext;
@@ -47,6 +50,7 @@ export class Balancer {
   #mergeableSince = new Map<number, MonoMs>();
   /** The last time at which the workload called for no step, or its steps were started. */
   #settledAt: MonoMs;
+  #lastStepAt = -Infinity;
   #task: PeriodicTask | undefined;
   #warnedZone: string | null = null;
 
@@ -69,10 +73,13 @@ export class Balancer {
   async #round(): Promise<number> {
     const { raftStore, meta, node, logger, clock, options } = this.#cluster;
     let busy = false;
-    if (raftStore.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
+    const isLeader = raftStore.leaders.get(META_GROUP) === node;
+    if (!isLeader || !meta.metadata.balancing) {
       this.#smoothedLoads.clear();
       this.#mergeableSince.clear();
       this.#settledAt = clock.monotonic();
+      // Rates cover the time since the previous report, and `rkv status` needs recent ones.
+      if (isLeader) await collectReports(this.#cluster, TIMEOUT_MS).catch(() => undefined);
     } else {
       try {
         this.#warnOfUnknownZone();
@@ -190,7 +197,9 @@ export class Balancer {
       }
     };
     const moves = this.#activeJobs().length === 0 ? nextMoves(view) : [];
-    const isSplitDelayed = !mayFollowWorkload && moves[0]?.why === SPLIT_REASONS.load;
+    const now = this.#cluster.clock.monotonic();
+    const maySplitForLoad = mayFollowWorkload && now - this.#lastStepAt >= STALE_RATES_MS;
+    const isSplitDelayed = !maySplitForLoad && moves[0]?.why === SPLIT_REASONS.load;
     if (!isSplitDelayed) await proposeSteps(moves);
     let current = view;
     let isDelayed = false;
@@ -204,6 +213,7 @@ export class Balancer {
     if (!isDelayed && !isSplitDelayed) this.#settledAt = this.#cluster.clock.monotonic();
     if (started.length === 0 && this.#activeJobs().length === 0)
       await proposeSteps(nextMerges(current));
+    if (started.length > 0 || this.#activeJobs().length > 0) this.#lastStepAt = now;
     for (const step of started) this.#cluster.logger.info({ ...step }, 'balancing');
     return started;
   }
@@ -245,7 +255,7 @@ function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   if (step.do === 'split') {
     const isForLoad = step.why === SPLIT_REASONS.load;
     const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2, isForLoad };
-    return { op: 'start-job', request, plan: { kind: 'split', args } };
+    return { op: 'start-job', request: `${request}@${step.at}`, plan: { kind: 'split', args } };
   }
   if (step.do === 'merge') {
     const args = { target: step.into, source: id };

@@ -30,7 +30,7 @@ export interface ShardStats {
   readonly load: number;
   /** The bucket boundary that best halves the load, and the lighter half's fraction of it. */
   readonly loadSplit: { readonly bucket: number; readonly lighterFraction: number } | null;
-  /** The current leader, and the shard's share of that node's main thread. Null if unknown. */
+  /** The current leader, and the shard's share of that node's CPU usage. Null if unknown. */
   readonly leader: { readonly node: number; readonly cpuPercent: number } | null;
 }
 
@@ -77,10 +77,16 @@ export class PlannerIndex {
   readonly eligibleNodes: readonly number[];
   readonly #nodes = new Map<number, NodeRecord & NodeView>();
   readonly #busyShards = new Set<number>();
+  readonly #storedBytes = new Map<number, number>();
 
-  constructor({ metadata: { nodes, jobs }, nodes: nodeViews }: ClusterView) {
+  constructor(view: ClusterView) {
+    const { nodes, shards, jobs } = view.metadata;
+    for (const { id, members } of shards) {
+      for (const { node } of members)
+        this.#storedBytes.set(node, this.storedBytes(node) + shardStats(view, id).bytes);
+    }
     for (const node of nodes)
-      this.#nodes.set(node.id, { ...node, ...(nodeViews.get(node.id) ?? UNKNOWN_NODE) });
+      this.#nodes.set(node.id, { ...node, ...(view.nodes.get(node.id) ?? UNKNOWN_NODE) });
     this.eligibleNodes = nodes.map(({ id }) => id).filter((id) => this.canKeepVoter(id));
     for (const job of jobs) {
       if (!isFinished(job)) for (const shard of job.shards) this.#busyShards.add(shard);
@@ -104,6 +110,24 @@ export class PlannerIndex {
 
   isUp(node: number): boolean {
     return this.#nodes.get(node)?.state === 'up';
+  }
+
+  isLost(node: number): boolean {
+    return this.#nodes.get(node)?.state === 'lost';
+  }
+
+  /** False while a node is unreachable: the cluster is already degraded, and the node may soon return. */
+  get mayRebalance(): boolean {
+    return this.eligibleNodes.every((id) => this.isUp(id));
+  }
+
+  /** The total size of the node's replicas. */
+  storedBytes(node: number): number {
+    return this.#storedBytes.get(node) ?? 0;
+  }
+
+  availableBytes(node: number): number {
+    return this.#nodes.get(node)?.availableBytes ?? Infinity;
   }
 
   mayVote(node: number): boolean {

@@ -2,28 +2,30 @@
  * Plans where leaders are placed (ADR 27). Most of the cost of a small write is per message and per
  * sync, so leaders stay together, near their clients, until one main thread is not enough.
  *
- * Plans cannot cycle. Gathering moves a leader to a higher rank, and spreading only moves load off a
- * saturated node to one that stays less busy. A leader that was spread is gathered again only if that
- * leaves its new node far from saturation.
+ * Plans cannot cycle. Gathering moves a leader to a higher rank, and never to a node that spreading would
+ * relieve. Spreading takes load off a saturated node, and leaves every node involved with less to lead
+ * than that node had. Spread leaders gather again only once one node could lead them all with ease.
  */
 import type { BalanceStep, NodeLeadership } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';
 import { preferredLeader } from '../../shard/preferred-leader.js';
 import type { LeaderPreference, ShardRecord } from '../metadata/cluster-metadata.js';
 import { hasVoterOn } from '../metadata/shards.js';
+import type { NodeLoadReport } from '../status/reports.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
+import { gainsFromSharding, hasHeadroom, isSaturated, mostlySpansShards } from './workload.js';
 
-/** A main thread that runs for this percentage of the time is saturated. */
-const SATURATED_PERCENT = 85;
-/** A main thread has headroom up to this percentage, which includes waiting for a core. */
-const HEADROOM_PERCENT = 60;
+/** Leaders gather, and shards merge, only while their node stays below this CPU usage. */
+const GATHER_PERCENT = 60;
+/** Spreading leaves the other nodes at most this fraction of what the saturated node leads. */
+const SPREAD_MARGIN = 0.95;
 /** A node attracts leaders if it has this many times the requests of their current node. */
 const ATTRACTION_FACTOR = 2;
 /** Lower request rates all count as this one, so that occasional commands move nothing. */
 const IDLE_REQUESTS_PER_SECOND = 10;
 /**
  * A node is bound by its own clients if they send this share of the cluster's requests, and at least
- * this many per CPU percent (2 ms each). Forwarding such cheap requests costs about as much as
+ * this many per percent of a core (2 ms each). Forwarding such cheap requests costs about as much as
  * executing them, so spreading would not relieve it.
  */
 const CLIENT_BOUND = { share: 0.5, requestsPerPercent: 5 };
@@ -58,23 +60,33 @@ interface NodeLoad {
   readonly waitPercent: number;
   /** As measured, before the pending transfers. */
   readonly isSaturated: boolean;
+  readonly hasHeadroom: boolean;
   /** An upper bound: a node that takes a leader also stops following and forwarding to it. */
   cpuPercent: number;
-  /** Leaders that the balancer is free to place. */
-  leaders: number;
+  /** The part of `cpuPercent` that is attributed to the shards that the node leads. */
+  leadingPercent: number;
+  /** The shards that the node leads and that the balancer is free to place, costliest first. */
+  readonly shards: ShardRecord[];
   pinned: number;
 }
 
-const NO_LOAD = { requests: 0, followingRequests: 0, cpuPercent: 0, waitPercent: 0 };
+const NO_LOAD: NodeLoadReport = {
+  requests: 0,
+  followingRequests: 0,
+  cpuPercent: 0,
+  waitPercent: 0,
+};
 
 const busyPercent = (node: NodeLoad): number => node.cpuPercent + node.waitPercent;
 
 export class LeaderPlanner {
-  /** Whether at least half of the requests come from clients that go to wherever the leaders are. */
-  readonly clientsFollow: boolean;
   readonly #view: ClusterView;
   readonly #index: PlannerIndex;
   readonly #nodes = new Map<number, NodeLoad>();
+  /** Costliest first. */
+  readonly #shards: readonly ShardRecord[];
+  readonly #gainsFromSharding: boolean;
+  readonly #mostlySpansShards: boolean;
   readonly #maxRequests: number;
   /** The request rate from which a node is bound by its own clients. */
   readonly #clientBoundRequests: number;
@@ -82,82 +94,130 @@ export class LeaderPlanner {
   constructor(view: ClusterView) {
     this.#view = view;
     this.#index = new PlannerIndex(view);
-    let totalRequests = 0;
-    let totalFollowing = 0;
-    let totalCost = 0;
+    this.#shards = view.metadata.shards.toSorted(
+      (a, b) => this.#leaderCpuPercent(b) - this.#leaderCpuPercent(a),
+    );
     for (const { id } of view.metadata.nodes) {
-      const { followingRequests, ...load } = view.nodes.get(id)?.load ?? NO_LOAD;
-      totalRequests += load.requests + followingRequests;
-      totalFollowing += followingRequests;
-      const isSaturated = load.cpuPercent >= SATURATED_PERCENT;
-      this.#nodes.set(id, { id, ...load, isSaturated, leaders: 0, pinned: 0 });
+      const load = view.nodes.get(id)?.load ?? NO_LOAD;
+      const measured = { ...load, isSaturated: isSaturated(load), hasHeadroom: hasHeadroom(load) };
+      this.#nodes.set(id, { id, ...measured, leadingPercent: 0, shards: [], pinned: 0 });
     }
-    for (const shard of view.metadata.shards) {
-      const { leader } = shardStats(view, shard.id);
-      totalCost += this.#leaderCpuPercent(shard);
-      const host = this.#host(shard);
-      if (host === undefined) continue;
-      host[isPinned(shard) ? 'pinned' : 'leaders']++;
-      const measuredOn = leader && this.#nodes.get(leader.node);
-      if (!measuredOn) continue;
-      measuredOn.cpuPercent -= leader.cpuPercent;
-      host.cpuPercent += leader.cpuPercent;
-    }
-    this.clientsFollow = 2 * totalFollowing >= totalRequests;
-    this.#maxRequests = Math.max(...[...this.#nodes.values()].map(({ requests }) => requests));
-    const cheapRequests = Math.min(100, totalCost) * CLIENT_BOUND.requestsPerPercent;
+    for (const shard of this.#shards) this.#addToHost(shard);
+
+    const loads = [...view.nodes.values()].flatMap(({ load }) => load ?? []);
+    this.#gainsFromSharding = gainsFromSharding(loads);
+    this.#mostlySpansShards = mostlySpansShards(loads);
+    this.#maxRequests = Math.max(0, ...loads.map(({ requests }) => requests));
+    const totalRequests = sum(loads.map((load) => load.requests + load.followingRequests));
+    const totalPercent = sum(this.#shards.map((shard) => this.#leaderCpuPercent(shard)));
+    const cores = Math.min(1, ...loads.map(({ cpuCores = 1 }) => cpuCores));
+    const cheapRequests = Math.min(100, totalPercent) * cores * CLIENT_BOUND.requestsPerPercent;
     this.#clientBoundRequests = Math.max(1, cheapRequests, totalRequests * CLIENT_BOUND.share);
   }
 
-  /** Returns the most urgent transfer, or null if every leader is where it should be. */
-  nextTransfer(): Transfer | null {
-    const shards = this.#view.metadata.shards
-      .filter((shard) => !this.#index.isBusy(shard))
-      .sort((a, b) => this.#leaderCpuPercent(b) - this.#leaderCpuPercent(a));
-    for (const reason of ['place', 'spread', 'gather'] as const) {
-      for (const shard of shards) {
-        const from = preferredLeaderNode(shard);
-        const host = this.#host(shard);
-        if (from === null || host === undefined) continue;
-        let to: NodeLoad | undefined;
-        if (reason === 'place') to = this.#requiredTarget(shard, host);
-        else if (isPinned(shard)) continue;
-        else if (reason === 'spread') to = this.spreadTarget(shard, 1);
-        // After a failover the new leader is confirmed, so that a returning node does not take it.
-        else to = this.#gatherTarget(shard, host) ?? host;
-        if (to === undefined || to.id === from) continue;
-        const follows = reason === 'gather' && this.#attracts(to) && !this.#attracts(host);
-        const why = LEADER_REASONS[follows ? 'follow' : reason];
-        return { do: 'lead', shard: shard.id, from, to: to.id, why };
-      }
-    }
-    return null;
+  #addToHost(shard: ShardRecord): void {
+    const host = this.#host(shard);
+    if (host === undefined) return;
+    if (isPinned(shard)) host.pinned++;
+    else host.shards.push(shard);
+    host.leadingPercent += this.#leaderCpuPercent(shard);
+    const { leader } = shardStats(this.#view, shard.id);
+    const measuredOn = leader && this.#nodes.get(leader.node);
+    if (!measuredOn) return;
+    measuredOn.cpuPercent -= leader.cpuPercent;
+    host.cpuPercent += leader.cpuPercent;
   }
 
-  /** If the shard's leader is saturated, returns a node that could take `fraction` of the shard. */
-  spreadTarget(shard: ShardRecord, fraction: number): NodeLoad | undefined {
+  /** Returns the most urgent transfer or chain of transfers, or none if every leader is in place. */
+  nextTransfers(): readonly Transfer[] {
+    for (const reason of ['place', 'spread', 'gather'] as const) {
+      for (const shard of this.#shards) {
+        const host = this.#host(shard);
+        if (host === undefined || this.#index.isBusy(shard)) continue;
+        const transfers = this.#transfersFor(reason, shard, host);
+        if (transfers.length > 0) return transfers;
+      }
+    }
+    return [];
+  }
+
+  #transfersFor(
+    reason: 'place' | 'spread' | 'gather',
+    shard: ShardRecord,
+    host: NodeLoad,
+  ): readonly Transfer[] {
+    if (reason === 'place') return transfer(shard, this.#requiredTarget(shard, host), reason);
+    if (isPinned(shard)) return [];
+    if (reason === 'spread') return this.#spreadChain(shard, this.#leaderCpuPercent(shard));
+    // After a failover the new leader is confirmed, so that a returning node does not take it.
+    const to = this.#gatherTarget(shard, host) ?? host;
+    return transfer(shard, to, this.#attracts(to) && !this.#attracts(host) ? 'follow' : reason);
+  }
+
+  /** Whether the shard's leader is saturated by load that other leaders could share. */
+  needsRelief(shard: ShardRecord): boolean {
     const host = this.#host(shard);
-    const cost = this.#leaderCpuPercent(shard) * fraction;
-    if (!host?.isSaturated || cost === 0) return undefined;
-    if (host.cpuPercent < SATURATED_PERCENT || this.#isClientBound(host)) return undefined;
-    const limit = Math.min(HEADROOM_PERCENT, host.cpuPercent - cost);
-    return leastBusy(this.#candidates(shard).filter((node) => busyPercent(node) < limit));
+    return this.#gainsFromSharding && host?.isSaturated === true && !this.#isClientBound(host);
+  }
+
+  /** Whether a transfer could relieve the shard's leader if the shard were halved. */
+  canSpreadHalf(shard: ShardRecord): boolean {
+    return this.#spreadChain(shard, this.#leaderCpuPercent(shard) / 2).length > 0;
+  }
+
+  /** The nodes that could lead a part of the shard, if necessary after receiving a replica. */
+  possibleLeaders(shard: ShardRecord): readonly Pick<NodeLoad, 'hasHeadroom'>[] {
+    const index = this.#index;
+    return index.mayRebalance ? this.#eligibleAmong(index.eligibleNodes) : this.#candidates(shard);
+  }
+
+  /**
+   * Finds the shortest chain of transfers that takes the shard, which costs `percent`, off a saturated
+   * node and ends on a node with headroom. Each node in between passes on one of its own leaders.
+   */
+  #spreadChain(first: ShardRecord, percent: number): readonly Transfer[] {
+    const host = this.#host(first);
+    if (host === undefined || percent === 0 || !this.needsRelief(first)) return [];
+    const limit = host.leadingPercent * SPREAD_MARGIN;
+    const visited = new Set([host]);
+    const queue = [{ shard: first, cost: percent, before: [] as readonly Transfer[] }];
+    // Breadth-first search: array iteration also visits elements added during the loop.
+    for (const { shard, cost, before } of queue) {
+      const targets = this.#candidates(shard)
+        .filter((node) => !visited.has(node) && !(node.isSaturated && this.#isClientBound(node)))
+        .sort((a, b) => busyPercent(a) - busyPercent(b));
+      for (const node of targets) {
+        const chain = [...before, ...transfer(shard, node, 'spread')];
+        const excess = node.leadingPercent + cost - limit;
+        if (excess <= 0 && node.hasHeadroom) return chain;
+        visited.add(node);
+        for (const own of node.shards) {
+          const ownCost = this.#leaderCpuPercent(own);
+          if (ownCost >= Math.max(excess, node.hasHeadroom ? 0 : cost) && !this.#index.isBusy(own))
+            queue.push({ shard: own, cost: ownCost, before: chain });
+        }
+      }
+    }
+    return [];
   }
 
   /** Whether merging the shards would give up no relief for a busy node. */
   canLeadBoth(target: ShardRecord, source: ShardRecord): boolean {
     const host = this.#host(target);
     if (host === undefined) return false;
+    // Cross-shard transactions cost more than a second leader contributes.
+    if (this.#mostlySpansShards) return true;
+    if (this.needsRelief(target) || this.needsRelief(source)) return false;
     if (host === this.#host(source))
-      return [target, source].every((shard) => this.spreadTarget(shard, 1 / 2) === undefined);
-    return host.cpuPercent + this.#leaderCpuPercent(source) <= HEADROOM_PERCENT;
+      return !this.#gainsFromSharding || host.hasHeadroom || this.#isClientBound(host);
+    return host.cpuPercent + this.#leaderCpuPercent(source) <= GATHER_PERCENT;
   }
 
   /** Describes every node's leaders and workload, for `rkv balance --dry-run`. */
   explain(): readonly NodeLeadership[] {
     return [...this.#nodes.values()].map((node) => ({
       node: node.id,
-      leaders: node.leaders + node.pinned,
+      leaders: node.shards.length + node.pinned,
       requestsPerSecond: node.requests,
       cpuPercent: this.#view.nodes.get(node.id)?.load?.cpuPercent ?? 0,
       why: this.#describe(node),
@@ -173,10 +233,12 @@ export class LeaderPlanner {
       return `outside the leader zone, ${leaderZone}`;
     if (node.isSaturated)
       return this.#isClientBound(node) ? 'saturated by its own clients' : 'saturated';
-    if (node.leaders === 0) return 'leaders stay together on other nodes';
+    if (node.shards.length === 0) return 'leaders stay together on other nodes';
     if ([...this.#nodes.values()].every((other) => other === node || !this.#attracts(other)))
       return 'receives most requests';
-    const hasMost = [...this.#nodes.values()].every(({ leaders }) => leaders <= node.leaders);
+    const hasMost = [...this.#nodes.values()].every(
+      ({ shards }) => shards.length <= node.shards.length,
+    );
     return hasMost ? 'leaders stay together' : 'leads what does not fit on other nodes';
   }
 
@@ -193,13 +255,20 @@ export class LeaderPlanner {
   #gatherTarget(shard: ShardRecord, host: NodeLoad): NodeLoad | undefined {
     // The CPU estimate is too pessimistic to keep a leader from its clients, unless it was spread.
     const mayFollow = !shard.preferredLeader?.isSpread && !this.#attracts(host);
+    const candidates = this.#candidates(shard);
+    const staysSpread =
+      this.#gainsFromSharding &&
+      sum(candidates.map((node) => node.leadingPercent)) > GATHER_PERCENT &&
+      candidates.some(({ shards }) => shards.some((own) => own.preferredLeader?.isSpread));
+    const hasRoom = (node: NodeLoad): boolean =>
+      !node.isSaturated && node.cpuPercent + this.#leaderCpuPercent(shard) <= GATHER_PERCENT;
     const fits = (node: NodeLoad): boolean =>
       node === host ||
       (mayFollow && this.#attracts(node) && !node.isSaturated) ||
-      node.cpuPercent + this.#leaderCpuPercent(shard) <= HEADROOM_PERCENT ||
+      (!staysSpread && hasRoom(node)) ||
       this.#isClientBound(node, CLIENT_BOUND_MARGIN);
-    const fitting = this.#candidates(shard).filter(fits);
-    return minBy(fitting, (node) => [this.#attracts(node) ? 0 : 1, -node.leaders, node.id]);
+    const fitting = candidates.filter(fits);
+    return minBy(fitting, (node) => [this.#attracts(node) ? 0 : 1, -node.shards.length, node.id]);
   }
 
   /** Whether the node's request rate is close to the highest. All nodes tie in an idle cluster. */
@@ -223,13 +292,18 @@ export class LeaderPlanner {
     return isUnknown ? undefined : host;
   }
 
-  /** The voters that may take the leadership, restricted to the leader zone if it has any. */
+  /** The voters that may take the leadership. */
   #candidates({ members }: ShardRecord): readonly NodeLoad[] {
-    const voters = members
-      .filter(({ node, role }) => role === 'voter' && this.#index.canAcceptVoter(node, 0))
-      .flatMap(({ node }) => this.#nodes.get(node) ?? []);
-    const inZone = voters.filter((node) => this.#isInZone(node));
-    return inZone.length > 0 ? inZone : voters;
+    return this.#eligibleAmong(members.flatMap(({ node, role }) => (role === 'voter' ? node : [])));
+  }
+
+  /** The nodes that may lead, restricted to the leader zone if it has any. */
+  #eligibleAmong(ids: readonly number[]): readonly NodeLoad[] {
+    const nodes = ids
+      .filter((id) => this.#index.canAcceptVoter(id, 0))
+      .flatMap((id) => this.#nodes.get(id) ?? []);
+    const inZone = nodes.filter((node) => this.#isInZone(node));
+    return inZone.length > 0 ? inZone : nodes;
   }
 
   #isInZone({ id }: NodeLoad): boolean {
@@ -241,6 +315,19 @@ export class LeaderPlanner {
     return shardStats(this.#view, id).leader?.cpuPercent ?? 0;
   }
 }
+
+/** The step that makes `to` the shard's preferred leader, or none if nothing would change. */
+function transfer(
+  shard: ShardRecord,
+  to: NodeLoad | undefined,
+  reason: keyof typeof LEADER_REASONS,
+): readonly Transfer[] {
+  const from = preferredLeaderNode(shard);
+  if (from === null || to === undefined || to.id === from) return [];
+  return [{ do: 'lead', shard: shard.id, from, to: to.id, why: LEADER_REASONS[reason] }];
+}
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 const leastBusy = (nodes: readonly NodeLoad[]): NodeLoad | undefined =>
   minBy(nodes, (node) => [busyPercent(node)]);

@@ -15,33 +15,40 @@ import {
   upsertById,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { includesNode, inheritedPreference, isReadReplica } from '../metadata/shards.js';
+import { includesNode, inheritedPreference, isReadReplica, shardsOn } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
-import { nextMerges, nextSplit } from './resharding.js';
+import { nextMerges } from './merges.js';
+import { splitForDiskSpace, splitForLoad, splitForSize } from './splits.js';
 import { type Item, spread } from './spread.js';
 
-/** Returns the next split, set of related moves or new read replica, in that order of priority. */
-export function nextMoves(view: ClusterView): readonly BalanceStep[] {
-  const split = nextSplit(view);
-  if (split !== null) return [split];
-  const moves = spreadReplicas(view);
-  return moves.length > 0 ? moves : nextReadReplica(view);
-}
+type Planner = (view: ClusterView) => readonly BalanceStep[];
 
-export function nextLeaderTransfers(view: ClusterView): readonly BalanceStep[] {
-  const step = new LeaderPlanner(view).nextTransfer();
-  return step === null ? [] : [step];
-}
+/** Combines planners, of which the first that has steps decides. */
+const firstOf =
+  (...planners: readonly Planner[]): Planner =>
+  (view) => {
+    for (const planner of planners) {
+      const steps = planner(view);
+      if (steps.length > 0) return steps;
+    }
+    return [];
+  };
+
+/** Returns the next splits or replica changes. Moves precede the splits that they may make unnecessary. */
+export const nextMoves = firstOf(
+  replaceLostVoter,
+  splitForSize,
+  spreadReplicas,
+  splitForDiskSpace,
+  nextReadReplica,
+  splitForLoad,
+);
+
+export const nextLeaderTransfers: Planner = (view) => new LeaderPlanner(view).nextTransfers();
 
 /** Returns the next steps, or none if the cluster is balanced. Merges are never urgent. */
-export function nextSteps(view: ClusterView): readonly BalanceStep[] {
-  for (const next of [nextMoves, nextLeaderTransfers, nextMerges]) {
-    const steps = next(view);
-    if (steps.length > 0) return steps;
-  }
-  return [];
-}
+export const nextSteps = firstOf(nextMoves, nextLeaderTransfers, nextMerges);
 
 function simulateShardStep(
   shard: ShardRecord,
@@ -61,17 +68,18 @@ function simulateShardStep(
   return { ...shard, members, preferredLeader };
 }
 
-/** Assumes that size and load divide evenly. */
+/** Assumes that size and load are uniform over the buckets. */
 function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): ClusterView {
   const { metadata } = view;
   const child = metadata.nextShard;
   const { bytes, load, leader } = shardStats(view, shard.id);
-  const half = {
-    bytes: Math.ceil(bytes / 2),
-    load: Math.ceil(load / 2),
+  const part = (fraction: number) => ({
+    bytes: Math.ceil(bytes * fraction),
+    load: Math.ceil(load * fraction),
     loadSplit: null,
-    leader: leader && { ...leader, cpuPercent: leader.cpuPercent / 2 },
-  };
+    leader: leader && { ...leader, cpuPercent: leader.cpuPercent * fraction },
+  });
+  const kept = (at - shard.range.first) / (shard.range.last - shard.range.first + 1);
   const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
   const range = { first: at, last: shard.range.last };
   const preferredLeader = inheritedPreference(shard);
@@ -85,7 +93,7 @@ function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): Clust
   return {
     ...view,
     metadata: { ...metadata, shards, nextShard: child + 1, autoSplitBoundaries },
-    shards: new Map([...view.shards, [shard.id, half], [child, half]]),
+    shards: new Map([...view.shards, [shard.id, part(kept)], [child, part(1 - kept)]]),
   };
 }
 
@@ -140,6 +148,7 @@ export function* planAll(view: ClusterView): Generator<BalanceStep> {
 
 const MOVE_REASONS = {
   place: 'replicas over zones and hosts',
+  lost: 'replica off a lost node',
   count: 'replicas by number',
   bytes: 'replicas by size',
   load: 'replicas by load',
@@ -178,13 +187,39 @@ function replicaItem(
 }
 
 /**
- * Plans replica moves that spread each shard's voters across zones and balance the nodes. Nothing
- * moves while a node is unreachable: the cluster is already degraded, and the node may soon return.
+ * Plans to replace a voter on a lost node, preferably on a spare. The shard must have a quorum, and stays
+ * spread over as many zones and hosts, so the loss of a whole zone does not fill the other zones' disks.
  */
+function replaceLostVoter(view: ClusterView): readonly BalanceStep[] {
+  const index = new PlannerIndex(view);
+  for (const shard of view.metadata.shards) {
+    const voters = shard.members.filter(({ role }) => role === 'voter');
+    const hasQuorum = 2 * voters.filter(({ node }) => index.isUp(node)).length > voters.length;
+    if (!hasQuorum || index.isBusy(shard)) continue;
+    for (const { node: from } of voters.filter(({ node }) => index.isLost(node))) {
+      const others = voters.filter(({ node }) => node !== from);
+      const candidates = index.eligibleNodes.filter(
+        (node) =>
+          !includesNode(shard.members, node) &&
+          index.canAcceptVoter(node, shardStats(view, shard.id).bytes) &&
+          index.overlap(node, others) <= index.overlap(from, others),
+      );
+      const to = minBy(candidates, (node) => [
+        index.overlap(node, others),
+        shardsOn(view.metadata, node).length,
+      ]);
+      if (to !== undefined)
+        return [{ do: 'move', shard: shard.id, from, to, why: MOVE_REASONS.lost }];
+    }
+  }
+  return [];
+}
+
+/** Plans replica moves that spread each shard's voters across zones and hosts, and balance the nodes. */
 function spreadReplicas(view: ClusterView): readonly BalanceStep[] {
   const index = new PlannerIndex(view);
   const { eligibleNodes } = index;
-  if (!eligibleNodes.every((id) => index.isUp(id))) return [];
+  if (!index.mayRebalance) return [];
   const items = view.metadata.shards.flatMap((shard) =>
     shard.members
       // Include voters on non-voting nodes, because they must be moved off.

@@ -192,6 +192,12 @@ function findMoveChain(items: readonly Item[], counts: Distribution): Chain | nu
   return null;
 }
 
+/** Sizes and loads fluctuate, so two similar items would otherwise keep trading places. */
+function isSignificant({ moves, reason }: Change, gain: number): boolean {
+  if (reason !== 'bytes' && reason !== 'load') return true;
+  return moves.every(({ item }) => gain >= item[reason] * TOLERANCE.fraction);
+}
+
 /** Returns the best change for balancing over `nodes`, or null if none is an improvement. */
 export function spread(items: readonly Item[], nodes: readonly number[]): Change | null {
   if (nodes.length === 0) return null;
@@ -211,6 +217,7 @@ export function spread(items: readonly Item[], nodes: readonly number[]): Change
       const first = costs.findIndex((cost) => cost !== 0);
       const reason = REASONS[first];
       if (reason === undefined || (costs[first] as number) > 0) continue;
+      if (!isSignificant({ moves, reason }, -(costs[first] as number))) continue;
       const [, countCost, bytesCost, loadCost] = costs;
       const moveCost = moves.reduce((sum, { item }) => sum + item.moveCost, 0);
       const rank = [penalty, countCost, moves.length, bytesCost, loadCost, moveCost];

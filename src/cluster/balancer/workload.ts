@@ -5,7 +5,7 @@ import type { NodeLoadReport } from '../status/reports.js';
 type CpuLoad = Pick<NodeLoadReport, 'cpuPercent' | 'waitPercent'>;
 
 const SATURATED_PERCENT = 85;
-const HEADROOM_PERCENT = 75;
+const HEADROOM_PERCENT = 80;
 /** A cross-shard command costs three to six times the CPU, so a larger share cancels the gain. */
 const MAX_MULTI_BUCKET_SHARE = 1 / 3;
 

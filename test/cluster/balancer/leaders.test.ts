@@ -47,7 +47,7 @@ describe('leaders', () => {
   it('spread only to nodes that are not waiting for a core', () => {
     const withWait = (waitPercent: number) =>
       loaded({ cpuPercent: 90 }, ...Array(2).fill({ cpuPercent: 35, waitPercent }));
-    expect(planned(withWait(0), together(90))).toEqual([3, 1, 0]);
+    expect(planned(withWait(0), together(90))).toEqual([2, 1, 1]);
     expect(planned(withWait(30), together(90))).toEqual([4, 0, 0]);
   });
 
@@ -55,9 +55,9 @@ describe('leaders', () => {
     const busy = { cpuPercent: 95, requests: 8_000 };
     expect(planned(loaded(busy), together(95))).toEqual([4, 0, 0]);
     expect(planned(loaded({ cpuPercent: 70 }, busy), together(70))).toEqual([0, 4, 0]);
-    expect(planned(loaded({ ...busy, requests: 100 }), together(95))).toEqual([3, 1, 0]);
+    expect(planned(loaded({ ...busy, requests: 100 }), together(95))).toEqual([2, 1, 1]);
     const mixed = loaded({ ...busy, followingRequests: 20_000 });
-    expect(planned(mixed, together(95))).toEqual([3, 1, 0]);
+    expect(planned(mixed, together(95))).toEqual([2, 1, 1]);
   });
 
   it('stay on an unreachable node until another has been elected', () => {

@@ -15,9 +15,11 @@ import {
   buildView,
   gap,
   HEALTHY_NODE,
+  type NodeSpec,
   replicaCounts,
   type ShardSpec,
   sharedZones,
+  votersOnLostNodes,
   votersOnNonVotingNodes,
 } from './support.js';
 
@@ -102,6 +104,7 @@ describe('any plan', () => {
     fc.assert(
       fc.property(anyView, (start) => {
         const cost = (view: ClusterView): readonly number[] => [
+          votersOnLostNodes(view),
           votersOnNonVotingNodes(view),
           sharedZones(view),
           replicaCounts(view).reduce((sum, count) => sum + count ** 2, 0),
@@ -150,6 +153,34 @@ describe('the balancer', () => {
       );
     expect(nextMoves(withFourth('unreachable'))).toEqual([]);
     expect(nextMoves(withFourth('lost'))).toMatchObject([{ to: 4 }]);
+  });
+
+  it('replaces a lost voter on a spare, given a quorum and a suitable zone', () => {
+    const plan = (...nodes: Partial<NodeSpec>[]) =>
+      nextMoves(
+        buildView(
+          nodes.map((node) => ({ ...HEALTHY_NODE, ...node })),
+          [small],
+        ),
+      );
+    const lost = { state: 'lost', zone: 'b' } as const;
+    expect(plan({}, lost, {}, { availableBytes: 0 }, {})).toMatchObject([{ from: 2, to: 5 }]);
+    expect(plan({}, { state: 'unreachable' }, {}, {})).toEqual([]);
+    expect(plan({}, lost, lost, {})).toEqual([]);
+    expect(plan({ zone: 'a' }, lost, { zone: 'c' }, { zone: 'a' })).toEqual([]);
+  });
+
+  it('splits a shard that fills its disks while other nodes have room, and keeps the halves', () => {
+    const finalReplicas = (...availableMib: number[]) => {
+      const nodes = availableMib.map((mib) => ({ ...HEALTHY_NODE, availableBytes: mib * MIB }));
+      const policy = { splitBytes: 5_000 * MIB, mergeAfterMs: 1 };
+      const view = buildView(nodes, [{ ...small, bytes: 600 * MIB }], null, policy);
+      return replicaCounts(simulateSteps(view, fullPlan(view)));
+    };
+    expect(finalReplicas(400, 400, 400, 1000, 1000, 1000)).toEqual([1, 1, 1, 1, 1, 1]);
+    expect(finalReplicas(700, 700, 700, 1300)).toEqual([1, 1, 1, 0]);
+    expect(finalReplicas(400, 400, 400, 100)).toEqual([1, 1, 1, 0]);
+    expect(finalReplicas(400, 400, 400)).toEqual([1, 1, 1]);
   });
 
   it('spreads replicas over zones first', () => {
@@ -251,7 +282,7 @@ describe('the balancer', () => {
       nextMoves(buildView(nodesAt(percents), [first, others], null, { splitLoad: 10_000 }));
     // No split unless the leader is saturated and a part could move.
     expect(nextMovesWith(busy, small, [70, 30, 30])).toEqual([]);
-    expect(nextMovesWith(busy, small, [95, 70, 70])).toEqual([]);
+    expect(nextMovesWith(busy, small, [95, 80, 80])).toEqual([]);
     expect(nextMovesWith(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
     // No split for a single hot key, for load below the threshold, or for uniform load.
     expect(

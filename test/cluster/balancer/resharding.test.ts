@@ -5,8 +5,8 @@ import {
   type ClusterView,
   type ShardStats,
 } from '../../../src/cluster/balancer/cluster-view.js';
+import { mergeCandidates, nextMerges } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
-import { mergeCandidates, nextMerges } from '../../../src/cluster/balancer/resharding.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

@@ -137,6 +137,11 @@ export const replicaCounts = ({ metadata }: ClusterView): readonly number[] =>
 
 export const gap = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
+export const votersOnLostNodes = ({ metadata, nodes }: ClusterView): number =>
+  metadata.shards
+    .flatMap(({ members }) => members)
+    .filter(({ node }) => nodes.get(node)?.state === 'lost').length;
+
 export const votersOnNonVotingNodes = ({ metadata }: ClusterView): number => {
   const nonVoting = new Set(
     metadata.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { toKeyId } from '../../../src/kv/participant/intent.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/shard/slot.js';
@@ -60,6 +61,28 @@ describe('LoadSampler', () => {
     for (let i = 0; i < 2_000; i++) for (const work of [group, get('single')]) sampler.record(work);
     expect(sampler.commands).toBe(20_000);
     expect(sampler.hottest(1)).toMatchObject([{ key: 'pipelined', part: expect.closeTo(0.9, 1) }]);
+  });
+
+  it('samples the keys of a cross-shard transaction, but not their validation', () => {
+    const sampler = new LoadSampler(3);
+    const items = (key: string) => [
+      { bucket: 5, key: toKeyId({ database: 2, key }), maxValueBytes: 0 },
+    ];
+    const lock = {
+      id: 't',
+      leaseMs: 1,
+      mode: 'exclusive',
+      waits: true,
+      ranges: [],
+      growsData: false,
+    } as const;
+    for (let i = 0; i < 5_000; i++) {
+      sampler.record({ kind: 'lock', ...lock, items: items('written') });
+      sampler.record({ kind: 'read-keys', onLocked: 'wait', items: items('read') });
+      sampler.record({ kind: 'read-keys', onLocked: 'fail', items: items('validated') });
+    }
+    const hottest = sampler.hottest(5).map(({ database, key }) => `${database} ${key}`);
+    expect(hottest.sort()).toEqual(['2 read', '2 written']);
   });
 
   it('samples multi-key commands and ignores keyless ones', () => {

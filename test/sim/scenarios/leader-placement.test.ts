@@ -119,7 +119,7 @@ describe('leaders', () => {
     expect(leaders(scenario)).toEqual([1, 1, 1, 1]);
     setCpuDemand(scenario, 100);
     await write(scenario, 'leaders');
-    expect(leaders(scenario).filter((node) => node === 1)).toHaveLength(3);
+    expect(leaders(scenario).sort()).toEqual([1, 1, 2, 3]);
     const spread = terms(scenario);
     for (const percent of [75, 100, 75]) {
       setCpuDemand(scenario, percent);
@@ -138,7 +138,7 @@ describe('leaders', () => {
     expect(leaders(scenario)).toEqual([2, 2, 2, 2]);
     setCpuDemand(scenario, 100);
     await write(scenario, [2]);
-    expect(leaders(scenario).filter((node) => node === 2)).toHaveLength(3);
+    expect(leaders(scenario).sort()).toEqual([1, 2, 2, 3]);
     const spread = terms(scenario);
     await write(scenario, [2], 2 * SETTLE_MS);
     expect(terms(scenario)).toEqual(spread);

@@ -74,29 +74,42 @@ describe('a default cluster', () => {
     await writeUntil(scenario, 1, [1, 3, 4]);
   });
 
-  it('splits for the sustained load of clients that follow, and outlasts a lull', async () => {
+  it('replaces a node that stays down with a spare, and lets it return as one', async () => {
+    const scenario = await open(4);
+    await writeUntil(scenario, 1, [1, 2, 3]);
+    scenario.kill(2);
+    await scenario.advance(280_000);
+    await writeUntil(scenario, 1, [1, 2, 3]);
+    await scenario.advance(20_000);
+    await writeUntil(scenario, 1, [1, 3, 4]);
+    await scenario.start(2);
+    const replicas = () => scenario.node(2).running?.raftStore?.replicas.size;
+    await scenario.until('only the metadata replica is left', () => replicas() === 1, 120_000);
+    await writeUntil(scenario, 1, [1, 3, 4]);
+  });
+
+  it('splits for sustained load unless it would span shards, and outlasts a lull', async () => {
     const scenario = await open(3);
-    /** Sends 250 writes a second, which take this percentage of one main thread. */
-    const load = async (percent: number, follows: boolean, seconds: number) => {
+    /** Sends 250 writes a second to all nodes, which take this percentage of one main thread. */
+    const load = async (percent: number, keysPerWrite: number, seconds: number) => {
       for (const node of scenario.cluster.nodes) node.cpuMsPerWrite = percent / 25;
-      const { metrics } = scenario.node(1).running!.grpc!;
       for (let i = 1; i <= 250 * seconds; i++) {
-        scenario.send(command('set', `k${i % 50}`, 'v'));
-        metrics.observe(0);
-        if (follows) metrics.followingRequests++;
+        const node = scenario.node(1 + (i % 3));
+        const pairs = Array.from({ length: keysPerWrite }, (_, k) => [`k${(i + k) % 50}`, 'v']);
+        scenario.send(command('mset', ...pairs.flat()), node);
+        node.running!.grpc!.metrics.observe(0);
         if (i % 25 === 0) await scenario.advance(100);
       }
     };
-    await load(100, false, 13);
-    await load(100, true, 1);
+    await load(100, 2, 13);
+    await load(100, 1, 1);
     await scenario.advance(3_000);
     expect(await shardIds(scenario)).toEqual([1]);
-    await load(100, true, 14);
-    expect(await shardIds(scenario)).toEqual([1, 2]);
-    expect(scenario.leader(1)?.id).not.toBe(scenario.leader(2)?.id);
-    await load(75, true, 12);
+    await load(130, 1, 14);
+    expect([1, 2, 3].map((shard) => scenario.leader(shard)?.id).sort()).toEqual([1, 2, 3]);
+    await load(130, 1, 6);
     await scenario.advance(12 * MERGE_AFTER_MS);
-    expect(await shardIds(scenario)).toEqual([1, 2]);
+    expect(await shardIds(scenario)).toEqual([1, 2, 3]);
     await writeUntil(scenario, 1, [1, 2, 3]);
   });
 });

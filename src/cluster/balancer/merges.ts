@@ -1,82 +1,20 @@
 /**
- * Plans splits and merges (ADR 35). Requests that span shards are expensive, so the balancer splits
- * only for size or for load. It merges across its own boundaries once neither applies.
- * Boundaries that an operator chose stay.
+ * Plans merges (ADR 35). The balancer merges across its own boundaries once no reason for a split
+ * applies. Boundaries that an operator chose stay.
  *
  * Hysteresis prevents split/merge cycles: the merged shard must be well below the size and CPU
  * thresholds, and must have been so for a while (`ClusterView.mergeableBoundaries`).
  */
 
 import type { BalanceStep } from '../../api/balance.js';
-import { minBy } from '../../common/ranking.js';
-import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { currentPlacement, includesNode, isPlaced } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner } from './leaders.js';
-
-export const SPLIT_REASONS = {
-  bytes: 'too large to copy in reasonable time (--split-bytes)',
-  load: 'its leader is saturated, another node has room, and the clients would follow',
-} as const;
+import { fillsDisk } from './splits.js';
 
 const MERGE_REASON = 'no longer needed for size or for load';
-
-/** A shard is overloaded at this multiple of the mean load per node. */
-const OVERLOAD_FACTOR = 1.25;
-/** Minimum share of the load for the lighter half. Splitting does not help a single hot key. */
-const MIN_HALF_FRACTION = 0.25;
-
-/** Picks the most urgent split. */
-export function nextSplit(view: ClusterView): BalanceStep | null {
-  const index = new PlannerIndex(view);
-  const available = view.metadata.shards.filter(
-    (shard) => shard.range.first < shard.range.last && index.isAvailable(shard),
-  );
-  return splitBySize(view, available) ?? splitByLoad(view, available, index.eligibleNodes.length);
-}
-
-function splitBySize(view: ClusterView, shards: readonly ShardRecord[]): BalanceStep | null {
-  const { splitBytes } = view.policy;
-  const bytes = ({ id }: ShardRecord): number => shardStats(view, id).bytes;
-  const largest = minBy(shards, (shard) => [-bytes(shard)]);
-  return largest && splitBytes > 0 && bytes(largest) > splitBytes ? split(largest, 'bytes') : null;
-}
-
-/** @param at - First bucket of the new shard. Defaults to the middle. */
-function split(
-  { id, range: { first, last } }: ShardRecord,
-  reason: keyof typeof SPLIT_REASONS,
-  at = first + Math.ceil((last - first) / 2),
-): BalanceStep {
-  return { do: 'split', shard: id, at: at * SLOTS_PER_BUCKET, why: SPLIT_REASONS[reason] };
-}
-
-function splitByLoad(
-  view: ClusterView,
-  shards: readonly ShardRecord[],
-  nodeCount: number,
-): BalanceStep | null {
-  const { metadata, policy } = view;
-  if (policy.splitLoad === 0) return null;
-  const total = metadata.shards.reduce((sum, { id }) => sum + shardStats(view, id).load, 0);
-  const limit = Math.max(policy.splitLoad, (total / nodeCount) * OVERLOAD_FACTOR);
-  const leaders = new LeaderPlanner(view);
-  // Moving an existing leader, such as that of the previous split, may be relief enough.
-  if (!leaders.clientsFollow || leaders.nextTransfer() !== null) return null;
-  const candidates = shards.filter((shard) => {
-    const { id, range } = shard;
-    const { load, loadSplit } = shardStats(view, id);
-    if (load <= limit || loadSplit === null || loadSplit.lighterFraction < MIN_HALF_FRACTION)
-      return false;
-    if (leaders.spreadTarget(shard, loadSplit.lighterFraction) === undefined) return false;
-    // Samples taken before the last split may be outside the current range.
-    return range.first < loadSplit.bucket && loadSplit.bucket <= range.last;
-  });
-  const busiest = minBy(candidates, ({ id }) => [-shardStats(view, id).load]);
-  return busiest ? split(busiest, 'load', shardStats(view, busiest.id).loadSplit?.bucket) : null;
-}
 
 export interface Merge {
   readonly target: ShardRecord;
@@ -85,7 +23,7 @@ export interface Merge {
   readonly boundary: number;
 }
 
-/** Two shards merge only if their total size is at most this fraction of `splitBytes`. */
+/** Two shards merge only if their total size is at most this fraction of one that would split. */
 const MERGE_BYTES_RATIO = 0.75;
 /** Load returns sooner than data does, so a split for load lasts this many times longer. */
 const LOAD_MERGE_DELAY_FACTOR = 20;
@@ -101,13 +39,14 @@ export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number
 export function mergeCandidates(view: ClusterView): readonly Merge[] {
   const { metadata, policy } = view;
   if (policy.mergeAfterMs === 0) return [];
+  const index = new PlannerIndex(view);
   const leaders = new LeaderPlanner(view);
   const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {
     const left = shards[i - 1];
     const boundary = right.range.first;
     if (left === undefined || left.range.last + 1 !== boundary) return [];
-    if (!metadata.autoSplitBoundaries.includes(boundary) || !fitsOneShard(view, left, right))
+    if (!metadata.autoSplitBoundaries.includes(boundary) || !fitsOneShard(view, index, left, right))
       return [];
     // The older shard (the parent of the split) keeps its ID.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
@@ -115,12 +54,34 @@ export function mergeCandidates(view: ClusterView): readonly Merge[] {
   });
 }
 
-function fitsOneShard(view: ClusterView, left: ShardRecord, right: ShardRecord): boolean {
+function fitsOneShard(
+  view: ClusterView,
+  index: PlannerIndex,
+  left: ShardRecord,
+  right: ShardRecord,
+): boolean {
   const { splitBytes } = view.policy;
   const [a, b] = [view.shards.get(left.id), view.shards.get(right.id)];
   // A shard without a report has an unknown size.
   if (a === undefined || b === undefined) return false;
-  return splitBytes === 0 || a.bytes + b.bytes <= splitBytes * MERGE_BYTES_RATIO;
+  if (splitBytes === 0) return true;
+  const bytes = (a.bytes + b.bytes) / MERGE_BYTES_RATIO;
+  // The merged shard may later move to any node.
+  const wouldFill = (node: number): boolean => {
+    const addedBytes =
+      bytes -
+      (includesNode(left.members, node) ? a.bytes : 0) -
+      (includesNode(right.members, node) ? b.bytes : 0);
+    return fillsDisk(
+      bytes,
+      index.storedBytes(node) + addedBytes,
+      index.availableBytes(node) - addedBytes,
+    );
+  };
+  const isOnEveryNode = index.eligibleNodes.every(
+    (node) => includesNode(left.members, node) && includesNode(right.members, node),
+  );
+  return bytes <= splitBytes && (isOnEveryNode || !index.eligibleNodes.some(wouldFill));
 }
 
 /** Picks one merge, and only when no job is queued or running. */
