@@ -14,6 +14,7 @@ import {
   type SentinelMaster,
 } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
+import { shardsOn } from '../cluster/metadata/shards.js';
 import { sleep, type Timer } from '../common/clock.js';
 import { META_GROUP, nodeId, shardId } from '../shard/ids.js';
 
@@ -173,6 +174,8 @@ export class Sentinel {
     const isInZone = ({ labels }: NodeRecord) => Number(labels.zone === options.leaderZone);
     const leaders = (node: NodeRecord) =>
       shards.filter(({ id }) => raftStore.leaders.get(shardId(id)) === node.id).length;
+    // During an election no node leads, and one without replicas would have to forward for good.
+    const replicas = (node: NodeRecord) => shardsOn(meta.metadata, node.id).length;
     const [best] = nodes
       .filter((node) => node.id !== master?.node && this.#health(node) >= minHealth)
       .sort(
@@ -180,7 +183,8 @@ export class Sentinel {
           this.#health(b) - this.#health(a) ||
           Number(mayVote(b)) - Number(mayVote(a)) ||
           isInZone(b) - isInZone(a) ||
-          leaders(b) - leaders(a),
+          leaders(b) - leaders(a) ||
+          replicas(b) - replicas(a),
       );
     if (best === undefined) return false;
     const next = { node: best.id, epoch: (master?.epoch ?? 0) + 1 };

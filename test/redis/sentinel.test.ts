@@ -11,9 +11,8 @@ import { META_GROUP } from '../../src/shard/ids.js';
 import { newMetadata } from '../cluster/metadata/support.js';
 import { manualClock } from '../support/manual-clock.js';
 
-function setup() {
+function setup(initial = newMetadata()) {
   const clock = manualClock();
-  const initial = newMetadata();
   const meta = new MetadataState({
     ...initial,
     nodes: initial.nodes.map((it) => ({ ...it, addresses: { ...it.addresses, redis: 'h:1' } })),
@@ -80,6 +79,15 @@ it('answers a query during a failover with the new master, and does not fail bac
   Object.assign(world, { down: [], leader: 2 });
   await run();
   expect((await discover())?.master).toEqual({ node: 3, epoch: 2 });
+});
+
+it('prefers a node with replicas to a spare while the shard has no leader', async () => {
+  const metadata = newMetadata(4, 2);
+  // The second shard is on nodes 2 to 4.
+  const { world, discover } = setup({ ...metadata, shards: metadata.shards.slice(1) });
+  await discover();
+  world.down = [2];
+  expect((await discover())?.master.node).toBe(3);
 });
 
 it('replaces a master only with a healthier node', async () => {
