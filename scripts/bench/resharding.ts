@@ -141,7 +141,7 @@ async function* copy(context: BenchContext): AsyncGenerator<Sample> {
 }
 
 async function* addNode({ scope, root }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
+  const cluster = await TempCluster.start(scope, { root, args: FOUR_SHARDS });
   const isEven = (counts: number[]) => Math.max(...counts) - Math.min(...counts) <= 1;
   const isBalanced = async () => {
     const { nodes } = await cluster.status();

@@ -173,6 +173,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
       helm install rkv ${CHART} --set image.repository=${IMAGE},image.tag=old --wait ${TIMEOUT}`);
     const first = await status();
     expectZoneSpread(first);
+    expect(new Set(first.nodes.map(({ labels }) => labels.host)).size).toBe(3);
     for (const { memory } of first.nodes) expect(memory?.limitBytes).toBeLessThan(2 * 2 ** 30);
     expect(await get(PODS, '..containerStatuses[0].restartCount')).toBe('0 0 0');
     await startWriter();
@@ -236,6 +237,11 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
   }
 
   it('replaces the lost volume of the first pod', () => loseVolume(1, 3));
+
+  it('splits the keyspace, so that added pods get replicas', async () => {
+    await rkv('shard split 2');
+    expect((await expectHealthy(3)).shards).toHaveLength(2);
+  });
 
   it.each([
     ['up', 5],
