@@ -45,7 +45,7 @@ const LOAD = ['test/load/**/*.test.ts'];
  * docs/internals/safety-bugs.md depends. Tests of durability and linearizability do not belong here.
  */
 const NIGHTLY = [
-  'test/integration/{balance,examples,jobs,launcher,temporary-cluster}.test.ts',
+  'test/integration/{balance,examples,jobs,launcher,spare-nodes,temporary-cluster}.test.ts',
   'test/integration/{follow-recovery,import-verify,largest-elements,migration,rdb}.test.ts',
   'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
   'test/integration/{interrupted-commands,login-storm,online-restore,replaced-nodes}.test.ts',

@@ -3,7 +3,8 @@ import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 
 export default class Status extends ClientCommand<typeof Status> {
   static override summary = 'Show cluster health, nodes, shards and replication progress';
-  static override description = 'Exits with 5 if any shard is unavailable.';
+  static override description =
+    'Names any bottleneck and its remedy. Exits with 5 if any shard is unavailable.';
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status -o json'];
 
   async run(): Promise<void> {

@@ -40,6 +40,7 @@ export type {
   Addresses,
   ApplyFailure,
   ClusterStatus,
+  Finding,
   HotKey,
   LongCommandList,
   LongCommandStatus,

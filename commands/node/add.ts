@@ -5,7 +5,8 @@ import { ClusterCommand } from '../../src/cli/cluster-command.js';
 export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
   static override summary = 'Add a node to a running local cluster';
   static override description =
-    'Waits until the new node can serve requests for every shard. To add a node on another ' +
+    'Waits until the new node can serve requests for every shard. It is a spare until there are ' +
+    'enough shards to give it replicas. To add a node on another ' +
     'machine, run "rkv serve --join" there.';
 
   static override examples = [

@@ -154,6 +154,28 @@ export interface NodeStatus {
   };
 }
 
+/** Something that limits the cluster or explains its layout. It does not affect the cluster's health. */
+export interface Finding {
+  /** Described in docs/guide/scaling.md. `no-replicas` is informational. */
+  readonly kind:
+    | 'hot-key'
+    | 'clients-on-one-node'
+    | 'cross-shard-requests'
+    | 'saturated-leader'
+    | 'saturated-node'
+    | 'cpu-contention'
+    | 'shared-host'
+    | 'no-replicas';
+  /** IDs of the affected nodes. */
+  readonly nodes: readonly number[];
+  /** What was observed. The wording may change, and never includes a key name. */
+  readonly summary: string;
+  /** What to do about it, with commands in backticks. */
+  readonly remedy: string;
+  /** Set for `hot-key`, if the caller may read every key. */
+  readonly hotKey?: HotKey;
+}
+
 /** Status of the cluster and all its nodes and shards. */
 export interface ClusterStatus {
   readonly cluster: {
@@ -177,6 +199,8 @@ export interface ClusterStatus {
   readonly meta: ShardStatus;
   readonly nodes: readonly NodeStatus[];
   readonly shards: readonly ShardStatus[];
+  /** Bottlenecks first, then findings about placement. Absent if there are none. */
+  readonly findings?: readonly Finding[];
 }
 
 /** A command, script or MULTI block that runs in a worker thread, or waits for one. */

@@ -2,7 +2,14 @@
 
 import { IMPORT_BACKUP_ID } from '../api/backup.js';
 import { ERRORS, toRkvError } from '../api/errors.js';
-import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../api/status.js';
+import type {
+  Addresses,
+  ClusterStatus,
+  Finding,
+  HotKey,
+  NodeStatus,
+  ShardStatus,
+} from '../api/status.js';
 import { describeApplyFailure } from '../api/status.js';
 import { oneLine } from './bytes.js';
 import { type Cell, table, tableOf } from './table.js';
@@ -160,13 +167,13 @@ export function shardsTable(shards: readonly ShardStatus[]): string {
   });
 }
 
+const hotKeyName = (hot: HotKey): string =>
+  'key' in hot ? oneLine(hot.key) : `base64 ${hot.keyBase64}`;
+
 /** Lists the hot keys of each shard. Returns null if there are none. */
 export function hotKeysTable(shards: readonly ShardStatus[]): string | null {
   const rows = shards.flatMap(({ id, hottest = [] }) =>
-    hottest.map((hot) => {
-      const key = 'key' in hot ? oneLine(hot.key) : `base64 ${hot.keyBase64}`;
-      return [id, key, hot.database, hot.requestsPerSecond];
-    }),
+    hottest.map((hot) => [id, hotKeyName(hot), hot.database, hot.requestsPerSecond]),
   );
   return rows.length === 0 ? null : table(['SHARD', 'HOT KEY', 'DATABASE', 'REQUESTS/S'], rows);
 }
@@ -224,6 +231,13 @@ function memoryLines(nodes: readonly NodeStatus[]): string[] {
   return rows.length === 0 ? [] : ['', table(columns, rows)];
 }
 
+const findingLines = ({ kind, summary, remedy, hotKey }: Finding): string[] => [
+  '',
+  `${kind}: ${summary}`,
+  ...(hotKey ? [`  Key: ${hotKeyName(hotKey)} (database ${hotKey.database})`] : []),
+  `  ${remedy}`,
+];
+
 export function statusTable(status: ClusterStatus): string {
   const { name, id, version, health, restoring } = status.cluster;
   const problem = describeHealthProblem(status);
@@ -242,5 +256,6 @@ export function statusTable(status: ClusterStatus): string {
     ...memoryLines(status.nodes),
     '',
     shardsTable([status.meta, ...status.shards]),
+    ...(status.findings ?? []).flatMap(findingLines),
   ].join('\n');
 }

@@ -16,6 +16,7 @@ import { accepted } from '../cluster/metadata/meta-client.js';
 import { PEER_TIMEOUT_FRACTION } from '../cluster/peers/fan-out.js';
 import { executeCommand, type Router } from '../cluster/router/types.js';
 import { collectReports, fetchReport } from '../cluster/status/collect-reports.js';
+import { diagnose } from '../cluster/status/findings.js';
 import { clusterStatus } from '../cluster/status/reports.js';
 import { must } from '../common/assert.js';
 import { sleep } from '../common/clock.js';
@@ -57,7 +58,10 @@ export function createAdmin(
     async status(timeoutMs) {
       const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
       const { metadata, clusterVersion } = cluster.meta;
-      return clusterStatus(cluster.clusterId, { ...metadata, clusterVersion }, reports);
+      const status = clusterStatus(cluster.clusterId, { ...metadata, clusterVersion }, reports);
+      const { options } = cluster;
+      const findings = diagnose({ status, reports, options, isPaused: !metadata.balancing });
+      return findings.length === 0 ? status : { ...status, findings };
     },
     topology,
     watchTopology(watcher) {

@@ -11,7 +11,7 @@ import type {
   SlowlogList,
   SlowlogQuery,
 } from '../api/diagnostics.js';
-import type { ClusterStatus, ShardStatus, Topology } from '../api/status.js';
+import type { ClusterStatus, Finding, ShardStatus, Topology } from '../api/status.js';
 import type { BackupService } from '../cluster/backup/backup-service.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
@@ -62,12 +62,17 @@ export interface Admin {
 }
 
 const withoutHotKeys = ({ hottest: _hottest, ...shard }: ShardStatus): ShardStatus => shard;
+const withoutKeyName = ({ hotKey: _hotKey, ...finding }: Finding): Finding => finding;
 
 /** Removes key names from a status, unless the caller may read every key. */
 export const visibleStatus = (caller: Caller, status: ClusterStatus): ClusterStatus =>
   caller.check([run(REDIS.scan), SCAN_ALL]) === null
     ? status
-    : { ...status, shards: status.shards.map(withoutHotKeys) };
+    : {
+        ...status,
+        shards: status.shards.map(withoutHotKeys),
+        ...(status.findings && { findings: status.findings.map(withoutKeyName) }),
+      };
 
 /** The user whose long commands the caller may see and kill. Null for an admin, who may see all. */
 export const commandOwner = (caller: Caller): string | null =>

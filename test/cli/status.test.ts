@@ -102,6 +102,18 @@ describe('status', () => {
     `);
   });
 
+  it('ends with the findings, and escapes the name of a hot key', async () => {
+    const hotKey = { key: 'a\nb', database: 2, requestsPerSecond: 900 };
+    const findings = [
+      { kind: 'hot-key', nodes: [1], summary: 'Busy.', remedy: 'Cache it.', hotKey },
+    ] as const;
+    node.setStatus({ ...status(), findings });
+    const { stdout, code } = await run(Status, '-o', 'table');
+    expect(stdout).toMatch(/\n\nhot-key: Busy.\n {2}Key: .*b.* \(database 2\)\n {2}Cache it.\n$/);
+    expect(code).toBe(0);
+    expect(JSON.parse((await run(Status)).stdout).findings).toEqual(findings);
+  });
+
   it('shows the full address of a listener on a different host', async () => {
     const base = status();
     const [entry] = base.nodes as [NodeStatus];

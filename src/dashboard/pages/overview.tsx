@@ -2,6 +2,7 @@ import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import type { ClusterStatus, NodeStatus } from '../../api/status.js';
 import type { History, NodeResources } from '../../common/metrics.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
+import { FindingBanner, FindingNote } from '../components/findings.js';
 import { ShardMap } from '../components/shard-map.js';
 import { Badge, Banner, Card, ErrorBanner, Table } from '../components/ui.js';
 import {
@@ -148,7 +149,9 @@ function NodeRow({ node, shards, resources }: NodeRowProps) {
 }
 
 export function OverviewPage({ status }: Cluster) {
-  const { nodes, shards } = status;
+  const { nodes, shards, findings = [] } = status;
+  const notes = findings.filter(({ kind }) => kind === 'no-replicas');
+  const warnings = findings.filter((finding) => !notes.includes(finding));
   const { data: history, error } = useResource<History>('history', HISTORY_POLL_MS);
   const { points = [], nodes: resources = [] } = history ?? {};
   const traffic = points.at(-1);
@@ -159,6 +162,9 @@ export function OverviewPage({ status }: Cluster) {
       <HealthBanner {...status} />
       {status.cluster.restoring === IMPORT_BACKUP_ID && <ImportBanner />}
       {error?.code !== 'UNREACHABLE' && <ErrorBanner error={error} />}
+      {warnings.map((finding) => (
+        <FindingBanner key={finding.summary} {...finding} />
+      ))}
       <div class="stats">
         <Stat
           label="Nodes up"
@@ -215,6 +221,9 @@ export function OverviewPage({ status }: Cluster) {
             />
           ))}
         </Table>
+        {notes.map((finding) => (
+          <FindingNote key={finding.summary} {...finding} />
+        ))}
       </Card>
       <ShardMap status={status} />
     </>

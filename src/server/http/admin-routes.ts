@@ -65,6 +65,10 @@ const Shard = Type.Object({
   leader: nullable(Type.Integer()),
   members: Type.Array(Member),
 });
+const Finding = Type.Object({
+  ...fields(Type.String(), 'kind', 'summary', 'remedy'),
+  nodes: Type.Array(Type.Integer()),
+});
 const Status = Type.Object({
   cluster: Type.Object({
     ...fields(Type.String(), 'name', 'id', 'health'),
@@ -73,6 +77,7 @@ const Status = Type.Object({
   meta: Shard,
   nodes: Type.Array(Node),
   shards: Type.Array(Shard),
+  findings: Type.Optional(Type.Array(Finding)),
 });
 const Job = Type.Object({
   ...fields(Type.Integer(), 'id', 'bytesDone', 'bytesTotal'),

@@ -324,7 +324,13 @@ describe('scope', () => {
 });
 
 it('shows hot keys only to users that may read every key', () => {
-  const status = { shards: [{ id: 1, hottest: [{ key: 'x' }] }] } as unknown as ClusterStatus;
-  expect(visibleStatus(app, status).shards).toEqual([{ id: 1 }]);
+  const status = {
+    shards: [{ id: 1, hottest: [{ key: 'x' }] }],
+    findings: [{ kind: 'hot-key', hotKey: { key: 'x' } }],
+  } as unknown as ClusterStatus;
+  expect(visibleStatus(app, status)).toEqual({
+    shards: [{ id: 1 }],
+    findings: [{ kind: 'hot-key' }],
+  });
   expect(visibleStatus(new Caller('root', ALL_GRANTS), status)).toBe(status);
 });

@@ -73,6 +73,13 @@ const RESHAPE: Readonly<Record<string, Reshape>> = {
       ...((hottest as unknown[]).length > 0 && { hottest }),
     }),
   },
+  StatusReply: {
+    toFields: (status) => status,
+    fromFields: ({ findings, ...rest }) => ({
+      ...rest,
+      ...((findings as unknown[]).length > 0 && { findings }),
+    }),
+  },
 };
 
 /** Applies `convert` to the value of a field, or to each of its elements. */

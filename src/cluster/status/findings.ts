@@ -1,0 +1,284 @@
+/**
+ * Names what limits the cluster and what to do about it, for `rkv status` and the dashboard. It uses
+ * the balancer's own tests of the workload, so that the advice agrees with what the balancer does.
+ */
+
+import type { ClusterStatus, Finding, NodeStatus } from '../../api/status.js';
+import type { Options } from '../../config/options.js';
+import { META_GROUP } from '../../shard/ids.js';
+import {
+  gainsFromSharding,
+  hasHeadroom,
+  isSaturated,
+  mostlySpansShards,
+} from '../balancer/workload.js';
+import { mayVote } from '../metadata/cluster-metadata.js';
+import { sharesHost } from '../metadata/failure-domains.js';
+import { includesNode } from '../metadata/shards.js';
+import type { NodeLoadReport, NodeReport } from './reports.js';
+
+export interface Observations {
+  readonly status: Pick<ClusterStatus, 'nodes' | 'shards'>;
+  /** By node ID, for the nodes that responded. */
+  readonly reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'load'>>;
+  readonly options: Pick<Options, 'balanceMs' | 'leaderZone' | 'redisOrder' | 'splitLoad'>;
+  /** Whether an operator has paused the balancer. */
+  readonly isPaused: boolean;
+}
+
+type MeasuredNode = NodeStatus & Pick<NodeReport, 'groups' | 'load'>;
+
+/** Below this rate, a busy node is starting, compacting or copying, and limits no clients. */
+const MIN_REQUESTS_PER_SECOND = 20;
+/** A key is a bottleneck from this share of the commands that its node executes. */
+const HOT_KEY_SHARE = 1 / 3;
+/** Clients are concentrated on a node that receives this share of the cluster's requests. */
+const ONE_NODE_SHARE = 2 / 3;
+/** Shorter waits for a core also occur when a node is throttled just below its own CPU quota. */
+const CONTENDED_WAIT_PERCENT = 30;
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
+const percent = (share: number): string => `${Math.min(100, Math.round(100 * share))}%`;
+const ids = (nodes: readonly NodeStatus[]): number[] => nodes.map(({ id }) => id);
+const requestRate = (load: NodeLoadReport): number => load.requests + load.followingRequests;
+
+/** The start of a sentence, such as "Node 4 has" or "Nodes 4, 5 have". */
+const subject = (nodes: readonly NodeStatus[], singular: string, plural: string): string =>
+  nodes.length === 1
+    ? `Node ${ids(nodes)} ${singular}`
+    : `Nodes ${ids(nodes).join(', ')} ${plural}`;
+
+/** Names a quota below one core, because charts of CPU usage then look far from saturation. */
+function atCpuLimit(nodes: readonly MeasuredNode[]): string {
+  const [cores = 1, ...differing] = new Set(nodes.map(({ load }) => load.cpuCores));
+  const quota = cores < 1 && differing.length === 0 ? ` of ${Number(cores.toFixed(2))} cores` : '';
+  return `${subject(nodes, 'is at its', 'are at their')} CPU limit${quota}`;
+}
+
+/** Returns the bottlenecks in the order in which to address them, and then findings about placement. */
+export const diagnose = (observed: Observations): Finding[] => [
+  ...bottlenecks(observed),
+  ...sharedHosts(observed),
+  ...nodesWithoutReplicas(observed),
+];
+
+function bottlenecks(observed: Observations): Finding[] {
+  const nodes = observed.status.nodes.flatMap((node): MeasuredNode[] => {
+    const report = observed.reports.get(node.id);
+    return report === undefined ? [] : [{ ...node, groups: report.groups, load: report.load }];
+  });
+  if (sum(nodes.map(({ load }) => requestRate(load))) < MIN_REQUESTS_PER_SECOND) return [];
+  const saturated = nodes.filter(({ load }) => isSaturated(load));
+  if (saturated.length === 0) return cpuContention(nodes);
+  const causes = [
+    ...saturated.flatMap(hotKey),
+    ...saturated.flatMap((node) => clientsOnOneNode(node, nodes)),
+    ...crossShardRequests(saturated, nodes, observed),
+  ];
+  const unexplained = saturated.filter(
+    ({ id }) => !causes.some((cause) => cause.nodes.includes(id)),
+  );
+  const leads = ({ id }: NodeStatus) => observed.status.shards.some(({ leader }) => leader === id);
+  return [
+    ...causes,
+    ...saturatedLeaders(unexplained.filter(leads), nodes, observed),
+    ...saturatedNonLeaders(unexplained.filter((node) => !leads(node))),
+  ];
+}
+
+function hotKey(node: MeasuredNode): Finding[] {
+  const shards = node.groups.filter(({ group }) => group !== META_GROUP);
+  const executed = sum(
+    shards.map((it) => it.commandsPerSecond ?? it.readsPerSecond + it.writesPerSecond),
+  );
+  // A node that mostly forwards is not limited by the few commands that it executes.
+  const commands = Math.max(executed, requestRate(node.load));
+  return shards.flatMap(({ group, hottest: [key] }): Finding[] => {
+    if (key === undefined || key.requestsPerSecond < commands * HOT_KEY_SHARE) return [];
+    return [
+      {
+        kind: 'hot-key',
+        nodes: [node.id],
+        summary: `${atCpuLimit([node])}, and ${percent(key.requestsPerSecond / commands)} of its commands use one key of shard ${group}.`,
+        remedy:
+          'A key cannot be split. Cache it in the clients, read it from followers, or spread its writes over several keys.',
+        hotKey: key,
+      },
+    ];
+  });
+}
+
+function clientsOnOneNode(node: MeasuredNode, nodes: readonly MeasuredNode[]): Finding[] {
+  const share = node.load.requests / sum(nodes.map(({ load }) => requestRate(load)));
+  if (nodes.length === 1 || share < ONE_NODE_SHARE) return [];
+  return [
+    {
+      kind: 'clients-on-one-node',
+      nodes: [node.id],
+      summary: `${atCpuLimit([node])}, and clients send it ${percent(share)} of all requests.`,
+      remedy:
+        'Spread the connections over all nodes, or use a Redis Cluster client or the rkv client.',
+    },
+  ];
+}
+
+function crossShardRequests(
+  saturated: readonly MeasuredNode[],
+  nodes: readonly MeasuredNode[],
+  { options }: Observations,
+): Finding[] {
+  const loads = nodes.map(({ load }) => load);
+  // 1.0.0-rc.2 takes no samples, so the balancer only assumes that its clients pipeline.
+  const isSampled = loads.every(({ commands }) => commands !== undefined);
+  if (nodes.length === 1 || !isSampled || gainsFromSharding(loads)) return [];
+  const effect = mostlySpansShards(loads)
+    ? 'Pipelines or multi-key commands span shards, which takes several times the CPU.'
+    : 'The balancer does not split, because pipelines or multi-key commands would span shards.';
+  const clientsFollow =
+    sum(loads.map((load) => load.followingRequests)) > sum(loads.map((load) => load.requests));
+  const forPipelines =
+    options.redisOrder === 'slot' || clientsFollow
+      ? ''
+      : 'To gain from more nodes, use connection pools or a Redis Cluster client, or `rkv config set redisOrder slot` if pipelined commands on different keys may be reordered. ';
+  return [
+    {
+      kind: 'cross-shard-requests',
+      nodes: ids(saturated),
+      summary: `${atCpuLimit(saturated)}. ${effect}`,
+      remedy: `${forPipelines}Give keys that are used together the same hash tag.`,
+    },
+  ];
+}
+
+function saturatedLeaders(
+  leaders: readonly MeasuredNode[],
+  nodes: readonly MeasuredNode[],
+  observed: Observations,
+): Finding[] {
+  if (leaders.length === 0) return [];
+  return [
+    {
+      kind: 'saturated-leader',
+      nodes: ids(leaders),
+      summary: `${atCpuLimit(leaders)} as ${leaders.length === 1 ? 'a shard leader' : 'shard leaders'}.`,
+      remedy: leaderRemedy(nodes, observed),
+    },
+  ];
+}
+
+function leaderRemedy(nodes: readonly MeasuredNode[], observed: Observations): string {
+  const { leaderZone, splitLoad } = observed.options;
+  const mayLead = (node: NodeStatus): boolean =>
+    node.state === 'up' &&
+    mayVote(node) &&
+    (leaderZone === null || node.labels.zone === leaderZone);
+  const where = leaderZone === null ? '' : ` in the leader zone, ${leaderZone},`;
+  if (!nodes.some((node) => mayLead(node) && hasHeadroom(node.load)))
+    return `No other node${where} has CPU to spare. Add nodes, or raise any CPU quota.`;
+  if (splitLoad === 0)
+    return 'Splitting for load is off. Set splitLoad, or run `rkv shard split N`.';
+  return (
+    stoppedBalancer(observed) ??
+    'The balancer spreads lasting load over the other nodes. `rkv balance --dry-run` shows its plan.'
+  );
+}
+
+/** How to start the balancer, or null if it runs. */
+function stoppedBalancer({ isPaused, options }: Observations): string | null {
+  if (isPaused) return 'The balancer is paused. Run `rkv balance resume`.';
+  return options.balanceMs === 0 ? 'The balancer is off. Run `rkv config set balanceMs 5s`.' : null;
+}
+
+function saturatedNonLeaders(nodes: readonly MeasuredNode[]): Finding[] {
+  if (nodes.length === 0) return [];
+  return [
+    {
+      kind: 'saturated-node',
+      nodes: ids(nodes),
+      summary: `${atCpuLimit(nodes)} without leading a shard.`,
+      remedy: 'Spread the connections over more nodes, or raise any CPU quota.',
+    },
+  ];
+}
+
+function cpuContention(nodes: readonly MeasuredNode[]): Finding[] {
+  const starved = nodes.filter(
+    ({ load }) =>
+      load.waitPercent >= CONTENDED_WAIT_PERCENT &&
+      isSaturated({ ...load, cpuPercent: load.cpuPercent + load.waitPercent }),
+  );
+  if (starved.length === 0) return [];
+  return [
+    {
+      kind: 'cpu-contention',
+      nodes: ids(starved),
+      summary: `${subject(starved, 'spends', 'spend')} much of the time waiting for a core.`,
+      remedy: 'Add cores, or move nodes or other programs to another machine.',
+    },
+  ];
+}
+
+function sharedHosts(observed: Observations): Finding[] {
+  const { nodes, shards } = observed.status;
+  const labeled = nodes.filter(({ labels }) => labels.host !== undefined);
+  const colocated = shards.flatMap(({ members }) => {
+    const voting = members.filter(({ role }) => role === 'voter');
+    const voters = labeled.filter(({ id }) => includesNode(voting, id));
+    return voters.filter((a) => voters.some((b) => a !== b && sharesHost(a.labels, b.labels)));
+  });
+  const affected = labeled.filter((node) => colocated.includes(node));
+  if (affected.length === 0) return [];
+  return [
+    {
+      kind: 'shared-host',
+      nodes: ids(affected),
+      summary: `Nodes ${ids(affected).join(', ')} keep replicas of the same shard on one host, so those fail together.`,
+      remedy:
+        stoppedBalancer(observed) ??
+        'Add a node on another host, unless `rkv balance --dry-run` already shows a move.',
+    },
+  ];
+}
+
+function nodesWithoutReplicas(observed: Observations): Finding[] {
+  const { nodes, shards } = observed.status;
+  const used = new Set(shards.flatMap(({ members }) => members.map(({ node }) => node)));
+  const byReason = new Map<string, { remedy: string; empty: NodeStatus[] }>();
+  for (const node of nodes) {
+    if (used.has(node.id) || !observed.reports.has(node.id)) continue;
+    const { reason, remedy } = whyNoReplicas(node, observed);
+    byReason.set(reason, { remedy, empty: [...(byReason.get(reason)?.empty ?? []), node] });
+  }
+  return [...byReason].map(([reason, { remedy, empty }]) => ({
+    kind: 'no-replicas',
+    nodes: ids(empty),
+    summary: `${subject(empty, 'has', 'have')} no shard replicas, ${reason}.`,
+    remedy,
+  }));
+}
+
+function whyNoReplicas(
+  node: NodeStatus,
+  observed: Observations,
+): { reason: string; remedy: string } {
+  if (node.state === 'draining')
+    return {
+      reason: 'because of a drain',
+      remedy: 'Run `rkv node remove ID`, or `rkv node drain ID --undo`.',
+    };
+  if (node.nearlyFull)
+    return { reason: 'for lack of disk space', remedy: 'Free some space, or grow the volume.' };
+  const seePlan =
+    stoppedBalancer(observed) ?? '`rkv balance --dry-run` shows whether any will move.';
+  if (!mayVote(node))
+    return { reason: 'because a zone gets only one read replica of each shard', remedy: seePlan };
+  const { shards } = observed.status;
+  const voters = shards.flatMap(({ members }) => members.filter(({ role }) => role === 'voter'));
+  if (new Set(voters.map((voter) => voter.node)).size < voters.length)
+    return { reason: 'because the balancer has not moved any there', remedy: seePlan };
+  return {
+    reason: `because ${shards.length === 1 ? 'the only shard is' : 'all shards are'} fully replicated`,
+    remedy:
+      'Such a node serves clients and is a spare. Shards split for size or load, or with `rkv shard split N`.',
+  };
+}

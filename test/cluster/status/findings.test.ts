@@ -1,0 +1,148 @@
+/** What `rkv status` and the dashboard say about bottlenecks and placement. */
+import { describe, expect, it } from 'vitest';
+import type { NodeStatus } from '../../../src/api/status.js';
+import { diagnose } from '../../../src/cluster/status/findings.js';
+import {
+  clusterStatus,
+  type GroupReport,
+  type NodeLoadReport,
+} from '../../../src/cluster/status/reports.js';
+import { defaultOptions, type Options } from '../../../src/config/options.js';
+import { newMetadata } from '../metadata/support.js';
+
+interface NodeSpec extends Partial<NodeLoadReport> {
+  readonly status?: Partial<NodeStatus>;
+  /** Of the 3,000 commands per second that the node executes. */
+  readonly hotKeyRate?: number;
+}
+
+const SATURATED = { cpuPercent: 97 };
+const spanning = (multiBucket: number, crossShard = 0) => ({
+  commands: { total: 1000, multiBucket, crossShard },
+});
+
+function report({ status: _status, hotKeyRate, ...load }: NodeSpec) {
+  const hottest = [{ key: 'secret', database: 0, requestsPerSecond: hotKeyRate }];
+  const group = { group: 1, commandsPerSecond: 3000, hottest } as unknown as GroupReport;
+  return {
+    groups: hotKeyRate === undefined ? [] : [group],
+    load: {
+      requests: 1000,
+      followingRequests: 0,
+      cpuPercent: 30,
+      waitPercent: 0,
+      ...spanning(0),
+      ...load,
+    },
+  };
+}
+
+/** Node 1 leads every shard, and the first shard is on nodes 1 to 3. */
+function findings(
+  specs: readonly NodeSpec[],
+  {
+    shardCount = 1,
+    isPaused = false,
+    ...options
+  }: Partial<Options & { shardCount: number; isPaused: boolean }> = {},
+) {
+  const { nodes, shards } = clusterStatus('c', newMetadata(specs.length, shardCount), new Map());
+  return diagnose({
+    status: {
+      nodes: nodes.map((node, i) => ({ ...node, state: 'up', ...specs[i]?.status })),
+      shards: shards.map((shard) => ({ ...shard, leader: 1 })),
+    },
+    reports: new Map(
+      specs.flatMap((spec, i) => (spec.status?.state === 'down' ? [] : [[i + 1, report(spec)]])),
+    ),
+    options: defaultOptions(options),
+    isPaused,
+  });
+}
+
+/** Three nodes with the same clients, of which the leader is saturated. */
+const withClients = (spec: NodeSpec): NodeSpec[] => [{ ...spec, ...SATURATED }, spec, spec];
+
+describe('bottlenecks', () => {
+  it.each<[string, NodeSpec[], string[]]>([
+    ['a hot key with CPU to spare', [{ hotKeyRate: 2900 }, {}, {}], []],
+    ['a busy node without clients', withClients({ requests: 1 }), []],
+    ['a saturated leader', [SATURATED, {}, {}], ['saturated-leader 1']],
+    ['a saturated follower', [{}, SATURATED, {}], ['saturated-node 2']],
+    ['a single node', [{ ...SATURATED, ...spanning(900) }], ['saturated-leader 1']],
+    ['a hot key', [{ ...SATURATED, hotKeyRate: 2000 }, {}, {}], ['hot-key 1']],
+    ['a popular key', [{ ...SATURATED, hotKeyRate: 150 }, {}, {}], ['saturated-leader 1']],
+    ['one busy endpoint', [{}, { ...SATURATED, requests: 9000 }, {}], ['clients-on-one-node 2']],
+    [
+      'clients that follow the leader',
+      [{ ...SATURATED, followingRequests: 9000 }, {}, {}],
+      ['saturated-leader 1'],
+    ],
+    ['pipelines', withClients(spanning(900)), ['cross-shard-requests 1']],
+    ['a few pipelines', withClients(spanning(100)), ['saturated-leader 1']],
+    ['too few cores', [{ cpuPercent: 50, waitPercent: 45 }, {}, {}], ['cpu-contention 1']],
+  ])('%s', (_, specs, expected) => {
+    expect(findings(specs).map(({ kind, nodes }) => `${kind} ${nodes}`)).toEqual(expected);
+  });
+
+  it('names a hot key only in the field that access control removes', () => {
+    const { hotKey, ...rest } = findings([{ ...SATURATED, hotKeyRate: 2000 }, {}, {}])[0]!;
+    expect(hotKey).toMatchObject({ key: 'secret' });
+    expect(JSON.stringify(rest)).not.toContain('secret');
+  });
+
+  it('tells requests that span shards from those that would', () => {
+    expect(findings(withClients(spanning(900)))[0]?.summary).toContain('would span');
+    expect(findings(withClients(spanning(900, 800)))[0]?.summary).toContain('commands span');
+  });
+
+  it('suggests order per slot only where it would change something', () => {
+    const pipelines = withClients(spanning(900));
+    const following = withClients({ ...spanning(900), followingRequests: 9000 });
+    expect(findings(pipelines)[0]?.remedy).toContain('redisOrder');
+    expect(findings(pipelines, { redisOrder: 'slot' })[0]?.remedy).not.toContain('redisOrder');
+    expect(findings(following)[0]?.remedy).not.toContain('redisOrder');
+  });
+
+  it.each([
+    [{}, {}, 'rkv balance --dry-run'],
+    [{}, { isPaused: true }, 'rkv balance resume'],
+    [{}, { balanceMs: 0 }, 'balanceMs'],
+    [{}, { splitLoad: 0 }, 'splitLoad'],
+    [{}, { leaderZone: 'a' }, 'in the leader zone'],
+    [{ cpuPercent: 84 }, {}, 'Add nodes'],
+  ])('relieves a leader whose peers have %j, given %j', (peer, options, remedy) => {
+    expect(findings([SATURATED, peer, peer], options)[0]?.remedy).toContain(remedy);
+  });
+});
+
+describe('placement', () => {
+  it('says why each running node has no replicas', () => {
+    const statuses: Partial<NodeStatus>[] = [
+      { state: 'draining' },
+      { nearlyFull: { freeBytes: 1, reserveBytes: 2 } },
+      { labels: { votes: 'no' } },
+      { state: 'down' },
+    ];
+    const specs = [{}, {}, {}, {}, {}, ...statuses.map((status) => ({ status }))];
+    expect(findings(specs).map(({ summary }) => summary)).toEqual([
+      'Nodes 4, 5 have no shard replicas, because the only shard is fully replicated.',
+      'Node 6 has no shard replicas, because of a drain.',
+      'Node 7 has no shard replicas, for lack of disk space.',
+      'Node 8 has no shard replicas, because a zone gets only one read replica of each shard.',
+    ]);
+  });
+
+  it('blames a paused balancer if there are enough replicas for every node', () => {
+    expect(findings([{}, {}, {}, {}, {}], { shardCount: 2, isPaused: true })).toMatchObject([
+      { kind: 'no-replicas', nodes: [5], remedy: expect.stringContaining('rkv balance resume') },
+    ]);
+  });
+
+  it('warns of voters that share a host', () => {
+    const onHosts = (hosts: string) =>
+      findings([...hosts].map((host) => ({ status: { labels: { host } } })));
+    expect(onHosts('aba')).toMatchObject([{ kind: 'shared-host', nodes: [1, 3] }]);
+    expect(onHosts('abca')).toMatchObject([{ kind: 'no-replicas' }]);
+  });
+});
