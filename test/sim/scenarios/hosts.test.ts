@@ -21,7 +21,7 @@ const open = (hosts: string): Promise<Scenario> =>
 /** The voters of each shard, according to its leader. */
 const voters = ({ cluster }: Scenario): number[][] =>
   cluster.nodes
-    .flatMap(({ running }) => [...(running?.raftStore.replicas.values() ?? [])])
+    .flatMap(({ running }) => [...(running?.raftStore?.replicas.values() ?? [])])
     .filter(({ group, isLeader }) => group !== 0 && isLeader)
     .map(({ descriptor }) =>
       descriptor.members.filter(({ role }) => role === 'voter').map(({ node }) => node),

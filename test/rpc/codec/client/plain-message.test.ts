@@ -118,6 +118,15 @@ const status: Complete<ClusterStatus> = {
     },
   ],
   shards: [shard],
+  findings: [
+    {
+      kind: 'hot-key',
+      nodes: [1],
+      summary: 'Busy.',
+      remedy: 'Cache it.',
+      hotKey: { key: 'k', database: 1, requestsPerSecond: 9 },
+    },
+  ],
 };
 const steps: { [Step in BalanceStep as Step['do']]: Complete<Step> } = {
   lead: { do: 'lead', shard: 1, from: 2, to: 3, why: 'w' },
