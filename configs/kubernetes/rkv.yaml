@@ -232,7 +232,7 @@ spec:
             - |
               zone=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels "$LABEL")
               host=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels kubernetes.io/hostname)
-              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}', host: '${host:-$MACHINE}' }" > /run/rkv/zone.yaml
+              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}'${host:+, host: '$host'} }" > /run/rkv/zone.yaml
           env:
             - { name: LABEL, value: topology.kubernetes.io/zone }
             - name: MACHINE

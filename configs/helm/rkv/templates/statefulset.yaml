@@ -74,7 +74,7 @@ spec:
             - |
               zone=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels "$LABEL")
               host=$(node --input-type=module -e "$READ_FIELD" "/api/v1/nodes/$MACHINE" metadata labels kubernetes.io/hostname)
-              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}', host: '${host:-$MACHINE}' }" > /run/rkv/zone.yaml
+              echo "labels: { zone: '${zone:?$MACHINE has no label $LABEL}'${host:+, host: '$host'} }" > /run/rkv/zone.yaml
           env:
             - { name: LABEL, value: {{ .Values.zones.topologyKey }} }
             - name: MACHINE
