@@ -16,7 +16,7 @@ import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import { inheritStoredOptions } from '../config/options.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
-import { planCluster } from './bootstrap-plan.js';
+import { planCluster, requiredBootstrapVersion } from './bootstrap-plan.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
 import type { Environment } from './environment.js';
 import { Joiner } from './joiner.js';
@@ -36,7 +36,11 @@ export async function bootstrapCluster(
 ): Promise<void> {
   const { self, dataDir, failure } = context;
   await waitForBootstrapNodes(context, link);
-  const version = Math.min(maxClusterVersion(context), ...link.maxVersions.values());
+  const required = requiredBootstrapVersion(context, storage.log);
+  const version = required ?? Math.min(maxClusterVersion(context), ...link.maxVersions.values());
+  // After a crash, the remaining groups must come from the same plan.
+  if (required !== null)
+    await dataDir.update({ bootstrapVersion: version, clusterVersion: version });
   meta.bootstrapVersion = version;
   const { groups, metadata } = planCluster(context, version);
   meta.adopt(metadata);

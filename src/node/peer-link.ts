@@ -12,6 +12,7 @@ import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';
 import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/transport.js';
 import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
+import { requiredBootstrapVersion } from './bootstrap-plan.js';
 import { failAsRemoved, maxClusterVersion, type NodeContext } from './context.js';
 import { fence } from './fence.js';
 import { transportLimits } from './limits.js';
@@ -76,7 +77,7 @@ export async function openPeerLink(
     dataDir.update({ bootstrapVersion: version, clusterVersion }).catch(() => undefined);
   };
   // The initial groups depend on the version. A node that has not registered may have yet to create
-  // them, and must choose the version that this node chose, even if both were upgraded in between.
+  // them, and must use the version that this node used, even if both were upgraded in between.
   const maxOfferedVersion = (): number =>
     dataDir.identity.bootstrapped && meta.metadata.nodes.some((node) => node.diskId === null)
       ? Math.max(meta.clusterVersion, dataDir.identity.clusterVersion)
@@ -144,6 +145,8 @@ export async function openPeerLink(
       earlierBoots: boots.slice(1),
       earlierBootEnds: boots.slice(1).map((boot) => bootEnds?.[boot] ?? 0),
       get versions() {
+        const required = requiredBootstrapVersion(context, storage.log);
+        if (required !== null) return { min: required, max: required };
         return {
           min: Math.max(meta.bootstrapVersion, SUPPORTED_VERSIONS.min),
           max: maxOfferedVersion(),

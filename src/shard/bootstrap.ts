@@ -40,13 +40,13 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
  *
  * @param requestedShards - `every-node` is the default layout at cluster version 9: the fewest shards
  *   that give every node a replica.
- * @param maxHosts - Places the shards on only this many nodes, those with the lowest IDs.
+ * @param maxNodes - Places the shards on only this many nodes, those with the lowest IDs.
  */
 export function initialGroups(
   nodes: readonly NodeId[],
   requestedShards: number | 'every-node',
   requestedFactor: number,
-  maxHosts = nodes.length,
+  maxNodes = nodes.length,
 ): readonly GroupPlan[] {
   const sorted = [...nodes].sort((a, b) => a - b);
   const metaVoters = effectiveReplicationFactor(sorted.length, MAX_META_VOTERS);
@@ -63,7 +63,7 @@ export function initialGroups(
     const last = Math.floor(((i + 1) * BUCKETS) / shards) - 1;
     const chosen = Array.from(
       { length: factor },
-      (_, n) => sorted[(i * stride + n) % Math.min(maxHosts, sorted.length)] as NodeId,
+      (_, n) => sorted[(i * stride + n) % Math.min(maxNodes, sorted.length)] as NodeId,
     );
     plans.push({ group: shardId(i + 1), range: { first, last }, members: members(chosen, factor) });
   }

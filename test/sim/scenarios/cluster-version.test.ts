@@ -1,5 +1,5 @@
 /** The cluster version that nodes use after a bootstrap or a join. */
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
@@ -41,22 +41,47 @@ it('the only node that holds the version still holds it after losing its disk', 
     expect(dataDir.identity?.clusterVersion).toBe(SUPPORTED_VERSIONS.min);
 });
 
-it('a node that finishes its bootstrap after an upgrade creates the same shards as the others', async () => {
-  const scenario = Scenario.create({ nodes: 5, replicas: 3, options: { shards: 2 } });
-  const { nodes } = scenario.cluster;
+describe('a bootstrap whose shards depend on the version', () => {
+  const ALL = [1, 2, 3, 4];
   // The simulator's checks expect the two shards that `auto` means at version 9.
-  for (const { deps, id } of nodes)
-    Object.assign(deps.options, { shards: 'auto', holdClusterVersion: id === 1 });
-  const isBootstrapped = ({ dataDir }: (typeof nodes)[number]) => dataDir.identity?.bootstrapped;
-  scenario.cluster.start();
-  await scenario.until('a node has bootstrapped', () => nodes.some(isBootstrapped));
-  for (const { id } of nodes) scenario.kill(id);
-  expect(nodes.every(isBootstrapped)).toBe(false);
-  Object.assign(scenario.node(1).deps.options, { holdClusterVersion: false });
-  await scenario.start(1, 2, 3, 4, 5);
-  await scenario.advance(SETTLE_MS);
-  for (const { running, dataDir } of nodes) {
-    expect(running!.grpc!.admin.topology().shards).toHaveLength(2);
-    expect(dataDir.identity).toMatchObject({ bootstrapVersion: 9, clusterVersion: 10 });
+  const create = () => Scenario.create({ nodes: ALL.length, replicas: 3, options: { shards: 2 } });
+  const identities = ({ cluster }: Scenario) =>
+    cluster.nodes.map(({ dataDir }) => dataDir.identity);
+
+  function restart(scenario: Scenario, held: readonly number[]): void {
+    for (const node of scenario.cluster.nodes) {
+      if (node.up) scenario.kill(node.id);
+      Object.assign(node.deps.options, {
+        shards: 'auto',
+        holdClusterVersion: held.includes(node.id),
+      });
+      node.start();
+    }
   }
+
+  it('waits while only some nodes are at version 9', async () => {
+    const scenario = create();
+    restart(scenario, [1]);
+    await scenario.advance(SETTLE_MS);
+    expect(identities(scenario)).toMatchObject(ALL.map(() => ({ bootstrapped: false })));
+  });
+
+  it.each(['bootstrapVersion', 'bootstrapped'] as const)(
+    'stays at version 9 if the nodes are upgraded once one has recorded %s',
+    async (field) => {
+      const scenario = create();
+      restart(scenario, ALL);
+      await scenario.until('a node has got that far', () =>
+        identities(scenario).some((identity) => identity?.[field]),
+      );
+      expect(identities(scenario).every((identity) => identity?.bootstrapped)).toBe(false);
+      restart(scenario, []);
+      await scenario.advance(SETTLE_MS);
+      expect(identities(scenario).map((identity) => identity?.bootstrapVersion)).not.toContain(10);
+      restart(scenario, ALL);
+      await scenario.advance(SETTLE_MS);
+      for (const { running } of scenario.cluster.nodes)
+        expect(running!.grpc!.admin.topology().shards).toHaveLength(2);
+    },
+  );
 });
