@@ -16,6 +16,7 @@ import {
   encodeControl,
   type Received,
 } from '../../../src/rpc/codec/peer-codec.js';
+import { commonVersion } from '../../../src/rpc/transport/handshake.js';
 import type { GrpcTransportOptions } from '../../../src/rpc/transport/options.js';
 import { type EnvelopeSink, PeerQueues } from '../../../src/rpc/transport/peer-queues.js';
 import type { Transport } from '../../../src/rpc/transport/transport.js';
@@ -184,7 +185,7 @@ export class SimTransport implements Transport {
       });
     };
     other.process.schedule(network.latency(this.self, node), 'hello', () => {
-      const refused = other.options.checkPeer(this.hello);
+      const refused = other.#checkHello(this.hello);
       if (refused !== null) respond(() => this.#onRejectedByPeer(node, peer, refused, other.hello));
       else respond(() => this.#onAccepted(node, peer, other));
     });
@@ -196,6 +197,11 @@ export class SimTransport implements Transport {
     });
   }
 
+  #checkHello(hello: PeerHello): string | null {
+    const isCompatible = commonVersion(this.hello.versions, hello.versions) !== null;
+    return isCompatible ? this.options.checkPeer(hello) : 'no-common-version';
+  }
+
   #redial(node: NodeId, peer: PeerState): void {
     const { backoffMinMs, backoffMaxMs } = this.options.limits;
     const maxMs = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(peer.failures++, 8));
@@ -203,7 +209,7 @@ export class SimTransport implements Transport {
   }
 
   #onRejectedByPeer(node: NodeId, peer: PeerState, reason: string, refuser: PeerHello): void {
-    const mutual = reason === 'old-boot' && this.options.checkPeer(refuser) === reason;
+    const mutual = reason === 'old-boot' && this.#checkHello(refuser) === reason;
     this.options.handler.onRefused?.(node, reason, mutual);
     this.#backOffAfterRejection(node, peer);
   }
@@ -223,7 +229,7 @@ export class SimTransport implements Transport {
       this.#redial(node, peer);
       return;
     }
-    if (this.options.checkPeer(other.hello) !== null) {
+    if (this.#checkHello(other.hello) !== null) {
       this.#backOffAfterRejection(node, peer);
       return;
     }
