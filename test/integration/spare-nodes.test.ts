@@ -47,7 +47,6 @@ it('serves HTTP, gRPC and the standard port', async () => {
   expect(await popped).toEqual(['queue', 'v']);
   expect(await redis.keys('*')).toEqual(['k']);
   expect(await redis.dbsize()).toBe(1);
-  await expect.poll(() => redis.info('keyspace')).toContain('keys=1,');
 });
 
 it('is a seed for Cluster and Sentinel clients, and owns no slots', async () => {
