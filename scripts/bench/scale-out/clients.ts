@@ -1,4 +1,5 @@
 /** The ways in which applications connect, with real clients that are spread over all nodes. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
 import { parseAddress } from '../../../src/common/address.js';
 import type { TempCluster } from '../../lib/cluster.js';
@@ -9,6 +10,8 @@ const CALLERS_PER_NODE = 96;
 const CALLERS_PER_CONNECTION = 16;
 /** Each process of an application has one slot-aware client, with a connection to every leader. */
 const SLOT_AWARE_CLIENTS = 6;
+/** A closed client fails every call at once. Without a pause, its callers would starve the event loop. */
+const ERROR_BACKOFF_MS = 5;
 
 export interface ClientKind {
   readonly name: string;
@@ -23,10 +26,10 @@ function toCallers<Client>(
   call: (client: Client, name: string, args: string[]) => Promise<unknown>,
 ): Connection[] {
   const logged = new Set<string>();
-  const toErrorReply = ({ message }: Error): string => {
+  const toErrorReply = ({ message }: Error): Promise<string> => {
     if (!logged.has(message)) console.error(`A request failed: ${message}`);
     logged.add(message);
-    return `-${message}`;
+    return sleep(ERROR_BACKOFF_MS, `-${message}`);
   };
   return Array.from({ length: nodes * CALLERS_PER_NODE }, (_, i) => ({
     callWithArgs: ([name, ...args]) =>

@@ -15,9 +15,9 @@ export const MAX_NODES = 9;
 export const CORES_PER_NODE = Math.min(1, (0.75 * availableParallelism()) / MAX_NODES);
 export const BUSIEST_NODE_CPU = 'busiest node µs/op';
 
-const MEASURE_MS = 5000;
+const MEASURE_MS = 4000;
 /** V8 needs CPU time in every process to compile the hot paths. */
-const WARM_UP_MS_PER_NODE = 2000;
+const WARM_UP_MS_PER_NODE = 3000;
 /** Longer than the balancer needs to notice saturation. */
 const SETTLED_AFTER_MS = 25_000;
 const MAX_SETTLE_MS = 300_000;
