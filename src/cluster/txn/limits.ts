@@ -29,6 +29,11 @@ export const SWEEP_INTERVAL_MS = LEASE_MS / 8;
  * the first resolve after `min`, or else in entries of their own after `max`.
  */
 export const FORGET_DELAY_MS = { min: 20, max: LEASE_MS / 4 } as const;
+/**
+ * How long recovery leaves a commit marker alone after the lease of its intent. A marker blocks nothing,
+ * and recovering those of slow coordinators would double the operations of an overloaded cluster.
+ */
+export const MARKER_GRACE_MS = LEASE_MS;
 /** No attempt prepares after this share of the timeout, since its answer would come too late. */
 export const PREPARE_BY_FRACTION = 0.85;
 

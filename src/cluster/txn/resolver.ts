@@ -7,13 +7,13 @@
 
 import { RkvError } from '../../api/errors.js';
 import type { Timer } from '../../common/clock.js';
-import type { MonoMs } from '../../common/time.js';
+import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operation.js';
 import type { ChunkLock, Intent } from '../../kv/participant/intent.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { Routing } from '../router/routing-table.js';
-import { FORGET_DELAY_MS, RESOLVE_TIMEOUT_MS, SWEEP_INTERVAL_MS } from './limits.js';
+import { FORGET_DELAY_MS, MARKER_GRACE_MS, RESOLVE_TIMEOUT_MS, SWEEP_INTERVAL_MS } from './limits.js';
 
 /** Returns whether the work succeeded. If a shard is unavailable, recovery repeats it later. */
 const succeeds = (work: Promise<void>): Promise<boolean> =>
@@ -24,6 +24,12 @@ const succeeds = (work: Promise<void>): Promise<boolean> =>
 
 const toItems = (buckets: Iterable<number>): BucketItem[] =>
   Array.from(buckets, (bucket) => ({ bucket }));
+
+/** Whether recovery should take over the attempt that has these intents and markers in a shard. */
+function isAbandoned(intents: readonly Intent[], now: EpochMs): boolean {
+  const graceMs = intents.every(({ state }) => state === 'committed') ? MARKER_GRACE_MS : 0;
+  return intents.every(({ expiresAt }) => expiresAt + graceMs <= now);
+}
 
 export class Resolver {
   readonly #routing: Routing;
@@ -135,9 +141,9 @@ export class Resolver {
         const locks = replica.isLeader && !replica.unavailable && replica.stateMachine?.locks;
         if (!locks) continue;
         const now = this.#routing.clusterNow();
-        const hasExpired = ({ expiresAt }: Intent | ChunkLock): boolean => expiresAt <= now;
+        const hasExpired = ({ expiresAt }: ChunkLock): boolean => expiresAt <= now;
         for (const [id, intents] of locks.intents)
-          if (intents.every(hasExpired)) void this.recover(id, (intents[0] as Intent).participants);
+          if (isAbandoned(intents, now)) void this.recover(id, (intents[0] as Intent).participants);
         // A running command renews only its grant, and not the leases of its chunks.
         for (const [id, chunks] of locks.chunks)
           if (!locks.intents.has(id) && !replica.holdsGrant(id) && chunks.every(hasExpired))

@@ -395,6 +395,7 @@ export class LockTable {
 
   /** Lists the keys that other attempts' intents share with the grant's keys or ranges. */
   *sharedWithIntents(grant: Grant): Generator<{ key: KeyId; intent: Intent }, void, undefined> {
+    if (this.intents.size === 0) return;
     const isOther = (lock: Lock): lock is Intent =>
       lock.state === 'prepared' && lock.id !== grant.id;
     const { shared } = this.#byKey;

@@ -207,6 +207,19 @@ it('does not reply before the last intent has committed', async () => {
   expect(await scenario.execute(READ_ALL, scenario.node(1))).toBe('2,2,2,2');
 });
 
+it('does not recover a transaction whose coordinator is only slow to forget it', async () => {
+  const scenario = await open();
+  const steps = new Set<string>();
+  scenario.cluster.steps.active.add(({ name, node, pending, write }) => {
+    steps.add(name);
+    if (name === 'forget') node.running?.process.schedule(2500, 'request', () => write(pending));
+    return name === 'forget';
+  });
+  await scenario.execute(INCR_ALL);
+  await scenario.until('the markers are gone', () => !hasIntents(scenario));
+  expect([...steps]).toEqual(['lock', 'prepare', 'commit', 'forget']);
+});
+
 it('keeps its markers until every participant has resolved', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
