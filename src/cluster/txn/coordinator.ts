@@ -206,7 +206,8 @@ export class EventLoopRunner {
       return started && { kind: 'ran', result: mode.result, writes: [] };
     }
     const valueBytes = [...commandsOf(request.work)].every(isBlindWrite) ? 0 : INLINE_VALUE_BYTES;
-    const sharesLocks = this.#txn.sharesLocks && attempt.lockMode === 'exclusive';
+    // A read has one mode for all its keys.
+    const sharesLocks = this.#txn.sharesLocks && request.work.isWrite;
     const plan = () => source.firstFetches(footprint, valueBytes, sharesLocks);
     let fetches = footprint.keys.length > ITEMS_PER_STEP ? await scheduler.runTimed(plan) : plan();
     for (let runs = 0; runs < EVENT_LOOP_LIMITS.runs; runs++) {

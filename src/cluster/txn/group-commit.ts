@@ -355,10 +355,13 @@ export class TransactionQueue {
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
   }
 
-  /** The IDs of the shards that own the transaction's keys, as a map key. */
-  #shardSetOf({ footprint }: Transaction): string {
+  /**
+   * The IDs of the shards that own the transaction's keys, as a map key. It includes `sharesLocks`, so that
+   * a script does not make the keys of unrelated requests exclusive.
+   */
+  #shardSetOf({ footprint, sharesLocks }: Transaction): string {
     const shards = new Set<number>();
     for (const { bucket } of footprint.keys) shards.add(this.#routing.route(bucket)?.group ?? 0);
-    return [...shards].sort().join();
+    return `${[...shards].sort()} ${sharesLocks}`;
   }
 }

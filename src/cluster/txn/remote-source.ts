@@ -254,7 +254,11 @@ export class RemoteSource implements TxnSource {
    * @param sharesLocks - Whether to ask for shared locks on the keys whose every use is shared.
    */
   firstFetches({ keys, queries }: Footprint, maxValueBytes: number, sharesLocks = false): Fetch[] {
-    for (const { id, bucket, isShared } of keys) this.#key(id, bucket, true).isShared &&= isShared;
+    for (const { id, bucket, isShared } of keys) {
+      const key = this.#key(id, bucket, isShared);
+      // One exclusive use makes the key exclusive.
+      key.isShared &&= isShared;
+    }
     this.#initialCount = this.keyCount;
     this.queries.push(...queries);
     const items = this.#keyList.map(

@@ -13,7 +13,12 @@ import type { ChunkLock, Intent } from '../../kv/participant/intent.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { Routing } from '../router/routing-table.js';
-import { FORGET_DELAY_MS, MARKER_GRACE_MS, RESOLVE_TIMEOUT_MS, SWEEP_INTERVAL_MS } from './limits.js';
+import {
+  FORGET_DELAY_MS,
+  MARKER_GRACE_MS,
+  RESOLVE_TIMEOUT_MS,
+  SWEEP_INTERVAL_MS,
+} from './limits.js';
 
 /** Returns whether the work succeeded. If a shard is unavailable, recovery repeats it later. */
 const succeeds = (work: Promise<void>): Promise<boolean> =>

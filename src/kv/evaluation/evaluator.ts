@@ -127,11 +127,14 @@ function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly byte
   return { batch, bytes: batchBytes(batch) };
 }
 
-/** The request wants the key that has blocked it exclusively, since it may not have declared a write. */
-function blockedOnKey(lock: Lock, ref: KeyRef, request: Request): Blocked {
-  const keys = [toKeyId(ref)];
+/** A blocked request wants its keys in their declared modes, unless the blocking key shows otherwise. */
+function blockedOnKey(locks: LockTable, lock: Lock, ref: KeyRef, request: Request): Blocked {
+  const keys: KeyId[] = [];
   const sharedKeys: KeyId[] = [];
   for (const { id, isShared } of declaredLocks(request)) (isShared ? sharedKeys : keys).push(id);
+  const key = toKeyId(ref);
+  const isReadBehindWriter = sharedKeys.includes(key) && lock === locks.findExclusive(key);
+  if (!isReadBehindWriter) keys.push(key);
   return { kind: 'blocked', lock, wants: { keys, sharedKeys, ranges: NOTHING } };
 }
 
@@ -319,7 +322,8 @@ export class Evaluator {
     )
       return refused('IMPORTING');
     const attempt = this.#attempt(source, request);
-    if (attempt.kind === 'locked') return blockedOnKey(attempt.locks[0], attempt.ref, request);
+    if (attempt.kind === 'locked')
+      return blockedOnKey(this.#locks, attempt.locks[0], attempt.ref, request);
     if (attempt.kind !== 'ran') return attempt as Evaluation;
     const { result, writes } = attempt;
     const stored = toStoredResult(request, result);

@@ -50,6 +50,8 @@ export interface Grant extends LockScope {
   readonly keys: KeyId[];
   readonly sharedKeys: KeyId[];
   readonly ranges: KeyIdRange[];
+  /** The `firstExpiry` of the shared keys that have one. It cannot change while they are locked. */
+  readonly expiries: NameMap<number>;
   /** The keys of each bucket that has not been prepared yet. */
   readonly unprepared: Map<number, LockedKeys>;
 }
@@ -301,7 +303,7 @@ export class LockTable {
 
   /** Whether the grant holds the key in shared mode. */
   isSharing(grant: Grant, key: KeyId): boolean {
-    return this.#keyIndex.shared.get(key)?.includes(grant) ?? false;
+    return this.#byKey.shared.get(key)?.includes(grant) ?? false;
   }
 
   /** The grants, the chunks and the unresolved intents. */
@@ -358,9 +360,15 @@ export class LockTable {
     return this.#byKey.exclusive.get(key)?.find(({ id }) => id !== exceptId);
   }
 
-  /** Returns the newest shared lock on the key, which usually ends last, or else a lock on its range. */
+  /**
+   * Returns the shared lock on the key that is likely to end last: a long command's, or else the newest.
+   * Failing that, returns a lock on its range.
+   */
   findShared(key: KeyId, exceptId?: string): Lock | undefined {
-    const holder = this.#byKey.shared.get(key)?.findLast(({ id }) => id !== exceptId);
+    const holders: readonly Lock[] = this.#byKey.shared.get(key) ?? NONE;
+    const holder =
+      holders.find((lock) => lock.state === 'granted' && lock.isLong && lock.id !== exceptId) ??
+      holders.findLast(({ id }) => id !== exceptId);
     return holder ?? this.findRange(key, exceptId);
   }
 
@@ -393,21 +401,19 @@ export class LockTable {
     return this.all().find((lock) => lock.id !== id && writesInRanges(lock, ranges));
   }
 
-  /** Lists the keys that other attempts' intents share with the grant's keys or ranges. */
-  *sharedWithIntents(grant: Grant): Generator<{ key: KeyId; intent: Intent }, void, undefined> {
-    if (this.intents.size === 0) return;
-    const isOther = (lock: Lock): lock is Intent =>
-      lock.state === 'prepared' && lock.id !== grant.id;
-    const { shared } = this.#byKey;
-    const withRanges = [...this.#withRanges].filter(isOther);
-    for (const key of grant.sharedKeys) {
-      const intent =
-        shared.get(key)?.find(isOther) ?? withRanges.find(({ ranges }) => inRanges(ranges, key));
-      if (intent !== undefined) yield { key, intent };
-    }
-    if (grant.ranges.length === 0) return;
-    for (const intent of this.all().filter(isOther))
-      for (const key of intent.sharedKeys) if (inRanges(grant.ranges, key)) yield { key, intent };
+  /** Returns another attempt's intent with a shared lock on the key, or on a range that contains it. */
+  findSharedIntent(key: KeyId, exceptId: string): Lock | undefined {
+    const isOther = ({ state, id }: Lock): boolean => state === 'prepared' && id !== exceptId;
+    for (const lock of this.#withRanges)
+      if (isOther(lock) && inRanges(lock.ranges, key)) return lock;
+    return this.#byKey.shared.get(key)?.find(isOther);
+  }
+
+  /** The keys within the ranges that intents hold in shared mode. */
+  sharedIntentKeys(ranges: readonly KeyIdRange[]): readonly KeyId[] {
+    if (ranges.length === 0) return NONE;
+    const keys = [...this.intents.values()].flat().flatMap(({ sharedKeys }) => sharedKeys);
+    return keys.filter((key) => inRanges(ranges, key));
   }
 
   /** Returns the unresolved intent that holds a reply to this request. */

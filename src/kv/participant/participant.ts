@@ -6,6 +6,7 @@
  */
 
 import { isGroupResult } from '../../api/reply.js';
+import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
@@ -88,11 +89,17 @@ export type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared'
 
 export const hasKey = (item: LockItem): item is ReadItem => 'key' in item;
 
-/** Returns the waiters that would have to wait longer if `scope` were granted. */
-function delayedBy(scope: LockScope, waiters: readonly Waiter[]): readonly Waiter[] {
-  if (waiters.length === 0) return NONE;
+/** Whether granting `scope` would make one of the waiters that `counts` wait longer. */
+function delaysAny<W extends Waiter>(
+  scope: LockScope,
+  waiters: readonly W[],
+  counts: (waiter: W) => boolean,
+): boolean {
+  if (waiters.length === 0) return false;
   const conflicts = conflictsWith(scope);
-  return waiters.filter(({ wants }) => wants === 'everything' || conflicts(wants));
+  return waiters.some(
+    (each) => (each.wants === 'everything' || conflicts(each.wants)) && counts(each),
+  );
 }
 
 function toScope(items: readonly LockedItem[], ranges: readonly KeyIdRange[]): LockScope {
@@ -161,12 +168,17 @@ export class Participant {
       keys: [],
       sharedKeys: [],
       ranges: [],
+      expiries: new NameMap(),
       unprepared: new Map(),
     };
     grant.expiresAt = expiresAt;
     if (isLong && waits && waitingSince !== undefined)
       locks.reservations.release(waitingSince, wants);
     locks.grant(grant, lockedItems, ranges);
+    for (const [i, { key, isShared }] of lockedItems.entries()) {
+      const expiry = isShared && results[i] ? firstExpiry(results[i].snapshot) : Infinity;
+      if (key !== null && expiry !== Infinity) grant.expiries.set(key, expiry);
+    }
     const revision = (source.revision - 1) as Revision;
     return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
@@ -284,10 +296,15 @@ export class Participant {
    * A check at B's lock would be too early, since B's time can still advance past the expiry.
    */
   #findExpiryConflict(grant: Grant): Blocked | null {
-    for (const { key, intent } of this.#locks.sharedWithIntents(grant)) {
+    const { now } = this.#source;
+    const expired = this.#locks.sharedIntentKeys(grant.ranges).filter((key) => {
       const meta = this.#source.meta(fromKeyId(keyIdBucket(key), key));
-      if (meta !== null && firstExpiry(meta) <= this.#source.now)
-        return { kind: 'blocked', lock: intent, wants: { ...NO_LOCKS, keys: [key] } };
+      return meta !== null && firstExpiry(meta) <= now;
+    });
+    for (const [key, expiry] of grant.expiries) if (expiry <= now) expired.push(key);
+    for (const key of expired) {
+      const lock = this.#locks.findSharedIntent(key, grant.id);
+      if (lock !== undefined) return { kind: 'blocked', lock, wants: { ...NO_LOCKS, keys: [key] } };
     }
     return null;
   }
@@ -300,7 +317,8 @@ export class Participant {
       // could otherwise starve a writer.
       if (held !== undefined) return this.#locks.isSharing(held, item.key);
       if (this.#source.clusterVersion < SHARED_INTENT_CLUSTER_VERSION) return false;
-      // A range lock holds up purges. Its owner would keep meeting intents on expired keys.
+      // An exclusive request waits for a range lock. Expired keys in the range cannot be purged, so a
+      // stream of shared intents on them would keep the range's holder from preparing.
       return item.isShared === true && this.#locks.findRange(item.key) === undefined;
     };
     return items.map((item) =>
@@ -326,14 +344,13 @@ export class Participant {
       // A holder skips the queue, because the waiters may be waiting for it. The waiters for long
       // commands are skipped too, so that a long command delays only its own keys.
       if (held !== undefined) return false;
-      const brief = queued.filter(({ lock }) => lock === null || !locks.isLong(lock));
-      return delayedBy(wants, brief).length > 0;
+      return delaysAny(wants, queued, ({ lock }) => lock === null || !locks.isLong(lock));
     }
     // Without `waits`, a long command only renews or reads what it holds.
     if (!waits) return false;
     const all = [...queued, ...locks.reservations.current(this.#source.now)];
     const older = all.filter(({ since }) => since < waitingSince);
-    return delayedBy(wants, older).some((each) => !held || !locks.isBlocking(held, each.wants));
+    return delaysAny(wants, older, (each) => !held || !locks.isBlocking(held, each.wants));
   }
 
   /** Returns the grant if it is the one under which all the items were read, and none is prepared. */

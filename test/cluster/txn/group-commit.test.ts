@@ -249,6 +249,19 @@ describe('lock modes', () => {
     expect(running()).toEqual(['third', 'fourth']);
   });
 
+  it('does not combine a script with unrelated requests that share their locks', async () => {
+    const { start, running, groups } = openQueue();
+    await start('first', reader('a'));
+    await start('second', reader('b'));
+    await Promise.all([
+      start('third', reader('c'), 'app'),
+      start('script', pipeline(['eval', 'return 1', '1', 'x']), 'app'),
+      start('fourth', reader('d'), 'app'),
+    ]);
+    expect(groups).toMatchObject([{ sharesLocks: true }]);
+    expect(running()).toContain('script');
+  });
+
   it('does not make a reader wait with a group that only reads the same key', async () => {
     const { start, running } = openQueue();
     await start('first', reader('a'), 'app');

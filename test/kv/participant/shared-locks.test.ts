@@ -11,7 +11,7 @@ import {
 } from '../../../src/kv/participant/intent.js';
 import { revision } from '../../../src/shard/ids.js';
 import { decode, encode } from '../../../src/storage/layout.js';
-import { bucketOf, command, Driver, lockOperation } from '../driver.js';
+import { at, bucketOf, command, Driver, lockOperation, toWork } from '../driver.js';
 
 const bucket = bucketOf('b');
 const GRANTED = /^leader/;
@@ -86,6 +86,21 @@ it('does not share a key that is locked exclusively', async () => {
   driver.lock('writer', ['b']);
   expect(share('first')).toBe('blocked');
   expect(await driver.send(READ_AND_WRITE_OTHER)).toBe('blocked');
+});
+
+it('queues a single-shard write as a reader of the key that it only reads', () => {
+  driver.lock('writer', ['b']);
+  const request = { work: toWork(READ_AND_WRITE_OTHER), requestId: null };
+  expect(
+    driver.evaluator.evaluate(request, { now: at(driver.time), wallOffsetMs: 0 }),
+  ).toMatchObject({ wants: { keys: ['\0c'], sharedKeys: ['\0b'] } });
+});
+
+it('tells a writer at once that a long command is among the holders', () => {
+  share('first');
+  driver.lock('long', ['b'], { mode: 'shared', isLong: true });
+  share('second');
+  expect(driver.lock('writer', ['b'])).toBe('busy');
 });
 
 it('does not share a key in a locked range', async () => {
