@@ -165,8 +165,8 @@ it('retries exclusively if a command writes a key that it has declared as read',
 const LONG_READ = "for i = 1, 50000 do end return {redis.call('exists', KEYS[1]), 1}";
 
 it.each([
-  ['a write', buildExec([command('exists', FLAGS), command('incr', 'b')])],
-  ['a long read', command('eval_ro', LONG_READ, '2', FLAGS, 'b')],
+  ['a write', buildExec([command('exists', FLAGS), command('incr', 'd')])],
+  ['a long read', command('eval_ro', LONG_READ, '2', FLAGS, 'd')],
 ])(
   'does not show an expiry to %s before the writes of one that saw the key alive',
   async (_, request) => {
@@ -175,9 +175,10 @@ it.each([
     const release = holdBack(scenario, isDecisive);
     const early = scenario.send(reader(1), scenario.node(1));
     await scenario.until('the first has prepared', () => sharers(scenario) === 1);
+    let locks = 0;
     // The lock of its other key moves the second request's time past the expiry.
     scenario.cluster.steps.active.add(({ name, node, replica, pending, write }) => {
-      const isDelayed = name === 'lock' && replica.group === 1;
+      const isDelayed = name === 'lock' && replica.group === 3 && locks++ === 0;
       if (isDelayed) node.running?.process.schedule(600, 'request', () => write(pending));
       return isDelayed;
     });
