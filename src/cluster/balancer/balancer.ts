@@ -27,7 +27,15 @@ import {
 } from './cluster-view.js';
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
-import { nextLeaderTransfers, nextMoves, planAll, simulateSteps } from './plan.js';
+import {
+  nextLeaderTransfers,
+  MOVE_REASONS,
+  nextMoves,
+  planAll,
+  replaceLostVoter,
+  replacementSuffix,
+  simulateSteps,
+} from './plan.js';
 import { SPLIT_REASONS } from './splits.js';
 
 const TIMEOUT_MS = 2_000;
@@ -51,6 +59,8 @@ export class Balancer {
   /** The last time at which the workload called for no step, or its steps were started. */
   #settledAt: MonoMs;
   #lastStepAt = -Infinity;
+  /** While a split for load runs: the measurements that caused it, divided among the new shards. */
+  #splitForecast: ClusterView | null = null;
   #task: PeriodicTask | undefined;
   #warnedZone: string | null = null;
 
@@ -77,17 +87,22 @@ export class Balancer {
     if (!isLeader || !meta.metadata.balancing) {
       this.#smoothedLoads.clear();
       this.#mergeableSince.clear();
+      this.#splitForecast = null;
       this.#settledAt = clock.monotonic();
       // Rates cover the time since the previous report, and `rkv status` needs recent ones.
       if (isLeader) await collectReports(this.#cluster, TIMEOUT_MS).catch(() => undefined);
     } else {
       try {
         this.#warnOfUnknownZone();
+        // The transfers get a full interval before any replica is copied.
+        if (await this.#spreadAfterSplit()) return options.balanceMs;
         const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
         const mergeableBoundaries = this.#mergeableBoundaries(view);
         const unsettledMs = clock.monotonic() - this.#settledAt;
         const mayFollowWorkload = unsettledMs >= WORKLOAD_DELAY_INTERVALS * options.balanceMs;
         const started = await this.#startSteps({ ...view, mergeableBoundaries }, mayFollowWorkload);
+        const splits = started.filter(({ why }) => why === SPLIT_REASONS.load);
+        if (splits.length > 0) this.#splitForecast = simulateSteps(view, splits);
         busy = started.length > 0 || this.#activeJobs().length > 0;
       } catch (error) {
         // For example, the metadata group lost its leader. The next round retries.
@@ -95,6 +110,23 @@ export class Balancer {
       }
     }
     return busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
+  }
+
+  /**
+   * Spreads the leaders of a finished split for load without waiting for new measurements. A saturated
+   * node that led all parts, and also sent their snapshots, would slow down until requests time out.
+   *
+   * @returns Whether such a split had finished.
+   */
+  async #spreadAfterSplit(): Promise<boolean> {
+    if (this.#splitForecast === null || this.#activeJobs().length > 0) return false;
+    const view = { ...this.#splitForecast, metadata: this.#cluster.meta.metadata };
+    this.#splitForecast = null;
+    for (const [id, { load }] of view.shards) this.#smoothedLoads.set(id, load);
+    const { steps } = await this.#planTransfers(view, true);
+    await this.#proposeSteps(view, steps);
+    this.#settledAt = this.#cluster.clock.monotonic();
+    return true;
   }
 
   /** A node's own `leaderZone` cannot be refused at startup, because that zone's nodes may join later. */
@@ -190,32 +222,49 @@ export class Balancer {
     view: ClusterView,
     mayFollowWorkload: boolean,
   ): Promise<readonly BalanceStep[]> {
-    const started: BalanceStep[] = [];
-    const proposeSteps = async (steps: readonly BalanceStep[]): Promise<void> => {
-      for (const step of steps) {
-        if (await this.#propose(toCommand(view, step), TIMEOUT_MS)) started.push(step);
-      }
-    };
-    const moves = this.#activeJobs().length === 0 ? nextMoves(view) : [];
     const now = this.#cluster.clock.monotonic();
+    const hasJobs = this.#activeJobs().length > 0;
+    if (hasJobs) this.#lastStepAt = now;
+    // A job that finished while the view was being collected still needs `#spreadAfterSplit`.
+    const moves =
+      hasJobs || this.#splitForecast !== null ? replaceLostVoter(view) : nextMoves(view);
     const maySplitForLoad = mayFollowWorkload && now - this.#lastStepAt >= STALE_RATES_MS;
     const isSplitDelayed = !maySplitForLoad && moves[0]?.why === SPLIT_REASONS.load;
-    if (!isSplitDelayed) await proposeSteps(moves);
-    let current = view;
-    let isDelayed = false;
-    for (let i = 0; i < MAX_LEADER_CHANGES_PER_ROUND; i++) {
-      const steps = nextLeaderTransfers(current);
-      isDelayed = !mayFollowWorkload && steps.some(({ why }) => why !== LEADER_REASONS.place);
-      if (steps.length === 0 || isDelayed) break;
-      await proposeSteps(steps);
-      current = simulateSteps(current, steps);
+    const transfers = await this.#planTransfers(view, mayFollowWorkload);
+    const started = await this.#proposeSteps(view, [
+      ...(isSplitDelayed ? [] : moves),
+      ...transfers.steps,
+    ]);
+    if (!transfers.isDelayed && !isSplitDelayed) this.#settledAt = this.#cluster.clock.monotonic();
+    if (started.length > 0 || this.#activeJobs().length > 0) return started;
+    return this.#proposeSteps(view, nextMerges(view));
+  }
+
+  /** Returns the steps that changed the metadata. */
+  async #proposeSteps(view: ClusterView, steps: readonly BalanceStep[]): Promise<BalanceStep[]> {
+    const started: BalanceStep[] = [];
+    for (const step of steps) {
+      if (!(await this.#propose(toCommand(view, step), TIMEOUT_MS))) continue;
+      started.push(step);
+      this.#lastStepAt = this.#cluster.clock.monotonic();
+      this.#cluster.logger.info({ ...step }, 'balancing');
     }
-    if (!isDelayed && !isSplitDelayed) this.#settledAt = this.#cluster.clock.monotonic();
-    if (started.length === 0 && this.#activeJobs().length === 0)
-      await proposeSteps(nextMerges(current));
-    if (started.length > 0 || this.#activeJobs().length > 0) this.#lastStepAt = now;
-    for (const step of started) this.#cluster.logger.info({ ...step }, 'balancing');
     return started;
+  }
+
+  /** Plans one round's transfers. `isDelayed` means that further ones wait for `mayFollowWorkload`. */
+  async #planTransfers(view: ClusterView, mayFollowWorkload: boolean) {
+    const steps: BalanceStep[] = [];
+    for (let current = view; steps.length < MAX_LEADER_CHANGES_PER_ROUND; ) {
+      const next = nextLeaderTransfers(current);
+      const isDelayed = !mayFollowWorkload && next.some(({ why }) => why !== LEADER_REASONS.place);
+      if (next.length === 0 || isDelayed) return { steps, isDelayed };
+      steps.push(...next);
+      current = simulateSteps(current, next);
+      // Yield to client requests.
+      await sleep(this.#cluster.clock, 0);
+    }
+    return { steps, isDelayed: false };
   }
 
   /** Returns whether the command changed the metadata. */
@@ -245,17 +294,23 @@ export class Balancer {
   }
 }
 
+/** Distinguishes a job from others that are planned for the same state of its shard. */
+function requestSuffix(step: BalanceStep): string {
+  if (step.do === 'split') return `@${step.at}`;
+  return step.do === 'move' && step.why === MOVE_REASONS.lost ? replacementSuffix(step.from) : '';
+}
+
 function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
     return { op: 'set-preferred-leader', shard: id, preference: toPreference(step) };
   }
   const shard = must(findShard(metadata, id), 'shard of a step');
-  const request = balancerRequestId(metadata, shard);
+  const request = balancerRequestId(metadata, shard) + requestSuffix(step);
   if (step.do === 'split') {
     const isForLoad = step.why === SPLIT_REASONS.load;
     const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2, isForLoad };
-    return { op: 'start-job', request: `${request}@${step.at}`, plan: { kind: 'split', args } };
+    return { op: 'start-job', request, plan: { kind: 'split', args } };
   }
   if (step.do === 'merge') {
     const args = { target: step.into, source: id };

@@ -112,7 +112,13 @@ export class PlannerIndex {
     return this.#nodes.get(node)?.state === 'up';
   }
 
-  isLost(node: number): boolean {
+  hasQuorum({ members }: ShardRecord): boolean {
+    const voters = members.filter(({ role }) => role === 'voter');
+    return 2 * voters.filter(({ node }) => this.isUp(node)).length > voters.length;
+  }
+
+  /** Whether the node has been down for too long to wait for it. */
+  isDead(node: number): boolean {
     return this.#nodes.get(node)?.state === 'lost';
   }
 

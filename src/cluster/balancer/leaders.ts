@@ -102,7 +102,7 @@ export class LeaderPlanner {
       const measured = { ...load, isSaturated: isSaturated(load), hasHeadroom: hasHeadroom(load) };
       this.#nodes.set(id, { id, ...measured, leadingPercent: 0, shards: [], pinned: 0 });
     }
-    for (const shard of this.#shards) this.#addToHost(shard);
+    for (const shard of this.#shards) this.#addToLeadingNode(shard);
 
     const loads = [...view.nodes.values()].flatMap(({ load }) => load ?? []);
     this.#gainsFromSharding = gainsFromSharding(loads);
@@ -115,26 +115,26 @@ export class LeaderPlanner {
     this.#clientBoundRequests = Math.max(1, cheapRequests, totalRequests * CLIENT_BOUND.share);
   }
 
-  #addToHost(shard: ShardRecord): void {
-    const host = this.#host(shard);
-    if (host === undefined) return;
-    if (isPinned(shard)) host.pinned++;
-    else host.shards.push(shard);
-    host.leadingPercent += this.#leaderCpuPercent(shard);
+  #addToLeadingNode(shard: ShardRecord): void {
+    const current = this.#leadingNode(shard);
+    if (current === undefined) return;
+    if (isPinned(shard)) current.pinned++;
+    else current.shards.push(shard);
+    current.leadingPercent += this.#leaderCpuPercent(shard);
     const { leader } = shardStats(this.#view, shard.id);
     const measuredOn = leader && this.#nodes.get(leader.node);
     if (!measuredOn) return;
     measuredOn.cpuPercent -= leader.cpuPercent;
-    host.cpuPercent += leader.cpuPercent;
+    current.cpuPercent += leader.cpuPercent;
   }
 
   /** Returns the most urgent transfer or chain of transfers, or none if every leader is in place. */
   nextTransfers(): readonly Transfer[] {
     for (const reason of ['place', 'spread', 'gather'] as const) {
       for (const shard of this.#shards) {
-        const host = this.#host(shard);
-        if (host === undefined || this.#index.isBusy(shard)) continue;
-        const transfers = this.#transfersFor(reason, shard, host);
+        const current = this.#leadingNode(shard);
+        if (current === undefined || this.#index.isBusy(shard)) continue;
+        const transfers = this.#transfersFor(reason, shard, current);
         if (transfers.length > 0) return transfers;
       }
     }
@@ -144,20 +144,22 @@ export class LeaderPlanner {
   #transfersFor(
     reason: 'place' | 'spread' | 'gather',
     shard: ShardRecord,
-    host: NodeLoad,
+    current: NodeLoad,
   ): readonly Transfer[] {
-    if (reason === 'place') return transfer(shard, this.#requiredTarget(shard, host), reason);
+    if (reason === 'place') return transfer(shard, this.#requiredTarget(shard, current), reason);
     if (isPinned(shard)) return [];
     if (reason === 'spread') return this.#spreadChain(shard, this.#leaderCpuPercent(shard));
     // After a failover the new leader is confirmed, so that a returning node does not take it.
-    const to = this.#gatherTarget(shard, host) ?? host;
-    return transfer(shard, to, this.#attracts(to) && !this.#attracts(host) ? 'follow' : reason);
+    const to = this.#gatherTarget(shard, current) ?? current;
+    return transfer(shard, to, this.#attracts(to) && !this.#attracts(current) ? 'follow' : reason);
   }
 
   /** Whether the shard's leader is saturated by load that other leaders could share. */
   needsRelief(shard: ShardRecord): boolean {
-    const host = this.#host(shard);
-    return this.#gainsFromSharding && host?.isSaturated === true && !this.#isClientBound(host);
+    const current = this.#leadingNode(shard);
+    return (
+      this.#gainsFromSharding && current?.isSaturated === true && !this.#isClientBound(current)
+    );
   }
 
   /** Whether a transfer could relieve the shard's leader if the shard were halved. */
@@ -176,10 +178,10 @@ export class LeaderPlanner {
    * node and ends on a node with headroom. Each node in between passes on one of its own leaders.
    */
   #spreadChain(first: ShardRecord, percent: number): readonly Transfer[] {
-    const host = this.#host(first);
-    if (host === undefined || percent === 0 || !this.needsRelief(first)) return [];
-    const limit = host.leadingPercent * SPREAD_MARGIN;
-    const visited = new Set([host]);
+    const current = this.#leadingNode(first);
+    if (current === undefined || percent === 0 || !this.needsRelief(first)) return [];
+    const limit = current.leadingPercent * SPREAD_MARGIN;
+    const visited = new Set([current]);
     const queue = [{ shard: first, cost: percent, before: [] as readonly Transfer[] }];
     // Breadth-first search: array iteration also visits elements added during the loop.
     for (const { shard, cost, before } of queue) {
@@ -191,9 +193,11 @@ export class LeaderPlanner {
         const excess = node.leadingPercent + cost - limit;
         if (excess <= 0 && node.hasHeadroom) return chain;
         visited.add(node);
+        // The node must end within the limit and, without headroom, pass on as much as it takes.
+        const minCost = Math.max(excess, node.hasHeadroom ? 0 : cost);
         for (const own of node.shards) {
           const ownCost = this.#leaderCpuPercent(own);
-          if (ownCost >= Math.max(excess, node.hasHeadroom ? 0 : cost) && !this.#index.isBusy(own))
+          if (ownCost >= minCost && !this.#index.isBusy(own))
             queue.push({ shard: own, cost: ownCost, before: chain });
         }
       }
@@ -203,14 +207,14 @@ export class LeaderPlanner {
 
   /** Whether merging the shards would give up no relief for a busy node. */
   canLeadBoth(target: ShardRecord, source: ShardRecord): boolean {
-    const host = this.#host(target);
-    if (host === undefined) return false;
+    const current = this.#leadingNode(target);
+    if (current === undefined) return false;
     // Cross-shard transactions cost more than a second leader contributes.
     if (this.#mostlySpansShards) return true;
     if (this.needsRelief(target) || this.needsRelief(source)) return false;
-    if (host === this.#host(source))
-      return !this.#gainsFromSharding || host.hasHeadroom || this.#isClientBound(host);
-    return host.cpuPercent + this.#leaderCpuPercent(source) <= GATHER_PERCENT;
+    if (current === this.#leadingNode(source))
+      return !this.#gainsFromSharding || current.hasHeadroom || this.#isClientBound(current);
+    return current.cpuPercent + this.#leaderCpuPercent(source) <= GATHER_PERCENT;
   }
 
   /** Describes every node's leaders and workload, for `rkv balance --dry-run`. */
@@ -243,18 +247,18 @@ export class LeaderPlanner {
   }
 
   /** Where a leader must go, if it is on a draining or lost node or outside the leader zone. */
-  #requiredTarget(shard: ShardRecord, host: NodeLoad): NodeLoad | undefined {
+  #requiredTarget(shard: ShardRecord, current: NodeLoad): NodeLoad | undefined {
     const candidates = this.#candidates(shard);
     const isInZone = (node: NodeLoad): boolean => this.#isInZone(node);
-    const isMisplaced = !isPinned(shard) && !isInZone(host) && candidates.some(isInZone);
-    if (this.#index.canKeepVoter(host.id) && !isMisplaced) return undefined;
-    return this.#gatherTarget(shard, host) ?? leastBusy(candidates);
+    const isMisplaced = !isPinned(shard) && !isInZone(current) && candidates.some(isInZone);
+    if (this.#index.canKeepVoter(current.id) && !isMisplaced) return undefined;
+    return this.#gatherTarget(shard, current) ?? leastBusy(candidates);
   }
 
   /** The best-ranked node that already leads the shard or could take it. */
-  #gatherTarget(shard: ShardRecord, host: NodeLoad): NodeLoad | undefined {
+  #gatherTarget(shard: ShardRecord, current: NodeLoad): NodeLoad | undefined {
     // The CPU estimate is too pessimistic to keep a leader from its clients, unless it was spread.
-    const mayFollow = !shard.preferredLeader?.isSpread && !this.#attracts(host);
+    const mayFollow = !shard.preferredLeader?.isSpread && !this.#attracts(current);
     const candidates = this.#candidates(shard);
     const staysSpread =
       this.#gainsFromSharding &&
@@ -263,7 +267,7 @@ export class LeaderPlanner {
     const hasRoom = (node: NodeLoad): boolean =>
       !node.isSaturated && node.cpuPercent + this.#leaderCpuPercent(shard) <= GATHER_PERCENT;
     const fits = (node: NodeLoad): boolean =>
-      node === host ||
+      node === current ||
       (mayFollow && this.#attracts(node) && !node.isSaturated) ||
       (!staysSpread && hasRoom(node)) ||
       this.#isClientBound(node, CLIENT_BOUND_MARGIN);
@@ -281,15 +285,16 @@ export class LeaderPlanner {
   }
 
   /** The preferred node, or the node that has taken over while the preferred one is down. */
-  #host(shard: ShardRecord): NodeLoad | undefined {
+  #leadingNode(shard: ShardRecord): NodeLoad | undefined {
     const preferred = preferredLeaderNode(shard) ?? 0;
     const elected = shardStats(this.#view, shard.id).leader?.node ?? 0;
     const hasFailedOver =
       !this.#index.isUp(preferred) && !isPinned(shard) && hasVoterOn(shard, elected);
-    const host = this.#nodes.get(hasFailedOver ? elected : preferred);
+    const current = this.#nodes.get(hasFailedOver ? elected : preferred);
     // A node that only the balancer cannot reach may still be leading.
-    const isUnknown = host && !this.#index.isUp(host.id) && this.#index.canKeepVoter(host.id);
-    return isUnknown ? undefined : host;
+    const isUnknown =
+      current && !this.#index.isUp(current.id) && this.#index.canKeepVoter(current.id);
+    return isUnknown ? undefined : current;
   }
 
   /** The voters that may take the leadership. */

@@ -31,8 +31,9 @@ const LOAD_MERGE_DELAY_FACTOR = 20;
 /** How long a boundary must stay a merge candidate, in milliseconds. */
 export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number): number {
   const job = metadata.jobs.findLast(({ splitPoints }) => splitPoints.includes(boundary));
-  const isForLoad = job?.kind === 'split' && job.args.isForLoad;
-  return policy.mergeAfterMs * (isForLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
+  // The job history is short, and merging too early costs more than merging late.
+  const mayBeForLoad = job?.kind !== 'split' || job.args.isForLoad;
+  return policy.mergeAfterMs * (mayBeForLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
 }
 
 /** Adjacent pairs that currently have no reason to be apart, regardless of for how long. */
@@ -65,15 +66,16 @@ function fitsOneShard(
   // A shard without a report has an unknown size.
   if (a === undefined || b === undefined) return false;
   if (splitBytes === 0) return true;
-  const bytes = (a.bytes + b.bytes) / MERGE_BYTES_RATIO;
+  // Leaves room to grow, so that the merged shard does not split again soon.
+  const grownBytes = (a.bytes + b.bytes) / MERGE_BYTES_RATIO;
   // The merged shard may later move to any node.
   const wouldFill = (node: number): boolean => {
     const addedBytes =
-      bytes -
+      grownBytes -
       (includesNode(left.members, node) ? a.bytes : 0) -
       (includesNode(right.members, node) ? b.bytes : 0);
     return fillsDisk(
-      bytes,
+      grownBytes,
       index.storedBytes(node) + addedBytes,
       index.availableBytes(node) - addedBytes,
     );
@@ -81,7 +83,7 @@ function fitsOneShard(
   const isOnEveryNode = index.eligibleNodes.every(
     (node) => includesNode(left.members, node) && includesNode(right.members, node),
   );
-  return bytes <= splitBytes && (isOnEveryNode || !index.eligibleNodes.some(wouldFill));
+  return grownBytes <= splitBytes && (isOnEveryNode || !index.eligibleNodes.some(wouldFill));
 }
 
 /** Picks one merge, and only when no job is queued or running. */
@@ -119,10 +121,16 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
   return [{ do: 'merge', shard: best.source.id, into: best.target.id, why: MERGE_REASON }];
 }
 
-/** Whether the target's nodes have capacity for the source's replicas. */
-function canColocate(view: ClusterView, index: PlannerIndex, { target, source }: Merge): boolean {
-  const { bytes } = shardStats(view, source.id);
+/** Below this version, a metadata leader of 1.0.0-rc.2 may split again to give every node a replica. */
+const SPARE_NODES_CLUSTER_VERSION = 10;
 
+/** Whether the source's replicas may be copied to the target's nodes. */
+function canColocate(view: ClusterView, index: PlannerIndex, { target, source }: Merge): boolean {
+  if (!index.mayRebalance || view.metadata.clusterVersion < SPARE_NODES_CLUSTER_VERSION)
+    return false;
+  // With splits disabled, nothing would take the vacated nodes into use again.
+  if (view.policy.splitBytes === 0 || view.policy.splitLoad === 0) return false;
+  const { bytes } = shardStats(view, source.id);
   return target.members.every(
     ({ node }) => includesNode(source.members, node) || index.hasCapacity(node, bytes),
   );

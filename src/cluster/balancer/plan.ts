@@ -10,13 +10,14 @@ import { minBy } from '../../common/ranking.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import {
   findShard,
+  isFinished,
   mayVote,
   type ShardRecord,
   upsertById,
   withShard,
 } from '../metadata/cluster-metadata.js';
 import { includesNode, inheritedPreference, isReadReplica, shardsOn } from '../metadata/shards.js';
-import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
+import { type ClusterView, isAutomaticJob, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { nextMerges } from './merges.js';
 import { splitForDiskSpace, splitForLoad, splitForSize } from './splits.js';
@@ -146,7 +147,7 @@ export function* planAll(view: ClusterView): Generator<BalanceStep> {
   }
 }
 
-const MOVE_REASONS = {
+export const MOVE_REASONS = {
   place: 'replicas over zones and hosts',
   lost: 'replica off a lost node',
   count: 'replicas by number',
@@ -186,17 +187,28 @@ function replicaItem(
   };
 }
 
+/** Ends the idempotency key of a job that replaces a voter on this lost node. */
+export const replacementSuffix = (node: number): string => `-off-${node}`;
+
 /**
  * Plans to replace a voter on a lost node, preferably on a spare. The shard must have a quorum, and stays
  * spread over as many zones and hosts, so the loss of a whole zone does not fill the other zones' disks.
  */
-function replaceLostVoter(view: ClusterView): readonly BalanceStep[] {
+export function replaceLostVoter(view: ClusterView): readonly BalanceStep[] {
   const index = new PlannerIndex(view);
-  for (const shard of view.metadata.shards) {
+  const jobsOf = ({ id }: ShardRecord) =>
+    view.metadata.jobs.filter((job) => job.shards.includes(id));
+  const shards = view.metadata.shards.filter((shard) => index.hasQuorum(shard));
+  // One copy runs at a time, but a job on a shard without a quorum may never finish.
+  if (shards.flatMap(jobsOf).some((job) => isAutomaticJob(job) && !isFinished(job))) return [];
+  for (const shard of shards) {
+    const jobs = jobsOf(shard);
+    if (shard.desired !== null || !jobs.every(isFinished)) continue;
     const voters = shard.members.filter(({ role }) => role === 'voter');
-    const hasQuorum = 2 * voters.filter(({ node }) => index.isUp(node)).length > voters.length;
-    if (!hasQuorum || index.isBusy(shard)) continue;
-    for (const { node: from } of voters.filter(({ node }) => index.isLost(node))) {
+    for (const { node: from } of voters.filter(({ node }) => index.isDead(node))) {
+      // Only canceling this very replacement prevents it.
+      const suffix = replacementSuffix(from);
+      if (jobs.some((job) => job.state === 'cancelled' && job.request.endsWith(suffix))) continue;
       const others = voters.filter(({ node }) => node !== from);
       const candidates = index.eligibleNodes.filter(
         (node) =>

@@ -72,7 +72,10 @@ export function splitForDiskSpace(view: ClusterView): readonly BalanceStep[] {
   return largest === undefined ? [] : [split(largest, 'disk')];
 }
 
-/** Loads are measured in fair shares: the cluster's load divided by the nodes that may lead. */
+/**
+ * A shard with more than this many fair shares is too much for one leader. A fair share is the
+ * cluster's load divided by the nodes that may lead.
+ */
 const OVERLOAD_SHARES = 1.25;
 /** A shard with less load is never split, which bounds the number of shards per node. */
 const MIN_SPLIT_SHARES = 0.5;
@@ -80,6 +83,8 @@ const MIN_SPLIT_SHARES = 0.5;
 const MIN_HALF_FRACTION = 0.25;
 /** Load counts as uniform if its sampled median is within this fraction of the shard's middle. */
 const UNIFORM_TOLERANCE = 0.15;
+/** A load within this fraction of a whole number of shares is rounded, to avoid a tiny last part. */
+const ROUNDING_TOLERANCE = 1 / 8;
 /** A large cluster is taken into use in stages, so that a slight overload does not move all data. */
 const MAX_REPLICA_SETS = 4;
 /** Each split is a job, and most of the job queue is left to operators. */
@@ -130,10 +135,11 @@ function loadSplitPoints(view: ClusterView, shard: ShardRecord, shares: number):
  *
  * If the load is enough for several disjoint replica sets, there is one part per set instead. Those parts
  * move, and then split in place. That takes fewer moves, and each node replicates to fewer peers.
+ * With three voters, 1.6 shares become 1 + 0.6, five become five parts, and seven become 3 + 4.
  */
 function splitFractions(measuredShares: number, voters: number): number[] {
   const rounded = Math.round(measuredShares);
-  const isWhole = Math.abs(measuredShares - rounded) <= measuredShares / 8;
+  const isWhole = Math.abs(measuredShares - rounded) <= measuredShares * ROUNDING_TOLERANCE;
   const shares = isWhole ? rounded : measuredShares;
   const sets = Math.floor(shares / voters);
   const parts = sets > 1 ? Math.min(sets, MAX_REPLICA_SETS) : Math.ceil(shares);

@@ -170,10 +170,34 @@ describe('the balancer', () => {
     expect(plan({ zone: 'a' }, lost, { zone: 'c' }, { zone: 'a' })).toEqual([]);
   });
 
+  it('replaces a lost voter despite an unrelated job that is stuck or was canceled', () => {
+    const lost = { ...HEALTHY_NODE, state: 'lost' } as const;
+    const view = buildView(
+      [lost, lost, ...Array(4).fill(HEALTHY_NODE)],
+      [small, { ...small, nodeIndexes: [0, 3, 4] }],
+    );
+    const moving = (shard: number, request: string) => {
+      const desired = [4, 5, 6].map((node) => ({ node, role: 'voter' as const }));
+      return applyAll(view.metadata, {
+        op: 'start-job',
+        request,
+        plan: { kind: 'rebalance', args: { shard, desired } },
+      });
+    };
+    const canceled = (request: string) =>
+      applyAll(moving(2, request), { op: 'cancel-job', job: 1 });
+    const repaired = (metadata: ClusterView['metadata']) =>
+      nextMoves({ ...view, metadata }).map(({ shard }) => shard);
+    expect(repaired(moving(1, 'balance-1'))).toEqual([2]);
+    expect(repaired(moving(2, 'balance-2'))).toEqual([]);
+    expect(repaired(canceled('balance-2'))).toEqual([2]);
+    expect(repaired(canceled('balance-2-off-1'))).toEqual([]);
+  });
+
   it('splits a shard that fills its disks while other nodes have room, and keeps the halves', () => {
     const finalReplicas = (...availableMib: number[]) => {
       const nodes = availableMib.map((mib) => ({ ...HEALTHY_NODE, availableBytes: mib * MIB }));
-      const policy = { splitBytes: 5_000 * MIB, mergeAfterMs: 1 };
+      const policy = { splitBytes: 5_000 * MIB, splitLoad: 100, mergeAfterMs: 1 };
       const view = buildView(nodes, [{ ...small, bytes: 600 * MIB }], null, policy);
       return replicaCounts(simulateSteps(view, fullPlan(view)));
     };

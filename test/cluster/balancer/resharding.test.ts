@@ -5,7 +5,7 @@ import {
   type ClusterView,
   type ShardStats,
 } from '../../../src/cluster/balancer/cluster-view.js';
-import { mergeCandidates, nextMerges } from '../../../src/cluster/balancer/merges.js';
+import { mergeCandidates, mergeDelayMs, nextMerges } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { defaultOptions } from '../../../src/config/options.js';
@@ -168,6 +168,27 @@ describe('a merge', () => {
     expect(plannedMerges(viewWithSizes(current))).toEqual([]);
     const large = { 5: { ...SMALL, bytes: 1_100 * MIB } };
     expect(nextSteps(viewWithSizes(current, large))).toMatchObject([{ do: 'split', shard: 5 }]);
+  });
+
+  it('waits longer if the reason for the split is no longer known', () => {
+    expect(mergeDelayMs(viewWithSizes(metadata), 32)).toBe(POLICY.mergeAfterMs);
+    expect(mergeDelayMs(viewWithSizes({ ...metadata, jobs: [] }), 32)).toBe(
+      20 * POLICY.mergeAfterMs,
+    );
+  });
+
+  it('copies no data during an outage or upgrade, or while splits are disabled', () => {
+    const specs = [0, 1].map((node) => ({ ...SMALL, nodeIndexes: [node], preferredLeader: null }));
+    const view = buildView(Array(3).fill(HEALTHY_NODE), specs, null, POLICY);
+    const apart = { ...view.metadata, autoSplitBoundaries: [128] };
+    const merges = (change: Partial<ClusterView>) =>
+      nextMerges({ ...view, metadata: apart, ...change });
+    expect(merges({})).toHaveLength(1);
+    const nodes = new Map(view.nodes).set(3, { state: 'unreachable', availableBytes: null });
+    expect(merges({ nodes })).toEqual([]);
+    expect(merges({ metadata: { ...apart, clusterVersion: 9 } })).toEqual([]);
+    expect(merges({ policy: { ...POLICY, splitBytes: 0 } })).toEqual([]);
+    expect(merges({ policy: { ...POLICY, splitLoad: 0 } })).toEqual([]);
   });
 
   it('prefers colocated shards and only copies to nodes with capacity', () => {

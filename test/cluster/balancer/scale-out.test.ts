@@ -33,7 +33,7 @@ function newCluster(nodes: number, shards = 1): ClusterView {
     loadSplit: null,
     preferredLeader: null,
   };
-  const policy = { splitLoad: 100, mergeAfterMs: 1 };
+  const policy = { splitBytes: 2 ** 30, splitLoad: 100, mergeAfterMs: 1 };
   return buildView(Array(nodes).fill(HEALTHY_NODE), Array(shards).fill(shard), null, policy);
 }
 

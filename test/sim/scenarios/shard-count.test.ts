@@ -105,7 +105,7 @@ describe('a default cluster', () => {
     await load(100, 1, 1);
     await scenario.advance(3_000);
     expect(await shardIds(scenario)).toEqual([1]);
-    await load(130, 1, 14);
+    await load(130, 1, 8);
     expect([1, 2, 3].map((shard) => scenario.leader(shard)?.id).sort()).toEqual([1, 2, 3]);
     await load(130, 1, 6);
     await scenario.advance(12 * MERGE_AFTER_MS);
