@@ -28,8 +28,8 @@ import {
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
 import {
-  nextLeaderTransfers,
   MOVE_REASONS,
+  nextLeaderTransfers,
   nextMoves,
   planAll,
   replaceLostVoter,

@@ -9,6 +9,7 @@ import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { includesNode } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
 import { LeaderPlanner } from './leaders.js';
+import { canAffordMoreShards } from './workload.js';
 
 export const SPLIT_REASONS = {
   bytes: 'too large to copy in reasonable time (--split-bytes)',
@@ -98,6 +99,8 @@ export function splitForLoad(view: ClusterView): readonly BalanceStep[] {
   // Moving an existing leader, such as that of the previous split, may be relief enough.
   if (leaders.nextTransfers().length > 0) return [];
   const index = new PlannerIndex(view);
+  if (!canAffordMoreShards(index.eligibleNodes.flatMap((id) => view.nodes.get(id)?.load ?? [])))
+    return [];
   const total = metadata.shards.reduce((sum, { id }) => sum + shardStats(view, id).load, 0);
   const steps = splittableShards(view, index).flatMap((shard) => {
     const { load } = shardStats(view, shard.id);

@@ -284,6 +284,21 @@ describe('the balancer', () => {
     expect(nextMoves({ ...view, metadata: canceled })).toEqual([]);
   });
 
+  it('splits for clients of fixed nodes only if the cluster as a whole has CPU to spare', () => {
+    const loadSplit = { bucket: 128, lighterFraction: 0.5 };
+    const busy = { ...small, load: 2_000, loadSplit, leader: { node: 1, cpuPercent: 100 } };
+    const splits = (clients: NodeSpec['load'], ...percents: number[]): boolean => {
+      const nodes = percents.map((cpuPercent) => ({
+        ...HEALTHY_NODE,
+        load: { ...clients, cpuPercent },
+      }));
+      return nextMoves(buildView(nodes, [busy], null, { splitLoad: 100 })).length > 0;
+    };
+    expect(splits({ requests: 500 }, 100, 94, 95, 67)).toBe(false);
+    expect(splits({ followingRequests: 500 }, 100, 94, 95, 67)).toBe(true);
+    expect(splits({ requests: 200 }, 100, 60, 60, ...Array(6).fill(35))).toBe(true);
+  });
+
   it('halves oversized shards until none is left', () => {
     const large = { ...small, bytes: 300 * MIB };
     const view = buildView([HEALTHY_NODE, HEALTHY_NODE, HEALTHY_NODE], [large, small], null, {
