@@ -7,6 +7,7 @@ import type { ClusterStatus, Finding, NodeStatus } from '../../api/status.js';
 import type { Options } from '../../config/options.js';
 import { META_GROUP } from '../../shard/ids.js';
 import {
+  canAffordMoreShards,
   gainsFromSharding,
   hasHeadroom,
   isSaturated,
@@ -175,6 +176,8 @@ function leaderRemedy(nodes: readonly MeasuredNode[], observed: Observations): s
   const where = leaderZone === null ? '' : ` in the leader zone, ${leaderZone},`;
   if (!nodes.some((node) => mayLead(node) && hasHeadroom(node.load)))
     return `No other node${where} has CPU to spare. Add nodes, or raise any CPU quota.`;
+  if (!canAffordMoreShards(nodes.filter(mayVote).map(({ load }) => load)))
+    return 'The nodes are too busy to forward to more shards. Add nodes, or use a Redis Cluster client.';
   if (splitLoad === 0)
     return 'Splitting for load is off. Set splitLoad, or run `rkv shard split N`.';
   return (
