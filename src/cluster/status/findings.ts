@@ -70,11 +70,11 @@ function bottlenecks(observed: Observations): Finding[] {
   });
   if (sum(nodes.map(({ load }) => requestRate(load))) < MIN_REQUESTS_PER_SECOND) return [];
   const saturated = nodes.filter(({ load }) => isSaturated(load));
-  if (saturated.length === 0) return cpuContention(nodes);
+  if (saturated.length === 0) return cpuContention(nodes, observed);
   const causes = [
     ...saturated.flatMap(hotKey),
     ...saturated.flatMap((node) => clientsOnOneNode(node, nodes)),
-    ...crossShardRequests(saturated, nodes, observed),
+    ...crossShardRequests(saturated, atCpuLimit(saturated), nodes, observed),
   ];
   const unexplained = saturated.filter(
     ({ id }) => !causes.some((cause) => cause.nodes.includes(id)),
@@ -123,8 +123,10 @@ function clientsOnOneNode(node: MeasuredNode, nodes: readonly MeasuredNode[]): F
   ];
 }
 
+/** @param symptom - Says in what way the `busy` nodes lack CPU. */
 function crossShardRequests(
-  saturated: readonly MeasuredNode[],
+  busy: readonly MeasuredNode[],
+  symptom: string,
   nodes: readonly MeasuredNode[],
   { options }: Observations,
 ): Finding[] {
@@ -144,8 +146,8 @@ function crossShardRequests(
   return [
     {
       kind: 'cross-shard-requests',
-      nodes: ids(saturated),
-      summary: `${atCpuLimit(saturated)}. ${effect}`,
+      nodes: ids(busy),
+      summary: `${symptom}. ${effect}`,
       remedy: `${forPipelines}Give keys that are used together the same hash tag.`,
     },
   ];
@@ -204,20 +206,23 @@ function saturatedNonLeaders(nodes: readonly MeasuredNode[]): Finding[] {
   ];
 }
 
-function cpuContention(nodes: readonly MeasuredNode[]): Finding[] {
+function cpuContention(nodes: readonly MeasuredNode[], observed: Observations): Finding[] {
   const starved = nodes.filter(
     ({ load }) =>
       load.waitPercent >= CONTENDED_WAIT_PERCENT &&
       isSaturated({ ...load, cpuPercent: load.cpuPercent + load.waitPercent }),
   );
   if (starved.length === 0) return [];
+  const symptom = `${subject(starved, 'spends', 'spend')} much of the time waiting for a core`;
+  const spansShards = mostlySpansShards(nodes.map(({ load }) => load));
   return [
     {
       kind: 'cpu-contention',
       nodes: ids(starved),
-      summary: `${subject(starved, 'spends', 'spend')} much of the time waiting for a core.`,
+      summary: `${symptom}.`,
       remedy: 'Add cores, or move nodes or other programs to another machine.',
     },
+    ...(spansShards ? crossShardRequests(starved, symptom, nodes, observed) : []),
   ];
 }
 

@@ -81,6 +81,11 @@ describe('bottlenecks', () => {
     ['pipelines', withClients(spanning(900)), ['cross-shard-requests 1']],
     ['a few pipelines', withClients(spanning(100)), ['saturated-leader 1']],
     ['too few cores', [{ cpuPercent: 50, waitPercent: 45 }, {}, {}], ['cpu-contention 1']],
+    [
+      'too few cores for pipelines that span shards',
+      [{ cpuPercent: 50, waitPercent: 45, ...spanning(900, 900) }, spanning(900, 900), {}],
+      ['cpu-contention 1', 'cross-shard-requests 1'],
+    ],
   ])('%s', (_, specs, expected) => {
     expect(findings(specs).map(({ kind, nodes }) => `${kind} ${nodes}`)).toEqual(expected);
   });
@@ -111,6 +116,7 @@ describe('bottlenecks', () => {
     [{}, { splitLoad: 0 }, 'splitLoad'],
     [{}, { leaderZone: 'a' }, 'in the leader zone'],
     [{ cpuPercent: 84 }, {}, 'Add nodes'],
+    [{ cpuPercent: 75 }, {}, 'too busy to forward'],
   ])('relieves a leader whose peers have %j, given %j', (peer, options, remedy) => {
     expect(findings([SATURATED, peer, peer], options)[0]?.remedy).toContain(remedy);
   });
