@@ -57,7 +57,8 @@ export class LaneTable {
     if (this.sequentialLane.head !== null) return null;
     const bucket = ordering[0] as number;
     const claim = this.#claims.get(bucket);
-    // If commands kept following each other, a busy bucket would never return to its own lane.
+    // Only single-bucket commands still hold the claim. If each new one joined them, a busy bucket
+    // would stay in the multi-bucket lane forever.
     if (ordering.length === 1 && claim?.multiBucketCommands === 0) return null;
     if (ordering.length > 1 || claim !== undefined) {
       this.#multiBucketLane ??= new Lane(null);

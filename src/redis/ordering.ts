@@ -1,4 +1,7 @@
-/** Decides which earlier commands of its connection a command must follow. See ADR 50. */
+/**
+ * Decides which earlier commands of its connection a command must follow. Order per slot is implemented
+ * as order per bucket, which is stricter and needs fewer lanes. See ADR 50.
+ */
 
 import { ITEMS_PER_STEP } from '../common/steps.js';
 import { planWait } from '../kv/commands/blocking.js';
@@ -23,6 +26,7 @@ export type Ordering = 'barrier' | 'sequential' | readonly number[];
 export function orderingOf(request: Request, mode: Mode, order: RespLimits['order']): Ordering {
   if (isBarrier(request)) return 'barrier';
   if (order === 'slot') return knownBuckets(request) ?? 'sequential';
+  // By default, only the cluster port relaxes the order, and only for a command within one bucket.
   if (mode === 'standalone' || request.kind !== 'command') return 'sequential';
   const buckets = knownBuckets(request);
   return buckets?.length === 1 ? buckets : 'sequential';
@@ -32,6 +36,7 @@ function isBarrier(request: Request): boolean {
   if (request.kind !== 'command') return isImportBatch(request);
   const { spec } = request;
   if (spec.flags.includes('blocking') && planWait(request) !== null) return true;
+  // Any other command without keys is keyspace-wide, and cannot be part of a group.
   if (spec.group === 'pubsub' || spec.hasUndeclaredKeys) return false;
   return (spec.keys ?? spec.movableKeys) === undefined;
 }

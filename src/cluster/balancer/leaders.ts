@@ -2,8 +2,9 @@
  * Plans where leaders are placed (ADR 27). Most of the cost of a small write is per message and per
  * sync, so leaders stay together, near their clients, until one main thread is not enough.
  *
- * Plans cannot cycle. Gathering moves a leader to a higher rank, and never to a node that spreading would
- * relieve. Spreading takes load off a saturated node, and leaves every node involved with less to lead
+ * Plans cannot cycle. Gathering ranks nodes by their clients' requests, then by their leaders and IDs. It moves a
+ * leader only up that ranking, and never to a node that spreading would relieve.
+ * Spreading takes load off a saturated node, and leaves every node involved with less to lead
  * than that node had. Spread leaders gather again only once one node could lead them all with ease.
  */
 import type { BalanceStep, NodeLeadership } from '../../api/balance.js';

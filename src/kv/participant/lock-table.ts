@@ -2,7 +2,7 @@
  * A shard's intents, chunks and restore markers, indexed in memory. The leader's proposed copy also has its
  * grants. Records are stored per bucket, so they follow splits, merges and snapshots.
  *
- * @see docs/internals/transactions.md
+ * @see docs/internals/transactions.md, whose "Terms" define attempts, grants, staging and intents
  */
 
 import { LRUCache } from 'lru-cache';
@@ -333,7 +333,7 @@ export class LockTable {
       .filter(({ state, keys }) => state === 'prepared' && keys.length === 0);
   }
 
-  /** The staged locks on keys that have expired by `now`, but that their holders may still revive. */
+  /** The staged locks on keys that have expired by `now`, but that their holders may still write, as PERSIST does. */
   locksOnExpiredKeys(now: number): ChunkLock[] {
     const chunks = [...this.chunks.values()].flat();
     return chunks.filter(({ firstKeyExpiry = Infinity }) => firstKeyExpiry <= now);
@@ -478,7 +478,7 @@ export class LockTable {
     else this.#unstored.set(id, stored);
   }
 
-  /** Applies a change to a leader's copy. */
+  /** Applies a change in memory only. That is all that a leader's copy needs. */
   propose(change: LockChange): void {
     if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
     else if (change.kind === 'intent') this.#add(change.intent);
