@@ -1,4 +1,4 @@
-/** Measures what added nodes give each kind of client. docs/benchmarks.md describes the method. */
+/** Measures what added nodes give each kind of client. limited-cluster.ts has the method. */
 import assert from 'node:assert/strict';
 import { canLimitCpu } from '../../lib/cpu-quota.js';
 import { Scope } from '../../lib/scope.js';
