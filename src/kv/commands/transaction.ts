@@ -1,7 +1,7 @@
 /**
  * RKV.EXEC and RKV.ONCE, with which clients send a batch and a command with an idempotency key. They
  * have no handlers, because they are parsed into requests of their own kinds (see kv/request.ts).
- * RKV.IMPORT turns a batch into one of an import.
+ * RKV.ATOMIC makes a batch all-or-nothing, and RKV.IMPORT turns a batch into one of an import.
  */
 
 // biome-ignore lint/correctness/noNodejsModules: hashing is deterministic and does no I/O.
@@ -14,7 +14,8 @@ import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
-import { SCAN_ALL } from '../access/access.js';
+import { run, SCAN_ALL } from '../access/access.js';
+import { REDIS } from '../access/categories.js';
 import { decodeReply, encodeReply } from '../entry/reply.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
@@ -23,6 +24,8 @@ import { arg, integerArg } from './args.js';
 import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 
 export const EXEC = 'rkv.exec';
+/** As the first member of a batch, makes a failed member roll back the whole batch. */
+export const ATOMIC = 'rkv.atomic';
 
 /** A key and the number that RKV.REVISION returned for it. */
 export interface Watched {
@@ -75,6 +78,23 @@ export function* decodeExec(args: Args): Steps<ExecArgs> {
     if (commands.length % ITEMS_PER_STEP === 0) yield;
   }
   return { watched, commands };
+}
+
+/**
+ * Runs the members after RKV.ATOMIC.
+ *
+ * @throws {CommandError} The first error of a member, which discards the writes of all.
+ */
+export function runAtomic<Member>(
+  txn: Txn,
+  members: readonly Member[],
+  run: (member: Member) => Reply,
+): Reply {
+  return mapToReplies(txn, members, (member, index): Reply => {
+    const reply = index === 0 ? OK : run(member);
+    if (isErrorReply(reply)) throw new CommandError(reply.text, reply.code);
+    return reply;
+  });
 }
 
 const HASHED_BYTES_PER_STEP = 4;
@@ -215,6 +235,18 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
     complexity: 'The sum of its commands',
     summary: 'Runs commands atomically, unless a watched key has changed.',
     usage: 'numwatched [db key revision ...] [db command numargs [arg ...] ...]',
+  },
+  {
+    name: ATOMIC,
+    arity: 1,
+    ...rkvCommand('write', 'noscript', 'no_multi'),
+    complexity: 'O(1)',
+    summary:
+      'As the first command of RKV.EXEC, makes it write nothing and return the error if a command fails.',
+    accesses: () => [run(REDIS.exec)],
+    handler() {
+      throw new CommandError('ERR RKV.ATOMIC must be the first command of an RKV.EXEC', 'USAGE');
+    },
   },
   {
     name: ONCE,

@@ -24,7 +24,7 @@ import type { EpochMs } from '../../common/time.js';
 import { keyBucket } from '../../shard/slot.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
-import { runImport, runOnce } from '../commands/transaction.js';
+import { ATOMIC, runAtomic, runImport, runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
 import {
   ARGUMENT_STEPS,
@@ -168,6 +168,8 @@ export class BufferedTxn implements Txn, KeyOwner {
     }
     if (importHeader !== null)
       return runImport(this, importHeader, members, (member) => this.#runMember(member));
+    if (members[0]?.kind === 'command' && members[0].name === ATOMIC)
+      return runAtomic(this, members, (member) => this.#runMember(member));
     return mapToReplies(this, members, (member) =>
       this.#withSavepoint(() => this.#runMember(member)),
     );

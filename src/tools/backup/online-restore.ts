@@ -6,12 +6,11 @@
  */
 import { RkvError } from '../../api/errors.js';
 import { bytesField } from '../../api/kv-json.js';
-import type { Reply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { isLock } from '../../client/lock.js';
 import { asBuffer, fromByteKey } from '../../common/bytes.js';
 import { STRING } from '../../kv/handler/txn.js';
-import { KeyWriter, type Transaction, throwFirstError } from '../migrate/key-writer.js';
+import { KeyWriter, type Transaction } from '../migrate/key-writer.js';
 import { CHUNK_ITEMS, describeKey, type Totals, withContext } from '../migrate/records.js';
 import { MAX_BATCH_WEIGHT, planBytes, planWeight, type WritePlan } from '../migrate/write-plan.js';
 import type { IndexedBackup, WholeKey } from './indexed-backup.js';
@@ -47,8 +46,6 @@ interface SmallKey {
 
 /** Skipped keys keep their place in a batch, because the checkpoint counts a prefix of the keys. */
 type BatchItem = SmallKey | 'expired' | 'locks';
-
-const NO_WRITES: Transaction = { watched: [], commands: [] };
 
 /** Restoring a lock would take it from its holder, and let an earlier holder's transactions pass again. */
 const holdsLock = ({ key, type, expiresAt, value }: WholeKey): boolean =>
@@ -240,15 +237,20 @@ class DatabaseWriter {
       }
       decision = this.#decide(key, await this.#revisionOf(key));
     }
-    const check = (replies: readonly Reply[]) => writer.checkCommit(replies);
+    const cleanup = { watched: [], commands: writer.cleanupCommands() };
     while (decision.outcome !== 'kept') {
       const { watched, commands } = await writer.prepareCommit(first);
       const transaction = { watched: [...watched, ...decision.watched], commands };
-      if (await this.#commit([decision.outcome], transaction, check)) break;
+      try {
+        if (await this.#commit([decision.outcome], transaction)) break;
+      } catch (error) {
+        if (!(error instanceof RkvError) || error.code !== 'NO_SUCH_KEY') throw error;
+        await this.#commit(['expired'], cleanup);
+        return;
+      }
       decision = this.#decide(key, await this.#revisionOf(key));
     }
-    if (decision.outcome === 'kept')
-      await this.#commit(['kept'], { watched: [], commands: writer.cleanupCommands() });
+    if (decision.outcome === 'kept') await this.#commit(['kept'], cleanup);
     this.#reportIfExisting(key, decision.outcome);
   }
 
@@ -263,27 +265,14 @@ class DatabaseWriter {
   }
 
   /** Runs a transaction and advances the checkpoint. Returns false if a watched key has changed. */
-  async #commit(
-    outcomes: readonly Outcome[],
-    transaction: Transaction,
-    check: (replies: readonly Reply[]) => void = throwFirstError,
-  ): Promise<boolean> {
-    const before = this.#progress.counts(this.#database);
-    const after = { ...before };
+  async #commit(outcomes: readonly Outcome[], transaction: Transaction): Promise<boolean> {
+    const after = { ...this.#progress.counts(this.#database) };
     for (const outcome of outcomes) after[outcome]++;
     if (this.#options.isDryRun) {
       this.#progress.simulate(this.#database, after);
       return true;
     }
-    const replies = await this.#progress.commit(this.#database, after, transaction);
-    try {
-      if (replies !== null) check(replies);
-    } catch (error) {
-      // A failed command does not roll back its transaction, and a rerun must not skip its key.
-      await this.#progress.commit(this.#database, before, NO_WRITES);
-      throw error;
-    }
-    return replies !== null;
+    return this.#progress.commit(this.#database, after, transaction);
   }
 
   async #revisionOf(key: Uint8Array): Promise<number> {

@@ -13,7 +13,7 @@ import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
 import { must } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
-import { encodeExec, type Watched } from '../../kv/commands/transaction.js';
+import { ATOMIC, encodeExec, type Watched } from '../../kv/commands/transaction.js';
 import type { Transaction } from '../migrate/key-writer.js';
 
 export type Target = Pick<Client, 'execute'>;
@@ -66,6 +66,23 @@ export const readRevisions = async (
 async function transact(target: Target, transaction: Transaction): Promise<Reply[] | null> {
   const replies = unwrapReply(await target.execute(encodeExec(transaction, 0)));
   return isArrayReply(replies) ? [...replies] : null;
+}
+
+/** Like `transact`, but a failed command throws and nothing is written, so no checkpoint counts its key. */
+async function transactOrRollBack(
+  target: Target,
+  { watched, commands }: Transaction,
+): Promise<Reply[] | null> {
+  const header = { name: ATOMIC, database: 0, args: [] };
+  try {
+    const replies = await transact(target, { watched, commands: [header, ...commands] });
+    return replies?.slice(1) ?? null;
+  } catch (error) {
+    if (!(error instanceof RkvError) || error.code !== 'UNKNOWN_COMMAND') throw error;
+    throw new RkvError('NOT_ALLOWED', 'a node is too old for an online restore', {
+      hint: 'upgrade every node, and run the command again',
+    });
+  }
 }
 
 /** Any client may have overwritten the key. */
@@ -128,7 +145,7 @@ export class RestoreProgress {
   async claim(databases: readonly number[]): Promise<void> {
     const commands = databases.map((database) => this.#set(database, this.counts(database)));
     const watched = USER_DATABASES.map((database) => this.#watch(database));
-    const replies = await transact(this.#target, { watched, commands });
+    const replies = await transactOrRollBack(this.#target, { watched, commands });
     if (replies === null) throw takenOver();
     for (const [i, database] of databases.entries()) this.#onSet(database, replies[i] as Reply);
   }
@@ -136,26 +153,27 @@ export class RestoreProgress {
   /**
    * Runs a transaction, and stores `counts` with it.
    *
-   * @returns Its replies, or null if one of its own watched keys has changed.
-   * @throws {RkvError} `CONFLICT` if the checkpoint has changed.
+   * @returns False if one of its own watched keys has changed.
+   * @throws {RkvError} `CONFLICT` if the checkpoint has changed, or the error of a failed command. In
+   *   both cases, nothing was written.
    */
   async commit(
     database: number,
     counts: KeyCounts,
     { watched, commands }: Transaction,
-  ): Promise<Reply[] | null> {
-    const replies = await transact(this.#target, {
+  ): Promise<boolean> {
+    const replies = await transactOrRollBack(this.#target, {
       watched: [...watched, this.#watch(database)],
       commands: [...commands, this.#set(database, counts)],
     });
     if (replies === null) {
       const [revision] = await readRevisions(this.#target, database, [KEY]);
       if (revision !== this.#revisions.get(database)) throw takenOver();
-      return null;
+      return false;
     }
     this.#onSet(database, replies.at(-1) as Reply);
     this.#counts.set(database, counts);
-    return replies.slice(0, -1);
+    return true;
   }
 
   /** @throws {RkvError} `CONFLICT` if a checkpoint has changed, as when a database that was done is flushed. */

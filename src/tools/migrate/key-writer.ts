@@ -105,7 +105,7 @@ export class KeyWriter {
 
   /**
    * Returns the transaction that replaces the key with the staged value, for a caller that adds to it.
-   * Unlike with `write`, a value that has expired leaves the key as it is. Pass the replies to `checkCommit`.
+   * Unlike with `write`, a value that has expired leaves the key as it is, and fails with `NO_SUCH_KEY`.
    *
    * @throws {RkvError} `CONFLICT` if the staged value has been deleted or taken over.
    */
@@ -120,13 +120,6 @@ export class KeyWriter {
       watched: [...watched, { database: this.#database, key: this.#stagingKey, revision }],
       commands,
     };
-  }
-
-  /** @throws {RkvError} `CONFLICT` if the staged value had been deleted. */
-  checkCommit(replies: readonly Reply[]): void {
-    if (replies[0] === 0 && this.#mustExist) throw lostStagingKey();
-    // There is nothing to rename if the value has expired.
-    throwFirstError(replies.filter((reply) => isErrorReply(reply) && reply.code !== 'NO_SUCH_KEY'));
   }
 
   /** Returns the commands that delete whatever this run or an earlier one has staged. */
@@ -159,7 +152,9 @@ export class KeyWriter {
   async #commit(plan: WritePlan): Promise<void> {
     const replies = await this.#run(this.#renameTransaction(plan));
     this.#leaseRevision = null;
-    this.checkCommit(replies);
+    if (replies[0] === 0 && this.#mustExist) throw lostStagingKey();
+    // There is nothing to rename if the value has expired.
+    throwFirstError(replies.filter((reply) => isErrorReply(reply) && reply.code !== 'NO_SUCH_KEY'));
     // Only now is it known that a failed rename means an expired value, and not a lost one.
     if (replies.some(isErrorReply))
       throwFirstError(await this.#run(this.#transaction([[plan.key, DELETE]])));

@@ -23,6 +23,15 @@ it('runs each command in its database and continues after an error', () => {
   expect(replies).toMatchObject({ 1: anError, 2: anError, 5: '2' });
 });
 
+it('writes nothing after RKV.ATOMIC if a command fails', () => {
+  const keyspace = new MemoryKeyspace();
+  const [atomic, incr] = [command('rkv.atomic'), command('incr', 'n')];
+  expect(exec(keyspace, atomic, incr, command('incrby', 'n', 'x'), incr)).toEqual(anError);
+  expect(keyspace.keys()).toEqual([]);
+  expect(exec(keyspace, atomic, command('set', 'k', 'v'))).toEqual(['OK', 'OK']);
+  expect(exec(keyspace, command('get', 'k'), atomic)).toEqual(['v', anError]);
+});
+
 it('rolls back the writes of a command that fails midway', () => {
   const keyspace = new MemoryKeyspace();
   const failing = (key: string) =>

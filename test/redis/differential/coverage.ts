@@ -72,6 +72,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.purge': ['test/kv/expiry.test.ts', 'rkv.purge'],
   'rkv.import': ['test/kv/commands/import.test.ts', 'rkv.import'],
   'rkv.checkpoint': ['test/kv/commands/import.test.ts', 'rkv.checkpoint'],
+  'rkv.atomic': ['test/kv/commands/transaction.test.ts', 'rkv.atomic'],
   'rkv.exec': ['test/kv/commands/transaction.test.ts', 'rkv.exec'],
   'rkv.revision': ['test/kv/commands/transaction.test.ts', 'rkv.revision'],
   'rkv.once': ['test/kv/commands/once.test.ts', 'repeats the first reply'],

@@ -4,6 +4,8 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RESTORE_PROGRESS_KEY } from '../../../src/api/backup.js';
 import type { Command } from '../../../src/api/request.js';
 import { readChunks } from '../../../src/cluster/backup/backup-service.js';
+import { runToEnd } from '../../../src/common/steps.js';
+import { decodeExec, EXEC, encodeExec } from '../../../src/kv/commands/transaction.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { createBackup } from '../../../src/tools/backup/backup.js';
 import { IndexedBackup, type KeySelection } from '../../../src/tools/backup/indexed-backup.js';
@@ -157,9 +159,9 @@ it('replaces nothing with an expired value, a lock or an old checkpoint', async 
   await source.write('hset', 'fields', 'f', 'old');
   await source.write('hpexpire', 'fields', 10, 'FIELDS', 1, 'f');
   await source.write('set', 'lock:job', `${randomUUID()} host`, 'PX', 60_000);
-  await source.write('set', 'lock:door', 'old', 'PX', 60_000);
+  await source.write('set', 'lock:gate', 'old', 'PX', 60_000);
   await source.write('set', RESTORE_PROGRESS_KEY, 'old');
-  const keys = ['brief', 'fields', 'lock:job', 'lock:door'];
+  const keys = ['brief', 'fields', 'lock:job', 'lock:gate'];
   for (const key of keys) keyspace.run('set', key, 'new');
   keyspace.advance(10);
   expect(await restore(await backUp(), { existing: 'replace' })).toMatchObject({
@@ -182,6 +184,18 @@ it('stages a hash with an expiring field, and notices if the copy is deleted', a
   await expect(restore(backup, { before })).rejects.toThrow('partial copy was deleted');
   await restore(backup);
   await expectSame('hpttl', 'hash', 'FIELDS', 3, 'brief', 'a', 'b');
+});
+
+it('replaces nothing with a value that expires while it is staged', async () => {
+  await source.write('rpush', 'list', LARGE, LARGE);
+  await source.write('pexpire', 'list', 10);
+  keyspace.run('set', 'list', 'new');
+  const result = await restore(await backUp(), {
+    existing: 'replace',
+    before: () => keyspace.advance(10),
+  });
+  expect(result).toMatchObject({ expired: 1, replaced: 0 });
+  expect([keyspace.keys(), keyspace.run('get', 'list')]).toEqual([['list'], 'new']);
 });
 
 describe('between any two requests', () => {
@@ -223,6 +237,39 @@ describe('between any two requests', () => {
           expect([result.created, lengths()]).toEqual([KEYS.length, expected]);
           expect(keyspace.keys().filter((key) => !KEYS.includes(key))).toEqual([]);
         }
+    },
+  );
+
+  it.each([
+    ['keep', '{t}b'],
+    ['replace', '{t}b'],
+    ['keep', '{t}large'],
+    ['replace', '{t}large'],
+  ] as const)(
+    '%s skips no key after a failed command for %s and a crash',
+    async (existing, key) => {
+      resetTarget();
+      if (existing === 'replace') keyspace.run('rpush', key, 'mine');
+      const previous = keyspace.run('lrange', key, 0, -1);
+      const writesKey = ({ name, args }: Command) =>
+        name !== 'del' && args.some((arg) => Buffer.from(key).equals(arg));
+      let hasFailed = false;
+      const execute = async (request: Command) => {
+        if (hasFailed) throw new Error('killed');
+        if (request.name !== EXEC) return keyspace.execute(request);
+        const batch = runToEnd(decodeExec(request.args));
+        hasFailed = batch.commands.some(writesKey);
+        const commands = batch.commands.map((each) =>
+          writesKey(each) ? command('incrby', key, 'x') : each,
+        );
+        return keyspace.execute(encodeExec({ ...batch, commands }, 0));
+      };
+      const options = { existing, isDryRun: false, now: () => keyspace.now };
+      const first = await OnlineRestore.start({ execute }, backup, options);
+      await expect(first.run()).rejects.toThrow();
+      expect(keyspace.run('lrange', key, 0, -1)).toEqual(previous);
+      await restore(backup, { existing });
+      expect([keyspace.keys(), lengths()]).toEqual([KEYS, [2, 2, 2, 2]]);
     },
   );
 
