@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core';
+import type { RkvError } from '../../src/api/errors.js';
 import { drainSurplusNodes, releaseSurplusNodes, resizeCommand } from '../../src/api/resize.js';
 import { isTransient, retryFor } from '../../src/api/retry.js';
 import { durationFlag, idArg } from '../../src/cli/client-command.js';
@@ -6,6 +7,8 @@ import { JobCommand } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
 
 const RETRY_MS = 500;
+/** Shorter waits, as for an election, need no explanation. */
+const FAILURES_BEFORE_NOTE = 4;
 
 export default class NodeResize extends JobCommand<typeof NodeResize> {
   static override summary = 'Keep the nodes up to an ordinal, and drain and remove the others';
@@ -13,7 +16,8 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
     'For nodes started with --ordinal. Run it with --drain-only before you stop the surplus ' +
     'nodes, and without it afterward. Of the nodes that stay, those that an earlier resize has ' +
     'drained return to service. Safe to repeat. Exits with 7 and changes nothing if too few ' +
-    'nodes would remain, or if the nodes have no ordinals.';
+    'nodes would remain, or if the nodes have no ordinals. It starts no nodes: if the cluster ' +
+    'has fewer than COUNT, it waits for the others to join, and fails if they do not.';
 
   static override examples = [
     '<%= config.bin %> node resize 3 --drain-only',
@@ -27,7 +31,7 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
   static override flags = {
     'drain-only': Flags.boolean({ description: 'Return once the surplus nodes can be stopped' }),
     wait: durationFlag({
-      description: 'How long to wait for the cluster to respond, and for surplus nodes to stop',
+      description: 'How long to wait for the cluster to respond, and for nodes to join or stop',
       default: 300_000,
       defaultHelp: async () => '5m',
     }),
@@ -49,6 +53,11 @@ export default class NodeResize extends JobCommand<typeof NodeResize> {
 
   /** Every step is idempotent, so it can also be repeated if its outcome is unknown. */
   #retry<T>(step: (client: Client) => Promise<T>): Promise<T> {
-    return retryFor(this.flags.wait, RETRY_MS, isTransient, () => this.withClient(step));
+    const shouldRetry = (error: RkvError, failures: number): boolean => {
+      if (!isTransient(error)) return false;
+      if (failures === FAILURES_BEFORE_NOTE) this.note(`waiting: ${error.message}`);
+      return true;
+    };
+    return retryFor(this.flags.wait, RETRY_MS, shouldRetry, () => this.withClient(step));
   }
 }

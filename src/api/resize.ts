@@ -52,7 +52,7 @@ const hasVoterOn = ({ members }: ShardStatus, { id }: NodeStatus): boolean =>
  * resize has drained return to service.
  *
  * @throws {RkvError} Before any change: `CONFLICT` if ordinals are missing or too few nodes would
- *   remain, and `NOT_READY` if too few of them are up.
+ *   remain, and `NOT_READY` if too few of them are up or have joined.
  */
 export async function drainSurplusNodes(
   admin: ResizeAdmin,
@@ -61,10 +61,17 @@ export async function drainSurplusNodes(
   const status = await currentStatus(admin);
   const surplus = status.nodes.filter((node) => isSurplus(node, request.count));
   const staying = status.nodes.filter((node) => !surplus.includes(node));
-  if (surplus.length === 0) checkOrdinals(staying, request);
+  if (surplus.length > 0) checkReplication(status, staying.filter(mayVote).length);
+  else {
+    checkOrdinals(status, request);
+    // Helm also drains before it drops pods that never joined, and those can be stopped.
+    if (!request.drainOnly) checkJoined(staying, request.count);
+  }
   checkCapacity(status, staying, surplus);
 
   const notes = [];
+  if (staying.length < request.count)
+    notes.push(`only ${staying.length} nodes stay, not ${request.count}`);
   // Before that version, a manual drain looks like an abandoned resize, which a rollback must undo.
   const isOriginKnown = status.cluster.version >= DRAINED_BY_CLUSTER_VERSION;
   for (const node of staying) {
@@ -85,17 +92,43 @@ export async function drainSurplusNodes(
  * Refuses a resize that has nothing to drain only because ordinals are missing. Node IDs cannot stand
  * in for them, since removals leave gaps.
  */
-function checkOrdinals(staying: readonly NodeStatus[], { count, drainOnly }: ResizeRequest): void {
-  const voting = staying.filter(mayVote);
+function checkOrdinals(status: ClusterStatus, { count, drainOnly }: ResizeRequest): void {
+  const voting = status.nodes.filter(mayVote);
   const unnumbered = voting.filter((node) => !hasOrdinal(node));
   if (voting.length <= count || unnumbered.length === 0) return;
   // Every Helm upgrade ends with a resize, which must tolerate nodes outside the chart.
-  if (!drainOnly && staying.some(hasOrdinal)) return;
+  if (!drainOnly && status.nodes.some(hasOrdinal)) return;
+  checkReplication(status, count);
   throw new RkvError(
     'CONFLICT',
     `cannot shrink to ${count} nodes: node ${listIds(unnumbered)} started without --ordinal`,
     { hint: 'rkv node remove ID for each node that should leave, before you stop it' },
   );
+}
+
+/** A resize starts no nodes. Those with ordinals may be about to join, as after a Helm upgrade. */
+function checkJoined(nodes: readonly NodeStatus[], count: number): void {
+  if (nodes.length >= count) return;
+  const message = `the cluster has ${nodes.length} of ${count} nodes, and a resize starts none`;
+  if (!nodes.some(hasOrdinal)) {
+    const hint = 'start each new node with --join; in a local cluster, use rkv node add';
+    throw new RkvError('CONFLICT', message, { hint });
+  }
+  const ordinals = new Set(nodes.map(({ labels }) => Number(labels.ordinal)));
+  let missing = 1;
+  while (ordinals.has(missing)) missing++;
+  throw new RkvError('NOT_READY', `${message}; start the node with --ordinal ${missing}`);
+}
+
+/** Refuses a size that no command can reach. It precedes the other refusals, whose advice would fail. */
+function checkReplication({ shards }: ClusterStatus, remaining: number): void {
+  const voters = shards.map(({ members }) => members.filter(({ role }) => role === 'voter').length);
+  // Rounding down to an odd number leaves out the extra voter of a move.
+  const needed = effectiveReplicationFactor(Math.max(...voters), Infinity);
+  if (remaining >= needed) return;
+  throw new RkvError('CONFLICT', `too few nodes would remain for ${needed} replicas of a shard`, {
+    hint: `keep at least ${needed} voting nodes`,
+  });
 }
 
 /** Checks that the staying nodes can take over every vote. Each drain job checks only its own node. */

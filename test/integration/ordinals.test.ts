@@ -42,7 +42,14 @@ it('shrinks reversibly, and grows again on the volumes of removed nodes', async 
   expect(await nodes.rkv('node resize 2')).toMatchObject({ code: 7 });
   expect(await states()).toBe('up,up,up');
 
+  expect(await nodes.rkv('node resize 4 --wait 1ms')).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('start the node with --ordinal 4'),
+  });
+  // As in a Helm upgrade, the resize begins before the node has joined.
+  const growing = nodes.rkv('node resize 4');
   nodes.start(4);
+  expect(await growing).toMatchObject({ code: 0 });
   await nodes.logged('node 6 is up', 4);
   await nodes.kill(4);
   nodes.start(4);
@@ -77,6 +84,7 @@ it('shrinks over HTTP', async () => {
     json: { nodes: [4], removed: true, notes: [] },
   });
   expect((await resize({ count: 2 })).status).toBe(409);
+  expect((await nodes.resize({ count: 5 })).status).toBe(503);
   expect((await admin.status()).nodes.map(({ state }) => state)).toEqual(['up', 'up', 'up']);
 });
 

@@ -72,6 +72,44 @@ describe('a resize', () => {
     expect([await states(), await admin.jobs()]).toEqual([ALL_UP, []]);
   });
 
+  it.each([
+    [5, 'NOT_READY'],
+    [0, 'CONFLICT'],
+  ])(
+    'does not succeed with fewer nodes than asked for, with %i ordinals',
+    async (ordinals, code) => {
+      const { resize } = await open(ordinals);
+      await expect(resize(7, false)).rejects.toMatchObject({
+        code,
+        message: expect.stringContaining('5 of 7 nodes'),
+      });
+      expect(await resize(7)).toContain('only 5 nodes stay, not 7');
+    },
+  );
+
+  it.each([5, 0])(
+    'suggests no command for an unreachable size, with %i ordinals',
+    async (ordinals) => {
+      const { runJob, resize } = await open(ordinals);
+      await runJob({ kind: 'drain', node: 2 });
+      await expect(resize(2)).rejects.toMatchObject({
+        details: { hint: 'keep at least 3 voting nodes' },
+      });
+    },
+  );
+
+  it('moves replicas to the spares that stay, and removes the other spares', async () => {
+    const { s, admin, runJob, resize, stop, states } = await open(5, { shards: 1 });
+    await s.set('key', 'value');
+    await runJob({ kind: 'drain', node: 1 });
+    await admin.undrainNode(1);
+    await resize(3);
+    await stop(4, 5);
+    await resize(3, false);
+    await stop(2);
+    expect([await states(), await s.get('key')]).toEqual(['up down up', 'value']);
+  });
+
   it('waits for a node that must take over a vote in the metadata group', async () => {
     const { s, admin, resize, stop } = await open(5, { shards: 1 });
     await stop(2);

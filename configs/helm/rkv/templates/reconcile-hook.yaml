@@ -1,4 +1,4 @@
-{{- /* Removes the nodes of stopped pods, undoes an abandoned drain, and creates the chart's users. */}}
+{{- /* Waits for added pods to join, removes the nodes of stopped pods, undoes an abandoned drain, and creates the chart's users. */}}
 {{- $hasUsers := or .Values.backup.enabled .Values.serviceMonitor.enabled }}
 {{- if not .Values.maintenance -}}
 apiVersion: batch/v1
