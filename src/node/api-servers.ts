@@ -10,7 +10,7 @@ import type { LiveOptions } from '../config/live-options.js';
 import { OFF } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
-import { PeerClients } from '../redis/client-commands.js';
+import { PEER_CALL_CLUSTER_VERSION, PeerClients } from '../redis/client-commands.js';
 import type { Diagnostics } from '../redis/diagnostics.js';
 import { Sentinel } from '../redis/sentinel.js';
 import { SlotMaps } from '../redis/slot-maps.js';
@@ -202,13 +202,30 @@ function respLimits(options: Options, { maxBytes }: ClientMemory): Partial<RespL
   };
 }
 
+/** Short, because many clients send INFO while they connect. */
+const PEER_STATS_TIMEOUT_MS = 500;
+
 /** The RESP server's view of the node and the cluster. */
 function createNodeView(
   { node, clusterId, options, clock, raftStore, meta, peers }: ClusterContext,
-  { admin, routing, link, local, memoryStatus }: Services,
+  { admin, routing, link, local, memoryStatus, messenger }: Services,
   expiry: { readonly keys: number },
   sentinel: Sentinel,
 ): RespNodeView {
+  const localReplicas = () =>
+    [...raftStore.replicas.values()]
+      .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)
+      .map((replica) => ({
+        id: replica.group,
+        isLeader: replica.isLeader,
+        applied: replica.applied,
+        bytes: replica.stateMachine?.state.counts().bytes ?? 0,
+        keys: DATABASES.map((database) => replica.stateMachine?.state.counts(database).keys ?? 0),
+        expires: DATABASES.map(
+          (database) => replica.stateMachine?.state.expiringKeyCount(database) ?? 0,
+        ),
+      }));
+  const requestReplicas = messenger.defineJson('replicaStats', localReplicas);
   return {
     nodeId: node,
     clusterId,
@@ -243,19 +260,16 @@ function createNodeView(
     longCommands: admin.longCommands,
     memoryStatus,
     isIsolated: () => !raftStore.heartbeats.majoritySeenRecently,
+    async peerReplicas(nodes) {
+      // An older node ignores the call, so every INFO would wait for the timeout.
+      if (meta.clusterVersion < PEER_CALL_CLUSTER_VERSION) return [];
+      const responses = await Promise.all(
+        nodes.map((id) => requestReplicas(nodeId(id), null, PEER_STATS_TIMEOUT_MS)),
+      );
+      return responses.flatMap((replicas) => replicas ?? []);
+    },
     localStats: () => ({
-      shards: [...raftStore.replicas.values()]
-        .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)
-        .map((replica) => ({
-          id: replica.group,
-          isLeader: replica.isLeader,
-          applied: replica.applied,
-          bytes: replica.stateMachine?.state.counts().bytes ?? 0,
-          keys: DATABASES.map((database) => replica.stateMachine?.state.counts(database).keys ?? 0),
-          expires: DATABASES.map(
-            (database) => replica.stateMachine?.state.expiringKeyCount(database) ?? 0,
-          ),
-        })),
+      shards: localReplicas(),
       expiredKeys: expiry.keys,
       forwarded: peers.forwardedCommands,
       wal:

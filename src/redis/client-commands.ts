@@ -40,7 +40,7 @@ export interface ClientCommandResult {
 }
 
 /** The cluster version from which every node serves `clientCommand`. */
-const PEER_CALL_CLUSTER_VERSION = 10;
+export const PEER_CALL_CLUSTER_VERSION = 10;
 
 const UNBLOCKED = errorReply('NOT_ALLOWED', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
 

@@ -7,11 +7,13 @@ import { SLOTS_PER_BUCKET } from '../shard/slot.js';
 import type { Client } from './client.js';
 import type { LocalCall, RegisteredCommand, RespContext } from './registry.js';
 import { currentSlotMap, isInShare } from './slot-maps.js';
-import { connectedReplicas, redisNodeId } from './topology.js';
-import type { LocalStats } from './types.js';
+import { connectedReplicas, type RespShardInfo, redisNodeId } from './topology.js';
+import type { LocalStats, RespNodeView } from './types.js';
 
 interface InfoRequest extends LocalCall {
   readonly localStats: LocalStats;
+  /** Stands in for the shards of which this node has no voter. */
+  readonly remoteShards: LocalStats['shards'];
 }
 
 function formatBytes(bytes: number): string {
@@ -242,9 +244,11 @@ function percentile(histogram: Float64Array, percent: number): number {
   return 2 ** (i - 1) * (1 + rank / (histogram[i] as number));
 }
 
-/** Counts the local replicas. Cluster clients add up the masters, so they get only this node's share. */
-function keyspace({ localStats, client, context: { node } }: InfoRequest): Fields {
-  let { shards } = localStats;
+/** Counts each shard once. Cluster clients add up the masters, so they get only this node's share. */
+function keyspace({ localStats, remoteShards, client, context: { node } }: InfoRequest): Fields {
+  let shards = [
+    ...new Map([...localStats.shards, ...remoteShards].map((it) => [it.id, it])).values(),
+  ];
   if (client.mode === 'cluster') {
     const map = currentSlotMap(node);
     const own = node
@@ -260,6 +264,21 @@ function keyspace({ localStats, client, context: { node } }: InfoRequest): Field
     if (keys > 0) fields.push([`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]);
   }
   return fields;
+}
+
+/** Asks one voter, preferably the leader, for the counts of each shard. */
+async function fetchShards(
+  node: RespNodeView,
+  shards: readonly RespShardInfo[],
+): Promise<LocalStats['shards']> {
+  const alive = new Set(node.nodes().flatMap(({ id, alive }) => (alive ? [id] : [])));
+  const sources = shards.flatMap(
+    ({ leader, nodes }) => [leader, ...nodes].find((id) => id !== null && alive.has(id)) ?? [],
+  );
+  const replicas = await node.peerReplicas([...new Set(sources)]);
+  // A node that was asked about another shard may have an outdated replica of this one.
+  const newestFirst = replicas.toSorted((a, b) => b.applied - a.applied);
+  return shards.flatMap((shard) => newestFirst.find(({ id }) => id === shard.id) ?? []);
 }
 
 /** By title. */
@@ -289,16 +308,33 @@ const EXTRA_SECTIONS = ['Commandstats', 'Latencystats'];
 export const SENTINEL_SECTIONS = { Server: server, Clients: clients, Stats: stats, CPU: cpu };
 
 /** Replies with the sections that the arguments name, or with the default sections. */
-export function writeInfo(call: LocalCall, available = SECTIONS): void {
-  const request = { ...call, localStats: call.context.node.localStats() };
+export function writeInfo(call: LocalCall, available = SECTIONS): void | Promise<void> {
+  const { node } = call.context;
   const names = new Set(call.args.map((arg) => toByteKey(arg).toLowerCase()));
   const includesAllSections = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');
-  const sections: string[] = [];
-  for (const [title, fields] of Object.entries(available)) {
-    const requested = names.has(title.toLowerCase());
-    if (requested || includesAllSections || (defaults && !EXTRA_SECTIONS.includes(title)))
-      sections.push(`# ${title}\r\n${formatFields(fields(request))}`);
-  }
-  call.out.verbatim(sections.join('\r\n'));
+  const selected = Object.entries(available).filter(
+    ([title]) =>
+      names.has(title.toLowerCase()) ||
+      includesAllSections ||
+      (defaults && !EXTRA_SECTIONS.includes(title)),
+  );
+  const write = (remoteShards: LocalStats['shards']): void => {
+    const request = { ...call, localStats: node.localStats(), remoteShards };
+    const sections = selected.map(
+      ([title, fields]) => `# ${title}\r\n${formatFields(fields(request))}`,
+    );
+    call.out.verbatim(sections.join('\r\n'));
+  };
+  const countsAllKeys =
+    call.client.mode !== 'cluster' && selected.some(([, fields]) => fields === keyspace);
+  const remote = countsAllKeys
+    ? node.shards().filter(({ nodes }) => !nodes.includes(node.nodeId))
+    : [];
+  if (remote.length === 0) return write([]);
+  return fetchShards(node, remote).then(async (shards) => {
+    // If no peer can be asked, a flood of INFO would otherwise never yield to the event loop.
+    await call.context.scheduler.nextSlice();
+    write(shards);
+  });
 }

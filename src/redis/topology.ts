@@ -100,11 +100,16 @@ export function endpoints(
   return result;
 }
 
-/** The replicas that ROLE and INFO list: the other reachable nodes that hold a voter. */
+/**
+ * The replicas that ROLE and INFO list: the other reachable nodes that hold a voter. On the cluster
+ * port, only a sole master has replicas, as in CLUSTER NODES.
+ */
 export function connectedReplicas(
   node: Topology,
   client: ClientSocket & { readonly mode: string },
 ): Endpoint[] {
+  if (client.mode === 'cluster' && soleMaster(slotRanges(node, client))?.node !== node.nodeId)
+    return [];
   const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
   const all = endpoints(node, client, client.mode === 'cluster' ? 'redisCluster' : 'redis');
   return [...all.values()].filter(

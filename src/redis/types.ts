@@ -101,6 +101,8 @@ export interface RespNodeView extends Topology {
   /** Whether this node has not heard from a majority of the nodes for an election timeout. */
   isIsolated(): boolean;
   localStats(): LocalStats;
+  /** The replicas of other nodes, leaving out the nodes that are down or do not respond. */
+  peerReplicas(nodes: readonly number[]): Promise<LocalStats['shards']>;
   memoryStatus(): MemoryStatus;
   /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;

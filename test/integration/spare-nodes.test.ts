@@ -47,6 +47,13 @@ it('serves HTTP, gRPC and the standard port', async () => {
   expect(await popped).toEqual(['queue', 'v']);
   expect(await redis.keys('*')).toEqual(['k']);
   expect(await redis.dbsize()).toBe(1);
+  await expect.poll(() => redis.info()).toContain('db0:keys=1,expires=0,');
+  await expect
+    .poll(() => redis.multi().info('keyspace').get('k').exec())
+    .toEqual([
+      [null, expect.stringContaining('db0:keys=1,')],
+      [null, 'v'],
+    ]);
 });
 
 it('is a seed for Cluster and Sentinel clients, and owns no slots', async () => {
@@ -54,6 +61,14 @@ it('is a seed for Cluster and Sentinel clients, and owns no slots', async () => 
   expect(await direct.cluster('INFO')).toContain('cluster_state:ok');
   expect(await direct.cluster('NODES')).toMatch(/myself,master .* connected$/m);
   expect(await direct.dbsize()).toBe(0);
+  expect(await direct.info('keyspace')).not.toContain('db0');
+  expect(await direct.info('replication')).toContain('connected_slaves:0');
+  const all = cluster.nodes.map(({ addresses }) => connect(addresses.redisCluster));
+  const replicaCounts = async () =>
+    (await Promise.all(all.map((redis) => redis.role())))
+      .map(([, , replicas]) => (replicas as unknown[]).length)
+      .sort();
+  await expect.poll(replicaCounts).toEqual([0, 0, 0, 2]);
   await expect(direct.get('k')).rejects.toThrow('MOVED');
   expect(await closing(new Cluster([splitAddress(spare.redisCluster!)])).get('k')).toBe('v');
   const sentinels = [splitAddress(spare.sentinel!)];

@@ -88,7 +88,7 @@ export const INFO_SPECS = localCommands('server', {
     since: '1.0.0',
     summary: 'Returns information and statistics about this node.',
     differs:
-      'Describes this node only. The keyspace section counts local replicas (followers lag ' +
+      'Describes this node only, but on the standard port the keyspace section counts all reachable shards (followers lag ' +
       'by about 100 ms), and avg_ttl is always 0. Keyspace hits and misses count GET and MGET only. ' +
       'Beyond 1 MiB of watches (about 7,000 keys), total_watched_keys counts a key once for each client.',
     handle: writeInfo,

@@ -158,7 +158,7 @@ async function info(call: LocalCall): Promise<void> {
       ].join(),
     }),
   });
-  writeInfo(call, { ...SENTINEL_SECTIONS, Sentinel: () => fields });
+  return writeInfo(call, { ...SENTINEL_SECTIONS, Sentinel: () => fields });
 }
 
 /**

@@ -130,7 +130,8 @@ export const SERVER_SPECS = localCommands('server', {
     flags: ['noscript', 'loading', 'stale', 'fast'],
     since: '2.8.12',
     summary: 'Returns the role of this node: always master, it serves every key.',
-    differs: 'Every node is a master, and lists the other reachable nodes as its replicas.',
+    differs:
+      'Every node is a master, and lists the other reachable nodes as its replicas (on the cluster port, those of CLUSTER NODES).',
     handle: role,
   },
   'wait <replicas> <timeout>': {

@@ -163,6 +163,7 @@ function fakeNode(nodeId: number): RespNodeView {
       sharedBytes: 1024,
       usedBytes: { longCommands: 7 },
     }),
+    peerReplicas: async () => [],
     localStats: () => ({
       wal: { bytes: 0, writable: true },
       shards: [{ id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7 }],
