@@ -97,7 +97,7 @@ it('ends anonymous access when the first user is added', async () => {
 it('exits with 4 and names the cause', async () => {
   const results = await Promise.all([
     cluster.rkv('get', 'k'),
-    rkv('get k', 'nobody'),
+    rkv('get k', 'unknown'),
     rkv('get k', 'app'),
   ]);
   expect(results.map(({ code }) => code)).toEqual([4, 4, 4]);
