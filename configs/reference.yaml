@@ -253,7 +253,7 @@ leaderZone: null
 # a size from 1 MiB to 1024 GiB, or 0 · dynamic · --split-bytes · RKV_SPLIT_BYTES
 splitBytes: 5 GiB
 
-# Split shards that exceed this many requests/s and saturate their leader, unless requests would span shards. 0 disables it.
+# Split shards that exceed this many commands/s and saturate their leader, unless requests would span shards. 0 disables it.
 # an integer from 0 to 1000000000 · dynamic · --split-load · RKV_SPLIT_LOAD
 splitLoad: 100
 

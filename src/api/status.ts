@@ -91,6 +91,7 @@ export interface ShardStatus {
   readonly applied: number;
   readonly keys: number;
   readonly bytes: number;
+  /** Both rates count commands, including retries. A request that spans shards counts once per key. */
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
   readonly members: readonly MemberStatus[];

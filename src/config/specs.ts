@@ -346,7 +346,7 @@ export const OPTION_SPECS = {
   splitLoad: {
     ...count(100, { min: 0, max: 1_000_000_000 }),
     dynamic: true,
-    help: 'Split shards that exceed this many requests/s and saturate their leader, unless requests would span shards. 0 disables it.',
+    help: 'Split shards that exceed this many commands/s and saturate their leader, unless requests would span shards. 0 disables it.',
   },
   mergeAfterMs: {
     ...duration(30_000, { min: 500, max: 24 * HOUR, zeroDisables: true }),

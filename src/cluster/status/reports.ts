@@ -54,6 +54,7 @@ export interface GroupReport {
   readonly applyFailure?: ApplyFailure | null;
   readonly keys: number;
   readonly bytes: number;
+  /** The rates of `LoadSampler.totals`. 1.0.0-rc.2 counts a group of pipelined commands as one. */
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
   /** The rate of `LoadSampler.commands`, of which `hottest` is a part. 1.0.0-rc.2 omits it. */
@@ -130,8 +131,8 @@ function groupReport(raftStore: RaftStore, rates: Rates, replica: Replica): Grou
   const view = replica.view();
   const { descriptor } = replica;
   const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
-  const { traffic, loadSampler } = replica.requests;
-  const counters = [traffic.reads, traffic.writes, loadSampler.commands];
+  const { loadSampler } = replica.requests;
+  const counters = [loadSampler.totals.reads, loadSampler.totals.writes, loadSampler.commands];
   const [reads = 0, writes = 0, commands = 0] = rates.sample(replica, counters);
   return {
     group: replica.group,

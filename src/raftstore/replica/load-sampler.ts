@@ -1,6 +1,6 @@
 /**
  * Estimates a shard's hottest keys and buckets with a Space-Saving sketch (Metwally et al. 2005)
- * and per-bucket counters. On average one command in 32 is sampled; the others cost one decrement.
+ * and per-bucket counters. On average one command in 32 is sampled; the others are only counted.
  * Counts decay exponentially as new samples arrive.
  */
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
@@ -53,6 +53,8 @@ function commandCount(work: ShardWork): number {
 export class LoadSampler {
   /** Commands so far. Each key of a cross-shard transaction counts as one. */
   commands = 0;
+  /** Like `commands`, by kind, and counting each command of a MULTI too. */
+  readonly totals = { reads: 0, writes: 0 };
   readonly #keys: TrackedKey[] = [];
   readonly #buckets = new Float64Array(BUCKETS);
   readonly #prng: Prng;
@@ -66,6 +68,7 @@ export class LoadSampler {
   }
 
   record(work: ShardWork): void {
+    this.#addToTotals(work);
     const commands = commandCount(work);
     this.commands += commands;
     const samples = Math.min(this.#countdown.advance(commands), MAX_SAMPLES_PER_REQUEST);
@@ -73,6 +76,22 @@ export class LoadSampler {
       const key = this.#pickKey(work);
       if (key !== undefined) this.#sample(key);
     }
+  }
+
+  #addToTotals(work: ShardWork): void {
+    const { totals } = this;
+    if (!isRequest(work)) {
+      const mayWrite = work.kind === 'lock' && work.mode === 'exclusive' && work.role !== 'reader';
+      for (const item of openedItems(work)) {
+        // A request for pages revisits a key that is already open.
+        if (!('key' in item) || item.pages !== undefined) continue;
+        if (mayWrite && !item.isShared) totals.writes++;
+        else totals.reads++;
+      }
+    } else if (work.kind === 'group' || work.kind === 'batch') {
+      for (const member of work.members) this.#addToTotals(member);
+    } else if (work.isWrite) totals.writes++;
+    else totals.reads++;
   }
 
   #pickKey(work: ShardWork): KeyRef | undefined {

@@ -40,7 +40,7 @@ export class PendingRequests {
   readonly reads: ReadQueue;
   readonly #internal = new InternalProposals();
   readonly loadSampler: LoadSampler;
-  /** Cumulative request counts, for computing rates. */
+  /** Cumulative request counts, for the metrics. A request can hold many commands. */
   readonly traffic = { writes: 0, reads: 0 };
 
   constructor(context: ReplicaContext, replica: ReplicaHandle) {

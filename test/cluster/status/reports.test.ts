@@ -16,8 +16,7 @@ const replicaWith = (reads: number) => ({
   applied: 1,
   quarantined: false,
   requests: {
-    loadSampler: { bestSplitPoint: () => null, hottest: () => [] },
-    traffic: { reads, writes: 0 },
+    loadSampler: { bestSplitPoint: () => null, hottest: () => [], totals: { reads, writes: 0 } },
   },
 });
 
@@ -29,7 +28,9 @@ it('request rates reset when a shard returns to a node', () => {
   const rate = () => groupReports(raftStore, rates)[0]?.readsPerSecond;
   expect(rate()).toBe(0);
   now += 5_000;
-  Object.assign(replicas.get(4)?.requests ?? {}, { traffic: { reads: 5_000, writes: 0 } });
+  Object.assign(replicas.get(4)?.requests.loadSampler ?? {}, {
+    totals: { reads: 5_000, writes: 0 },
+  });
   expect(rate()).toBe(1_000);
   replicas.set(4, replicaWith(10));
   now += 5_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { toKeyId } from '../../../src/kv/participant/intent.js';
-import { commandRequest, groupRequest } from '../../../src/kv/request.js';
+import { batchRequest, commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/shard/slot.js';
 
@@ -63,6 +63,13 @@ describe('LoadSampler', () => {
     expect(sampler.hottest(1)).toMatchObject([{ key: 'pipelined', part: expect.closeTo(0.9, 1) }]);
   });
 
+  it('counts the reads and writes of a mixed pipeline and its transactions', () => {
+    const sampler = new LoadSampler(3);
+    const incr = commandRequest({ name: 'incr', database: 0, args: [Buffer.from('n')] });
+    sampler.record(groupRequest([get('a'), incr, get('b'), batchRequest([get('c'), incr])]));
+    expect(sampler.totals).toEqual({ reads: 3, writes: 2 });
+  });
+
   it('samples the keys of a cross-shard transaction, but not their validation', () => {
     const sampler = new LoadSampler(3);
     const items = (key: string) => [
@@ -83,6 +90,13 @@ describe('LoadSampler', () => {
     }
     const hottest = sampler.hottest(5).map(({ database, key }) => `${database} ${key}`);
     expect(hottest.sort()).toEqual(['2 read', '2 written']);
+    expect(sampler.totals).toEqual({ reads: 5_000, writes: 5_000 });
+    sampler.record({
+      kind: 'lock',
+      ...lock,
+      items: [{ ...items('read')[0]!, isShared: true }, { bucket: 6 }],
+    });
+    expect(sampler.totals).toEqual({ reads: 5_001, writes: 5_000 });
   });
 
   it('samples multi-key commands and ignores keyless ones', () => {
