@@ -1,6 +1,7 @@
 /** A cluster whose nodes each have the same CPU quota, as if each had its own machine. */
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { Client } from '../../../src/index.js';
 import { TempCluster } from '../../lib/cluster.js';
 import { type CpuQuota, limitCpu } from '../../lib/cpu-quota.js';
@@ -15,9 +16,11 @@ export const MAX_NODES = 9;
 export const CORES_PER_NODE = Math.min(1, (0.75 * availableParallelism()) / MAX_NODES);
 export const BUSIEST_NODE_CPU = 'busiest node µs/op';
 
-const MEASURE_MS = 4000;
+const MEASURE_MS = 5000;
 /** V8 needs CPU time in every process to compile the hot paths. */
-const WARM_UP_MS_PER_NODE = 3000;
+const WARM_UP_MS = 20_000;
+/** A cluster is idle while the others are measured, and its first requests afterward are slow. */
+const LEAD_IN_MS = 1000;
 /** Longer than the balancer needs to notice saturation. */
 const SETTLED_AFTER_MS = 25_000;
 const MAX_SETTLE_MS = 300_000;
@@ -66,7 +69,7 @@ export class LimitedCluster {
 
   /** Runs the load without the quota, under which compiling would take minutes. */
   async warmUp(load: Load): Promise<void> {
-    await runUntil(load, this.#after(WARM_UP_MS_PER_NODE * this.#pids.length));
+    await runUntil(load, this.#after(WARM_UP_MS));
   }
 
   /**
@@ -88,6 +91,7 @@ export class LimitedCluster {
   }
 
   async measure(load: Load) {
+    await runUntil(load, this.#after(LEAD_IN_MS));
     const cpuBeforeMs = this.#pids.map((pid) => cpuTimeMs([pid]));
     const startedAt = performance.now();
     const result = await this.#withQuota(() => runUntil(load, this.#after(MEASURE_MS)));
@@ -122,7 +126,8 @@ export class LimitedCluster {
       await sleep(POLL_MS);
       const previous = placement;
       placement = await this.#placement();
-      if (JSON.stringify(placement) !== JSON.stringify(previous)) changedAt = performance.now();
+      if (placement.some(({ isMoving }) => isMoving) || !isDeepStrictEqual(placement, previous))
+        changedAt = performance.now();
     }
     return {
       seconds: (changedAt - startedAt) / 1000,
@@ -137,6 +142,7 @@ export class LimitedCluster {
     return shards.map(({ leader, members }) => ({
       leader,
       nodes: members.map(({ node }) => node),
+      isMoving: members.some(({ role }) => role === 'learner'),
     }));
   }
 }

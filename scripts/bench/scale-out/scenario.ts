@@ -31,13 +31,14 @@ async function* measureClients(
     const callers = await clients.connect(connections, limited.cluster);
     callersOf.set(layout, callers);
 
-    const everyCommand = { callers, nextCommand: webCommands() };
-    if (isNew) await limited.warmUp(everyCommand);
+    if (isNew) await limited.warmUp({ callers, nextCommand: webCommands() });
     const metrics = await limited.settle({ callers, nextCommand: webCommands(workload.mix) });
-    // Nodes have new roles now.
-    await limited.warmUp(everyCommand);
     yield { workload: `${clients.name}, balancing, ${layout.name}`, metrics };
   }
+
+  // Nodes have new roles now, and have been idle while the other clusters settled.
+  for (const [layout, callers] of callersOf)
+    await clusters.get(layout)!.warmUp({ callers, nextCommand: webCommands() });
 
   for (let i = 0; i < context.repeats; i++) {
     for (const { workload, layout } of cases) {
