@@ -153,6 +153,8 @@ export class WriteQueue {
   #pauseCount = 0;
   #isLoading = false;
   #isEvaluating = false;
+  /** The last `evaluate` ran out of time before it reached the end of the queue. */
+  #isTurnUnfinished = false;
   #isClosed = false;
 
   /** @param evaluatorId - Unique among the evaluators that any shard has ever had. */
@@ -189,6 +191,8 @@ export class WriteQueue {
     const { limits, scheduler } = this.#context;
     const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isHeadThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
+    // With one time slice per round trip, the writes of a saturated leader would starve behind its reads.
+    if (mayEvaluate && this.#isTurnUnfinished) return true;
     let queued = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
       : Number(hasBlockedReads);
@@ -284,7 +288,10 @@ export class WriteQueue {
   evaluate(count = Infinity): void {
     if (this.#waiting.length === 0 || !this.#canEvaluate) return;
     this.#isEvaluating = true;
-    if (count === Infinity) this.#newRequests = 0;
+    if (count === Infinity) {
+      this.#newRequests = 0;
+      this.#isTurnUnfinished = false;
+    }
     try {
       this.#evaluateWaiting(count, this.time());
     } finally {
@@ -315,6 +322,7 @@ export class WriteQueue {
       if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
       if (!this.#canEvaluate) return;
       if (slice.isSpent) {
+        this.#isTurnUnfinished = this.#waiting.length > 0;
         this.#replica.wake();
         return;
       }

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { isBatchLargeEnough, PipelineWindow } from '../../../src/common/adaptive-batcher.js';
+import { SLICE_MS } from '../../../src/common/steps.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import type { CommittedEntry } from '../../../src/kv/state-machine.js';
 import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
@@ -15,7 +16,7 @@ import { at, command, Driver, outcome, toWork } from '../../kv/driver.js';
 
 const INCR = command('incr', 'n');
 
-async function openLeader(maxEntriesInFlight = 100) {
+async function openLeader(maxEntriesInFlight = 100, monotonic = () => 0) {
   const driver = await Driver.open();
   const unapplied: CommittedEntry[] = [];
   const results: string[] = [];
@@ -41,7 +42,7 @@ async function openLeader(maxEntriesInFlight = 100) {
     {
       clusterClock,
       health,
-      clock: { monotonic: () => 0 },
+      clock: { monotonic },
       keyspaceEvents: () => 0,
       clusterVersion: () => 0,
       limits: {
@@ -142,6 +143,15 @@ describe('a leader', () => {
     expect(unapplied).toHaveLength(1);
     raft.isOverloaded = false;
     expect(await drain()).toEqual(['1', '2', '3']);
+  });
+
+  it('continues after a spent time slice without waiting for a round trip', async () => {
+    let now = 0;
+    const { submit, drain } = await openLeader(1, () => (now += SLICE_MS.evaluation));
+    expect([submit(INCR, INCR, INCR), submit(), submit()]).toEqual([1, 1, 1]);
+    // The queue has been emptied, so the next write waits for the entries in flight.
+    expect(submit(INCR)).toBe(0);
+    expect(await drain()).toEqual(['1', '2', '3', '4']);
   });
 
   it('tells the batcher when writes are applied or abandoned', async () => {
