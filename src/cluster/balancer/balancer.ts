@@ -28,6 +28,7 @@ import {
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
 import {
+  forecastSplits,
   MOVE_REASONS,
   nextLeaderTransfers,
   nextMoves,
@@ -102,7 +103,7 @@ export class Balancer {
         const mayFollowWorkload = unsettledMs >= WORKLOAD_DELAY_INTERVALS * options.balanceMs;
         const started = await this.#startSteps({ ...view, mergeableBoundaries }, mayFollowWorkload);
         const splits = started.filter(({ why }) => why === SPLIT_REASONS.load);
-        if (splits.length > 0) this.#splitForecast = simulateSteps(view, splits);
+        if (splits.length > 0) this.#splitForecast = forecastSplits(view, splits);
         busy = started.length > 0 || this.#activeJobs().length > 0;
       } catch (error) {
         // For example, the metadata group lost its leader. The next round retries.

@@ -123,6 +123,20 @@ function simulateMerge(view: ClusterView, source: ShardRecord, target: ShardReco
 export const simulateSteps = (view: ClusterView, steps: readonly BalanceStep[]): ClusterView =>
   steps.reduce(simulateStep, view);
 
+/**
+ * Returns the view from which to spread the leaders of splits for load. Nodes that lead nothing count as
+ * idle: even a busy follower must take its part, or one leader would have several shards' overhead.
+ */
+export function forecastSplits(view: ClusterView, splits: readonly BalanceStep[]): ClusterView {
+  const leading = new Set([...view.shards.values()].map(({ leader }) => leader?.node));
+  const nodes = new Map(view.nodes);
+  for (const [id, node] of view.nodes) {
+    if (node.load !== undefined && !leading.has(id))
+      nodes.set(id, { ...node, load: { ...node.load, cpuPercent: 0 } });
+  }
+  return { ...simulateSteps(view, splits), nodes };
+}
+
 function simulateStep(view: ClusterView, step: BalanceStep): ClusterView {
   const shard = (id: number) => must(findShard(view.metadata, id), 'shard of a step');
   if (step.do === 'split')

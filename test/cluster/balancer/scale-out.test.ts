@@ -3,7 +3,12 @@ import { describe, expect, it } from 'vitest';
 import type { BalanceStep } from '../../../src/api/balance.js';
 import type { ClusterView, ShardStats } from '../../../src/cluster/balancer/cluster-view.js';
 import { preferredLeaderNode } from '../../../src/cluster/balancer/leaders.js';
-import { nextSteps, simulateSteps } from '../../../src/cluster/balancer/plan.js';
+import {
+  forecastSplits,
+  nextLeaderTransfers,
+  nextSteps,
+  simulateSteps,
+} from '../../../src/cluster/balancer/plan.js';
 import type { ShardRecord } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { shardsOn } from '../../../src/cluster/metadata/shards.js';
 import { createPrng } from '../../../src/common/prng.js';
@@ -129,6 +134,14 @@ describe('under load that stays within shards', () => {
       expect(steps.filter((step) => step.do === 'move')).toHaveLength(6);
       expect(efficiency).toBeGreaterThan(0.95);
     }
+  });
+
+  it('the parts of a split get their own leaders, even if the followers are busy', () => {
+    const { view } = measure(newCluster(9), {}, () => 1);
+    for (const follower of [2, 3]) view.nodes.get(follower)!.load.cpuPercent = 84;
+    let forecast = forecastSplits(view, nextSteps(view));
+    for (let i = 0; i < 3; i++) forecast = simulateSteps(forecast, nextLeaderTransfers(forecast));
+    expect(leaderCounts(forecast).slice(0, 3)).toEqual([1, 1, 1]);
   });
 
   it('splitting stops once no node is saturated', () => {
