@@ -153,8 +153,8 @@ export class WriteQueue {
   #pauseCount = 0;
   #isLoading = false;
   #isEvaluating = false;
-  /** The last `evaluate` ran out of time before it reached the end of the queue. */
-  #isTurnUnfinished = false;
+  /** How many of the writes that were queued when the turn began did not fit in its last time slice. */
+  #leftInTurn = 0;
   #isClosed = false;
 
   /** @param evaluatorId - Unique among the evaluators that any shard has ever had. */
@@ -192,7 +192,7 @@ export class WriteQueue {
     const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isHeadThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
     // With one time slice per round trip, the writes of a saturated leader would starve behind its reads.
-    if (mayEvaluate && this.#isTurnUnfinished) return true;
+    if (mayEvaluate && this.#leftInTurn > 0) return true;
     let queued = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
       : Number(hasBlockedReads);
@@ -288,10 +288,7 @@ export class WriteQueue {
   evaluate(count = Infinity): void {
     if (this.#waiting.length === 0 || !this.#canEvaluate) return;
     this.#isEvaluating = true;
-    if (count === Infinity) {
-      this.#newRequests = 0;
-      this.#isTurnUnfinished = false;
-    }
+    if (count === Infinity) this.#newRequests = 0;
     try {
       this.#evaluateWaiting(count, this.time());
     } finally {
@@ -302,6 +299,8 @@ export class WriteQueue {
   #evaluateWaiting(count: number, time: AttemptTime): void {
     const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
     let remaining = count;
+    const laterArrivals = this.#leftInTurn > 0 ? this.#waiting.length - this.#leftInTurn : 0;
+    if (count === Infinity) this.#leftInTurn = 0;
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
       if (pending.blocked === undefined && remaining-- === 0) return;
@@ -322,7 +321,8 @@ export class WriteQueue {
       if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
       if (!this.#canEvaluate) return;
       if (slice.isSpent) {
-        this.#isTurnUnfinished = this.#waiting.length > 0;
+        if (count === Infinity)
+          this.#leftInTurn = Math.max(0, this.#waiting.length - Math.max(0, laterArrivals));
         this.#replica.wake();
         return;
       }

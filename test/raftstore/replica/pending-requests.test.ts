@@ -148,9 +148,9 @@ describe('a leader', () => {
   it('continues after a spent time slice without waiting for a round trip', async () => {
     let now = 0;
     const { submit, drain } = await openLeader(1, () => (now += SLICE_MS.evaluation));
-    expect([submit(INCR, INCR, INCR), submit(), submit()]).toEqual([1, 1, 1]);
-    // The queue has been emptied, so the next write waits for the entries in flight.
-    expect(submit(INCR)).toBe(0);
+    expect([submit(INCR, INCR, INCR), submit(INCR), submit()]).toEqual([1, 1, 1]);
+    // The write that arrived during the turn waits for the entries in flight.
+    expect(submit()).toBe(0);
     expect(await drain()).toEqual(['1', '2', '3', '4']);
   });
 
