@@ -16,6 +16,7 @@ import {
 } from '@grpc/grpc-js';
 import { RkvError } from '../../api/errors.js';
 import type { Timer } from '../../common/clock.js';
+import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { NOT_LOGGED_IN } from '../auth/access-control.js';
 import type { Connection } from './connections.js';
 import { toGrpcStatus, tooManyUnsentReplies } from './status.js';
@@ -245,7 +246,10 @@ export class CallGuard {
       this.#message = { bytes: 0, isLarge: false };
       this.#delivered.push(() => this.#resize(message, 0));
       this.#resize(message, bytes.length + OVERHEAD_BYTES.message);
-      this.#schedule(() => this.#listener.onReceiveMessage(this.#method.requestDeserialize(bytes)));
+      const handle = () => this.#listener.onReceiveMessage(this.#method.requestDeserialize(bytes));
+      // A Session stream decodes its frames itself, several in each turn of the scheduler.
+      if (this.#method.path === KV_SESSION_PATH) handle();
+      else this.#schedule(handle);
     };
     const maxOutputLength = this.#maxBytes;
     if (this.#prefix[0] === 0) deliver(body);

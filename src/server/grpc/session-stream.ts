@@ -2,7 +2,7 @@
  * One client's gRPC Session stream. Validates and routes each request, and batches the replies of
  * one event-loop iteration into a frame. Uses callbacks to avoid a promise per request.
  *
- * Frames are processed in slices. The stream is paused while a frame is unfinished, too many
+ * Frames are processed in slices. The stream is paused while enough frames are waiting, too many
  * requests are in flight, or the client is not reading its replies.
  *
  * Arguments are views into the frame. The router must copy any that it keeps after replying.
@@ -33,14 +33,21 @@ import type { Connection } from './connections.js';
 import { tooManyUnsentReplies } from './status.js';
 import { type GrpcServerLimits, type GrpcServerOptions, LARGE_MESSAGE_BYTES } from './types.js';
 
-/** A slice is decoded in full before it runs, so a malformed slice has no effect. */
+/** A frame's part of a slice is decoded in full before it runs, so a malformed part has no effect. */
 const SLICE_REQUESTS = 256;
+/**
+ * Small frames are read ahead, and share a slice. A busy node gives each stream about one slice per
+ * event-loop iteration, and would otherwise fall behind a client that sends frames more often.
+ */
+const READ_AHEAD = { frames: 64, bytes: 16 * 1024 };
 /** Estimated heap usage of a request in flight, and of the view of each argument. */
 const OVERHEAD_BYTES = { request: 512, argument: 100 };
 
 /** A received frame. Its memory stays in use until its last request has finished. */
 interface Frame {
   readonly reader: ClientFrameReader;
+  readonly bytes: number;
+  readonly arrivedAt: MonoMs;
   readonly free: () => void;
   /** The requests in flight, plus one until the frame has been read. */
   references: number;
@@ -77,12 +84,12 @@ export class SessionStream {
   readonly #options: GrpcServerOptions;
   readonly #limits: GrpcServerLimits;
   readonly #onMalformed: (error: WireError) => void;
-  /** The partly processed frame. The call stays paused until it is finished. */
-  #frame: Frame | null = null;
+  /** In arrival order. The first may be partly processed. */
+  readonly #frames: Frame[] = [];
+  #frameBytes = 0;
   #isPumpQueued = false;
   /** Charged for the arguments of the partly decoded request. */
   #partialBytes = 0;
-  #arrivedAt = 0;
   #outbox: WireResponse[] = [];
   #outboxBytes = 0;
   #flushScheduled = false;
@@ -119,7 +126,7 @@ export class SessionStream {
   }
 
   get idle(): boolean {
-    return this.#inFlight === 0 && this.#outbox.length === 0 && this.#frame === null;
+    return this.#inFlight === 0 && this.#outbox.length === 0 && this.#frames.length === 0;
   }
 
   /** @param free - Called once no request refers to `bytes`. */
@@ -128,24 +135,26 @@ export class SessionStream {
       free();
       return;
     }
-    this.#frame = { reader: new ClientFrameReader(bytes), free, references: 1 };
-    this.#arrivedAt = this.#options.clock.monotonic();
+    const reader = new ClientFrameReader(bytes);
+    const arrivedAt = this.#options.clock.monotonic();
+    this.#frames.push({ reader, bytes: bytes.length, arrivedAt, free, references: 1 });
+    this.#frameBytes += bytes.length;
     this.#pump();
     this.#maybePause();
   }
 
-  /** Processes the frame, as the scheduler allows, until it ends or a limit is reached. */
+  /** Processes the frames, as the scheduler allows, until they end or a limit is reached. */
   #pump(): void {
-    if (this.#isPumpQueued || this.#frame === null || !this.#isBelowLimits(1)) return;
+    if (this.#isPumpQueued || this.#frames.length === 0 || !this.#isBelowLimits(1)) return;
     this.#isPumpQueued = true;
     const { scheduler, clock } = this.#options;
     scheduler.run(() => {
       scheduler.startTiming(clock.monotonic());
       try {
-        if (this.#frame !== null && this.#isBelowLimits(1)) this.#runSlice(this.#frame);
+        this.#runSlice();
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
-        this.#dropFrame();
+        this.#dropFrames(Infinity);
         this.#onMalformed(error);
       }
       scheduler.charge(clock.monotonic());
@@ -157,11 +166,12 @@ export class SessionStream {
     });
   }
 
-  #dropFrame(): void {
-    const frame = this.#frame;
-    this.#frame = null;
+  #dropFrames(count: number): void {
+    for (const frame of this.#frames.splice(0, count)) {
+      this.#frameBytes -= frame.bytes;
+      release(frame);
+    }
     this.#chargePartial(0);
-    if (frame !== null) release(frame);
   }
 
   #chargePartial(argumentCount: number): void {
@@ -170,9 +180,20 @@ export class SessionStream {
     this.#client.memory.charge(growth);
   }
 
-  #runSlice(frame: Frame): void {
+  #runSlice(): void {
+    let remaining = SLICE_REQUESTS;
+    while (remaining > 0 && this.#frames[0] !== undefined && this.#isBelowLimits(1)) {
+      const frame = this.#frames[0];
+      remaining -= this.#runRequests(frame, remaining);
+      if (!frame.reader.atEnd) return;
+      this.#dropFrames(1);
+    }
+  }
+
+  /** Starts up to `limit` requests of the frame, and returns their number. */
+  #runRequests(frame: Frame, limit: number): number {
     const capacity = this.#limits.inFlight - this.#inFlight - this.#outbox.length;
-    const { session, requests } = frame.reader.next(Math.min(capacity, SLICE_REQUESTS));
+    const { session, requests } = frame.reader.next(Math.min(capacity, limit));
     this.#chargePartial(frame.reader.partialArguments);
     for (const request of requests) {
       if (request.sequence !== 0 && (session === '' || request.ackWatermark > request.sequence)) {
@@ -187,7 +208,7 @@ export class SessionStream {
         scoped: scopeSession(this.#client.sessionOwner, session),
       };
     for (const request of requests) this.#onRequest(frame, this.#session.scoped, request);
-    if (frame.reader.atEnd) this.#dropFrame();
+    return requests.length;
   }
 
   #authorize(request: Request): RkvError | null {
@@ -200,7 +221,7 @@ export class SessionStream {
   #onRequest(frame: Frame, session: string, request: WireRequest): void {
     const { id, read } = request;
     const command = normalizeCommand(request.command);
-    const arrivedAt = this.#arrivedAt;
+    const { arrivedAt } = frame;
     const bytes = requestBytes(command);
     const heapBytes = OVERHEAD_BYTES.request + command.args.length * OVERHEAD_BYTES.argument;
     this.#client.memory.charge(heapBytes);
@@ -320,7 +341,7 @@ export class SessionStream {
     }
     this.#writeOutbox();
     this.#pump();
-    if (this.#halfClosed && this.#inFlight === 0 && this.#frame === null) this.finish();
+    if (this.#halfClosed && this.#inFlight === 0 && this.#frames.length === 0) this.finish();
     this.#maybePause();
     this.#maybeResume();
   }
@@ -360,8 +381,12 @@ export class SessionStream {
     );
   }
 
+  get #mayReadAhead(): boolean {
+    return this.#frames.length < READ_AHEAD.frames && this.#frameBytes < READ_AHEAD.bytes;
+  }
+
   #maybePause(): void {
-    if (this.#paused || (this.#frame === null && this.#isBelowLimits(1))) return;
+    if (this.#paused || (this.#mayReadAhead && this.#isBelowLimits(1))) return;
     this.#paused = true;
     this.#call.pause();
   }
@@ -370,7 +395,7 @@ export class SessionStream {
   #maybeResume(): void {
     if (!this.#paused || this.#closed) return;
     if (!this.#isBelowLimits(1 / 2)) return;
-    if (this.#frame !== null) {
+    if (this.#frames.length > 0) {
       this.#scheduleFlush();
       return;
     }
@@ -402,7 +427,7 @@ export class SessionStream {
   onClose(): void {
     this.#closed = true;
     this.#options.router.abandon?.(this);
-    this.#dropFrame();
+    this.#dropFrames(Infinity);
     this.#chargeUnsent(-this.#unsentBytes);
     this.#outbox = [];
     this.#topology = null;

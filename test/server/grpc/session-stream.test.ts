@@ -114,6 +114,7 @@ function open(
   };
   return {
     stream,
+    scheduler: options.scheduler,
     memory,
     clock,
     unread,
@@ -126,6 +127,32 @@ function open(
     settle: runUntilIdle,
   };
 }
+
+describe('small frames on a busy node', () => {
+  it('are read ahead up to a limit, and run in one turn of the scheduler', () => {
+    const { stream, scheduler, seen, state, endTurn } = open({}, 1);
+    void scheduler.nextSlice();
+    let sent = 0;
+    while (!state.paused && sent < 1000)
+      stream.onFrame(encodeClientFrame('', [get(++sent)]), ignore);
+    expect(sent).toBe(64);
+    endTurn();
+    expect(seen).toEqual([]);
+    endTurn();
+    expect(seen).toEqual(upTo(64));
+    expect(state.paused).toBe(false);
+  });
+
+  it('are all freed when the stream closes', () => {
+    const { stream, scheduler, seen, settle } = open();
+    void scheduler.nextSlice();
+    let freed = 0;
+    for (let i = 0; i < 3; i++) stream.onFrame(buildFrame(1), () => freed++);
+    stream.onClose();
+    settle();
+    expect([freed, seen]).toEqual([3, []]);
+  });
+});
 
 describe('a frame of many requests', () => {
   it('runs in one iteration if it is of typical size', () => {
