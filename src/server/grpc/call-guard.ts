@@ -248,7 +248,7 @@ export class CallGuard {
       this.#resize(message, bytes.length + OVERHEAD_BYTES.message);
       const handle = () => this.#listener.onReceiveMessage(this.#method.requestDeserialize(bytes));
       // A Session stream decodes its frames itself, several in each turn of the scheduler.
-      if (this.#method.path === KV_SESSION_PATH) handle();
+      if (this.#method.path === KV_SESSION_PATH) this.#runNow(handle);
       else this.#schedule(handle);
     };
     const maxOutputLength = this.#maxBytes;
@@ -273,9 +273,15 @@ export class CallGuard {
   }
 
   #schedule(step: () => void): void {
-    this.#options.scheduler
-      .runTimed(() => this.#hasEnded || step())
-      .catch((error) => this.#rejectUndecodable(error));
+    void this.#options.scheduler.runTimed(() => this.#runNow(step));
+  }
+
+  #runNow(step: () => void): void {
+    try {
+      if (!this.#hasEnded) step();
+    } catch (error) {
+      this.#rejectUndecodable(error as Error);
+    }
   }
 
   #rejectUndecodable(cause: NodeJS.ErrnoException): void {

@@ -40,6 +40,8 @@ const SLICE_REQUESTS = 256;
  * event-loop iteration, and would otherwise fall behind a client that sends frames more often.
  */
 const READ_AHEAD = { frames: 64, bytes: 16 * 1024 };
+/** Estimated cost of receiving a frame. It is charged, or a flood of empty frames would be free. */
+const FRAME_RECEIVE_MS = 0.02;
 /** Estimated heap usage of a request in flight, and of the view of each argument. */
 const OVERHEAD_BYTES = { request: 512, argument: 100 };
 
@@ -149,7 +151,7 @@ export class SessionStream {
     this.#isPumpQueued = true;
     const { scheduler, clock } = this.#options;
     scheduler.run(() => {
-      scheduler.startTiming(clock.monotonic());
+      scheduler.startTiming(clock.monotonic() - this.#frames.length * FRAME_RECEIVE_MS);
       try {
         this.#runSlice();
       } catch (error) {

@@ -143,6 +143,12 @@ describe('small frames on a busy node', () => {
     expect(state.paused).toBe(false);
   });
 
+  it('use up the time slice even if they are empty', () => {
+    const { stream, state } = open();
+    for (let i = 0; i < 1000 && !state.paused; i++) stream.onFrame(Buffer.alloc(0), ignore);
+    expect(state.paused).toBe(true);
+  });
+
   it('are all freed when the stream closes', () => {
     const { stream, scheduler, seen, settle } = open();
     void scheduler.nextSlice();
