@@ -16,11 +16,13 @@ import type { KeyRef } from '../storage/store/types.js';
 import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
 import { findSpec } from './commands/table.js';
 import {
+  ATOMIC,
   CHECKPOINT_KEY,
   decodeExec,
   EXEC,
   IMPORT,
   type ImportHeader,
+  MISPLACED_ATOMIC,
   MISPLACED_IMPORT,
   parseImportHeader,
   type Watched,
@@ -174,6 +176,8 @@ export function batchRequest(
   for (const { key } of watched) bytes += key.length;
   let importHeader: ImportHeader | null = null;
   for (const member of members) {
+    if (member.kind === 'command' && member.name === ATOMIC && member !== members[0])
+      throw MISPLACED_ATOMIC;
     if (member.kind === 'command' && member.name === IMPORT) {
       if (member !== members[0]) throw MISPLACED_IMPORT;
       importHeader = parseImportHeader(member.args);

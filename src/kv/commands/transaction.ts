@@ -26,6 +26,10 @@ import { type Args, type CommandSpec, rkvCommand } from './spec.js';
 export const EXEC = 'rkv.exec';
 /** As the first member of a batch, makes a failed member roll back the whole batch. */
 export const ATOMIC = 'rkv.atomic';
+export const MISPLACED_ATOMIC = new CommandError(
+  'ERR RKV.ATOMIC must be the first command of an RKV.EXEC',
+  'USAGE',
+);
 
 /** A key and the number that RKV.REVISION returned for it. */
 export interface Watched {
@@ -245,7 +249,7 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
       'As the first command of RKV.EXEC, makes it write nothing and return the error if a command fails.',
     accesses: () => [run(REDIS.exec)],
     handler() {
-      throw new CommandError('ERR RKV.ATOMIC must be the first command of an RKV.EXEC', 'USAGE');
+      throw MISPLACED_ATOMIC;
     },
   },
   {

@@ -29,7 +29,8 @@ it('writes nothing after RKV.ATOMIC if a command fails', () => {
   expect(exec(keyspace, atomic, incr, command('incrby', 'n', 'x'), incr)).toEqual(anError);
   expect(keyspace.keys()).toEqual([]);
   expect(exec(keyspace, atomic, command('set', 'k', 'v'))).toEqual(['OK', 'OK']);
-  expect(exec(keyspace, command('get', 'k'), atomic)).toEqual(['v', anError]);
+  const misplaced = encodeExec({ watched: [], commands: [incr, atomic] }, 0);
+  expect(() => toRequest(misplaced)).toThrow('must be the first');
 });
 
 it('rolls back the writes of a command that fails midway', () => {
