@@ -52,7 +52,7 @@ const hasVoterOn = ({ members }: ShardStatus, { id }: NodeStatus): boolean =>
  * resize has drained return to service.
  *
  * @throws {RkvError} Before any change: `CONFLICT` if ordinals are missing or too few nodes would
- *   remain, and `NOT_READY` if too few of them are up or have joined.
+ *   remain, and `NOT_READY` if too few of them are up.
  */
 export async function drainSurplusNodes(
   admin: ResizeAdmin,
@@ -62,15 +62,11 @@ export async function drainSurplusNodes(
   const surplus = status.nodes.filter((node) => isSurplus(node, request.count));
   const staying = status.nodes.filter((node) => !surplus.includes(node));
   if (surplus.length > 0) checkReplication(status, staying.filter(mayVote).length);
-  else {
-    checkOrdinals(status, request);
-    // Helm also drains before it drops pods that never joined, and those can be stopped.
-    if (!request.drainOnly) checkJoined(staying, request.count);
-  }
+  else checkOrdinals(status, request);
   checkCapacity(status, staying, surplus);
 
   const notes = [];
-  if (staying.length < request.count)
+  if (request.drainOnly && staying.length < request.count)
     notes.push(`only ${staying.length} nodes stay, not ${request.count}`);
   // Before that version, a manual drain looks like an abandoned resize, which a rollback must undo.
   const isOriginKnown = status.cluster.version >= DRAINED_BY_CLUSTER_VERSION;
@@ -180,7 +176,7 @@ async function startDrains(admin: ResizeAdmin, surplus: readonly NodeStatus[]) {
  * Checks that all surplus nodes can be stopped. Unless `drainOnly` is set, then removes them.
  *
  * @throws {RkvError} `CONFLICT` if one is not drained. `NOT_READY` while a quorum depends on one, or
- *   if one is to be removed but is still running.
+ *   if one is to be removed but is still running. Either one if the cluster is left with too few nodes.
  */
 export async function releaseSurplusNodes(
   admin: ResizeAdmin,
@@ -206,6 +202,11 @@ export async function releaseSurplusNodes(
     throw new RkvError('NOT_READY', message, { hint });
   }
   for (const { id } of surplus) await admin.removeNode(id);
+  // Checked last, so that a pod that never joins does not keep a Helm rollback from undoing a drain.
+  checkJoined(
+    nodes.filter((node) => !surplus.includes(node)),
+    count,
+  );
 }
 
 /** The command that continues an interrupted resize. */

@@ -87,6 +87,13 @@ describe('a resize', () => {
     },
   );
 
+  it('undoes a drain although a node has not joined', async () => {
+    const { resize, states } = await open();
+    await resize(4);
+    await expect(resize(6, false)).rejects.toThrow('5 of 6 nodes');
+    expect(await states()).toBe(ALL_UP);
+  });
+
   it.each([5, 0])(
     'suggests no command for an unreachable size, with %i ordinals',
     async (ordinals) => {

@@ -26,7 +26,8 @@ spec:
           command: [sh, -ec]
           args:
             - |
-              rkv node resize {{ .Values.replicaCount }}
+              # The users are needed even if a pod does not join.
+              rkv node resize {{ .Values.replicaCount }} || status=$?
               {{- if $hasUsers }}
               ensure_user() {
                 rkv node list --user "$1" --password-file "$2" > /dev/null 2>&1 ||
@@ -40,6 +41,7 @@ spec:
               {{- if .Values.serviceMonitor.enabled }}
               ensure_user "$(cat /etc/rkv/metrics-user)" /etc/rkv/metrics-password ''
               {{- end }}
+              exit "${status:-0}"
           env:
             {{- include "rkv.clientEnv" . | nindent 12 }}
           resources:
