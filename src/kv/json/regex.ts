@@ -14,6 +14,8 @@ const MAX_REPETITIONS = 1000;
 
 const COMPILE_STEPS = 5000;
 const COMPILE_STEPS_PER_INSTRUCTION = 1000;
+/** RE2's analysis of an anchored pattern can take quadratic time. */
+const COMPILE_STEPS_PER_INSTRUCTION_PAIR = 8;
 const BYTES_PER_INSTRUCTION = 256;
 const MATCH_STEPS = 100;
 /** The cost of running one instruction on one byte. */
@@ -43,6 +45,7 @@ export function compileRegex(utf8: Buffer, meter: Meter): RegexMatcher {
   const pattern = utf8.toString();
   const instructions = estimateInstructions(pattern);
   meter.charge(COMPILE_STEPS + COMPILE_STEPS_PER_INSTRUCTION * instructions);
+  meter.charge(Math.min(SHORT_STEPS, COMPILE_STEPS_PER_INSTRUCTION_PAIR * instructions ** 2));
   if (expandsUnicodeClasses(pattern)) meter.charge(SHORT_STEPS);
   meter.checkSize(0, BYTES_PER_INSTRUCTION * instructions);
   let regex: RE2JS;

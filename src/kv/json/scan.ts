@@ -17,14 +17,23 @@ export const isOpening = (byte: number | undefined): boolean =>
 export const isClosing = (byte: number | undefined): boolean =>
   byte === CLOSE_ARRAY || byte === CLOSE_OBJECT;
 
+// V8 inlines local constants but loads exported ones on each use, which slows the loops below.
+const LOCAL_QUOTE = QUOTE;
+const LOCAL_BACKSLASH = BACKSLASH;
+
+/** How each byte outside a string changes the nesting depth. */
+const DEPTH_CHANGES = new Int8Array(256).map(
+  (_, byte) => Number(isOpening(byte)) - Number(isClosing(byte)),
+);
+
 /** Returns the offset after the string whose opening quote is at `start`. */
 export function stringEnd(text: Buffer, start: number): number {
   const { length } = text;
   let offset = start + 1;
   while (offset < length) {
     const byte = text[offset++];
-    if (byte === QUOTE) break;
-    if (byte === BACKSLASH) offset++;
+    if (byte === LOCAL_QUOTE) break;
+    if (byte === LOCAL_BACKSLASH) offset++;
   }
   return offset;
 }
@@ -35,16 +44,13 @@ export function valueEnd(text: Buffer, start: number): number {
   let depth = 0;
   let offset = start;
   while (offset < length) {
-    const byte = text[offset];
-    if (byte === QUOTE) {
+    const byte = text[offset]!;
+    if (byte === LOCAL_QUOTE) {
       offset = stringEnd(text, offset);
       continue;
     }
-    if (isOpening(byte)) depth++;
-    else if (isClosing(byte)) {
-      if (depth === 0) break;
-      depth--;
-    } else if (depth === 0 && byte === COMMA) break;
+    depth += DEPTH_CHANGES[byte]!;
+    if (depth < 0 || (depth === 0 && byte === COMMA)) break;
     offset++;
   }
   return offset;

@@ -28,6 +28,7 @@ describe('the execution budget', () => {
     ['a comparison of all pairs', repeated(2000, '0'), '$[?$.* < $.*]'],
     ['many missing names', repeated(2000, '{}'), `$.*${repeated(2000, '"a"')}`],
     ['a large regular expression', '["a"]', matching(`(${'a?'.repeat(200)}){1000}`)],
+    ['a long anchored pattern', '["a"]', matching(`^${'a?'.repeat(450)}$`)],
     ['a slow match', `["${'a'.repeat(100_000)}"]`, matching('[ab]*a.{100}[cd]')],
     ['case folding of wide ranges', '["a"]', matching('(?i)[b-\\x{1e900}]')],
     ['Unicode classes', '["a"]', matching('^\\pL{200}$')],

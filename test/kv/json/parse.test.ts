@@ -86,12 +86,16 @@ describe('parseJson', () => {
   it('preserves every float and string', () => {
     const float = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((n) => n !== 0);
     fc.assert(
-      fc.property(float, fc.string({ unit: 'binary' }), (number, string) => {
-        expect(documentOf(number.toExponential()).number()).toBe(number);
-        const node = documentOf(JSON.stringify(string));
-        expect(String(node.string())).toBe(string);
-        expect(stringText(node.string())).toEqual(node.bytes);
-      }),
+      fc.property(
+        float,
+        fc.string({ unit: fc.constantFrom(...'a/"\\\0\b\n\x1f\x7fé\u2028😀') }),
+        (number, string) => {
+          expect(documentOf(number.toExponential()).number()).toBe(number);
+          const node = documentOf(JSON.stringify(string));
+          expect(String(node.string())).toBe(string);
+          expect(stringText(node.string())).toEqual(node.bytes);
+        },
+      ),
     );
   });
 });
