@@ -5,6 +5,8 @@
 import { parseInteger } from '../../common/decimal.js';
 import { BAD_FORMAT, CommandError } from '../handler/errors.js';
 import { readIntset, readListpack, readZiplist, readZipmap } from './listpack.js';
+import { decodeDocument, encodeDocument } from './rdb-json.js';
+import { MODULE, ModuleReader } from './rdb-module.js';
 import { decodeStream, encodeStream, type RdbStreamItem } from './rdb-stream.js';
 import {
   encodeLength,
@@ -79,6 +81,8 @@ export interface RdbItems {
   zset: { readonly member: Uint8Array; readonly score: number };
   hash: RdbField;
   stream: RdbStreamItem;
+  /** The only item is the JSON text, which the decoder has not validated. */
+  'ReJSON-RL': Uint8Array;
 }
 
 export type RdbValue = {
@@ -161,7 +165,7 @@ const zset = (items: Iterable<RdbItems['zset']>): RdbValue => ({ type: 'zset', i
  *
  * @param version - The RDB version of the file or payload.
  * @returns Null if rkv has no such type.
- * @throws {CommandError} `BAD_FORMAT`, also while iterating.
+ * @throws {CommandError} `BAD_FORMAT`, also while iterating, or an error of `decodeDocument`.
  */
 export function decodeValue(rdbType: number, version: number, reader: RdbReader): RdbValue | null {
   if (isValkeyVersion(version) && rdbType >= VALKEY_HASH_2)
@@ -211,6 +215,10 @@ export function decodeValue(rdbType: number, version: number, reader: RdbReader)
     case HASH_LISTPACK_EX:
       if (rdbType === HASH_LISTPACK_EX) reader.time();
       return hash(packedFields(readListpack(reader), true));
+    case MODULE: {
+      const text = decodeDocument(new ModuleReader(reader), reader.txn);
+      return text && { type: 'ReJSON-RL', items: [text] };
+    }
     default: {
       const revision = STREAM_TYPES.indexOf(rdbType) + 1;
       return revision === 0 ? null : { type: 'stream', items: decodeStream(reader, revision) };
@@ -300,6 +308,8 @@ export function encodeValue(
       return plain(ZSET_2, encodeSequence(items, encodeScored));
     case 'hash':
       return encodeHash(items, target);
+    case 'ReJSON-RL':
+      return plain(MODULE, [...items].flatMap(encodeDocument));
     case 'stream': {
       // Each version up to that of Redis 7.2 added a revision. Later ones add nothing that rkv stores.
       const version = Math.min(target, RDB_VERSIONS['redis-7.2']);

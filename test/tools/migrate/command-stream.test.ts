@@ -59,7 +59,7 @@ it('yields a block only when it is complete, wherever the input is cut', () => {
 it.for([
   ['XADD s MAXLEN = 5 LIMIT 9 1-1 LIMIT 2', '5 xadd s MAXLEN = 5 1-1 LIMIT 2'],
   ['XADD s MINID 5 1-1 LIMIT 2', '5 xadd s MINID 5 1-1 LIMIT 2'],
-  ['SELECT 1; JSON.SET k; FLUSHDB; SWAPDB 0 1; MOVE k 3; FLUSHALL', '5 flushdb'],
+  ['SELECT 1; TOPK.ADD k; FLUSHDB; SWAPDB 0 1; MOVE k 3; FLUSHALL', '5 flushdb'],
   ['MOVE k 1; COPY a b DB 1; COPY a DB DB 2', '5 del k; 5 copy a DB REPLACE'],
   ['SELECT 1; FUNCTION DELETE f', '0 function|delete f'],
 ])('translates %s from database 2 to 5', ([script, expected]) => {
@@ -67,7 +67,7 @@ it.for([
 });
 
 it.for([
-  ['JSON.SET k', 'JSON.SET to key "k" in database 0, at replication offset 125', null],
+  ['TOPK.ADD k', 'TOPK.ADD to key "k" in database 0, at replication offset 125', null],
   ['SWAPDB 0 1', 'cannot apply SWAPDB,', null],
   ['EVALSHA abc 0', 'effects', null],
   ['SELECT 16; INCR k', 'only databases 0 to 15', null],
@@ -108,7 +108,7 @@ function skipKeyS() {
 }
 
 it.for([
-  ['HINCRBY s f 5; XGROUP CREATE s g 0; JSON.SET s; PFMERGE s a; SET s 1 KEEPTTL', '', 0],
+  ['HINCRBY s f 5; XGROUP CREATE s g 0; TOPK.ADD s; PFMERGE s a; SET s 1 KEEPTTL', '', 0],
   ['SELECT 1; INCR s; FLUSHDB; SELECT 0; INCR s', '1 incr s; 1 flushdb', 0],
   ['DEL a s; INCR s', '0 del a; 0 incr s', 0],
   ['FLUSHALL; INCR s', '0 flushall; 0 incr s', 0],
