@@ -24,6 +24,7 @@ export type TaggedReply =
   | AggregateReply
   /** `isFixed` selects the notation of `formatDouble`. */
   | { readonly kind: 'double'; readonly value: number; readonly isFixed?: true }
+  | ProtocolReply
   /** RESP2 distinguishes a null array from a null bulk string. */
   | { readonly kind: 'null-array' };
 
@@ -45,6 +46,12 @@ export interface ErrorReply {
 export interface AggregateReply {
   readonly kind: 'set' | 'map' | 'pairs' | 'nested-map';
   readonly items: readonly Reply[];
+}
+
+/** A successful reply with unrelated shapes in the two protocols. gRPC clients get that of RESP3. */
+interface ProtocolReply {
+  readonly kind: 'by-protocol';
+  readonly items: readonly [resp2: Reply, resp3: Reply];
 }
 
 /** A piece of a large reply. All pieces have the shape of the whole, which is their concatenation. */
@@ -167,6 +174,13 @@ export const fixedDoubleReply = (value: number): Reply => ({
 export const setReply = (items: readonly Reply[]): Reply => ({ kind: 'set', items });
 export const mapReply = (items: readonly Reply[]): Reply => ({ kind: 'map', items });
 export const pairsReply = (items: readonly Reply[]): Reply => ({ kind: 'pairs', items });
+/** Nodes can only exchange this reply from cluster version 10 on. */
+export const replyByProtocol = (resp2: Reply, resp3: Reply): Reply => ({
+  kind: 'by-protocol',
+  items: [resp2, resp3],
+});
+export const inProtocol = ({ items }: ProtocolReply, protocol: 2 | 3): Reply =>
+  items[protocol === 2 ? 0 : 1];
 export const errorReply = (code: ErrorCode, text: string): ErrorReply => ({
   kind: 'error',
   code,

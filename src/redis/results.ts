@@ -4,6 +4,7 @@ import { type ErrorCode, RkvError } from '../api/errors.js';
 import {
   type AggregateReply,
   ITEM_OVERHEAD_BYTES,
+  inProtocol,
   isArrayReply,
   isErrorReply,
   OK,
@@ -96,6 +97,8 @@ function* writeReplyInSteps(reply: Reply, out: ReplyWriter): Steps {
     items = reply;
     out.array(items.length);
   } else if (typeof reply === 'object' && reply !== null && 'items' in reply) {
+    if (reply.kind === 'by-protocol')
+      return yield* writeReplyInSteps(inProtocol(reply, out.protocol), out);
     items = reply.items;
     isPaired = writeHeader(reply.kind, reply.items.length, out);
   } else return writeReply(reply, out);
@@ -126,6 +129,7 @@ export function writeReply(reply: Reply, out: ReplyWriter): void {
   } else if (reply.kind === 'error') out.error(reply.text);
   else if (reply.kind === 'double') out.double(reply.value, reply.isFixed);
   else if (reply.kind === 'null-array') out.nullArray();
+  else if (reply.kind === 'by-protocol') writeReply(inProtocol(reply, out.protocol), out);
   else {
     const isPaired = writeHeader(reply.kind, reply.items.length, out);
     for (const item of isPaired ? toPairs(reply.items) : reply.items) writeReply(item, out);

@@ -54,10 +54,11 @@ const TAG = {
   result: 21,
   group: 22,
   omitted: 23,
+  'by-protocol': 24,
 } as const;
 
 const AGGREGATE_KINDS = new Map(
-  (['array', 'set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [
+  (['array', 'set', 'map', 'pairs', 'nested-map', 'by-protocol'] as const).map((kind) => [
     TAG[kind] as number,
     kind,
   ]),
@@ -184,7 +185,7 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
       const kind = AGGREGATE_KINDS.get(tag);
       if (kind === undefined) throw new UnknownEntryError(`reply tag ${tag}`);
       const items = reader.list(() => readReply(reader, depth + 1));
-      return kind === 'array' ? items : { kind, items };
+      return kind === 'array' ? items : ({ kind, items } as TaggedReply);
     }
   }
 }
@@ -200,7 +201,7 @@ function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): Steps<Re
     items[i] = isAggregate ? yield* readReplyInSteps(reader, counted) : readReply(reader);
     if (++counted.items % ITEMS_PER_STEP === 0) yield;
   }
-  return kind === 'array' ? items : { kind, items };
+  return kind === 'array' ? items : ({ kind, items } as TaggedReply);
 }
 
 /** Reverses `writeResult`, for a trusted result of any size. */

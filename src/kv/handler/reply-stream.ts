@@ -63,6 +63,7 @@ export class ReplyStream {
     if (reply === STREAMED || typeof reply !== 'object' || reply === null) return reply;
     if (reply instanceof Uint8Array)
       return this.bytes(0, reply.length, (start, end) => reply.subarray(start, end));
+    if (!isArrayReply(reply) && reply.kind === 'by-protocol') return reply;
     const { items, kind } = isArrayReply(reply)
       ? { items: reply, kind: undefined }
       : (reply as AggregateReply);

@@ -9,6 +9,7 @@ import {
   doubleReply,
   type ErrorReply,
   errorReply,
+  inProtocol,
   isArrayReply,
   MAX_REPLY_DEPTH,
   mapReply,
@@ -64,6 +65,7 @@ export function pushReply(lua: LuaStack, reply: Reply, protocol: Protocol): void
   else if (isArrayReply(reply)) lua.pushArray(reply, (item) => pushReply(lua, item, protocol));
   else if (reply.kind === 'error') lua.pushRecord('err', reply.text);
   else if (reply.kind === 'null-array') pushReply(lua, null, protocol);
+  else if (reply.kind === 'by-protocol') pushReply(lua, inProtocol(reply, protocol), protocol);
   else if (reply.kind !== 'double') pushAggregate(lua, reply, protocol);
   else if (protocol === 2) lua.push(formatDouble(reply.value, reply.isFixed));
   else lua.pushRecord('double', reply.value);

@@ -57,6 +57,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   leaf,
   few(few(leaf)),
   fc.record({ kind: fc.constantFrom('set', 'map', 'pairs', 'nested-map'), items: few(leaf) }),
+  fc.record({ kind: fc.constant('by-protocol'), items: fc.tuple(leaf, few(leaf)) }),
 );
 
 const replica = safeInteger<ReplicaId>(1);

@@ -12,6 +12,7 @@ import {
   doubleReply,
   errorReply,
   ITEM_OVERHEAD_BYTES,
+  inProtocol,
   isArrayReply,
   MAX_REPLY_DEPTH,
   NULL_ARRAY,
@@ -193,7 +194,8 @@ function writeAggregate(writer: Writer, tag: number, items: readonly Reply[]): v
 
 function writeTagged(writer: Writer, reply: TaggedReply): void {
   if ('items' in reply) {
-    writeAggregate(writer, TAG[reply.kind], reply.items);
+    if (reply.kind === 'by-protocol') writeReply(writer, inProtocol(reply, 3));
+    else writeAggregate(writer, TAG[reply.kind], reply.items);
     return;
   }
   writer.fork().uint32(TAG[reply.kind]);
