@@ -1,4 +1,5 @@
 import type { CommandGroup } from '../../src/kv/commands/spec.js';
+import { UNSUPPORTED_MODULES } from '../../src/kv/commands/unsupported.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from '../../src/redis/commands/table.js';
 import type { RespSpec } from '../../src/redis/registry.js';
 import { markdownTable } from '../lib/markdown.js';
@@ -17,6 +18,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   'sorted-set': 'Sorted sets',
   geo: 'Geo',
   stream: 'Streams',
+  json: 'JSON',
   scripting: 'Scripting',
   transactions: 'Transactions',
   pubsub: 'Pub/sub',
@@ -66,6 +68,8 @@ export function redisCommandReference(): string[] {
     const names = commands.filter((name) => !supported.has(name)).map(displayName);
     return names.length === 0 ? [] : [[names.join(', '), reason]];
   });
+  for (const [prefix, feature] of UNSUPPORTED_MODULES)
+    unsupported.push([`\`${displayName(prefix)}*\``, `rkv has no ${feature}.`]);
   return [
     'Every Redis 7.2 command, and the later ones that rkv implements. The [Redis guide](../guide/redis.md) has the ' +
       'guarantees and limits that apply to all of them. There is no eviction.',

@@ -63,6 +63,11 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ ours, theirs }) => withoutIdentity(ours) === withoutIdentity(theirs),
   },
   {
+    commands: ['module|list'],
+    description: 'Lists the built-in JSON type as `ReJSON`, as Redis 8 does.',
+    covers: ({ ours, theirs }) => ours.includes('ReJSON') && theirs === '*0\r\n',
+  },
+  {
     commands: ['client|id'],
     description: 'Connection IDs differ.',
     rule: 'shape',

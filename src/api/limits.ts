@@ -16,6 +16,7 @@ export const LARGE_MEMBERS = {
   clusterVersion: 10,
   description: `a field or member of over ${MAX_SMALL_MEMBER_BYTES} bytes`,
 } as const;
+export const JSON_DOCUMENTS = { clusterVersion: 10, description: 'the JSON type' } as const;
 /** Room for the prefix or flags that a type adds to a user's member or value. */
 const ELEMENT_FRAMING_BYTES = 64;
 /** Size limits of a stored element's name and value, for commands, backups and restores alike. */

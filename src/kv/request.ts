@@ -27,6 +27,7 @@ import {
   parseImportHeader,
   type Watched,
 } from './commands/transaction.js';
+import { unsupportedCommandText } from './commands/unsupported.js';
 import { CommandError, wrongArity } from './handler/errors.js';
 import type { FunctionLibrary, ScriptIdentity } from './handler/txn.js';
 
@@ -110,8 +111,11 @@ const MEMBER_OVERHEAD_BYTES = MEMBER_ARGUMENTS * ARGUMENT_OVERHEAD_BYTES + 8;
 /** @throws {RkvError} `UNKNOWN_COMMAND`, or `SYNTAX` for the wrong number of arguments. */
 function specOf({ name, args }: Command): CommandSpec {
   const spec = findSpec(name);
-  if (spec === undefined)
-    throw new RkvError('UNKNOWN_COMMAND', `unknown data command '${name.slice(0, 128)}'`);
+  if (spec === undefined) {
+    const short = name.slice(0, 128);
+    const message = unsupportedCommandText(short) ?? `unknown data command '${short}'`;
+    throw new RkvError('UNKNOWN_COMMAND', message);
+  }
   if (!fitsArity(spec, args)) throw replyError(wrongArity(name).reply);
   return spec;
 }

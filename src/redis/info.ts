@@ -1,6 +1,6 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import { totalmem } from 'node:os';
-import { type Fields, formatFields, REDIS_VERSION } from '../api/info.js';
+import { type Fields, formatFields, MODULE_FIELDS, REDIS_VERSION } from '../api/info.js';
 import { toByteKey } from '../common/bytes.js';
 import { NameSet } from '../common/map-key.js';
 import { SLOTS_PER_BUCKET } from '../shard/slot.js';
@@ -292,7 +292,7 @@ const SECTIONS: Sections = {
   Stats: stats,
   Replication: replication,
   CPU: cpu,
-  Modules: () => [],
+  Modules: () => MODULE_FIELDS,
   Commandstats: commandstats,
   Errorstats: ({ context: { stats } }) =>
     [...stats.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]),

@@ -20,6 +20,7 @@ import {
   type CommandSpec,
   fixedKeyIndexes,
 } from '../kv/commands/spec.js';
+import { unsupportedCommandText } from '../kv/commands/unsupported.js';
 import { wrongArityText } from '../kv/handler/errors.js';
 import type { Request } from '../kv/request.js';
 import type { ClientPool } from '../server/client-pool.js';
@@ -126,13 +127,15 @@ const PREVIEW_CHARACTERS = 128;
 
 /** Formats the error with the same argument preview as Redis. */
 function unknownCommand(name: string, args: readonly Uint8Array[]): string {
+  const short = name.slice(0, PREVIEW_CHARACTERS);
+  const unsupported = unsupportedCommandText(short);
+  if (unsupported !== null) return `ERR ${unsupported}`;
   let preview = '';
   for (const arg of args) {
     const capacity = PREVIEW_CHARACTERS - preview.length;
     if (capacity <= 0) break;
     preview += `'${Buffer.from(arg).toString('latin1', 0, capacity)}' `;
   }
-  const short = name.slice(0, PREVIEW_CHARACTERS);
   return `ERR unknown command '${short}', with args beginning with: ${preview}`;
 }
 

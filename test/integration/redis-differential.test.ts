@@ -219,9 +219,9 @@ describe.skipIf(!REDIS_SERVER)(
       const [ourNames = [], theirNames = []] = await lists('command', 'list');
       const shared = ourNames.filter((name) => theirNames.includes(name));
       expect(shared.length).toBeGreaterThan(300);
-      const [categories = [], theirCategories] = await lists('acl', 'cat');
-      expect(categories).toEqual(theirCategories);
-      for (const category of categories) {
+      const [categories = [], theirCategories = []] = await lists('acl', 'cat');
+      expect(categories).toEqual([...theirCategories, 'json']);
+      for (const category of theirCategories) {
         const [ours, theirs] = (await lists('acl', 'cat', category)).map((names) =>
           shared.filter((name) => names.includes(name)),
         );

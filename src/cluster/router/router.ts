@@ -7,8 +7,8 @@
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
  */
 
-import { RkvError } from '../../api/errors.js';
-import { MAX_REQUEST_BYTES } from '../../api/limits.js';
+import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { JSON_DOCUMENTS, MAX_REQUEST_BYTES } from '../../api/limits.js';
 import {
   type ChannelMessage,
   type GroupResult,
@@ -41,6 +41,7 @@ import { replyChecksum } from '../../kv/entry/reply.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
+  commandsOf,
   type GroupMember,
   groupRequest,
   isPublishRequest,
@@ -99,7 +100,9 @@ export class ShardRouter implements Router {
     const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
     const { work } = routed;
     const finish: OnResult = (result) => this.#finish(routed, result, done);
-    if (isPublishRequest(work)) void this.#publishNow(work).then(done);
+    const tooNew = checkClusterVersion(work, this.#context.routing.clusterVersion());
+    if (tooNew !== null) done(tooNew);
+    else if (isPublishRequest(work)) void this.#publishNow(work).then(done);
     else if (work.kind === 'command' && work.spec.plan !== undefined)
       this.#executeKeyspaceWide(routed, work, done);
     else if (work.kind === 'group' && work.members.some(isPublishRequest)) {
@@ -240,6 +243,17 @@ export class ShardRouter implements Router {
         : (reply[i] as Reply),
     );
   }
+}
+
+/** A node of an earlier release could neither run a JSON command nor decode its recorded reply. */
+function checkClusterVersion(request: Request, current: number): RkvError | null {
+  const { clusterVersion, description } = JSON_DOCUMENTS;
+  if (current >= clusterVersion) return null;
+  for (const { spec } of commandsOf(request)) {
+    if (spec.group === 'json')
+      return new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
+  }
+  return null;
 }
 
 /** Asks for a key report, except from a read command whose arguments name all of its keys. */

@@ -88,6 +88,10 @@ export class WalkOptions {
   slot: number | null = null;
 }
 
+/** Ignores case. Returns -1, which matches no key, for an unknown name. */
+const typeCode = (name: Uint8Array): number =>
+  TYPE_NAMES.findIndex((each) => each.toUpperCase() === optionToken(name));
+
 export function parseWalk(args: Args): WalkOptions {
   const position = decodePosition(arg(args, 0));
   if (position === null) throw new CommandError('ERR invalid cursor');
@@ -98,8 +102,7 @@ export function parseWalk(args: Args): WalkOptions {
     else if (token === 'HASH') options.hash = integerAtLeast(args, i + 1, 0);
     else if (token === 'SLOT') options.slot = integerAtLeast(args, i + 1, 0);
     else if (token === 'PREFIX') options.prefix = arg(args, i + 1);
-    else if (token === 'TYPE')
-      options.type = TYPE_NAMES.indexOf(optionToken(arg(args, i + 1)).toLowerCase());
+    else if (token === 'TYPE') options.type = typeCode(arg(args, i + 1));
     else throw SYNTAX_ERROR;
   }
   return options;
@@ -282,7 +285,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
       const from = parseCursor(arg(args, 0));
       const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
       const { cursor, keys } = txn.walkKeys(patternPrefix(txn, pattern), from, count);
-      const code = type && TYPE_NAMES.indexOf(optionToken(type).toLowerCase());
+      const code = type && typeCode(type);
       const matching = matchKeys(txn, keys, pattern);
       return [
         formatInteger(cursor),

@@ -45,6 +45,7 @@ export type CommandGroup =
   | 'geo'
   | 'hash'
   | 'hyperloglog'
+  | 'json'
   | 'list'
   | 'pubsub'
   | 'rkv'

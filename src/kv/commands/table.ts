@@ -10,6 +10,7 @@ import { EXPIRY_COMMANDS } from './expiry.js';
 import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
+import { JSON_COMMANDS } from './json.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LIST_COMMANDS } from './lists.js';
@@ -48,6 +49,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_COMMANDS,
   ...STREAM_READ_COMMANDS,
   ...STREAM_GROUP_COMMANDS,
+  ...JSON_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
 ];

@@ -3,6 +3,7 @@
 import { type Reply, replyBytes } from '../../api/reply.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { nameSteps, sortSteps } from './budget.js';
+import { REPLY_TOO_LARGE } from './errors.js';
 import type { Txn } from './txn.js';
 
 interface Named {
@@ -85,6 +86,7 @@ export function mapToReplies<T, R extends Reply>(
   return items.map((item, i) => {
     const reply = toReply(item, i);
     bytes += replyBytes(reply);
+    if (bytes === Infinity) throw REPLY_TOO_LARGE;
     txn.checkSize(bytes);
     return reply;
   });

@@ -17,6 +17,9 @@ const EVENTS_BY_CLASS = {
     'georadiusstore', 'geosearchstore'],
   t: ['xadd', 'xtrim', 'xdel', 'xsetid', 'xgroup-create', 'xgroup-setid', 'xgroup-destroy',
     'xgroup-createconsumer', 'xgroup-delconsumer'],
+  d: ['json.set', 'json.mset', 'json.merge', 'json.del', 'json.clear', 'json.toggle',
+    'json.numincrby', 'json.nummultby', 'json.numpowby', 'json.strappend', 'json.arrappend',
+    'json.arrinsert', 'json.arrpop', 'json.arrtrim'],
   x: ['expired'],
   n: ['new'],
   m: ['keymiss'],
@@ -69,7 +72,7 @@ export class Notifier {
   notify(key: ChangedKey, event: KeyspaceEvent): void {
     if (event !== 'keymiss') {
       const existed = this.#reportedExists.get(key) ?? key.wasStored;
-      const isRemoval = REMOVALS.includes(event);
+      const isRemoval = REMOVALS.includes(event) || (event === 'json.del' && !key.exists);
       if (!existed && isRemoval) return;
       if (!existed && event !== 'new') this.#publish(key.ref, 'new');
       this.#reportedExists.set(key, !isRemoval);

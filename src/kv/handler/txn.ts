@@ -28,6 +28,7 @@ export const LIST = 3;
 export const SET = 4;
 export const ZSET = 5;
 export const STREAM = 6;
+export const JSON_DOCUMENT = 7;
 
 /** The names that TYPE reports, indexed by type code. */
 export const TYPE_NAMES: readonly string[] = [
@@ -38,6 +39,7 @@ export const TYPE_NAMES: readonly string[] = [
   'set',
   'zset',
   'stream',
+  'ReJSON-RL',
 ];
 
 /** The user whose scripts a request compiles, runs or stores. With it, a shard needs no user state. */

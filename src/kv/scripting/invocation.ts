@@ -18,6 +18,7 @@ import { type Denial, denialText, Permissions } from '../access/permissions.js';
 import { optionToken } from '../commands/args.js';
 import { isPublish, parseMessage } from '../commands/publish.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
+import { unsupportedCommandText } from '../commands/unsupported.js';
 import type { Txn } from '../handler/txn.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
@@ -39,6 +40,11 @@ const MAX_LOG_BYTES = 16 * 1024;
 const LOG_LINE_OVERHEAD_BYTES = 64;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
+
+function unknownCommand([name]: Args): Reply {
+  const unsupported = unsupportedCommandText(lowercase(name));
+  return unsupported === null ? UNKNOWN_COMMAND : scriptError(`ERR ${unsupported}`);
+}
 
 type Callable = CommandSpec | ServerCommand;
 
@@ -151,7 +157,8 @@ export class Invocation {
     if (this.abandonedBy !== null) return ABANDONED;
     if (this.mode === 'none') return NOT_ALLOWED;
     const command = this.#resolve(tokens);
-    if (command === undefined) return this.isKnownCommand(tokens) ? NOT_ALLOWED : UNKNOWN_COMMAND;
+    if (command === undefined)
+      return this.isKnownCommand(tokens) ? NOT_ALLOWED : unknownCommand(tokens);
     const args = argumentsOf(command, tokens);
     if (args === null) return WRONG_ARITY;
     try {

@@ -3,7 +3,7 @@
  * table. A script has no connection and may run on any node, so their replies depend on neither.
  */
 import type { AclCommand } from '../../api/acl-rules.js';
-import { type Fields, formatFields, REDIS_VERSION } from '../../api/info.js';
+import { type Fields, formatFields, MODULE_FIELDS, REDIS_VERSION } from '../../api/info.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../api/limits.js';
 import { bulk, OK, type Reply } from '../../api/reply.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
@@ -35,7 +35,7 @@ const INFO_SECTIONS: Readonly<Record<string, Fields>> = {
   ],
   Persistence: [['loading', 0]],
   Replication: [['role', 'master']],
-  Modules: [],
+  Modules: MODULE_FIELDS,
   Cluster: [['cluster_enabled', 0]],
 };
 

@@ -3,6 +3,7 @@ import { must } from '../../common/assert.js';
 import { parseInteger } from '../../common/decimal.js';
 import { TYPE_NAMES } from '../handler/txn.js';
 import { HASH_TYPE } from './hash.js';
+import { JSON_TYPE } from './json.js';
 import { LIST_TYPE } from './list.js';
 import { SET_TYPE } from './set.js';
 import { SORTED_SET_TYPE } from './sorted-set.js';
@@ -28,6 +29,7 @@ const VALUE_TYPES: readonly ValueType[] = [
   SET_TYPE,
   SORTED_SET_TYPE,
   STREAM_TYPE,
+  JSON_TYPE,
 ];
 
 export const findValueType = (name: string | undefined): ValueType | undefined =>

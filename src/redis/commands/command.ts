@@ -1,6 +1,7 @@
 /** The COMMAND subcommands, which describe the command table to clients and proxies. */
 
 import { glob } from '../../api/glob.js';
+import { JSON_MODULE } from '../../api/info.js';
 import { mapReply, type Reply, setReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { arg, optionToken } from '../../kv/commands/args.js';
@@ -200,7 +201,8 @@ function list({ args, context: { registry } }: LocalCall): Reply {
       return names(registry.all.filter(({ fullName }) => matches(fullName)));
     }
     case 'MODULE':
-      return [];
+      if (toByteKey(arg(args, 2)) !== JSON_MODULE.name) return [];
+      return names(registry.all.filter(({ spec }) => spec.group === 'json'));
     default:
       return SYNTAX_ERROR.reply;
   }

@@ -1,6 +1,7 @@
 /** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, MODULE, DEBUG, and the snapshot and replication commands that rkv rejects. */
 
 import { glob } from '../../api/glob.js';
+import { JSON_MODULE } from '../../api/info.js';
 import { OK, type Reply, unwrapReply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
@@ -9,7 +10,7 @@ import { integerArg, optionToken } from '../../kv/commands/args.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { connectedReplicas } from '../topology.js';
-import { failure, text, wrongArgumentsText } from './replies.js';
+import { failure, fieldsReply, text, wrongArgumentsText } from './replies.js';
 import { type Command, container, localCommands, NODE_LOCAL_NOTE } from './spec-builders.js';
 
 /** Reports cluster time rather than this node's wall clock. */
@@ -106,8 +107,8 @@ export const MODULE = container({
   table: {
     list: {
       flags: ['admin', 'noscript'],
-      summary: 'Returns an empty list, since rkv has no modules.',
-      handle: () => [],
+      summary: 'Lists the built-in JSON type as a module.',
+      handle: () => [fieldsReply({ ...JSON_MODULE, path: '', args: [] })],
     },
   },
 });

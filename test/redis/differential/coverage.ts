@@ -43,6 +43,8 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
     'test/integration/handlers/functions.test.ts',
     commandsOf('scripting').filter((name) => name.startsWith('f')),
   ),
+  ...testedIn('test/kv/commands/json.test.ts', commandsOf('json')),
+  ...testedIn('test/redis/commands/json.test.ts', ['json.debug|help']),
   'function|kill': ['test/integration/long-command-operations.test.ts', 'kills a runaway function'],
   'function|help': ['test/integration/scripting.test.ts', 'FUNCTION HELP'],
   'rkv.functions': ['test/cluster/router/function-cache.test.ts', 'reads the store once'],

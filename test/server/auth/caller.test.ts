@@ -37,6 +37,8 @@ describe('commands', () => {
     'get r:1',
     'get \xc3\xa9:1',
     'set w:1 GET',
+    'json.set w:1 $.a "?"',
+    'json.mget r:1 rw:1 $',
     'rkv.set w:1 v',
     'incr rw:1',
     'mset rw:1 x w:1 x',
@@ -200,6 +202,17 @@ describe('commands', () => {
     expect(allowed).toBeGreaterThan(1000);
   });
 
+  it.each([
+    'json.set KEY $[?(@>1)] 1 XX',
+    'json.mset rw:2 $ 1 KEY $[?(@>1)] 1',
+    'json.strappend KEY $[?(@>"a")] ""',
+    'json.numincrby KEY $ 0',
+    'json.arrpop KEY',
+  ])('needs the permission to read for %s', (line) => {
+    expect(app.checkRequest(parse(line.replace('KEY', 'rw:1')))).toBeNull();
+    expect(app.checkRequest(parse(line.replace('KEY', 'w:1')))?.code).toBe('NOT_ALLOWED');
+  });
+
   it('allows nothing once revoked', () => {
     const caller = new Caller('root', ALL_GRANTS);
     caller.revoke();
@@ -212,6 +225,8 @@ const withRules = (rules: string) =>
 
 describe('command rules', () => {
   it.each([
+    ['-@json', 'json.get k'],
+    ['-@json', 'json.debug|memory k'],
     ['-del', 'delex k'],
     ['-del', 'delifeq k v'],
     ['-@keyspace', 'delex k'],

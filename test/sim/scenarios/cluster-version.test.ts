@@ -1,6 +1,8 @@
 /** The cluster version that nodes use after a bootstrap or a join. */
 import { describe, expect, it, vi } from 'vitest';
+import { bulk, replyByProtocol } from '../../../src/api/reply.js';
 import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -39,6 +41,33 @@ it('the only node that holds the version still holds it after losing its disk', 
   await scenario.advance(SETTLE_MS);
   for (const { dataDir } of scenario.cluster.nodes)
     expect(dataDir.identity?.clusterVersion).toBe(SUPPORTED_VERSIONS.min);
+});
+
+it('accepts JSON commands only once the version has risen', async () => {
+  const scenario = await Scenario.open({
+    before: (created) => Object.assign(created.node(1).deps.options, { holdClusterVersion: true }),
+  });
+  const refused = [
+    command('json.type', 'k'),
+    command('rkv.once', 'id', 'json.type', 'k'),
+    command('rkv.exec', '0', '0', 'json.type', '1', 'k'),
+    command('eval', "redis.call('json.set', KEYS[1], '$', '1')", '1', 'k'),
+  ];
+  for (const request of refused)
+    await expect(scenario.execute(request)).rejects.toThrow('needs cluster version 10');
+
+  scenario.kill(1);
+  Object.assign(scenario.node(1).deps.options, { holdClusterVersion: false });
+  await scenario.start(1);
+  await scenario.advance(SETTLE_MS);
+  await scenario.execute(command('json.set', 'k', '$', '1'));
+  // The retries get the recorded reply, from the leader or forwarded.
+  const requestId = scenario.nextRequestId();
+  for (const node of scenario.cluster.nodes) {
+    const attempt = scenario.send(command('json.numincrby', 'k', '.', '1'), node, requestId);
+    await scenario.awaitReply(attempt);
+    expect(attempt.reply).toEqual(replyByProtocol(bulk('2'), [2]));
+  }
 });
 
 describe('a bootstrap whose shards depend on the version', () => {
