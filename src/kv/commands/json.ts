@@ -290,10 +290,8 @@ function put(
     if (member === null) return null;
     editor.addMember(member.object, member.name, text);
   }
-  for (const match of matches) {
-    if (command === 'json.merge') editor.merge(match, text);
-    else editor.replace(match, text);
-  }
+  if (command === 'json.merge') editor.merge(matches, text);
+  else for (const match of matches) editor.replace(match, text);
   store(target, editor.finish(), command);
   return OK;
 }

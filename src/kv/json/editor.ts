@@ -1,8 +1,7 @@
 /** Changes a JSON document by splicing its canonical text. */
 
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
-import { asBuffer, toByteKey } from '../../common/bytes.js';
-import { NameSet } from '../../common/map-key.js';
+import { asBuffer } from '../../common/bytes.js';
 import { sortSteps } from '../handler/budget.js';
 import { CommandError } from '../handler/errors.js';
 import { allocate, objectText } from './format.js';
@@ -39,8 +38,6 @@ const SPLICE_STEPS = 30;
 export class JsonEditor {
   readonly #root: JsonNode;
   readonly #splices: Splice[] = [];
-  /** The object's offset and the name of each new member. Overlapping merges must not add one twice. */
-  #addedMembers: NameSet | undefined;
 
   /** @param root - The value to edit: a whole document, or a part of one. */
   constructor(root: JsonNode) {
@@ -82,14 +79,10 @@ export class JsonEditor {
     this.#add({ kind: 'insert', start, end: start, texts });
   }
 
-  /** Appends a member, whose UTF-8 name the original object must not have. */
+  /** Appends a member, whose UTF-8 name must be new to the object and to earlier edits of it. */
   addMember(object: JsonNode, name: Uint8Array, text: Uint8Array): void {
     this.#checkDepth(object, text);
     const member = objectText([[name, text]], object.meter).subarray(1, -1);
-    const id = `${object.start}:${toByteKey(name)}`;
-    this.#addedMembers ??= new NameSet();
-    if (this.#addedMembers.has(id)) return;
-    this.#addedMembers.add(id);
     const start = object.end - 1;
     this.#add({ kind: 'insert', start, end: start, texts: [member] });
   }
@@ -100,9 +93,22 @@ export class JsonEditor {
     this.#add({ kind: 'replace', start, end: start, texts: [suffix.subarray(1, -1)] });
   }
 
-  /** Applies a merge patch (RFC 7396) to a value. A patch of `null` replaces the value with null. */
-  merge(node: JsonNode, patch: Uint8Array): void {
-    this.#merge(node, JsonNode.root(patch, node.meter));
+  /**
+   * Applies a merge patch (RFC 7396) once to each value. If one value contains another, the inner
+   * one is patched first. A patch of `null` replaces a value with null.
+   */
+  merge(nodes: readonly JsonNode[], patch: Uint8Array): void {
+    const { meter } = this.#root;
+    meter.charge(sortSteps(nodes.length));
+    const sorted = nodes.toSorted((a, b) => a.start - b.start);
+    for (let next = 0; next < sorted.length; ) {
+      const outer = sorted[next]!;
+      const inner: JsonNode[] = [];
+      for (; next < sorted.length && sorted[next]!.start < outer.end; next++)
+        if (sorted[next]!.start > outer.start) inner.push(sorted[next]!);
+      if (inner.length === 0) this.#merge(outer, JsonNode.root(patch, meter));
+      else this.replace(outer, mergeNested(outer, inner, patch));
+    }
   }
 
   /**
@@ -187,6 +193,16 @@ export class JsonEditor {
 }
 
 const endsValue = (byte: number | undefined): boolean => byte !== COMMA && !isOpening(byte);
+
+/** Patches the inner values and then the result, in two passes because both may change one member. */
+function mergeNested(outer: JsonNode, inner: readonly JsonNode[], patch: Uint8Array): Buffer {
+  const firstPass = new JsonEditor(outer);
+  firstPass.merge(inner, patch);
+  const patched = JsonNode.root(firstPass.finish(), outer.meter);
+  const secondPass = new JsonEditor(patched);
+  secondPass.merge([patched], patch);
+  return secondPass.finish();
+}
 
 /** The result of applying a merge patch to a missing value. Arrays are kept as they are. */
 function withoutNullMembers(patch: JsonNode): Buffer {

@@ -16,6 +16,10 @@ function edit(
   return String(editor.finish());
 }
 
+function merge(json: string, path: string, patch: string): string {
+  return edit(json, '$', (editor, root) => editor.merge(find(root, path), canonical(patch)));
+}
+
 function mergeModel(target: unknown, patch: unknown): unknown {
   if (!isRecord(patch)) return patch;
   const merged = isRecord(target) ? { ...target } : {};
@@ -73,13 +77,16 @@ describe('JsonEditor', () => {
   it('merges as RFC 7396 specifies, also if the path matches twice', () => {
     fc.assert(
       fc.property(plainValue, plainValue, (target, patch) => {
-        const text = canonical(JSON.stringify(patch));
-        const merged = edit(JSON.stringify([target]), '$[0,0]', (editor, node) =>
-          editor.merge(node, text),
-        );
+        const merged = merge(JSON.stringify([target]), '$[0,0]', JSON.stringify(patch));
         expect(merged).toBe(JSON.stringify([mergeModel(target, patch)]));
       }),
       { numRuns: 300 },
+    );
+  });
+
+  it('merges into nested matches from the inside out', () => {
+    expect(merge('{"a":{"a":{}}}', '$..a', '{"a":{"x":{"p":1}},"x":{"q":2}}')).toBe(
+      '{"a":{"a":{"a":{"x":{"p":1}},"x":{"q":2,"p":1}},"x":{"q":2}}}',
     );
   });
 
@@ -94,7 +101,7 @@ describe('JsonEditor', () => {
     ['replace', '$[0][0]', (editor, node, text) => editor.replace(node, text)],
     ['insert', '$[0]', (editor, node, text) => editor.insert(node, 0, [text])],
     ['addMember', '$[1]', (editor, node, text) => editor.addMember(node, Buffer.from('a'), text)],
-    ['merge', '$[1]', (editor, node, text) => editor.merge(node, canonical(`{"a":${text}}`))],
+    ['merge', '$[1]', (editor, node, text) => editor.merge([node], canonical(`{"a":${text}}`))],
   ])('limits the total depth in %s', (_name, path, change) => {
     const add = (depth: number) =>
       edit('[[0],{}]', path, (editor, node) =>
