@@ -387,7 +387,7 @@ function deleteMatches(txn: Txn, args: Args): Reply {
     if (count === 0) return 0;
     const text = editor.finish();
     // As in Redis 8, the key disappears with the last member or element of its root.
-    if (isEmptyContainer(text)) key.delete();
+    if (isEmptyContainer(text) && optionToken(args[2]) !== 'KEEPROOT') key.delete();
     else writeDocument(txn, key, text);
   }
   key.notify('json.del');
@@ -576,6 +576,7 @@ const deleteCommand = (name: string): CommandSpec => ({
   arity: -2,
   ...write('write'),
   summary: 'Deletes the values at a path, and the key if nothing is left.',
+  differs: 'KEEPROOT after the path keeps an emptied document, as servers before Redis 8 do.',
   handler: deleteMatches,
 });
 

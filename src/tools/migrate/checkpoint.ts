@@ -44,6 +44,7 @@ export interface MasterCheckpoint extends Position {
   /** The offset after the last write to an imported database. Pings and messages do not move it. */
   readonly writeOffset?: number;
   readonly isRedis6?: boolean;
+  readonly keepsEmptyDocuments?: boolean;
   readonly server?: Pick<RedisOptions, 'host' | 'port'> | undefined;
 }
 

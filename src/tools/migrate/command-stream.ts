@@ -33,6 +33,7 @@ const VARIADIC: Readonly<Record<string, readonly [prefix: number, width: number]
   unlink: [0, 1],
   mset: [0, 2],
   msetnx: [0, 2],
+  'json.mset': [0, 3],
   lpush: [1, 1],
   lpushx: [1, 1],
   rpush: [1, 1],
@@ -63,6 +64,8 @@ export interface Change {
 interface StreamInput {
   readonly commands: { read(): Buffer | null };
   readonly isRedis6: boolean;
+  /** Whether the source keeps a key after JSON.DEL has emptied its document, unlike Redis 8 and rkv. */
+  readonly keepsEmptyDocuments?: boolean;
 }
 
 type DatabaseFilter = Pick<Checkpoint, 'sourceDatabase' | 'targetDatabase'>;
@@ -109,6 +112,15 @@ function translateClaim(command: Command, isRedis6: boolean): Command[] {
   // too high forever. SETID makes rkv derive the counter again.
   if (`${deliveries}` === '1' && `${id}` === `${command.args.at(-1)}`) add('xgroup|setid', id);
   return commands;
+}
+
+/** Deleting the root becomes DEL, so that a skipped key stops being skipped. */
+function translateJsonDelete(command: Command, { keepsEmptyDocuments }: StreamInput): Command {
+  if (command.name !== 'json.del' && command.name !== 'json.forget') return command;
+  const [key, path] = command.args as [Uint8Array, Uint8Array?];
+  if (path === undefined || /^[$.]$/.test(`${path}`))
+    return { ...command, name: 'del', args: [key] };
+  return keepsEmptyDocuments ? { ...command, args: [key, path, bulk('KEEPROOT')] } : command;
 }
 
 function splitString(command: Command): Command[] {
@@ -253,7 +265,7 @@ export class CommandStream {
     if (original.name === 'function')
       return (this.#slots?.[0]?.[0] ?? 0) === 0 ? [{ ...normalized, database: 0 }] : [];
     this.#checkSlots(normalized);
-    const command = this.#mapDatabase(normalized);
+    const command = this.#mapDatabase(translateJsonDelete(normalized, this.#input));
     if (command === null) return [];
     const kept = this.#skipped?.filter(command, this.#offset) ?? [command];
     return kept.flatMap((each) => this.#adapt(each, normalized));

@@ -1,9 +1,12 @@
-/** Compares one key in Redis and in rkv, in memory that does not depend on the size of its value. */
+/** Compares one key in Redis and in rkv, in memory that does not depend on the size of a collection. */
 import { createHash, hash } from 'node:crypto';
+import { RkvError } from '../../api/errors.js';
 import { decodeBytesField } from '../../api/kv-json.js';
 import { decodeRegisters, isHyperLogLog } from '../../kv/encodings/hyperloglog.js';
+import { JsonNode, UNMETERED } from '../../kv/json/node.js';
 import { type KeyInfo, parseScore, readKeys, type SourceDatabase } from './key-reader.js';
 import { fromJsonBytes, type HashField, type KeyRecord, parseTime } from './records.js';
+import { toDocument } from './write-plan.js';
 
 /** `missing` and `extra` describe rkv. `groups` means the consumer groups of a stream. */
 export type DifferenceKind = 'missing' | 'extra' | 'type' | 'value' | 'expiry' | 'groups';
@@ -55,9 +58,9 @@ export async function digestKey(copy: KeyCopy): Promise<{ value: string; groups:
     if (record.type === 'string') {
       const bytes = decodeBytesField('value', record.value, record.valueBase64);
       value.update((isHyperLogLog(bytes) && decodeRegisters(bytes)) || bytes);
-    } else if (record.type !== 'stream')
+    } else if (record.type === 'list')
       for (const element of record.value) value.update(JSON.stringify(element));
-    else
+    else if (record.type === 'stream')
       for (const item of record.value) {
         if (item.kind === 'entry') value.update(JSON.stringify(item));
         else if (item.kind === 'counters') value.update(item.lastId);
@@ -133,12 +136,31 @@ async function matchElements(copy: KeyCopy, other: KeyCopy, ttlMs: number): Prom
   return count;
 }
 
+/**
+ * Ignores the order of members, which Redis changes when it deletes one, and how the source spells
+ * strings and numbers.
+ */
+async function isSameDocument(source: KeyCopy, target: KeyCopy): Promise<boolean> {
+  const read = ({ server, key }: KeyCopy) => server.call<Buffer | null>('JSON.GET', key);
+  const [expected, actual] = await Promise.all([read(source), read(target)]);
+  if (expected === null || actual === null) return expected === actual;
+  if (expected.equals(actual)) return true;
+  try {
+    return JsonNode.root(toDocument(expected), UNMETERED).equals(JsonNode.root(actual, UNMETERED));
+  } catch (error) {
+    // rkv cannot store the source's document, so it has a different one.
+    if (error instanceof RkvError) return false;
+    throw error;
+  }
+}
+
 async function compareValues(
   source: KeyCopy,
   target: KeyCopy,
   ttlMs: number,
 ): Promise<DifferenceKind | null> {
   const { key, type, server } = source;
+  if (type === 'ReJSON-RL') return (await isSameDocument(source, target)) ? null : 'value';
   const countCommand = COUNT_COMMANDS[type];
   if (countCommand !== undefined) {
     // Counted first, so that a field that expires meanwhile cannot make up for a missing one.

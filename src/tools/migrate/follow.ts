@@ -590,9 +590,10 @@ export class Follower {
     this.#checkHistory(session, origins);
     const spool = this.#spool as Spool;
     await spool.syncNames();
-    const masters = links.map(({ position, isRedis6, server }) => ({
+    const masters = links.map(({ position, isRedis6, keepsEmptyDocuments, server }) => ({
       ...position,
       isRedis6,
+      keepsEmptyDocuments,
       server,
       database: 0,
     }));
@@ -787,20 +788,23 @@ export class Follower {
     const isWrite =
       session.checkpoint.sourceDatabase === null ||
       (await session.retry(() => hasWrites(this.#client, commands)));
-    const masters = this.#links.map(({ replicationId, isRedis6, server }, i) => {
-      const stored = session.checkpoint.masters[i] as MasterCheckpoint;
-      const changes = batch.filter(({ master }) => master === i);
-      const lastWrite = changes.findLast((change) => isWrite && change.commands.length > 0);
-      const writeOffset = lastWrite?.end.offset ?? stored.writeOffset ?? stored.offset;
-      return {
-        ...stored,
-        ...changes.at(-1)?.end,
-        replicationId,
-        isRedis6,
-        writeOffset,
-        ...(server && { server }),
-      };
-    });
+    const masters = this.#links.map(
+      ({ replicationId, isRedis6, keepsEmptyDocuments, server }, i) => {
+        const stored = session.checkpoint.masters[i] as MasterCheckpoint;
+        const changes = batch.filter(({ master }) => master === i);
+        const lastWrite = changes.findLast((change) => isWrite && change.commands.length > 0);
+        const writeOffset = lastWrite?.end.offset ?? stored.writeOffset ?? stored.offset;
+        return {
+          ...stored,
+          ...changes.at(-1)?.end,
+          replicationId,
+          isRedis6,
+          keepsEmptyDocuments,
+          writeOffset,
+          ...(server && { server }),
+        };
+      },
+    );
     const appliedUntil = this.#appliedUntil;
     const hasRelativeTtls = commands.length > 0 && this.#links.some((link) => link.isRedis6);
     const maxLagMs = () =>

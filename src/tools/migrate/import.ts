@@ -5,7 +5,7 @@
  */
 
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
-import { LARGE_MEMBERS, MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
+import { JSON_DOCUMENTS, LARGE_MEMBERS, MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
 import { type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';
@@ -59,11 +59,14 @@ function skipOrThrow(
   options.onUnsupported(error, record);
 }
 
+const hasLargeMember = (record: KeyRecord): boolean =>
+  (record.type === 'hash' || record.type === 'set' || record.type === 'zset') &&
+  record.value.some((member) => fromJsonBytes(nameOf(member)).length > MAX_SMALL_MEMBER_BYTES);
+
 function checkClusterVersion(record: KeyRecord, current = Infinity): void {
-  const { clusterVersion, description } = LARGE_MEMBERS;
-  if (current >= clusterVersion) return;
-  if (record.type !== 'hash' && record.type !== 'set' && record.type !== 'zset') return;
-  if (record.value.some((member) => fromJsonBytes(nameOf(member)).length > MAX_SMALL_MEMBER_BYTES))
+  const isDocument = record.type === 'ReJSON-RL';
+  const { clusterVersion, description } = isDocument ? JSON_DOCUMENTS : LARGE_MEMBERS;
+  if (current < clusterVersion && (isDocument || hasLargeMember(record)))
     throw new RkvError('LIMIT', needsClusterVersion(description, clusterVersion, current));
 }
 

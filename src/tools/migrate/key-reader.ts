@@ -114,6 +114,11 @@ class KeyReader {
         if (value !== null) yield Object.assign(header, bytesField('value', value)) as KeyRecord;
         return;
       }
+      if (type === 'ReJSON-RL') {
+        const text = await call<Buffer | null>('JSON.GET', key);
+        if (text !== null) yield { ...header, type, value: toJsonBytes(text) };
+        return;
+      }
       let part = 0;
       let rest: Element[] = [];
       for await (const page of this.#pages()) {

@@ -12,8 +12,11 @@ import {
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
+import { replyError } from '../../api/reply.js';
 import { fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
+import { decodeDocument } from '../../kv/encodings/rdb-json.js';
+import { MODULE, ModuleReader, skipModuleFields } from '../../kv/encodings/rdb-module.js';
 import {
   decodeValue,
   encodeValue,
@@ -56,8 +59,7 @@ const FIRST_VERSION_WITH_CHECKSUM = 5;
 /** `redis-cli --rdb -` leaves the replication protocol's end marker in its output. */
 const END_MARKER_BYTES = 40;
 
-/** Object types that rkv can only skip. */
-const MODULE = 7;
+/** An object type of Redis 8.8, which rkv can only skip. */
 const ARRAY = 28;
 
 /** Opcodes. In Valkey, the first one instead describes an unfinished slot migration. */
@@ -120,29 +122,11 @@ export async function verifyRdb(
   if (checksum !== expected) throw damaged(name, 'the checksum does not match');
 }
 
-/** A module's data is a sequence of tagged integers, floats and strings. */
-function skipModuleData(reader: RdbReader): void {
-  for (let tag = reader.number(); tag !== 0; tag = reader.number()) {
-    if (tag <= 2) reader.uint64();
-    else if (tag <= 4) reader.take(tag === 3 ? 4 : 8);
-    else if (tag === 5) skip(reader.longString().pieces);
-    else throw BAD_FORMAT;
-  }
-}
-
 function skip(items: Iterable<unknown>): void {
   for (const _ of items);
 }
 
-/** Skips a module's value or an array of Redis 8.8. Returns the name of its type. */
-function skipValue(rdbType: number, reader: RdbReader): string {
-  if (rdbType === MODULE) {
-    // The ID has nine base64url characters, followed by a 10-bit version.
-    const id = Buffer.alloc(8);
-    id.writeBigUInt64BE(reader.uint64());
-    skipModuleData(reader);
-    return `module type ${id.toString('base64url').slice(0, 9)}`;
-  }
+function skipArray(reader: RdbReader): void {
   let left = reader.number();
   const hasInsertIndex = reader.number() === 1;
   if (hasInsertIndex) reader.uint64();
@@ -152,7 +136,39 @@ function skipValue(rdbType: number, reader: RdbReader): string {
     if (isNumber) reader.take(8);
     else skip(reader.longString().pieces);
   }
-  return 'type array';
+}
+
+/** Stands for a value that has been skipped, because rkv cannot store it. */
+interface Unsupported {
+  readonly reason: string;
+}
+
+function readModuleValue(reader: RdbReader): RdbValue | Unsupported {
+  const fields = new ModuleReader(reader);
+  let reason = `the module type ${fields.typeName} is not supported`;
+  try {
+    const text = decodeDocument(fields);
+    if (text !== null) return { type: 'ReJSON-RL', items: [text] };
+  } catch (error) {
+    if (error === BAD_FORMAT || !(error instanceof CommandError)) throw error;
+    reason = replyError(error.reply).message;
+  }
+  skipModuleFields(reader);
+  return { reason };
+}
+
+function readValue(rdbType: number, version: number, reader: RdbReader): RdbValue | Unsupported {
+  if (rdbType === MODULE) return readModuleValue(reader);
+  if (rdbType === ARRAY && !isValkeyVersion(version)) {
+    skipArray(reader);
+    return { reason: 'the type array is not supported' };
+  }
+  const value = decodeValue(rdbType, version, reader);
+  if (value !== null) return value;
+  throw new RkvError(
+    'USAGE',
+    `type or opcode ${rdbType} of RDB version ${version} is not supported`,
+  );
 }
 
 /** Skips what follows an opcode that has no effect on the data. Returns false for any other byte. */
@@ -162,15 +178,18 @@ function skipMetadata(opcode: number, version: number, reader: RdbReader): boole
   else if (opcode === AUX) skip([reader.string(), reader.string()]);
   else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
   else if (opcode === SLOT_INFO) skip([reader.number(), reader.number(), reader.number()]);
-  else if (opcode === MODULE_AUX) skipValue(MODULE, reader);
-  else if (opcode === KEY_METADATA && isValkeyVersion(version))
+  else if (opcode === MODULE_AUX) {
+    // The module's ID precedes its fields.
+    reader.uint64();
+    skipModuleFields(reader);
+  } else if (opcode === KEY_METADATA && isValkeyVersion(version))
     throw new RkvError('USAGE', 'the RDB file has partial data of an unfinished slot migration', {
       hint: 'try again with a file that was saved after the migration',
     });
   else if (opcode === KEY_METADATA)
     for (let left = reader.number(); left > 0; left--) {
       reader.take(4);
-      skipModuleData(reader);
+      skipModuleFields(reader);
     }
   else return false;
   return true;
@@ -220,7 +239,8 @@ function* toElements({ type, items }: RdbValue): Iterable<Element> {
 
 /** Yields the value of each part. An empty collection has none, and Redis also ignores it. */
 function* toParts(value: RdbValue): Iterable<object> {
-  if (value.type !== 'string')
+  if (value.type === 'ReJSON-RL') for (const text of value.items) yield { value: text };
+  else if (value.type !== 'string')
     for (const elements of lazyChunks(toElements(value))) yield { value: elements };
   else if ((value.length as number) <= MAX_VALUE_BYTES)
     yield bytesField('value', Buffer.concat([...value.items]));
@@ -240,8 +260,8 @@ function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
 }
 
 /**
- * Yields only the elements that might exceed a limit, and null now and then to allow a pause. Checking
- * a file in this way takes 0.43 of the CPU time of building all its records.
+ * Yields only documents and the elements that might exceed a limit, and null now and then to allow a
+ * pause. Checking a file in this way takes 0.43 of the CPU time of building all its records.
  */
 function* toSuspectRecords(
   header: () => object,
@@ -249,7 +269,7 @@ function* toSuspectRecords(
 ): Iterable<KeyRecord | null> {
   let count = 0;
   for (const item of items) {
-    if (type !== 'string' && payloadBytes(item) > MAX_SMALL_MEMBER_BYTES)
+    if (type === 'ReJSON-RL' || (type !== 'string' && payloadBytes(item) > MAX_SMALL_MEMBER_BYTES))
       yield* toRecords(header(), { type, items: [item] } as RdbValue);
     if (count++ % CHUNK_ITEMS === 0) yield null;
   }
@@ -272,14 +292,8 @@ function* readKey(
     if (isWanted)
       onUnsupported(new RkvError('LIMIT', `${describeKey(header())}: ${reason}`), header());
   };
-  if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
-    return reject(`the ${skipValue(rdbType, reader)} is not supported`);
-  const value = decodeValue(rdbType, version, reader);
-  if (value === null)
-    throw new RkvError(
-      'USAGE',
-      `type or opcode ${rdbType} of RDB version ${version} is not supported`,
-    );
+  const value = readValue(rdbType, version, reader);
+  if ('reason' in value) return reject(value.reason);
   if (database > MAX_USER_DATABASE && !hasTargetDatabase)
     reject(`rkv has only databases 0 to ${MAX_USER_DATABASE}`);
   else if ((value.length ?? 0) > MAX_PATCHED_STRING_BYTES)
@@ -380,6 +394,8 @@ function toItems(record: KeyRecord): RdbItems[keyof RdbItems][] {
   switch (record.type) {
     case 'string':
       return [decodeBytesField('value', record.value, record.valueBase64)];
+    case 'ReJSON-RL':
+      return [fromJsonBytes(record.value)];
     case 'list':
     case 'set':
       return record.value.map(fromJsonBytes);

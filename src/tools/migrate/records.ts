@@ -86,13 +86,21 @@ export const RECORD_SCHEMAS = {
   hash: collection('hash', HashField),
   zset: collection('zset', ScoredMember),
   stream: collection('stream', StreamItem),
+  'ReJSON-RL': strict({
+    ...KEY_PROPERTIES,
+    part: Type.Optional(Type.Literal(0)),
+    more: Type.Optional(Type.Literal(false)),
+    type: Type.Literal('ReJSON-RL'),
+    /** JSON text. As a nested value, a document would lose its order and its exact numbers. */
+    value: JsonBytes,
+  }),
 };
 
 export type JsonBytes = Static<typeof JsonBytes>;
 export type HashField = Static<typeof HashField>;
 export type StreamItem = Static<typeof StreamItem>;
 export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEMAS]>;
-export type CollectionRecord = Exclude<KeyRecord, { type: 'string' }>;
+export type CollectionRecord = Exclude<KeyRecord, { type: 'string' | 'ReJSON-RL' }>;
 export type Element = CollectionRecord['value'][number];
 
 /** A record read from a source. The parts of a key are consecutive. */

@@ -161,6 +161,7 @@ export class ReplicationLink {
   /** A diskless master does not announce the size, which is then infinite until the end. */
   snapshotBytes = Infinity;
   isRedis6: boolean;
+  keepsEmptyDocuments: boolean;
   readonly #options: LinkOptions;
   /** Null until the first `redirect`. */
   #master: RedisMaster | null = null;
@@ -178,6 +179,7 @@ export class ReplicationLink {
     this.#stream = start && options.spool.openStream(options.index, start);
     this.replicationId = this.#stream?.end.replicationId ?? '?';
     this.isRedis6 = start?.isRedis6 ?? false;
+    this.keepsEmptyDocuments = start?.keepsEmptyDocuments ?? false;
     this.#appliedOffset = start?.offset ?? 0;
     this.#arrivals = [start ?? { offset: 0, at: Date.now() }];
   }
@@ -284,6 +286,8 @@ export class ReplicationLink {
     if (kind === '+FULLRESYNC' && this.replicationId !== '?') throw overrun;
     this.replicationId = replicationId;
     this.isRedis6 = majorVersion < 7;
+    // Every Valkey reports itself as Redis 7.2.
+    this.keepsEmptyDocuments = majorVersion < 8;
     this.#backlogEnd = offset;
     if (kind === '+FULLRESYNC') {
       const { spool, index } = this.#options;

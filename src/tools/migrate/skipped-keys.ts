@@ -136,6 +136,13 @@ export class SkippedKeys {
       for (const key of keys) this.#set(idOf(key), false);
       return args.length > 0 ? [{ ...command, args }] : [];
     }
+    if (name === 'json.mset') {
+      // Even a write to the root keeps the expiry, which rkv does not know, so the key stays skipped.
+      const args = keys.flatMap((key, i) =>
+        this.#has(key) ? [] : command.args.slice(3 * i, 3 * i + 3),
+      );
+      return args.length > 0 ? [{ ...command, args }] : [];
+    }
     const isSet = name === 'set' || name.startsWith('mset');
     return isSet ? this.#filterSet(command, keys) : this.#filterWrite(command, keys);
   }

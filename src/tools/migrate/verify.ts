@@ -151,7 +151,7 @@ const unlessReplaced = <T>(reading: Promise<T>): Promise<T | 'value'> =>
   reading.catch((error: RkvError) => {
     if (
       error.code === 'WRONG_TYPE' ||
-      /WRONGTYPE|NOGROUP|no such key|while being read/.test(error.message)
+      /WRONGTYPE|wrong Redis type|NOGROUP|no such key|while being read/.test(error.message)
     )
       return 'value';
     throw error;

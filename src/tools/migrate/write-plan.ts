@@ -10,9 +10,12 @@ import {
   MAX_SMALL_MEMBER_BYTES,
   MAX_VALUE_BYTES,
 } from '../../api/limits.js';
-import { bulk } from '../../api/reply.js';
+import { bulk, replyError } from '../../api/reply.js';
 import { type Command, checkLength } from '../../api/request.js';
 import { toByteKey } from '../../common/bytes.js';
+import { CommandError } from '../../kv/handler/errors.js';
+import { UNMETERED } from '../../kv/json/node.js';
+import { parseJson } from '../../kv/json/parse.js';
 import { MAX_NAME_BYTES } from '../../kv/types/stream-group.js';
 import { tryParseId } from '../../kv/types/stream-id.js';
 import {
@@ -64,6 +67,22 @@ const toValue = (json: JsonBytes): Buffer =>
   requireMaxLength('an element', fromJsonBytes(json), MAX_VALUE_BYTES);
 const toName = (json: JsonBytes): Buffer =>
   requireMaxLength('a field or member', fromJsonBytes(json), MAX_MEMBER_BYTES);
+
+/**
+ * Returns the canonical text of a JSON document.
+ *
+ * @throws {RkvError} `LIMIT` if the document is too large or too deep, or is not valid JSON. Other
+ *   servers accept some text that rkv does not, such as `1e999`, so such a key can be skipped too.
+ */
+export function toDocument(json: JsonBytes): Buffer {
+  try {
+    const text = parseJson(fromJsonBytes(json), UNMETERED);
+    return requireMaxLength('the document', text, MAX_VALUE_BYTES);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    throw new RkvError('LIMIT', `invalid document: ${replyError(error.reply).message}`);
+  }
+}
 
 function hashBatches(fields: readonly HashField[]): Operation[][] {
   const args: Buffer[] = [];
@@ -186,6 +205,7 @@ export function fitsOneTransaction(record: KeyRecord, { key, batches }: WritePla
   if (record.part || record.more || batches.length > 1) return false;
   if (record.type === 'string') return true;
   if (key.length > MAX_DIRECT_KEY_BYTES) return false;
+  if (record.type === 'ReJSON-RL') return true;
   if (record.type === 'stream') return isValidStream(record.value);
   // A cluster refuses large members until its upgrade has finished.
   return record.type === 'list' || record.value.every((member) => isSmallMember(nameOf(member)));
@@ -225,6 +245,8 @@ export function planWrite(record: KeyRecord): WritePlan {
     MAX_KEY_BYTES,
   );
   const expiresAt = typeof record.expiresAt === 'string' ? parseTime(record.expiresAt) : null;
+  if (record.type === 'ReJSON-RL')
+    return { key, expiresAt, batches: [[operation('json.set', '$', toDocument(record.value))]] };
   if (record.type !== 'string') return { key, expiresAt, batches: collectionBatches(record) };
   const value = requireMaxLength(
     'the value',

@@ -5,6 +5,7 @@ import { MAX_REQUEST_BYTES } from '../../../src/api/limits.js';
 import { type Change, CommandStream } from '../../../src/tools/migrate/command-stream.js';
 import { RecopyNeeded } from '../../../src/tools/migrate/replication.js';
 import { SkippedKeys } from '../../../src/tools/migrate/skipped-keys.js';
+import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { temporaryDirectory } from './support.js';
 
 function encode(script: string): Buffer {
@@ -19,12 +20,13 @@ function encode(script: string): Buffer {
 function open({
   slots = '',
   appliedParts = 0,
+  keepsEmptyDocuments = false,
   skipped = undefined as SkippedKeys | undefined,
   sourceDatabase = null as number | null,
 } = {}) {
   const chunks: Buffer[] = [];
   const stream = new CommandStream(
-    { commands: { read: () => chunks.shift() ?? null }, isRedis6: false },
+    { commands: { read: () => chunks.shift() ?? null }, isRedis6: false, keepsEmptyDocuments },
     { slots, replicationId: 'id', offset: 100, database: 0, appliedParts },
     { sourceDatabase, targetDatabase: sourceDatabase && 5 },
     skipped,
@@ -99,6 +101,23 @@ it('splits a huge command, and can resume after any part', () => {
   expect(text.match(/\./g)).toHaveLength(600);
 });
 
+it('splits a huge JSON.MSET between its documents', () => {
+  const text = `"${'x'.repeat(5_000_000)}"`;
+  const changes = open()(encode(`JSON.MSET a $ ${text} b $.c ${text}`));
+  expect(toText(changes).replace(/x+/g, 'x')).toBe('0 json.mset a $ "x"; 0 json.mset b $.c "x"');
+});
+
+it.for([true, false])('keeps an emptied document if the source does: %s', (keepsEmptyDocuments) => {
+  const keyspace = new MemoryKeyspace();
+  const input = encode('JSON.MSET a $ [1] b $ [1]; JSON.DEL a $[0]; JSON.DEL b');
+  for (const { commands } of open({ keepsEmptyDocuments })(input))
+    for (const command of commands) keyspace.execute(command);
+  expect(keyspace.run('json.mget', 'a', 'b', '.')).toEqual([
+    keepsEmptyDocuments ? '[]' : null,
+    null,
+  ]);
+});
+
 function skipKeyS() {
   const path = join(temporaryDirectory(), 'journal');
   const reports: unknown[] = [];
@@ -117,6 +136,8 @@ it.for([
   ['RENAME a s; INCR s', '0 rename a s; 0 incr s', 0],
   ['LMOVE a s LEFT RIGHT; RPOPLPUSH a s; SMOVE b s m', '0 lpop a; 0 rpop a; 0 srem b m', 0],
   ['SUNIONSTORE s s a; RPOPLPUSH s s; SADD s m', '', 0],
+  ['JSON.MSET a $ 1 s $ 2 b . 3; JSON.MSET s $ 1; JSON.SET s $ 1', '0 json.mset a $ 1 b . 3', 0],
+  ['JSON.DEL s $.a; JSON.FORGET s $; JSON.SET s $ 1', '0 json.set s $ 1', 0],
   ['SMOVE s a m', '0 sadd a m', 0],
   ['RENAME s a; INCR a; INCR s', '0 del a; 0 incr s', 1],
   ['COPY s a DB 2; MOVE s 1; SELECT 1; INCR s', '2 del a; 1 del s', 2],

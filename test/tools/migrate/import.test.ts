@@ -54,7 +54,8 @@ const LIST = inParts('list', 'a', 'b', 'c');
 
 it('accepts the example in the guide', async () => {
   const guide = readFileSync(new URL('../../../docs/guide/migration.md', import.meta.url), 'utf8');
-  expect(await run([/```json\n(.*?)```/s.exec(guide)![1]!])).toMatchObject({ keys: 4 });
+  expect(await run([/```json\n(.*?)```/s.exec(guide)![1]!])).toMatchObject({ keys: 5 });
+  expect(keyspace.run('json.get', 'cart:1')).toBe('{"total":12.0}');
   expect(keyspace.run('hget', 'user:1', 'icon')).toBe('\x89P');
 });
 
@@ -225,6 +226,9 @@ it.each<[string, (object | string)[]]>([
   ['line 1: expected one JSON object', ['[]']],
   ['line 1: ttl: unexpected property', [{ key: 'k', value: 'v', ttl: 5 }]],
   ['line 1: value: expected string', [{ key: 'k', value: 5 }]],
+  ['line 1: invalid document: EOF', [{ key: 'k', type: 'ReJSON-RL', value: '[1' }]],
+  ['line 1: value: expected a string', [{ key: 'k', type: 'ReJSON-RL', value: { a: 1 } }]],
+  ['line 1: more: expected false', [{ key: 'k', type: 'ReJSON-RL', value: '1', more: true }]],
   ['line 1: type must be one of', [{ key: 'k', type: 'constructor' }]],
   ['line 1: database: expected', [{ key: 'k', value: 'v', database: 16 }]],
   ['line 1: a value is not valid base64', [{ key: 'k', valueBase64: '!' }]],
