@@ -15,6 +15,7 @@ import {
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
 import {
   IDEMPOTENCY_DATABASE,
+  JSON_DOCUMENTS,
   LARGE_MEMBERS,
   MAX_USER_DATABASE,
   PROBE_DATABASE,
@@ -24,7 +25,7 @@ import { bulk, type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
 import { clampTime } from '../../kv/commands/expiry.js';
-import { STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
+import { JSON_DOCUMENT, STRING, TYPE_NAMES } from '../../kv/handler/txn.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isFunctionStore, librarySources } from '../../kv/scripting/function-store.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
@@ -88,9 +89,12 @@ const isSupported = (key: BackupKey): boolean =>
 
 /** A leader that failed to decode an element would take its own store for corrupt. */
 function checkElements({ type, elements }: BackupKey): void {
-  const { mapElementTimes } = valueType(type);
+  const { checkElement, mapElementTimes } = valueType(type);
   try {
-    for (const element of elements) mapElementTimes?.(element, clampTime);
+    for (const element of elements) {
+      checkElement?.(element);
+      mapElementTimes?.(element, clampTime);
+    }
   } catch (cause) {
     throw new RkvError('CORRUPT', 'the backup contains a malformed element', { cause });
   }
@@ -98,10 +102,17 @@ function checkElements({ type, elements }: BackupKey): void {
 
 /** The CLI compares the versions before it starts a restore, but another client may not. */
 function checkClusterVersion(keys: readonly BackupKey[], current: number): void {
-  const { clusterVersion, description } = LARGE_MEMBERS;
-  if (current >= clusterVersion) return;
-  if (keys.some(({ elements }) => elements.some(({ name }) => name.length > MAX_INLINE_NAME_BYTES)))
-    throw new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
+  const check = ({
+    clusterVersion,
+    description,
+  }: typeof JSON_DOCUMENTS | typeof LARGE_MEMBERS): void => {
+    if (current < clusterVersion)
+      throw new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
+  };
+  for (const { type, elements } of keys) {
+    if (type === JSON_DOCUMENT) check(JSON_DOCUMENTS);
+    if (elements.some(({ name }) => name.length > MAX_INLINE_NAME_BYTES)) check(LARGE_MEMBERS);
+  }
 }
 
 /** Whether to start over, so that a stream's unverified chunks never mix with another run's. */

@@ -4,9 +4,10 @@
  * @see docs/guide/json.md
  */
 import { JSON_DOCUMENTS, MAX_VALUE_BYTES } from '../../api/limits.js';
+import { BAD_FORMAT } from '../handler/errors.js';
 import { JSON_DOCUMENT, type Key, type Txn } from '../handler/txn.js';
 import { DOCUMENT_TOO_LARGE } from '../json/editor.js';
-import { JsonNode } from '../json/node.js';
+import { JsonNode, UNMETERED } from '../json/node.js';
 import { parseJson } from '../json/parse.js';
 import type { ValueType } from './value-type.js';
 
@@ -53,6 +54,9 @@ export const JSON_TYPE: ValueType<'ReJSON-RL'> = {
   name: 'ReJSON-RL',
   encoding: () => 'raw',
   dump: (_txn, key) => [storedText(key)],
+  checkElement({ name, value }) {
+    if (name !== '' || !parseJson(value, UNMETERED).equals(value)) throw BAD_FORMAT;
+  },
   restore(txn, key, texts) {
     for (const text of texts) writeDocument(txn, key, parseJson(text, txn));
   },

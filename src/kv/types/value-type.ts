@@ -26,6 +26,8 @@ export interface ValueType<Name extends keyof RdbItems = keyof RdbItems> {
    * @returns How much of `limit` was used. An element with a long name counts as several.
    */
   expireElements?(txn: Txn, key: Key, limit: number): number;
+  /** Throws if an element from a backup is not in the stored form that the type's commands rely on. */
+  readonly checkElement?: (element: Element) => void;
   /** Converts the cluster times stored in an element, for a restore into another cluster. */
   readonly mapElementTimes?: (element: Element, convert: (time: number) => EpochMs) => Element;
 }

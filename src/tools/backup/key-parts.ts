@@ -7,6 +7,7 @@ import { clampTime } from '../../kv/commands/expiry.js';
 import {
   type Element,
   HASH,
+  JSON_DOCUMENT,
   LIST,
   SET,
   STREAM,
@@ -111,6 +112,7 @@ function* streamItems(key: WholeKey, toUnix: ToUnix): Generator<StreamItem> {
 function* collectionItems(key: WholeKey, toUnix: ToUnix, nowMs: number): Generator<Item> {
   switch (key.type) {
     case LIST:
+    case JSON_DOCUMENT:
       for (const { value } of key.elements()) yield value;
       return;
     case SET:
@@ -141,7 +143,8 @@ async function* toRecords(
   };
   const chunks = lazyChunks(items);
   for (let part = 0, next = chunks.next(); !next.done; part++) {
-    const { value } = next;
+    // The only element of a document is its text.
+    const value = key.type === JSON_DOCUMENT ? next.value[0] : next.value;
     next = chunks.next();
     yield { record: { ...common, value, part, more: !next.done } as KeyRecord };
   }

@@ -22,7 +22,7 @@ import type { MetaReply } from '../../../src/cluster/metadata/cluster-metadata.j
 import { MetaClient } from '../../../src/cluster/metadata/meta-client.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
-import { HASH } from '../../../src/kv/handler/txn.js';
+import { HASH, JSON_DOCUMENT } from '../../../src/kv/handler/txn.js';
 import {
   encodeChunk,
   MAX_CHUNK_BYTES,
@@ -436,14 +436,15 @@ it('applies metadata commands with any numbers', async () => {
 });
 
 it.for([
-  ['that cannot be decoded', 0],
-  ['that the next backup could not hold', MAX_CHUNK_BYTES - 1024],
-] as const)('refuses to restore a field %s', async ([, length]) => {
+  ['a field that cannot be decoded', HASH, 0],
+  ['a field that the next backup could not hold', HASH, MAX_CHUNK_BYTES - 1024],
+  ['a document that is not JSON', JSON_DOCUMENT, 1],
+] as const)('refuses to restore %s', async ([, type, length]) => {
   const scenario = await open();
   const key = {
     database: 0,
     key: 'x',
-    type: HASH,
+    type,
     expiresAt: null,
     nextElementExpiry: null,
     stringLength: null,
