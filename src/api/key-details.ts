@@ -9,7 +9,7 @@ export interface BytesPreview {
 export interface KeySize {
   /** As reported by MEMORY USAGE. */
   readonly storedBytes: number | null;
-  /** Null for a string. */
+  /** Null for a string or a JSON document. */
   readonly elements: number | null;
 }
 
@@ -30,9 +30,9 @@ export interface KeyDetails {
   readonly ttlMs: number | null;
   /** Null if the type cannot be inspected. */
   readonly contents: {
-    /** Bytes of a string, or elements of a collection. */
+    /** Bytes of a string or a JSON document, or elements of a collection. */
     readonly length: number;
-    /** A single `[value]` for a string, or one row per element, such as `[field, value]`. */
+    /** A single `[value]` for a string or a document, or one row per element, such as `[field, value]`. */
     readonly elements: readonly (readonly BytesPreview[])[];
     /** Null on the last page. */
     readonly cursor: string | null;

@@ -30,7 +30,7 @@ export interface WatchKeyEvent {
   readonly key: Uint8Array;
   /** For a `put`, the key's new revision. Never decreases for a key. */
   readonly revision: number;
-  /** For a `put`, what TYPE returns: `string`, `hash`, `list`, `set`, `zset` or `stream`. */
+  /** For a `put`, what TYPE returns: `string`, `hash`, `list`, `set`, `zset`, `stream` or `ReJSON-RL`. */
   readonly valueType: string | null;
   /** Set for the `put` of a string, unless `isValueOmitted`. */
   readonly value: Uint8Array | null;

@@ -61,7 +61,7 @@ export interface PutOptions {
   readonly condition?: Condition | undefined;
 }
 
-/** One page of a key's contents. See `KeyDetails`. Holds only the start of a long string. */
+/** One page of a key's contents. See `KeyDetails`. Holds only the start of a long string or document. */
 interface ContentsPage {
   readonly length: number;
   readonly elements: readonly (readonly Uint8Array[])[];
@@ -250,6 +250,16 @@ export class KvService {
     type: string,
     cursor: string,
   ): Promise<ContentsPage | null> {
+    if (type === 'ReJSON-RL') {
+      const text = await this.#call<Uint8Array | null>(context, 'json.get', [key]);
+      return (
+        text && {
+          length: text.length,
+          elements: [[text.subarray(0, STRING_PREVIEW_BYTES)]],
+          cursor: null,
+        }
+      );
+    }
     const lengthCommand = type === 'string' ? 'strlen' : LENGTH_COMMANDS[type];
     if (lengthCommand === undefined) return null;
     const length = await this.#call<number>(context, lengthCommand, [key]);

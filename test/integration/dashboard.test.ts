@@ -194,6 +194,25 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     expect((await page.locator('tbody tr').allTextContents()).sort()).toEqual(rows);
   });
 
+  it('shows a JSON document as it is stored, and the start of a long one', async () => {
+    const shown = () => region('Key details').locator('pre').textContent();
+    await redis.call(
+      'JSON.SET',
+      'document',
+      '$',
+      '{"2":[1.0,9007199254740993],"1":{},"é":"<b>\\",{"}',
+    );
+    await openKey('document');
+    await region('Key details').getByText('JSON', { exact: true }).waitFor();
+    expect(await shown()).toBe(
+      '{\n  "2": [\n    1.0,\n    9007199254740993\n  ],\n  "1": {},\n  "é": "<b>\\",{"\n}',
+    );
+    expect(await button('Edit').count()).toBe(0);
+    await redis.call('JSON.SET', 'document', '$', `["${'€,'.repeat(33 * 1024)}"]`);
+    await page.getByText('4.0 KiB more').waitFor();
+    expect(await shown()).toMatch(/^\[\n {2}"[€,]+4.0 KiB more$/);
+  });
+
   it('pages through the keys', async () => {
     await redis.mset(new Map(Array.from({ length: 101 }, (_, i) => [`page/${100 + i}`, ''])));
     await openKey('page/199', 'page/');

@@ -16,6 +16,7 @@ import { formatBytes, formatDuration, plural } from '../format.js';
 import { usePolling, useWatch } from '../hooks.js';
 import { fromBase64, percentEncode, toDisplay } from './bytes.js';
 import { DeleteDialog, EditDialog, type KeyRef, type KeyVersion, keyPath } from './dialogs.js';
+import { indentJson } from './indent-json.js';
 
 const REFRESH_MS = 2000;
 
@@ -24,12 +25,16 @@ interface ValueView {
   render(contents: NonNullable<KeyDetails['contents']>): ComponentChildren;
 }
 
-function Preview({ base64, totalBytes }: BytesPreview) {
+function Preview({
+  base64,
+  totalBytes,
+  format = toDisplay,
+}: BytesPreview & { format?: typeof toDisplay }) {
   const bytes = fromBase64(base64);
   const omitted = totalBytes - bytes.length;
   return (
     <>
-      {toDisplay(bytes)}
+      {format(bytes)}
       {omitted > 0 && <span class="tag">{formatBytes(omitted)} more</span>}
     </>
   );
@@ -61,12 +66,22 @@ export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
       </pre>
     ),
   },
+  'ReJSON-RL': {
+    describeLength: formatBytes,
+    render: ({ elements }) => (
+      <pre class="scroll">
+        <Preview {...elements[0]![0]!} format={indentJson} />
+      </pre>
+    ),
+  },
   hash: collectionView('field', ['Field', 'Value']),
   list: collectionView('element', ['Index', 'Value']),
   set: collectionView('member', ['Member']),
   zset: collectionView('member', ['Member', 'Score']),
   stream: collectionView('message', ['ID', 'Fields']),
 };
+
+export const typeLabel = (type: string): string => (type === 'ReJSON-RL' ? 'JSON' : type);
 
 async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDetails & KeyVersion> {
   const details = await request<KeyDetails>(
@@ -115,7 +130,7 @@ export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged():
         </header>
         <dl>
           <dt>Type</dt>
-          <dd class="sentence">{type}</dd>
+          <dd class="sentence">{typeLabel(type)}</dd>
           <dt>Length</dt>
           <dd>{view && contents ? view.describeLength(contents.length) : '–'}</dd>
           <dt>Stored</dt>

@@ -7,7 +7,7 @@ import { formatBytes } from '../format.js';
 import { usePolling, useShortcuts, useWatch } from '../hooks.js';
 import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
 import { CreateDialog } from '../keys/dialogs.js';
-import { KeyViewer, VALUE_VIEWS } from '../keys/key-viewer.js';
+import { KeyViewer, typeLabel, VALUE_VIEWS } from '../keys/key-viewer.js';
 
 /** An ordered scan touches every shard, so the list refreshes slowly and waits for typing to end. */
 const REFRESH_MS = 4000;
@@ -130,7 +130,7 @@ export function KeysPage() {
                     {elements !== null && `${VALUE_VIEWS[type]?.describeLength(elements)} · `}
                     {storedBytes === null ? '–' : formatBytes(storedBytes)}
                   </small>
-                  <span class={type === 'string' ? 'tag' : 'tag busy'}>{type}</span>
+                  <span class={type === 'string' ? 'tag' : 'tag busy'}>{typeLabel(type)}</span>
                 </button>
               ))}
             </div>

@@ -96,11 +96,11 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
       const name = Buffer.from(key, 'latin1');
       const { type, revision, ttlMs, contents } = await kv.inspect(context, name, cursor);
       const { storedBytes } = await kv.size(context, name, type);
-      const stringLength = type === 'string' ? contents?.length : undefined;
-      const maxBytes = stringLength === undefined ? ELEMENT_PREVIEW_BYTES : undefined;
+      const textLength = type === 'string' || type === 'ReJSON-RL' ? contents?.length : undefined;
+      const maxBytes = textLength === undefined ? ELEMENT_PREVIEW_BYTES : undefined;
       const preview = (bytes: Uint8Array): BytesPreview => ({
         base64: asBuffer(bytes).toString('base64', 0, maxBytes),
-        totalBytes: stringLength ?? bytes.length,
+        totalBytes: textLength ?? bytes.length,
       });
       return {
         type,
