@@ -46,7 +46,7 @@ const LOAD = ['test/load/**/*.test.ts'];
  */
 const NIGHTLY = [
   'test/integration/{balance,examples,jobs,launcher,spare-nodes,temporary-cluster}.test.ts',
-  'test/integration/{follow-recovery,import-verify,largest-elements,migration,rdb}.test.ts',
+  'test/integration/{follow-recovery,import-verify,json-transfer,largest-elements,migration,rdb}.test.ts',
   'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
   'test/integration/{interrupted-commands,login-storm,online-restore,replaced-nodes}.test.ts',
   'test/load/{hostile-clients,long-commands}.test.ts',
