@@ -22,6 +22,7 @@ import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
 import { IMPORT_SCENARIO } from './bench/import.js';
+import { JSON_SCENARIO } from './bench/json.js';
 import { LEADER_SCENARIOS } from './bench/leader.js';
 import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
@@ -46,6 +47,7 @@ const SCENARIOS = [
   ...LEADER_SCENARIOS,
   APPLICATION_SCENARIO,
   ...BULLMQ_SCENARIOS,
+  JSON_SCENARIO,
   ...GROWTH_SCENARIOS,
   TRANSACTION_SCENARIO,
   COMMAND_SCENARIO,
