@@ -202,6 +202,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
       '$',
       '{"2":[1.0,9007199254740993],"1":{},"é":"<b>\\",{"}',
     );
+    await page.goto(`${url}#/keys`);
     await openKey('document');
     await region('Key details').getByText('JSON', { exact: true }).waitFor();
     expect(await shown()).toBe(
