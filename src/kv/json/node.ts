@@ -3,7 +3,7 @@
  *
  * A document is stored as canonical text, which is what `JSON.GET` returns: valid UTF-8 without
  * whitespace or duplicate names, with one spelling for each string and number. Two scalars are
- * therefore equal exactly if their bytes are. `parseJson` produces canonical text, `JsonEditor`
+ * therefore the same exactly if their bytes are (`-0.0` is not `0.0`). `parseJson` produces canonical text, `JsonEditor`
  * preserves it, and the other modules here rely on it.
  *
  * @see docs/adr/0051-json-as-text.md
@@ -152,10 +152,15 @@ export class JsonNode {
     return null;
   }
 
-  /** The elements or members, in order. Empty for a scalar. */
-  children(): JsonNode[] {
+  /** The elements or members, in order, and at most `limit` of them. Empty for a scalar. */
+  children(limit = Infinity): JsonNode[] {
     const children: JsonNode[] = [];
-    for (let child = this.firstChild(); child; child = child.nextSibling()) children.push(child);
+    for (
+      let child = this.firstChild();
+      child && children.length < limit;
+      child = child.nextSibling()
+    )
+      children.push(child);
     return children;
   }
 

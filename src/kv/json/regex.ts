@@ -47,6 +47,7 @@ export function compileRegex(utf8: Buffer, meter: Meter): RegexMatcher {
   meter.charge(COMPILE_STEPS + COMPILE_STEPS_PER_INSTRUCTION * instructions);
   meter.charge(Math.min(SHORT_STEPS, COMPILE_STEPS_PER_INSTRUCTION_PAIR * instructions ** 2));
   if (expandsUnicodeClasses(pattern)) meter.charge(SHORT_STEPS);
+  // Reserves the memory of the program, which adds nothing to the size of the reply.
   meter.checkSize(0, BYTES_PER_INSTRUCTION * instructions);
   let regex: RE2JS;
   try {

@@ -90,7 +90,12 @@ class PathEvaluator {
       }
       case 'indexes': {
         if (node.type !== 'array') return;
-        const elements = selector.indexes.length > 1 ? node.children() : null;
+        // A negative index depends on the length, and so needs every element.
+        const needed = selector.indexes.reduce(
+          (most, i) => Math.max(most, i < 0 ? Infinity : i + 1),
+          0,
+        );
+        const elements = selector.indexes.length > 1 ? node.children(needed) : null;
         for (const index of selector.indexes) {
           node.meter.charge(NODE_STEPS);
           const position = resolveIndex(index, () => elements?.length ?? node.count());
