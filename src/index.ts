@@ -34,7 +34,7 @@ export {
   RkvError,
 } from './api/errors.js';
 export type { JobRequest, JobStatus } from './api/jobs.js';
-export type { AggregateReply, ErrorReply, Reply, TaggedReply } from './api/reply.js';
+export type { AggregateReply, ErrorReply, ProtocolReply, Reply, TaggedReply } from './api/reply.js';
 export type { Command, ReadMode } from './api/request.js';
 export type {
   Addresses,

@@ -49,7 +49,7 @@ export interface AggregateReply {
 }
 
 /** A successful reply with unrelated shapes in the two protocols. gRPC clients get that of RESP3. */
-interface ProtocolReply {
+export interface ProtocolReply {
   readonly kind: 'by-protocol';
   readonly items: readonly [resp2: Reply, resp3: Reply];
 }
