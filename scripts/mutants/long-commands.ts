@@ -3,7 +3,7 @@ import type { Mutant, SimulatorDetector } from './mutant.js';
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 const PARTICIPANT = 'src/kv/participant/participant.ts';
 const LOCK_TABLE = 'src/kv/participant/lock-table.ts';
-const CHUNKS = 'src/cluster/txn/long/job-runner.ts';
+const CHUNKS = 'src/cluster/txn/long/chunks.ts';
 
 const mutant = (name: string, file: string, find: string, replace: string): Mutant => ({
   name: `long commands: ${name}`,

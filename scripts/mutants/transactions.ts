@@ -24,7 +24,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: lock-free reads are not validated',
     edits: [
       {
-        file: 'src/cluster/txn/coordinator.ts',
+        file: 'src/cluster/txn/event-loop-runner.ts',
         find: 'if (this.#txn.needsSnapshot)',
         replace: 'if (false)',
       },

@@ -9,6 +9,13 @@ import { createPrng } from '../common/prng.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import type { AppliedState } from './apply.js';
+import {
+  newResumeCache,
+  type ResumeCache,
+  randomKey,
+  scanBuckets,
+  scanBucketsInTxn,
+} from './bucket-scan.js';
 import { parseScan, parseWalk } from './commands/keyspace.js';
 import {
   type Interruption,
@@ -30,18 +37,7 @@ import { isEmptyScope } from './participant/lock-scope.js';
 import { RemoteReads } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
-import {
-  newResumeCache,
-  type ResumeCache,
-  randomKey,
-  SCAN_LIMITS,
-  type ScanTime,
-  scan,
-  scanBuckets,
-  scanBucketsInTxn,
-  toScanRange,
-  toScanTime,
-} from './scan.js';
+import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 type RangeRead =

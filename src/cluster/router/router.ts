@@ -15,15 +15,11 @@ import {
   isArrayReply,
   isErrorReply,
   isGroupResult,
-  isOmitted,
   isResult,
-  REPLY_LOST,
   type Reply,
   type Result,
-  replyOf,
   type SingleResult,
 } from '../../api/reply.js';
-import { LINEARIZABLE } from '../../api/request.js';
 import { toByteKey } from '../../common/bytes.js';
 import { mapKey } from '../../common/map-key.js';
 import { Semaphore } from '../../common/semaphore.js';
@@ -37,7 +33,6 @@ import {
 import type { MonoMs } from '../../common/time.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
-import { replyChecksum } from '../../kv/entry/reply.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
@@ -50,7 +45,6 @@ import {
   type Request,
 } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
-import { mayWrite } from '../../kv/sessions/stored-result.js';
 import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { AttemptDeps } from '../txn/attempt.js';
@@ -58,6 +52,7 @@ import { Coordinator } from '../txn/coordinator.js';
 import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
+import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
@@ -283,37 +278,4 @@ function* bucketsOf(request: Request): Steps<number[]> {
     ({ key }) => buckets.add(keyBucket(key)).size < BUCKETS,
   );
   return [...buckets];
-}
-
-const hasOmittedReply = (result: Result): boolean =>
-  isGroupResult(result) ? result.memberResults.some(isOmitted) : isOmitted(result.reply);
-
-/**
- * Completes a result that was taken from a deduplication record, because the first response was lost.
- * Such a record has only the checksums of large reads.
- *
- * A read that precedes a write must not observe anything later than that write. It is therefore
- * repeated only to fetch the original reply, and fails with `REPLY_LOST` if the checksum differs.
- * The reads after the last write are dropped from the result, and so count as not run.
- *
- * @param run - Runs a request without publishing its messages. Must not reject.
- * @see docs/adr/0036-reads-stay-out-of-the-log.md
- */
-async function recoverReads(
-  routed: Routed,
-  stored: Result,
-  run: (routed: Routed) => Promise<Result | RkvError>,
-): Promise<Result | RkvError> {
-  const repeat = (work: Request) => run({ ...routed, work, requestId: null, read: LINEARIZABLE });
-  const results = isGroupResult(stored) ? stored.memberResults : [];
-  const members = membersOf(routed.work).slice(0, results.length);
-  const memberResults = results.slice(0, members.findLastIndex(mayWrite) + 1);
-  if (memberResults.length === 0) return repeat(routed.work);
-  const recovered = memberResults.map(async (own, i) => {
-    if (!isOmitted(own)) return own;
-    const again = await repeat(members[i] as Request);
-    const isSame = !(again instanceof RkvError) && replyChecksum(replyOf(again)) === own.checksum;
-    return isSame ? replyOf(again) : REPLY_LOST;
-  });
-  return { memberResults: await Promise.all(recovered) };
 }

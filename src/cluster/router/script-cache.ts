@@ -11,30 +11,19 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import { TXN } from '../../api/conditional-txn.js';
 import { RkvError } from '../../api/errors.js';
 import { MAX_REQUEST_BYTES } from '../../api/limits.js';
-import { bulk, isArrayReply, isErrorReply, OK, type Reply, replyError } from '../../api/reply.js';
+import { bulk, isArrayReply, isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { type Command, LINEARIZABLE } from '../../api/request.js';
-import { asBuffer } from '../../common/bytes.js';
-import { type Clock, sleep } from '../../common/clock.js';
-import { formatInteger } from '../../common/decimal.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
-import { aclCommands } from '../../kv/access/command-accesses.js';
-import { Permissions } from '../../kv/access/permissions.js';
 import { arg } from '../../kv/commands/args.js';
 import {
   changesLibraries,
-  FETCH_FUNCTIONS,
   FETCH_SCRIPTS,
-  type FetchedFunctions,
   type FetchedScripts,
   isFunctionCall,
   scriptKeyIndexes,
 } from '../../kv/commands/scripting.js';
-import { isWrite } from '../../kv/commands/spec.js';
-import { COMMAND_TABLE } from '../../kv/commands/table.js';
-import type { FunctionLibrary } from '../../kv/handler/txn.js';
 import {
   type BatchMember,
   batchRequest,
@@ -45,144 +34,15 @@ import {
   groupRequest,
   type Request,
 } from '../../kv/request.js';
-import { functionId, hasFlag } from '../../kv/scripting/function-store.js';
+import { functionId } from '../../kv/scripting/function-store.js';
 import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
 import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
 import { MemoryBudget } from '../../memory/budget.js';
-import { nodeId } from '../../shard/ids.js';
-import type { ClusterContext } from '../context.js';
-import { readLatestMetadata } from '../metadata/linearizable-read.js';
-import type { Messenger } from '../peers/messenger.js';
+import { type CacheName, type DefineInvalidation, LEASE_MS } from './cache-invalidation.js';
+import { FunctionCache, type Functions } from './function-cache.js';
+import { asReadIfPossible } from './read-only-scripts.js';
 import type { Routing } from './routing-table.js';
-import { executeCommand, type Routed, type RoutedResponse, type Router } from './types.js';
-
-export const LEASE_MS = 1000;
-/** Allows for clocks that run at different rates. */
-const LEASE_WAIT_MS = 1.1 * LEASE_MS;
-
-/** By lowercase name. The values are the fields to set in an FCALL request. */
-type Functions = ReadonlyMap<
-  string,
-  { readonly library: FunctionLibrary; readonly growsData: boolean }
->;
-
-type CacheName = 'scripts' | 'functions';
-
-/** Registers this node's handler, and returns a function that invalidates a cache on every node. */
-export type DefineInvalidation = (
-  invalidate: (cache: CacheName) => void,
-) => (cache: CacheName) => Promise<void>;
-
-/** The invalidation takes `LEASE_WAIT_MS` if a node does not confirm it. */
-export const clusterInvalidation =
-  (cluster: ClusterContext, messenger: Messenger): DefineInvalidation =>
-  (invalidate) => {
-    const { clock, node, meta } = cluster;
-    const call = messenger.define('invalidateScripts', (cache: CacheName) => {
-      invalidate(cache);
-      return true;
-    });
-    return async (cache) => {
-      const leasesEndAt = clock.monotonic() + LEASE_WAIT_MS;
-      invalidate(cache);
-      // This node may not have heard of a peer that has just joined.
-      const latest = await readLatestMetadata(cluster, LEASE_MS / 2).catch(() => null);
-      const peers = (latest ?? meta.metadata).nodes.filter(({ id }) => id !== node);
-      const confirmed = await Promise.all(
-        peers.map(({ id }) => call(nodeId(id), cache, LEASE_MS / 2)),
-      );
-      if (latest === null || confirmed.includes(undefined))
-        await sleep(clock, Math.max(0, leasesEndAt - clock.monotonic()));
-    };
-  };
-
-interface Fetch {
-  readonly leaseEnd: number;
-  readonly deadline: MonoMs;
-  readonly result: Promise<Functions | RkvError>;
-}
-
-/**
- * A node's copy of the function libraries, which spares each FCALL a read of the store.
- *
- * The copy is a lease: it is valid for `LEASE_MS` from the start of the linearizable read that confirmed
- * it. A change of the libraries is acknowledged only once every node has given up its lease, or all
- * leases have run out. An FCALL that arrives later therefore sees the change.
- *
- * On three nodes with three shards and 48 clients, a rate limiter makes 44% more calls per second than if
- * the waiting calls shared one linearizable read, and over six times as many as without a copy.
- *
- * @see Gray and Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache Consistency"
- */
-class FunctionCache {
-  readonly #router: Router;
-  readonly #clock: Clock;
-  #copy: { readonly revision: number; readonly functions: Functions } = {
-    revision: 0,
-    functions: new Map(),
-  };
-  #leaseEnd = -Infinity;
-  /** The latest read of the store, unless it has ended or started before an invalidation. */
-  #fetch: Fetch | null = null;
-
-  constructor(router: Router, clock: Clock) {
-    this.#router = router;
-    this.#clock = clock;
-  }
-
-  invalidate(): void {
-    this.#leaseEnd = -Infinity;
-    this.#fetch = null;
-  }
-
-  /** Calls `done` with functions that include every acknowledged change, at once if possible. */
-  get(deadline: MonoMs, done: (functions: Functions | RkvError) => void): void {
-    const now = this.#clock.monotonic();
-    const running = this.#fetch;
-    if (now < this.#leaseEnd) {
-      // Renewing early keeps steady traffic from ever waiting.
-      if (running === null && this.#leaseEnd - now < LEASE_MS / 2) this.#start(now, deadline);
-      done(this.#copy.functions);
-    } else if (running === null || now >= running.leaseEnd || deadline < running.deadline)
-      void this.#start(now, deadline).result.then(done);
-    else {
-      void running.result.then((result) => {
-        const mayRetry = result instanceof RkvError && this.#clock.monotonic() < deadline;
-        if (mayRetry) this.get(deadline, done);
-        else done(result);
-      });
-    }
-  }
-
-  #start(now: MonoMs, deadline: MonoMs): Fetch {
-    const known = this.#copy;
-    const command = { name: FETCH_FUNCTIONS, database: 0, args: [formatInteger(known.revision)] };
-    const result = executeCommand(this.#router, command, deadline).then((response) => {
-      const isLatest = this.#fetch === fetch;
-      if (isLatest) this.#fetch = null;
-      if (response instanceof RkvError) return response;
-      if (isErrorReply(response)) return replyError(response);
-      const [revision, libraries] = response as FetchedFunctions;
-      const copy = libraries === null ? known : { revision, functions: toFunctions(libraries) };
-      if (isLatest) [this.#copy, this.#leaseEnd] = [copy, fetch.leaseEnd];
-      return copy.functions;
-    });
-    const fetch: Fetch = { leaseEnd: now + LEASE_MS, deadline, result };
-    this.#fetch = fetch;
-    return fetch;
-  }
-}
-
-const toFunctions = (libraries: NonNullable<FetchedFunctions[1]>): Functions =>
-  new Map(
-    libraries.flatMap(([sha, source, definitions]) => {
-      const library = { sha, source };
-      return definitions.map((each) => {
-        const growsData = !hasFlag(each, 'no-writes') && !hasFlag(each, 'allow-oom');
-        return [functionId(each[0]), { library, growsData }] as const;
-      });
-    }),
-  );
+import type { Routed, RoutedResponse, Router } from './types.js';
 
 interface CachedScript {
   readonly body: Uint8Array;
@@ -449,40 +309,4 @@ export class ScriptCache implements Router {
     while (this.#bytes > this.#maxBytes)
       caches.reduce((a, b) => (b.calculatedSize > a.calculatedSize ? b : a)).pop();
   }
-}
-
-/** The writes that a script can call. Each operation of RKV.TXN is checked as one of the others. */
-const WRITES = COMMAND_TABLE.filter(
-  (spec) => isWrite(spec) && !spec.flags.includes('noscript') && spec.name !== TXN,
-);
-const verdicts = new WeakMap<Uint8Array, boolean>();
-
-/** @param encoded - See `Permissions.encoded`. */
-function mayWriteInScripts(encoded: Uint8Array): boolean {
-  let verdict = verdicts.get(encoded);
-  if (verdict === undefined) {
-    const permissions = new Permissions(JSON.parse(asBuffer(encoded).toString()));
-    verdict = WRITES.some((spec) => permissions.mayWriteWith(aclCommands(spec, [])));
-    verdicts.set(encoded, verdict);
-  }
-  return verdict;
-}
-
-function writesOnlyInScripts(request: GroupMember): boolean {
-  if (request.kind === 'once') return false;
-  if (request.kind === 'batch')
-    return request.watched.length === 0 && request.members.every(writesOnlyInScripts);
-  const { group, hasUndeclaredKeys } = request.spec;
-  return !request.isWrite || (group === 'scripting' && hasUndeclaredKeys === true);
-}
-
-/**
- * Marks the request as a read if its `scriptIdentity` keeps it from writing. It then needs neither
- * exclusive locks nor a log entry.
- */
-function asReadIfPossible(request: GroupMember): GroupMember {
-  const permissions = request.scriptIdentity?.permissions;
-  return permissions && !mayWriteInScripts(permissions) && writesOnlyInScripts(request)
-    ? { ...request, isWrite: false, growsData: false }
-    : request;
 }

@@ -4,11 +4,8 @@ import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
-import {
-  clusterInvalidation,
-  LEASE_MS,
-  ScriptCache,
-} from '../../../src/cluster/router/script-cache.js';
+import { clusterInvalidation, LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
+import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { FETCH_FUNCTIONS } from '../../../src/kv/commands/scripting.js';

@@ -7,7 +7,7 @@ import { decodeForward, encodeForward } from '../../../src/cluster/peers/forward
 import type { OperationClient } from '../../../src/cluster/router/operation-client.js';
 import type { LocalShard, Routing } from '../../../src/cluster/router/routing-table.js';
 import type { AttemptDeps } from '../../../src/cluster/txn/attempt.js';
-import { EventLoopRunner } from '../../../src/cluster/txn/coordinator.js';
+import { EventLoopRunner } from '../../../src/cluster/txn/event-loop-runner.js';
 import { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';

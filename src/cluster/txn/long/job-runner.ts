@@ -6,7 +6,7 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import { MAX_BATCH_BYTES, MAX_VALUE_BYTES } from '../../../api/limits.js';
+import { MAX_BATCH_BYTES } from '../../../api/limits.js';
 import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
@@ -16,31 +16,21 @@ import {
   toRecorded,
 } from '../../../api/reply.js';
 import { must } from '../../../common/assert.js';
-import { NameMap, NameSet } from '../../../common/map-key.js';
 import { runToEnd } from '../../../common/steps.js';
 import { encodeReply, writeResult } from '../../../kv/entry/reply.js';
 import { type Budget, OVER_BUDGET } from '../../../kv/handler/budget.js';
 import type { Execution } from '../../../kv/handler/execute.js';
 import { ReplyStream, STREAMED } from '../../../kv/handler/reply-stream.js';
-import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import { declaredLocks } from '../../../kv/participant/declared-locks.js';
-import {
-  chunkBytes,
-  encodeWrites,
-  FULL_CHUNK_WEIGHT,
-  type KeyId,
-  toKeyId,
-} from '../../../kv/participant/intent.js';
+import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../../kv/participant/intent.js';
 import type { GroupMember } from '../../../kv/request.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
-import type { Revision } from '../../../shard/ids.js';
-import { countCells } from '../../../storage/tree/cells.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
-import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../../storage/tree/tree.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
 import { type Fetch, type Fetched, MAX_READ_AHEAD_KEYS, RemoteSource } from '../remote-source.js';
+import { toChunks } from './chunks.js';
 import { type Answer, type Call, ITEM_HEAP_BYTES, type Job, MIN_WORKER_BYTES } from './protocol.js';
 
 /** The thread that runs the jobs. */
@@ -287,181 +277,4 @@ function toBatches(fetch: Fetch): Fetch[] {
   for (; start + MAX_READ_AHEAD_KEYS < items.length; start += MAX_READ_AHEAD_KEYS)
     batches.push({ kind: 'acquire', items: items.slice(start, start + MAX_READ_AHEAD_KEYS) });
   return [...batches, { ...fetch, items: items.slice(start) }];
-}
-
-type TreeMutation = Extract<Mutation, { kind: 'tree' }>;
-
-// Work is measured in edits of neighboring elements.
-const LOCK_COST = 1;
-const WRITE_COST = 3;
-/** An edit in another leaf reads and writes a page. */
-const SCATTERED_EDIT_COST = 8;
-const MAX_NEIGHBOR_DISTANCE = 8;
-const BYTES_PER_COST = 128;
-/** Covers writing a whole string once. A script can patch one more often than a log entry allows. */
-const MAX_STRING_COST = (1.25 * MAX_VALUE_BYTES) / BYTES_PER_COST;
-
-/** Collects one bucket's next chunk. */
-class ChunkBuilder {
-  readonly #bucket: number;
-  readonly #revision: Revision;
-  readonly #maxCost: number;
-  #keys: KeyId[] = [];
-  #mutations: Mutation[] = [];
-  cost = 0;
-
-  constructor(bucket: number, revision: Revision, maxCost: number) {
-    this.#bucket = bucket;
-    this.#revision = revision;
-    this.#maxCost = maxCost;
-  }
-
-  get isFull(): boolean {
-    return this.cost >= this.#maxCost;
-  }
-
-  add(key: KeyId, mutation?: Mutation): void {
-    this.#keys.push(key);
-    this.cost += LOCK_COST + (2 * key.length) / BYTES_PER_COST;
-    if (mutation === undefined) return;
-    this.#mutations.push(mutation);
-    const bytes = mutation.kind === 'string' ? mutation.value.length : 0;
-    this.cost += WRITE_COST + bytes / BYTES_PER_COST;
-  }
-
-  /** Yields the chunk unless it is empty, and starts another. */
-  *take(): Generator<NewChunk> {
-    if (this.#keys.length === 0) return;
-    const revision = this.#revision;
-    yield {
-      bucket: this.#bucket,
-      weight: Math.ceil((FULL_CHUNK_WEIGHT * this.cost) / this.#maxCost),
-      keys: this.#keys,
-      writes: encodeWrites(this.#mutations.map((mutation) => ({ revision, mutation }))),
-    };
-    [this.#keys, this.#mutations, this.cost] = [[], [], 0];
-  }
-}
-
-/**
- * Divides the locks and writes of a long command into chunks.
- *
- * @param keys - All keys to lock, including those of the mutations.
- * @param chunkEdits - The cost of a full chunk.
- */
-function* toChunks(
-  keys: readonly { readonly id: KeyId; readonly bucket: number }[],
-  mutations: readonly Mutation[],
-  revision: Revision,
-  chunkEdits: number,
-): Generator<NewChunk> {
-  const byKey = new NameMap<Mutation>();
-  /** The destination of each renamed collection, by its source key. */
-  const targets = new NameMap<KeyId>();
-  for (const mutation of mutations) {
-    const id = toKeyId(mutation.ref);
-    byKey.set(id, mutation);
-    if (mutation.kind === 'tree' && mutation.base !== null && toKeyId(mutation.base) !== id)
-      targets.set(toKeyId(mutation.base), id);
-  }
-  const byBucket: KeyId[][] = [];
-  for (const { id, bucket } of keys) {
-    byBucket[bucket] ??= [];
-    byBucket[bucket].push(id);
-  }
-  const done = new NameSet();
-  for (const [bucket, ids] of byBucket.entries()) {
-    const builder = new ChunkBuilder(bucket, revision, chunkEdits);
-    for (const id of ids ?? []) {
-      if (done.size > 0 && done.has(id)) continue;
-      const related = renameChain(id, byKey, targets);
-      if (related.length === 1) yield* addKey(builder, id, byKey.get(id));
-      else {
-        for (const each of related) done.add(each);
-        const renames = related.map((each) => byKey.get(each) as Mutation);
-        yield* addRenames(builder, renames);
-      }
-      if (builder.isFull) yield* builder.take();
-    }
-    yield* builder.take();
-  }
-}
-
-/** The keys that are linked to this one by renames, including itself. They form a path or a cycle. */
-function renameChain(id: KeyId, byKey: NameMap<Mutation>, targets: NameMap<KeyId>): KeyId[] {
-  if (targets.size === 0) return [id];
-  const chain = new NameSet([id]);
-  for (const key of chain) {
-    const mutation = byKey.get(key);
-    if (mutation?.kind === 'tree' && mutation.base !== null) chain.add(toKeyId(mutation.base));
-    chain.add(targets.get(key) ?? key);
-  }
-  return [...chain];
-}
-
-/** One write batch moves all the trees, since its writes see the state before it. Their edits follow. */
-function* addRenames(builder: ChunkBuilder, mutations: readonly Mutation[]): Generator<NewChunk> {
-  const rest: Mutation[] = [];
-  for (const mutation of mutations) {
-    const { ref } = mutation;
-    if (mutation.kind === 'tree' && mutation.edits.length > 0) {
-      builder.add(toKeyId(ref), partial(mutation, []));
-      rest.push({ ...mutation, base: ref });
-    } else builder.add(toKeyId(ref), mutation);
-  }
-  if (rest.length > 0) yield* builder.take();
-  for (const mutation of rest) {
-    yield* addKey(builder, toKeyId(mutation.ref), mutation);
-    if (builder.isFull) yield* builder.take();
-  }
-}
-
-function* addKey(builder: ChunkBuilder, id: KeyId, mutation?: Mutation): Generator<NewChunk> {
-  if (mutation?.kind !== 'tree') {
-    builder.add(id, mutation);
-    return;
-  }
-  // A scan that has already checked for locks could otherwise return half of a string.
-  const isDivisible = (mutation.stringLength ?? Infinity) > MAX_VALUE_BYTES;
-  let remaining = mutation;
-  let edits: TreeEdit[] = [];
-  let lastIndex = 0;
-  for (const edit of shortestEdits(mutation)) {
-    const isFull = isDivisible ? builder.isFull : builder.cost > MAX_STRING_COST;
-    if (isFull && edits.length > 0) {
-      builder.add(id, partial(remaining, edits));
-      yield* builder.take();
-      remaining = { ...mutation, base: mutation.ref };
-      edits = [];
-    }
-    const { index, cells } = edit;
-    const isNeighbor = cells === undefined && Math.abs(index - lastIndex) <= MAX_NEIGHBOR_DISTANCE;
-    builder.cost += (isNeighbor ? 1 : SCATTERED_EDIT_COST) + insertedBytes(edit) / BYTES_PER_COST;
-    lastIndex = index;
-    edits.push(edit);
-  }
-  builder.add(id, { ...remaining, edits });
-}
-
-/** A partly written collection has no expiry until its last chunk has been applied. */
-const partial = (mutation: TreeMutation, edits: readonly TreeEdit[]): TreeMutation => ({
-  ...mutation,
-  edits,
-  isPartial: true,
-  expiresAt: null,
-  nextElementExpiry: null,
-});
-
-/** A new tree is rebuilt leaf by leaf, which is much cheaper for the replicas than repeating its edits. */
-function* shortestEdits({ base, edits, change }: TreeMutation): Generator<TreeEdit> {
-  if (base !== null || change === undefined) {
-    yield* edits;
-    return;
-  }
-  const tree = new Tree(change.root, ({ id }) => must<Page>(change.pages.get(id), 'a new page'));
-  let count = 0;
-  for (const item of tree.contents()) {
-    yield appendEdit(item, count);
-    count += typeof item === 'string' ? countCells(item) : 1;
-  }
 }
