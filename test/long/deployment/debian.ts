@@ -11,6 +11,19 @@ const PACKAGES =
 export const canBuildDebian = (): boolean => canRun('debootstrap', ['--version']);
 
 /**
+ * Copies the running Node.js into `tree`, with the shared libraries of its own installation, which
+ * conda-forge's build has. It gets a separate prefix, so that other programs do not load them.
+ */
+async function copyNode(tree: string): Promise<void> {
+  const prefix = dirname(dirname(process.execPath));
+  const { stdout } = await execa`ldd ${process.execPath}`;
+  const libraries = stdout.split(/\s+/).filter((word) => word.startsWith(`${prefix}/`));
+  await execa`install -D -t ${tree}/opt/node/bin ${process.execPath}`;
+  for (const library of libraries) await execa`install -D -t ${tree}/opt/node/lib ${library}`;
+  await execa`ln -s /opt/node/bin/node ${tree}/usr/local/bin/node`;
+}
+
+/**
  * Returns the path of the tree, which includes the running Node.js and its npm. Building it takes
  * minutes, so it is cached with the dependencies. Callers must not change it.
  */
@@ -27,7 +40,7 @@ export async function debianTree(): Promise<string> {
     chroot /mnt/tree apt-get clean
     cp -ax /mnt/tree/. '${partial}'`}`;
   const npm = dirname(dirname(realpathSync((await execa`which npm`).stdout)));
-  await execa`cp ${process.execPath} ${partial}/usr/local/bin/node`;
+  await copyNode(partial);
   await execa`cp -r ${npm} ${partial}/usr/local/lib/npm`;
   await execa`ln -s ../lib/npm/bin/npm-cli.js ${partial}/usr/local/bin/npm`;
   renameSync(partial, tree);
