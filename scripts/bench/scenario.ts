@@ -12,7 +12,7 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `ten-million`, `import` and `commands` scenarios. */
+  /** Overrides the number of keys in the `ten-million`, `soak`, `import` and `commands` scenarios. */
   readonly keys?: number | undefined;
   /** Selects workloads by name. docs/benchmarks.md lists the scenarios that support this and `repeats`. */
   readonly cases: RegExp;

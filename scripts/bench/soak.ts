@@ -5,18 +5,18 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { join } from 'node:path';
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import type { Client } from '../../src/index.js';
 import { TempCluster } from '../lib/cluster.js';
-import { residentMb, waitFor } from '../lib/process.js';
+import { waitFor } from '../lib/process.js';
 import { installSubproject } from '../lib/subproject.js';
 import { countStrings, loadKeys, stringKey, VALUE_BYTES } from './dataset.js';
 import type { Loaded } from './growth.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
+import { measureResources } from './soak-resources.js';
 
 const PERIODS = 15;
 const WATCHERS = 200;
@@ -101,17 +101,27 @@ async function runWatchers(client: Client, signal: AbortSignal): Promise<void> {
   await Promise.all([...watchers, write().finally(() => stopWatching.abort())]);
 }
 
-/** Returns the highest anonymous memory of each node over `durationMs`, in MB. */
-async function peakMemory(pids: readonly number[], durationMs: number): Promise<number[]> {
-  const peaks = pids.map(() => 0);
-  for (const end = performance.now() + durationMs; performance.now() < end; await sleep(250))
-    for (const [i, pid] of pids.entries())
-      peaks[i] = Math.max(peaks[i]!, residentMb(pid, 'RssAnon'));
-  return peaks;
+/** Makes node `leader` lead every shard, kills node `victim`, and restarts it after `downMs`. */
+async function killNode(
+  cluster: TempCluster,
+  { admin }: Client,
+  { victim, leader, downMs }: { victim: number; leader: number; downMs: number },
+): Promise<void> {
+  await waitFor(`node ${leader} to lead`, async () => {
+    const elsewhere = (await admin.status()).shards.filter((shard) => shard.leader !== leader);
+    for (const { id } of elsewhere) await admin.transferLeader(id, leader);
+    return elsewhere.length === 0;
+  });
+  await cluster.manage('kill', String(victim));
+  await sleep(downMs);
+  await cluster.manage('restart', String(victim), '--timeout', '2m');
 }
 
-/** Kills one node at the start of each period. The last node is spared, so that a leak shows. */
-export async function* soak(
+/**
+ * Kills one node at the start of each period but the first: twice the leader, then a follower. The
+ * last node is spared, so that a leak shows.
+ */
+async function* soak(
   { scope }: BenchContext,
   { cluster, keys }: Loaded,
   periods: number,
@@ -131,22 +141,20 @@ export async function* soak(
   const cwd = await installSubproject('test/applications');
   const queue = scope.adopt(execa({ cwd })`${process.execPath} bullmq-soak.js ${ports}`);
   const stop = new AbortController();
-  const watchers = runWatchers(await cluster.connect({ timeoutMs: 60_000 }), stop.signal);
+  const client = await cluster.connect({ timeoutMs: 60_000 });
+  const watchers = runWatchers(client, stop.signal);
 
   for (let period = 0; period < periods; period++) {
+    let workload = `Period ${period + 1}`;
+    const downMs = period > 0 ? periodMs / 10 : 0;
     if (period > 0) {
-      const victim = String(nodes[(period - 1) % (nodes.length - 1)]!.id);
-      await cluster.manage('kill', victim);
-      await sleep(periodMs / 10);
-      await cluster.manage('restart', victim, '--timeout', '2m');
+      const victim = nodes[(period - 1) % (nodes.length - 1)]!.id;
+      const leader = period % 3 === 0 ? nodes.at(-1)!.id : victim;
+      await killNode(cluster, client, { victim, leader, downMs });
+      workload += `, ${victim === leader ? 'leader' : 'follower'} killed`;
     }
-    const peaks = await peakMemory(await cluster.pids(), period > 0 ? periodMs * 0.9 : periodMs);
-    const dirs = join(cluster.home, 'clusters');
-    // Compactions delete files while du lists them.
-    const { stdout } = await execa({ reject: false })`du -s --block-size=1MB ${dirs}`;
     const metrics = {
-      ...Object.fromEntries(peaks.map((mb, i) => [`node ${nodes[i]!.id} memory MB`, mb])),
-      'disk MB': Number.parseInt(stdout, 10),
+      ...(await measureResources(cluster, periodMs - downMs)),
       'read p50 ms': load.reads.percentile(50) / 1e6,
       'read p99 ms': load.reads.percentile(99) / 1e6,
       'write p50 ms': load.writes.percentile(50) / 1e6,
@@ -157,7 +165,7 @@ export async function* soak(
     load.reads.reset();
     load.writes.reset();
     load.failures = 0;
-    yield { workload: `Period ${period + 1}`, metrics };
+    yield { workload, metrics };
   }
 
   clearInterval(timer);
@@ -173,8 +181,9 @@ export async function* soak(
 export const SOAK_SCENARIO: Scenario = {
   name: 'soak',
   description: 'ten million keys, and 45 minutes of jobs, expiring keys, watchers and node kills',
+  defaultRounds: 1,
   async *run(context) {
-    const keys = context.quick ? 10_000 : 10_000_000;
+    const keys = context.keys ?? (context.quick ? 10_000 : 10_000_000);
     const cluster = await TempCluster.start(context.scope, context);
     await loadKeys(`127.0.0.1:${await cluster.redisPort()}`, 0, keys);
     yield* context.quick
