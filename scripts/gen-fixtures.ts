@@ -23,6 +23,7 @@ import {
 import { type Running, waitUntilReady } from '../test/integration/serve.js';
 import { parseOptions } from './lib/options.js';
 import { listFiles, ROOT } from './lib/paths.js';
+import { waitFor } from './lib/process.js';
 
 parseOptions('npm run gen:fixtures', {});
 
@@ -31,6 +32,8 @@ const CLOCK_SHIFT_MS = Date.UTC(2025, 0, 1) - Date.now();
 const EXPIRY_MS = Date.UTC(2200, 0, 1);
 /** Enough for a tree with several leaves in every collection type. */
 const ELEMENTS = 400;
+/** Over 32 KiB, which needs cluster version 10. */
+const LONG_MEMBER = 'm'.repeat(33_000);
 /** The key prefixes of the data that is flushed to the store, and of the data only in the WAL. */
 const PHASES = ['stored', 'logged'] as const;
 
@@ -50,6 +53,7 @@ async function withNode<T>(signal: NodeJS.Signals, use: (session: Session) => Pr
   const { args, env } = serveAt(dataDir, Date.now() + CLOCK_SHIFT_MS);
   const tuning = {
     RKV_SHARDS: '2',
+    RKV_LOG_LEVEL: 'debug',
     RKV_ADMIN_PASSWORD_FILE: passwordFile,
     RKV_SEGMENT_BYTES: '2MiB',
     RKV_FLUSH_AGE_MS: '60s',
@@ -63,12 +67,17 @@ async function withNode<T>(signal: NodeJS.Signals, use: (session: Session) => Pr
     env: { ...env, ...tuning },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
+  let log = '';
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (log += text));
   const node = await waitUntilReady(child);
   let redis: Redis | undefined;
   let client: Client | undefined;
   try {
     client = await openClient(node.grpc);
     redis = openRedis(node.redis);
+    // The scrub after startup flushes the store before each shard and the metadata group.
+    const groups = (await client.admin.status()).shards.length + 1;
+    await waitFor('the first scrub', () => log.match(/"scrubbed"/g)?.length === groups);
     return await use({ node, redis, client });
   } finally {
     child.kill(signal);
@@ -110,6 +119,11 @@ async function writeAll({ redis, client }: Session, p: string): Promise<void> {
     `XACK ${p}:stream workers 2-0`,
     `XDEL ${p}:stream 9-0`,
     `ACL SETUSER ${p} on >${p}-password ~${p}:* %R~shared:* &news +@read -hgetall (~own:* +set)`,
+    `SADD ${p}:long-members ${LONG_MEMBER}-1 ${LONG_MEMBER}-2`,
+    `ZADD ${p}:long-scored 1 ${LONG_MEMBER}-1 1 ${LONG_MEMBER}-2`,
+    `HSET ${p}:long-fields ${LONG_MEMBER} value`,
+    `JSON.SET ${p}:json $ {"z":9007199254740993,"1":[1.0,"é",null],"a":{"b":true}}`,
+    `JSON.SET ${p}:large-json $ {"text":"${'0123456789'.repeat(10_000)}"}`,
     // The second phase edits pages that the first one has flushed.
     `HSET stored:hash field-7 ${p}`,
     'ZREMRANGEBYRANK stored:zset 10 11',
@@ -150,6 +164,11 @@ async function writeAll({ redis, client }: Session, p: string): Promise<void> {
     `XRANGE ${p}:stream - +`,
     `XPENDING ${p}:stream workers`,
     `XINFO GROUPS ${p}:stream`,
+    `SMEMBERS ${p}:long-members`,
+    `ZRANGE ${p}:long-scored 0 -1 WITHSCORES`,
+    `HGETALL ${p}:long-fields`,
+    `JSON.GET ${p}:json`,
+    `JSON.GET ${p}:large-json`,
     `FCALL ${p} 0 hello`,
     `EVALSHA ${sha} 0`,
   );
