@@ -130,14 +130,24 @@ export async function waitUntilServing(
       throw explainNotReady(name, nodes, new RkvError('NOT_READY', 'no node is up'));
     }
     const served = Promise.all(endpoints.map((endpoint) => probeUntil(endpoint, deadline, probe)));
-    const failures = nodes.map((node) => node.nextFailure.then((error) => ({ node, error })));
-    const failed = await Promise.race([served.then(() => null), ...failures]).catch((thrown) => {
+    const failed = await firstFailureDuring(served, nodes).catch((thrown) => {
       const error = toRkvError(thrown);
       throw error.code === 'NOT_READY' ? explainNotReady(name, nodes, error) : error;
     });
     if (failed === null) return;
     if (required.includes(failed.node)) throw failed.error;
   }
+}
+
+/** Resolves with the first node that fails, or with null once `work` succeeds. Rejects with `work`. */
+function firstFailureDuring(work: Promise<unknown>, nodes: readonly SupervisedNode[]) {
+  const removers: (() => void)[] = [];
+  return new Promise<{ node: SupervisedNode; error: RkvError } | null>((resolve, reject) => {
+    for (const node of nodes) removers.push(node.onFailure((error) => resolve({ node, error })));
+    work.then(() => resolve(null), reject);
+  }).finally(() => {
+    for (const remove of removers) remove();
+  });
 }
 
 /**

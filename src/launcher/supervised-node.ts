@@ -105,9 +105,7 @@ export class SupervisedNode {
   /** True if `kill` or `stop` requested the next exit. */
   #exitExpected = false;
   readonly #waiters: { resolve: () => void; reject: (error: RkvError) => void }[] = [];
-  #reportFailure!: (error: RkvError) => void;
-  /** Resolves when the node fails, and is then replaced by a new promise. */
-  nextFailure = this.#expectFailure();
+  readonly #failureListeners = new Set<(error: RkvError) => void>();
 
   constructor(settings: SupervisedNodeOptions) {
     this.id = settings.id;
@@ -153,6 +151,12 @@ export class SupervisedNode {
     if (this.state.kind === 'up') return Promise.resolve();
     if (this.state.kind === 'failed') return Promise.reject(this.state.error);
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
+  }
+
+  /** Calls `listener` whenever the node fails. Returns a function that removes the listener. */
+  onFailure(listener: (error: RkvError) => void): () => void {
+    this.#failureListeners.add(listener);
+    return () => this.#failureListeners.delete(listener);
   }
 
   /** Stops the process gracefully and waits for it to exit. */
@@ -227,16 +231,9 @@ export class SupervisedNode {
     }
   }
 
-  #expectFailure(): Promise<RkvError> {
-    return new Promise((resolve) => {
-      this.#reportFailure = resolve;
-    });
-  }
-
   #fail(error: RkvError): void {
     this.#setState({ kind: 'failed', error });
-    this.#reportFailure(error);
-    this.nextFailure = this.#expectFailure();
+    for (const listener of this.#failureListeners) listener(error);
   }
 
   #setState(state: NodeState): void {

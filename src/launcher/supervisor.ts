@@ -112,6 +112,8 @@ export class Supervisor {
   #stopping: Promise<void> | null = null;
   /** The most recent replace job handled for each node ID. */
   readonly #lastReplaceJob = new Map<number, number>();
+  /** Rejects each pending readiness check. A race with `ended` would retain the finished ones too. */
+  readonly #readinessRejecters = new Set<(error: RkvError) => void>();
   #resolveEnded!: () => void;
   /** Resolves when everything has stopped, by `stop` or by a control request. */
   readonly ended: Promise<void>;
@@ -315,7 +317,10 @@ export class Supervisor {
     const { name } = this.#record;
     const { probe = clientProbe(this.view()) } = this.#settings;
     const serving = waitUntilServing(name, this.#nodes, required, deadline, probe);
-    await Promise.race([serving, this.ended.then(() => Promise.reject(stoppingError(name)))]);
+    await new Promise<void>((resolve, reject) => {
+      this.#readinessRejecters.add(reject);
+      serving.finally(() => this.#readinessRejecters.delete(reject)).then(resolve, reject);
+    });
   }
 
   async #handleRequest(request: ControlRequest): Promise<unknown> {
@@ -534,6 +539,7 @@ export class Supervisor {
     }
     this.#directory?.stop();
     this.#resolveEnded();
+    for (const reject of this.#readinessRejecters) reject(stoppingError(this.#record.name));
   }
 
   /** Stops all nodes concurrently, since there is no node left to transfer leadership to. */

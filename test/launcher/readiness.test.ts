@@ -1,6 +1,7 @@
 /** Readiness of an existing cluster with failed or killed nodes. */
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { queryObjects } from 'node:v8';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import { failureNotes } from '../../src/cli/cluster-up.js';
@@ -21,6 +22,18 @@ beforeEach(async () => {
 afterEach(() => home.dispose());
 
 const nodeStates = async () => (await home.status()).nodes.map(({ state }) => state);
+
+it('retains no promise of a finished wait', async () => {
+  await home.up({});
+  const waits = 50;
+  async function promisesAfterWaits(): Promise<number> {
+    for (let i = 0; i < waits; i++)
+      await callSupervisor(home.cluster, { op: 'wait', timeoutMs: 10_000 });
+    return queryObjects(Promise, { format: 'count' });
+  }
+  const before = await promisesAfterWaits();
+  expect((await promisesAfterWaits()) - before).toBeLessThan(waits);
+});
 
 describe('a node that cannot start', () => {
   it('does not block startup if all shards are available, and can be restarted', async () => {
