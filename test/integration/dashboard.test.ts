@@ -305,6 +305,10 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
   it('divides the keyspace evenly', async () => {
     await page.keyboard.press('2');
     await region('Shards').getByText('Divide keyspace').click();
+    // The cluster checks the number, because shards may merge while the dialog is open.
+    await page.getByLabel('Number of shards').fill('2');
+    await button('Divide').click();
+    await page.locator('dialog').getByText('already has 3 shards').waitFor();
     await page.getByLabel('Number of shards').fill('4');
     await confirm('Divide');
     await region('Shard map').getByText('12288–16383').waitFor();

@@ -68,7 +68,7 @@ function SplitDialog({ shard }: { shard: ShardStatus }) {
   );
 }
 
-const DivideDialog = ({ shards }: { shards: number }) => (
+const DivideDialog = () => (
   <ConfirmDialog
     title="Divide the keyspace?"
     action="Divide"
@@ -78,7 +78,7 @@ const DivideDialog = ({ shards }: { shards: number }) => (
       Makes shards of about equal size, which the balancer never merges. More shards can use more
       nodes, but requests that span them cost more.
     </p>
-    <Field label="Number of shards" name="into" type="number" min={shards} max={BUCKETS} required />
+    <Field label="Number of shards" name="into" type="number" min={1} max={BUCKETS} required />
   </ConfirmDialog>
 );
 
@@ -108,7 +108,7 @@ const TransferDialog = ({ shard }: { shard: ShardStatus }) => (
 export function ShardsPage({ status }: Cluster) {
   const [, selected] = useRoute();
   const [dialog, openDialog] = useDialog();
-  const divide = () => openDialog(<DivideDialog shards={status.shards.length} />);
+  const divide = () => openDialog(<DivideDialog />);
   useEffect(() => document.getElementById(`shard-${selected}`)?.focus(), [selected]);
   return (
     <>
