@@ -5,7 +5,7 @@ export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   static override summary = 'Transfer the leadership of a shard to another replica';
   static override description =
     'Waits until the target node is the leader. Exits with 1 if the shard or node does not ' +
-    'exist.';
+    'exist, or 6 if the transfer is still pending at the timeout.';
   static override examples = ['<%= config.bin %> shard transfer 1 --to 2'];
   static override args = {
     id: idArg({ required: true, min: 0, description: 'Shard ID' }),

@@ -173,7 +173,7 @@ export class AdminClient {
    * Transfers leadership of a shard to its replica on `toNode`.
    *
    * @throws {RkvError} `NOT_FOUND` for an unknown shard; `CONFLICT` if the node has no voting
-   *   replica.
+   *   replica; `NOT_READY` if it is down; `OUTCOME_UNKNOWN` if the transfer may still complete.
    * @see Raft dissertation, section 3.10
    */
   async transferLeader(shard: number, toNode: number, options: AdminOptions = {}): Promise<void> {

@@ -131,7 +131,7 @@ async function transfer(
   while (cluster.raftStore.leaders.get(group) !== to) {
     if (cluster.clock.monotonic() >= deadline) {
       const hint = 'the transfer remains pending and completes once that replica has caught up';
-      throw new RkvError('NOT_READY', `node ${to} does not lead shard ${id} yet`, {
+      throw new RkvError('OUTCOME_UNKNOWN', `node ${to} does not lead shard ${id} yet`, {
         shard: id,
         hint,
       });

@@ -8,6 +8,7 @@ import {
 } from '../../../src/api/resize.js';
 import type { Options } from '../../../src/config/options.js';
 import type { Admin } from '../../../src/server/admin.js';
+import { META_GROUP } from '../../../src/shard/ids.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -215,6 +216,19 @@ it('forgets a leader transfer to a node that is down', async () => {
   await s.start(2);
   await s.advance(10_000);
   expect(s.leader(1)?.id).toBe(1);
+});
+
+it('reports an unknown outcome for a leader transfer that completes after its timeout', async () => {
+  const { s, call } = await open();
+  await call((admin) => admin.transferLeader(1, 1, TIMEOUT_MS));
+  await s.makeLeader(1, [META_GROUP]);
+  s.isolate(2);
+  await expect(call((admin) => admin.transferLeader(1, 2, 500))).rejects.toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+    message: 'node 2 does not lead shard 1 yet',
+  });
+  s.reconnect(2);
+  await s.until('node 2 leads', () => s.leader(1)?.id === 2);
 });
 
 it('does not report a cluster without a quorum as balanced', async () => {
