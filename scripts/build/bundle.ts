@@ -4,7 +4,7 @@ import { build } from 'esbuild';
 import { FAST_COMMANDS } from '../../src/cli/fast-commands.js';
 import { listFiles, ROOT } from '../lib/paths.js';
 
-const BUNDLED_PACKAGES = ['@oclif/core', '@grpc/grpc-js'];
+const BUNDLED_PACKAGES = ['@oclif/core', '@grpc/grpc-js', '@sinclair/typebox'];
 /** oclif loads these on demand to run TypeScript sources. The built CLI does not need them. */
 const OPTIONAL_PACKAGES = ['ts-node', 'typescript', 'tsx', '@swc/*'];
 
