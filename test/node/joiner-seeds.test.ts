@@ -1,5 +1,5 @@
 /** Which seeds a joining node calls, how it retries, and how it handles the responses. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import type { Identity } from '../../src/cluster/membership/data-dir.js';
 import type { JoinResponse } from '../../src/cluster/membership/join-protocol.js';
@@ -49,6 +49,7 @@ function instantClock(): Clock {
 function setup(
   records: Readonly<Record<string, readonly string[]>>,
   respond: (record: string, callCount: number) => unknown,
+  ordinal?: number,
 ) {
   const called: string[] = [];
   const preJoin: PreJoinTransport = {
@@ -68,7 +69,7 @@ function setup(
     immutableOptions: {},
   };
   const joiner = new Joiner(
-    { options: defaultOptions(), bootstrap: null, join, labels: {} },
+    { options: defaultOptions(), bootstrap: null, join, labels: {}, ...(ordinal && { ordinal }) },
     { ...systemEnvironment, preJoin, clock, random: () => 0 },
     silentLogger,
   );
@@ -151,4 +152,36 @@ describe('verifying the cluster ID', () => {
     if (passes) await check;
     else await expect(check).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
   });
+});
+
+describe('checking the disk of a node with an ordinal', () => {
+  const seeds = { 'a:1': ['a:1'], 'all:1': ['b:1', 'c:1'] };
+  const refused = { kind: 'refused', code: 'NO_LEADER', message: 'no leader' };
+
+  it.each([IDENTITY, null])('sends the ordinal and the identity %j', async (disk) => {
+    const { joiner, preJoin } = setup(seeds, () => ({ kind: 'disk', status: 'unknown' }), 2);
+    const call = vi.spyOn(preJoin, 'call');
+    expect(await joiner.fetchDiskStatus(disk)).toBe('unknown');
+    const request = { kind: 'disk', clusterName: 'default', ordinal: 2, disk };
+    expect(call.mock.calls[0]?.[1]).toEqual(request);
+  });
+
+  it('gets an answer although one seed hangs and another refuses', async () => {
+    const responses: Record<string, unknown> = {
+      'a:1': new Promise(() => undefined),
+      'b:1': refused,
+      'c:1': { kind: 'disk', status: 'removed' },
+    };
+    const { joiner } = setup(seeds, (record) => responses[record], 2);
+    expect(await joiner.fetchDiskStatus(IDENTITY)).toBe('removed');
+  });
+
+  it.each([undefined, refused, { kind: 'disk', status: 'other' }])(
+    'has no status if every seed responds with %j',
+    async (response) => {
+      const { joiner, called } = setup(seeds, () => response, 2);
+      expect(await joiner.fetchDiskStatus(IDENTITY)).toBeNull();
+      expect(called).toEqual(['a:1', 'b:1', 'c:1']);
+    },
+  );
 });

@@ -1,9 +1,10 @@
 /** How channels resolve their addresses. */
-import { connectivityState } from '@grpc/grpc-js';
+import { Channel, connectivityState, credentials } from '@grpc/grpc-js';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { openChannel } from '../../src/client/connection.js';
 import { hostResolver } from '../../src/common/host-resolver.js';
+import { DIRECT_CONNECTION, grpcTarget } from '../../src/rpc/grpc-target.js';
 import { startFakeNode } from '../client/support/fake-node.js';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -39,3 +40,18 @@ it.each(['127.0.0.1', 'localhost'])(
     expect(closed!.getConnectivityState(false)).toBe(connectivityState.SHUTDOWN);
   },
 );
+
+it('reports an IP address again to a channel that has been idle', async () => {
+  const node = await startFakeNode();
+  onTestFinished(() => node.close());
+  const channel = new Channel(grpcTarget(node.address), credentials.createInsecure(), {
+    ...DIRECT_CONNECTION,
+    'grpc.client_idle_timeout_ms': 1_000,
+  });
+  onTestFinished(() => channel.close());
+  const state = (shouldConnect: boolean) =>
+    expect.poll(() => channel.getConnectivityState(shouldConnect), { timeout: 10_000 });
+  await state(true).toBe(connectivityState.READY);
+  await state(false).toBe(connectivityState.IDLE);
+  await state(true).toBe(connectivityState.READY);
+});
