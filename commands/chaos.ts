@@ -3,7 +3,8 @@ import { Flags } from '@oclif/core';
 import { credentialsFromFlags, durationFlag, loginFlags } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
 import { flushAndExit, runUntilSignal } from '../src/cli/exit.js';
-import { chaosReportToJson, formatChaosReport, type Verdict } from '../src/tools/chaos/report.js';
+import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
+import type { Verdict } from '../src/tools/chaos/verdict.js';
 import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
 
 const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULTS' });
@@ -90,7 +91,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     const { flags } = this;
     const [{ runChaos }, { parseRate }, { FAULT_KINDS }] = await Promise.all([
       import('../src/tools/chaos/run.js'),
-      import('../src/tools/chaos/faults.js'),
+      import('../src/tools/chaos/schedule.js'),
       import('../src/launcher/fault-injector.js'),
     ]);
     const request = {

@@ -15,9 +15,8 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   };
 
   async run(): Promise<void> {
-    const { clusterStatus, logSources, printLogs } = await import(
-      '../../src/launcher/operations.js'
-    );
+    const { clusterStatus } = await import('../../src/launcher/operations.js');
+    const { logSources, printLogs } = await import('../../src/launcher/logs.js');
     const sources = logSources(await clusterStatus(this.cluster), this.args.node);
     // A label would make the line invalid JSON, and JSON lines already identify their node.
     const omitLabel = sources.length === 1 || this.structured;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createHistogram } from 'node:perf_hooks';
-import { recordLatency } from '../../src/tools/bench/load.js';
+import { recordLatency } from '../../src/tools/bench/latency.js';
 import { FOUR_SHARDS, TempCluster } from '../lib/cluster.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';

@@ -6,9 +6,9 @@ import {
   type OptionSpec,
   type OptionValue,
 } from '../../src/config/option-spec.js';
+import { describeRange } from '../../src/config/parse.js';
 import { OPTION_NAMES, optionSpec } from '../../src/config/specs.js';
 import { formatByteSize } from '../../src/config/units.js';
-import { describeRange } from '../../src/config/validate.js';
 
 const HEADER = `# Every option of \`rkv serve\` with its default. Do not edit: this file is generated from
 # src/config/specs.ts by \`npm run gen:docs\`.

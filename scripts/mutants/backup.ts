@@ -1,6 +1,6 @@
 import type { Mutant, TestDetector } from './mutant.js';
 
-const PART = 'src/cluster/backup/backup-service.ts';
+const PART = 'src/cluster/backup/backup-part.ts';
 const scenario = (test: string): TestDetector => ({
   file: 'test/sim/scenarios/backup.test.ts',
   test,

@@ -9,7 +9,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
     name: 'trees: a recreated key reuses its tree ID',
     edits: [
       {
-        file: 'src/kv/evaluation/evaluator.ts',
+        file: 'src/kv/evaluation/key-writes.ts',
         find: 'newTreeId(source.revision, index)',
         replace: 'newTreeId(1, index)',
       },

@@ -3,7 +3,7 @@
  */
 import { currentProgram } from '../launcher/child.js';
 import { fallbackHome, rkvHome } from '../launcher/home.js';
-import { loadClusterSpec, type SpecFlags } from '../launcher/plan.js';
+import { loadClusterSpec, type SpecFlags } from '../launcher/spec.js';
 import { up } from '../launcher/up.js';
 import type { ClusterView } from '../launcher/view.js';
 import { setShutdownHook } from './exit.js';

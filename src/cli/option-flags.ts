@@ -1,8 +1,8 @@
 /** Generates command-line flags from the option specs. */
 import { Flags } from '@oclif/core';
 import { envVarName, flagName, type OptionSpec, type OptionValue } from '../config/option-spec.js';
+import { parseOption } from '../config/parse.js';
 import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs.js';
-import { parseOption } from '../config/validate.js';
 
 function helpGroupFor(name: OptionName): string {
   if (/^(listen|advertise|insecure)[A-Z]/.test(name)) return 'ADDRESSES';

@@ -3,9 +3,10 @@ import { RkvError } from '../api/errors.js';
 import type { Setting } from '../api/status.js';
 import type { LoadedOptions } from './load.js';
 import type { Options } from './options.js';
+import { parseOption } from './parse.js';
 import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './specs.js';
 import { didYouMean } from './suggest.js';
-import { parseOption, validateConstraints } from './validate.js';
+import { validateConstraints } from './validate.js';
 
 export interface LocalConfig {
   /** The resolved value of every option. */

@@ -9,10 +9,10 @@ import { RkvError } from '../api/errors.js';
 import { parseAddress, splitAddress } from '../common/address.js';
 import { envVarName, flagName, LISTENERS, OFF, type OptionValue } from './option-spec.js';
 import { defaultOptions, deriveLimits, type Options } from './options.js';
+import { parseOption } from './parse.js';
 import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './specs.js';
 import { didYouMean } from './suggest.js';
 import {
-  parseOption,
   validateAdvertisedAddresses,
   validateConstraints,
   validateListenAddresses,

@@ -2,7 +2,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
-import { isAddress } from './validate.js';
+import { isAddress } from './parse.js';
 import { isList, isMap, type YamlNode } from './yaml.js';
 
 const MAX_LABEL_CHARS = 63;

@@ -13,18 +13,20 @@ import { mapInSteps, runToEnd, type Steps } from '../common/steps.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { keyBucket } from '../shard/slot.js';
 import type { KeyRef } from '../storage/store/types.js';
+import {
+  CHECKPOINT_KEY,
+  IMPORT,
+  type ImportHeader,
+  MISPLACED_IMPORT,
+  parseImportHeader,
+} from './commands/import.js';
 import { type CommandSpec, fitsArity, isWrite, keyIndexes } from './commands/spec.js';
 import { findSpec } from './commands/table.js';
 import {
   ATOMIC,
-  CHECKPOINT_KEY,
   decodeExec,
   EXEC,
-  IMPORT,
-  type ImportHeader,
   MISPLACED_ATOMIC,
-  MISPLACED_IMPORT,
-  parseImportHeader,
   type Watched,
 } from './commands/transaction.js';
 import { unsupportedCommandText } from './commands/unsupported.js';

@@ -11,9 +11,10 @@ import { must } from '../common/assert.js';
 import type { Program } from './child.js';
 import { removeDataDirs, requireUnusedDataDirs } from './data-dirs.js';
 import { clusterDir, type Environment, makeTempDir } from './home.js';
-import { loadClusterSpec, planCluster, type SpecFlags } from './plan.js';
+import { planCluster } from './plan.js';
 import { tryReadRecord } from './record.js';
 import { type ClientSecurity, readClientFiles } from './security.js';
+import { loadClusterSpec, type SpecFlags } from './spec.js';
 import { Supervisor } from './supervisor.js';
 import { clusterEnvironment } from './view.js';
 

@@ -18,16 +18,11 @@ import { loadSpawn, type Program, resolveNodeOptions, spawnDetached } from './ch
 import { sendControlRequest } from './control.js';
 import { requireClusterData, requireUnusedDataDirs } from './data-dirs.js';
 import { clusterLockPath, makeClusterDir } from './home.js';
-import {
-  type ClusterPlan,
-  type ClusterSpec,
-  type PlanSettings,
-  planCluster,
-  requireMatchingSpec,
-} from './plan.js';
+import { type ClusterPlan, type PlanSettings, planCluster, requireMatchingSpec } from './plan.js';
 import type { Probe } from './readiness.js';
 import { checkReadyFilesWritable, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, isSupervised, readRecord } from './record.js';
+import type { ClusterSpec } from './spec.js';
 import { logSupervisor, Supervisor } from './supervisor.js';
 import type { ClusterView } from './view.js';
 

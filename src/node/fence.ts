@@ -7,7 +7,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
-import type { Fence } from '../cluster/membership/data-dir.js';
+import type { Fence } from '../cluster/membership/identity-file.js';
 import { CommitConflictError, LogRollbackError } from '../raft/errors.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';

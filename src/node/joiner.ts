@@ -7,7 +7,8 @@
  */
 
 import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
-import type { AssignedIdentity, Identity } from '../cluster/membership/data-dir.js';
+import type { AssignedIdentity } from '../cluster/membership/data-dir.js';
+import type { Identity } from '../cluster/membership/identity-file.js';
 import {
   type DiskStatus,
   type JoinRequest,

@@ -10,7 +10,7 @@ import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
 import { BlockingService } from '../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../cluster/context.js';
-import { formerReplicasByGroup } from '../cluster/membership/data-dir.js';
+import { formerReplicasByGroup } from '../cluster/membership/identity-file.js';
 import { bootstrapClusterId } from '../cluster/membership/initial-groups.js';
 import { handleJoinRequest } from '../cluster/membership/join-handler.js';
 import { MetaClient } from '../cluster/metadata/meta-client.js';
@@ -26,8 +26,9 @@ import { ScriptCache } from '../cluster/router/script-cache.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
+import { defineLockCheck } from '../cluster/txn/long/lock-memory.js';
 import { LongCommandService } from '../cluster/txn/long/long-command-service.js';
-import { defineLockCheck, LongCommands } from '../cluster/txn/long/long-commands.js';
+import { LongCommands } from '../cluster/txn/long/long-commands.js';
 import { KeyChangeFeed } from '../cluster/watch/key-change-feed.js';
 import { WatchService } from '../cluster/watch/watch-service.js';
 import { pollUntil } from '../common/clock.js';
@@ -59,18 +60,14 @@ import { onRaftStoreFatal } from './fence.js';
 import { Joiner } from './joiner.js';
 import { raftStoreLimits, usesLeases } from './limits.js';
 import { createLoadMeter } from './load-meter.js';
-import {
-  type LocalState,
-  openLocalState,
-  scheduleRebuild,
-  shouldRebuildStore,
-} from './local-state.js';
+import { type LocalState, openLocalState } from './local-state.js';
 import { startMemoryAccounting } from './memory.js';
 import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
 import { startScrubber } from './scrubber.js';
+import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */

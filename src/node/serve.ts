@@ -1,18 +1,12 @@
 /**
- * Implements `rkv serve`: resolves options from flags, environment and file, and runs a node as a
- * process, with signals, the launcher's IPC channel and exit codes. Embedded nodes call `startNode`
- * directly.
+ * Implements `rkv serve`: resolves options from flags, environment and file, and starts the node.
  */
 
 import { readFile } from 'node:fs/promises';
-import { setFlagsFromString } from 'node:v8';
-import { RkvError, toRkvError } from '../api/errors.js';
+import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
-import { raceTimeout } from '../common/abort.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
-import { createLog, type Log, type Logger } from '../common/logging/logger.js';
-import { onSignals, signalExitCode } from '../common/process.js';
-import { type ChildReport, reportToParent, toErrorReport } from '../config/launcher-ipc.js';
+import { createLog, type Logger } from '../common/logging/logger.js';
 import { type LoadedOptions, loadOptions } from '../config/load.js';
 import {
   bootstrapFromYaml,
@@ -22,7 +16,6 @@ import {
   parseJoin,
   parseLabels,
 } from '../config/membership.js';
-import { HEAP_GROWTH_PERCENT } from '../config/memory.js';
 import type { OptionValue } from '../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../config/options.js';
 import { isOptionName, type OptionName } from '../config/specs.js';
@@ -32,7 +25,8 @@ import { monitorMemory } from '../memory/gc.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { FaultInjector, handleLauncherRequests } from './faults.js';
 import { startWhenPortsFree, waitForListenHosts } from './listen-ports.js';
-import { JOIN_TIMEOUT_MS, type JoinOptions, type NodeOptions, type RunningNode } from './types.js';
+import { runNodeProcess } from './process.js';
+import { JOIN_TIMEOUT_MS, type JoinOptions, type NodeOptions } from './types.js';
 
 export interface ServeRequest {
   readonly file: string | undefined;
@@ -53,8 +47,6 @@ export interface ServeRequest {
 
 /** Twice the time for which Kubernetes caches a missing DNS record. */
 const LISTEN_HOST_TIMEOUT_MS = 60_000;
-
-const reportToLauncher = reportToParent<ChildReport>;
 
 /** Keys of a server config file that are not in the option table. */
 const SERVER_FILE_KEYS = ['labels', 'bootstrap', 'join'];
@@ -216,93 +208,4 @@ export async function capConnectionsToFileLimit(
       `${options.maxConnections}; raise ulimit -n`,
   );
   return { options: { ...options, maxConnections }, connectionCap: maxConnections };
-}
-
-/** Abandoning a slow shutdown is safe, because every acknowledged write is in the WAL. */
-const STOP_TIMEOUT_MS = 8000;
-/** The stop timeout after the launcher has exited. Short, because nothing waits for the node. */
-const ORPHAN_STOP_TIMEOUT_MS = 3000;
-/** A re-executed child gets Ctrl-C twice: from the terminal and forwarded by its parent. */
-const DUPLICATE_SIGNAL_MS = 1000;
-const LOG_FLUSH_MS = 300;
-
-/** A signal, the exit of the launcher, or the node's fatal error. */
-type ExitReason = NodeJS.Signals | 'orphaned' | RkvError;
-
-/**
- * Runs a node until it is stopped or fails. If it cannot start, reports that to the launcher and
- * rejects.
- *
- * @returns The exit code: 0 for SIGTERM or launcher exit, 128 + n for another signal, or the
- *   error's exit code if the node failed.
- */
-async function runNodeProcess(start: () => Promise<RunningNode>, log: Log): Promise<number> {
-  // WAL and store files are accessible to the owner only.
-  process.umask(0o077);
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
-  // Node defines this global as an accessor, which V8 calls at every use. It inlines a plain value.
-  Object.defineProperty(globalThis, 'Buffer', { value: Buffer, writable: true });
-  const exitReason = waitForExitReason();
-  let node: RunningNode | undefined;
-  // Exiting during startup is equivalent to a crash, which is safe.
-  void exitReason.then((reason) => node === undefined && process.exit(exitCodeFor(reason)));
-  try {
-    node = await start();
-  } catch (thrown) {
-    await reportToLauncher({ kind: 'failed', ...toErrorReport(thrown) });
-    throw thrown;
-  }
-  log.logger.info(
-    {
-      ...Object.fromEntries(Object.entries(node.addresses).filter(([, address]) => address)),
-      pid: process.pid,
-      try: `rkv status --endpoints ${node.addresses.grpc}`,
-    },
-    `node ${node.nodeId} is up`,
-  );
-  await reportToLauncher({ kind: 'ready', nodeId: node.nodeId, addresses: node.addresses });
-  const reason = await Promise.race([exitReason, node.failed]);
-  await shutDown(node, reason, log);
-  await log.sink.flush(LOG_FLUSH_MS);
-  return exitCodeFor(reason);
-}
-
-/** A failed or hanging shutdown must not keep the process alive. */
-async function shutDown(node: RunningNode, reason: ExitReason, { logger }: Log): Promise<void> {
-  if (reason instanceof RkvError) {
-    logger.error({ code: reason.code, exitCode: reason.exitCode }, reason.message);
-    return reportToLauncher({ kind: 'failed', ...toErrorReport(reason) });
-  }
-  if (reason === 'orphaned') logger.warn({}, 'the launcher has exited; stopping');
-  else logger.info({ signal: reason }, 'stopping');
-  const limitMs = reason === 'orphaned' ? ORPHAN_STOP_TIMEOUT_MS : STOP_TIMEOUT_MS;
-  const stopped = node.stop().then(() => 'stopped', toRkvError);
-  const outcome = await raceTimeout(stopped, limitMs, () => 'timeout');
-  if (outcome === 'timeout') logger.warn({ limitMs }, 'the node did not stop in time');
-  if (outcome instanceof RkvError) {
-    logger.error({ code: outcome.code }, `stopping failed: ${outcome.message}`);
-  }
-}
-
-function exitCodeFor(reason: ExitReason): number {
-  if (reason instanceof RkvError) return reason.exitCode;
-  return reason === 'SIGTERM' || reason === 'orphaned' ? 0 : signalExitCode(reason);
-}
-
-/** Resolves on the first signal or launcher disconnect. A later second signal exits immediately. */
-function waitForExitReason(): Promise<ExitReason> {
-  return new Promise((resolve) => {
-    let firstSignalAt: number | null = null;
-    onSignals((signal) => {
-      const now = performance.now();
-      if (firstSignalAt !== null && now - firstSignalAt > DUPLICATE_SIGNAL_MS) {
-        process.exit(signalExitCode(signal));
-      }
-      firstSignalAt ??= now;
-      resolve(signal);
-    });
-    if (process.channel !== undefined) {
-      process.once('disconnect', () => resolve('orphaned'));
-    }
-  });
 }

@@ -13,9 +13,10 @@ import {
   MAX_GROUP_MEMBERS,
   type Request,
 } from '../kv/request.js';
-import type { QueuedCommand, TrackedCommand } from './client.js';
+import type { QueuedCommand } from './client.js';
 import type { Ordering } from './ordering.js';
 import { type RegisteredCommand, register } from './registry.js';
+import type { TrackedCommand } from './tracker.js';
 
 const PLACEHOLDER_ENTRY = register({
   kind: 'local',

@@ -12,11 +12,11 @@
 import { RkvError } from '../api/errors.js';
 import { errorReply, isArrayReply, REPLY_LOST } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
-import { Waiter } from '../cluster/blocking/blocking-service.js';
+import { Waiter } from '../cluster/blocking/waiter.js';
 import type { Requester, Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { MonoMs } from '../common/time.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';
-import { acceptRepeatedChange } from '../kv/commands/scripting.js';
+import { acceptRepeatedChange } from '../kv/commands/functions.js';
 import type { Args } from '../kv/commands/spec.js';
 import {
   type CommandRequest,

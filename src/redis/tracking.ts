@@ -24,13 +24,8 @@ import { commandsOf } from '../kv/request.js';
 import { SelectorIndex } from '../kv/watch/selector.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import { BUCKETS, keyBucket } from '../shard/slot.js';
-import {
-  type Client,
-  type Clients,
-  type TrackedCommand,
-  Tracker,
-  type TrackingOptions,
-} from './client.js';
+import type { Client, Clients } from './client.js';
+import { type TrackedCommand, Tracker, type TrackingOptions } from './tracker.js';
 import type { RespServerOptions } from './types.js';
 
 const TICK_MS = 1000;

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { renderReference } from '../../scripts/docs/reference-yaml.js';
 import { loadOptions } from '../../src/config/load.js';
 import { defaultOptions } from '../../src/config/options.js';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 
 const CONFIGS = join(import.meta.dirname, '../../configs');
 const files = readdirSync(CONFIGS).filter((name) => name.endsWith('.yaml'));

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { sendControlRequest } from '../../src/launcher/control.js';
 import { callSupervisor, down, prune } from '../../src/launcher/operations.js';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
 import { readRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE_SERVE, misbehave, TestHome, waitUntil } from './support.js';
 

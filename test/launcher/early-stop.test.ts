@@ -1,7 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { loadClusterSpec, planCluster } from '../../src/launcher/plan.js';
+import { planCluster } from '../../src/launcher/plan.js';
 import { readRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { Supervisor } from '../../src/launcher/supervisor.js';
 import { FAKE_SERVE, TestHome } from './support.js';
 

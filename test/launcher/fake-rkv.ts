@@ -3,7 +3,7 @@
  * that always succeeds. `up` prints the cluster view and, in the foreground, keeps running.
  */
 import { currentProgram } from '../../src/launcher/child.js';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { supervise, up } from '../../src/launcher/up.js';
 import { FAKE_SERVE } from './support.js';
 

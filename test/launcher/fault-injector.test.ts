@@ -4,8 +4,8 @@ import { createConnection } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Fault } from '../../src/launcher/fault-injector.js';
 import { clusterStatus, healFaults, injectFault } from '../../src/launcher/operations.js';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
 import { readRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE_SERVE, TestHome, waitUntil } from './support.js';
 

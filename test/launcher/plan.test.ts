@@ -5,14 +5,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RkvError } from '../../src/api/errors.js';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import {
-  loadClusterSpec,
-  planCluster,
-  portLayouts,
-  type SpecFlags,
-} from '../../src/launcher/plan.js';
+import { planCluster, portLayouts } from '../../src/launcher/plan.js';
 import { bind, consecutivePorts, portsForNode } from '../../src/launcher/ports.js';
 import type { ClusterRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 
 let home: string;
 beforeAll(async () => {

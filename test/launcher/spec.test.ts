@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { loadClusterSpec, type SpecFlags } from '../../src/launcher/plan.js';
+import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 
 let dir: string;
 beforeAll(async () => {

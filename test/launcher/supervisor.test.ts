@@ -15,9 +15,9 @@ import {
   prune,
   stoppedClusters,
 } from '../../src/launcher/operations.js';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
 import { bind, portsForNode } from '../../src/launcher/ports.js';
 import { readRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { releaseBasePort, reserveBasePort } from '../integration/support.js';
 import { FAKE_SERVE, misbehave, TestHome, waitUntil } from './support.js';

@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Program } from '../../src/launcher/child.js';
 import { clusterStatus } from '../../src/launcher/operations.js';
-import { loadClusterSpec, planCluster, type SpecFlags } from '../../src/launcher/plan.js';
+import { planCluster } from '../../src/launcher/plan.js';
 import type { Probe } from '../../src/launcher/readiness.js';
 import { readRecord } from '../../src/launcher/record.js';
+import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 import { Supervisor } from '../../src/launcher/supervisor.js';
 
 export const FAKE_SERVE: Program = {

@@ -5,12 +5,12 @@ import { link, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { loadClusterSpec } from '../../src/launcher/plan.js';
 import {
   checkReadyFilesWritable,
   removeFiles,
   writeReadyFiles,
 } from '../../src/launcher/ready-files.js';
+import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE_SERVE, misbehave } from './support.js';
 

@@ -27,16 +27,8 @@ import {
 } from './cluster-view.js';
 import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
-import {
-  forecastSplits,
-  MOVE_REASONS,
-  nextLeaderTransfers,
-  nextMoves,
-  planAll,
-  replaceLostVoter,
-  replacementSuffix,
-  simulateSteps,
-} from './plan.js';
+import { MOVE_REASONS, replaceLostVoter, replacementSuffix } from './placement.js';
+import { forecastSplits, nextLeaderTransfers, nextMoves, planAll, simulateSteps } from './plan.js';
 import { SPLIT_REASONS } from './splits.js';
 
 const TIMEOUT_MS = 2_000;

@@ -15,7 +15,8 @@ import type { PeerHello, PeerProcess, RefusalReason } from '../../rpc/transport/
 import type { LogIndex, NodeId } from '../../shard/ids.js';
 import { findNode } from '../metadata/cluster-metadata.js';
 import type { MetadataState } from '../metadata/metadata-state.js';
-import type { DataDir, PeerBoot } from './data-dir.js';
+import type { DataDir } from './data-dir.js';
+import type { PeerBoot } from './identity-file.js';
 
 export interface PeerValidatorDeps {
   readonly self: NodeId;

@@ -6,7 +6,7 @@ import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../api/request.js'
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
-import { isFunctionCall } from '../../kv/commands/scripting.js';
+import { isFunctionCall } from '../../kv/commands/functions.js';
 import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
 import { readRequestId, writeRequestId } from '../../kv/entry/request-ids.js';

@@ -5,7 +5,7 @@ import { isErrorReply, replyError } from '../../api/reply.js';
 import type { Clock } from '../../common/clock.js';
 import { formatInteger } from '../../common/decimal.js';
 import type { MonoMs } from '../../common/time.js';
-import { FETCH_FUNCTIONS, type FetchedFunctions } from '../../kv/commands/scripting.js';
+import { FETCH_FUNCTIONS, type FetchedFunctions } from '../../kv/commands/functions.js';
 import type { FunctionLibrary } from '../../kv/handler/txn.js';
 import { functionId, hasFlag } from '../../kv/scripting/function-store.js';
 import { LEASE_MS } from './cache-invalidation.js';

@@ -17,11 +17,10 @@ import { bulk, isArrayReply, isErrorReply, OK, type Reply } from '../../api/repl
 import { type Command, LINEARIZABLE } from '../../api/request.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { arg } from '../../kv/commands/args.js';
+import { changesLibraries, isFunctionCall } from '../../kv/commands/functions.js';
 import {
-  changesLibraries,
   FETCH_SCRIPTS,
   type FetchedScripts,
-  isFunctionCall,
   scriptKeyIndexes,
 } from '../../kv/commands/scripting.js';
 import {

@@ -5,6 +5,7 @@ import { mapReply, OK, pairsReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
+import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
 import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, wrongArity } from '../handler/errors.js';
 import { type Element, HASH, type Txn } from '../handler/txn.js';
@@ -19,7 +20,7 @@ import {
 } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
 import { arg, atLeastArg, int64Arg, optionToken, randomCountArgs } from './args.js';
-import { addFloats, addIntegers, LONG_DOUBLE_ZERO, longDouble } from './arithmetic.js';
+import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import {
   allowsExpiry,
   EXPIRY_CONDITIONS,

@@ -5,14 +5,7 @@ import { toByteKey } from '../../common/bytes.js';
 import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../handler/errors.js';
 import type { Txn } from '../handler/txn.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from '../types/stream.js';
-import {
-  ConsumerGroup,
-  isReferencePolicy,
-  keepReferences,
-  type ReferencePolicy,
-  releaseEntry,
-  trimEntries,
-} from '../types/stream-group.js';
+import { ConsumerGroup } from '../types/stream-group.js';
 import {
   formatId,
   idTime,
@@ -22,6 +15,13 @@ import {
   type StreamId,
   streamId,
 } from '../types/stream-id.js';
+import {
+  isReferencePolicy,
+  keepReferences,
+  type ReferencePolicy,
+  releaseEntry,
+  trimEntries,
+} from '../types/stream-references.js';
 import { arg, atLeastArg, int64Arg, integerArg, optionToken } from './args.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, oneKey } from './spec.js';
 

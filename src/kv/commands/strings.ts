@@ -6,6 +6,7 @@ import { bulk, mapReply, OK, type Reply } from '../../api/reply.js';
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger, parseSafeInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/time.js';
+import { LONG_DOUBLE_ZERO } from '../encodings/long-double.js';
 import { mapToReplies } from '../handler/bulk.js';
 import {
   CommandError,
@@ -16,7 +17,7 @@ import {
 } from '../handler/errors.js';
 import { type Key, STRING, type Txn } from '../handler/txn.js';
 import { arg, countedKeys, int64Arg, integerArg, optionToken } from './args.js';
-import { addFloats, addIntegers, LONG_DOUBLE_ZERO, longDouble } from './arithmetic.js';
+import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import { isTimeUnit, positiveExpiry, type TimeUnit, UNIT_DESCRIPTIONS } from './expiry.js';
 import { deleteAndNotify, expireAndNotify, setAndNotify } from './notify.js';
 import { type Args, type CommandSpec, flagsAndAcl, KEY_SPECS, movable, oneKey } from './spec.js';

@@ -7,9 +7,11 @@ import { BIT_COMMANDS } from './bits.js';
 import { BLOCKING_COMMANDS } from './blocking.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
+import { functionCommands } from './functions.js';
 import { GEO_COMMANDS } from './geo.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
+import { IMPORT_COMMANDS } from './import.js';
 import { JSON_COMMANDS } from './json.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
@@ -51,7 +53,9 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_GROUP_COMMANDS,
   ...JSON_COMMANDS,
   ...scriptingCommands((name) => findSpec(name)),
+  ...functionCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
+  ...IMPORT_COMMANDS,
 ];
 
 const byName = new Map(COMMAND_TABLE.map((spec) => [spec.name, spec]));

@@ -13,24 +13,13 @@ import { fromRecorded, OK, type RecordedResult, type Result, toRecorded } from '
 import type { RequestId } from '../../api/request.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../api/watch.js';
 import { unreachable } from '../../common/assert.js';
-import { EMPTY_BYTES } from '../../common/bytes.js';
-import { mapKey } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
-import { newTreeId } from '../../storage/store/encoding/keys.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
-import type {
-  BucketReply,
-  DatabaseClear,
-  KeyWrite,
-  TreeWrite,
-  WriteBatch,
-} from '../entry/types.js';
+import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
-import type { Mutation } from '../handler/source.js';
-import { NONE, STRING } from '../handler/txn.js';
 import {
   completed,
   isRequest,
@@ -42,7 +31,7 @@ import {
 import { declaredLocks } from '../participant/declared-locks.js';
 import { fromKeyId, type IntentReply, type KeyId, toKeyId } from '../participant/intent.js';
 import { NO_LOCKS } from '../participant/lock-scope.js';
-import { type Lock, LockTable, type Reservations } from '../participant/lock-table.js';
+import { type Lock, LockTable } from '../participant/lock-table.js';
 import {
   type Blocked,
   type Effects,
@@ -52,6 +41,7 @@ import {
   type QueuedWaiter,
   type Refusal,
 } from '../participant/participant.js';
+import type { Reservations } from '../participant/reservations.js';
 import { type CommandRequest, coveredBuckets, type Request } from '../request.js';
 import { type Completed, type RouteResult, replied } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
@@ -59,9 +49,9 @@ import type { Sessions } from '../sessions/sessions.js';
 import { toStoredResult } from '../sessions/stored-result.js';
 import { recordBytes } from '../sessions/table.js';
 import type { StateMachine } from '../state-machine.js';
-import { leafBytesFor, toTreeResult } from '../tree-write.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
 import { checkFence, fenceRole, isImportRole } from './fence.js';
+import { toKeyWrites } from './key-writes.js';
 import { ProposedState } from './proposed-state.js';
 import { RestoreOperations } from './restore-operations.js';
 import {
@@ -592,61 +582,4 @@ export class Evaluator {
     this.#proposed.add(batch);
     return { kind: 'evaluated', outcome: replied(result), batches: [batch], bytes };
   }
-}
-
-const keyId = ({ database, key }: KeyRef): string => mapKey(`${database}:${key}`);
-const isSameKey = (a: KeyRef, b: KeyRef): boolean => a.key === b.key && a.database === b.database;
-
-/** Turns mutations into key writes. `source` must still show the state they were computed from. */
-function toKeyWrites(mutations: readonly Mutation[], source: ShardSource): KeyWrite[] {
-  let renamed: Set<string> | undefined;
-  for (const mutation of mutations) {
-    const base = mutation.kind === 'tree' ? mutation.base : null;
-    if (base === null || isSameKey(base, mutation.ref)) continue;
-    renamed ??= new Set();
-    renamed.add(keyId(base));
-  }
-  return mutations.map((mutation, index) => {
-    const { kind, ref } = mutation;
-    const previous = source.appliedMeta(ref);
-    return {
-      bucket: ref.bucket,
-      database: ref.database,
-      key: ref.key,
-      type: kind === 'string' ? STRING : kind === 'tree' ? mutation.type : NONE,
-      expiresAt: kind === 'delete' ? null : mutation.expiresAt,
-      value: kind === 'string' ? mutation.value : kind === 'tree' ? mutation.header : EMPTY_BYTES,
-      patches: kind === 'string' ? mutation.patches : null,
-      tree: kind === 'tree' ? toTreeWrite(mutation, index, source) : null,
-      treeMoved: renamed?.has(keyId(ref)) ?? false,
-      previous,
-      expiredRevision: kind === 'delete' ? mutation.expiredRevision : undefined,
-    };
-  });
-}
-
-function toTreeWrite(
-  mutation: Extract<Mutation, { kind: 'tree' }>,
-  index: number,
-  source: ShardSource,
-): TreeWrite {
-  const { type, header, nextElementExpiry, stringLength, edits, isPartial, change } = mutation;
-  const base: TreeWrite['base'] =
-    mutation.base === null
-      ? {
-          kind: 'new',
-          id: newTreeId(source.revision, index),
-          leafBytes: leafBytesFor(type, source.pageBytes),
-        }
-      : { kind: 'key', ref: mutation.base };
-  const write = { base, nextElementExpiry, stringLength, edits };
-  const result = toTreeResult(source, write, header, change);
-  return {
-    base,
-    nextElementExpiry,
-    stringLength,
-    edits,
-    isPartial: isPartial || undefined,
-    result,
-  };
 }

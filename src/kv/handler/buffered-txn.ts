@@ -22,9 +22,10 @@ import { NameMap, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';
 import { keyBucket } from '../../shard/slot.js';
+import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
-import { ATOMIC, runAtomic, runImport, runOnce } from '../commands/transaction.js';
+import { ATOMIC, runAtomic, runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
 import {
   ARGUMENT_STEPS,

@@ -42,9 +42,9 @@ import {
   type LockTable,
   selectResolved,
   toMarker,
-  type Waiter,
 } from './lock-table.js';
 import { RemoteReads } from './remote-reads.js';
+import type { Waiter } from './reservations.js';
 
 /** A write that must wait. */
 export interface Blocked {

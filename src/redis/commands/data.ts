@@ -5,7 +5,7 @@
 
 import { type AggregateReply, bulk, mapReply, unwrapReply } from '../../api/reply.js';
 import { type ScriptKind, scriptKind } from '../../cluster/txn/long/long-command-service.js';
-import { FUNCTION_STATS } from '../../kv/commands/scripting.js';
+import { FUNCTION_STATS } from '../../kv/commands/functions.js';
 import { COMMAND_TABLE } from '../../kv/commands/table.js';
 import { commandOwner } from '../../server/admin.js';
 import type { ContainerSpec, DataSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';

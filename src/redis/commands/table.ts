@@ -3,15 +3,19 @@
 import { BACKUP, CATEGORIES, CLUSTER_ADMIN } from '../../api/acl-rules.js';
 import type { RespSpec } from '../registry.js';
 import { ACL } from './acl.js';
+import { CLIENT } from './client.js';
 import { CLUSTER, READ_MODE_SPECS } from './cluster.js';
 import { COMMAND } from './command.js';
-import { CLIENT, CONNECTION_SPECS } from './connection.js';
+import { CONFIG } from './config.js';
+import { CONNECTION_SPECS } from './connection.js';
 import { withDataCommands } from './data.js';
-import { CONFIG, INFO_SPECS, LATENCY, MEMORY, SLOWLOG } from './info.js';
+import { DEBUG_SPEC } from './debug.js';
+import { INFO_SPECS, MEMORY } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
+import { LATENCY, SLOWLOG } from './latency.js';
 import { PUBSUB_SPECS } from './pubsub.js';
 import { sentinelPortSpecs } from './sentinel.js';
-import { DEBUG_SPEC, MODULE, REJECTED_SPECS, SERVER_SPECS } from './server.js';
+import { MODULE, REJECTED_SPECS, SERVER_SPECS } from './server.js';
 import { TRANSACTION_SPECS } from './transactions.js';
 
 /** The commands of the data ports. */

@@ -3,7 +3,8 @@
 import { adminCommand, BACKUP, CLUSTER_ADMIN } from '../../api/acl-rules.js';
 import type { RkvError } from '../../api/errors.js';
 import { run } from '../../kv/access/access.js';
-import { FETCH_FUNCTIONS, FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
+import { FETCH_FUNCTIONS } from '../../kv/commands/functions.js';
+import { FETCH_SCRIPTS } from '../../kv/commands/scripting.js';
 import { type CommandRequest, commandsOf, type Request } from '../../kv/request.js';
 import { METHODS } from '../../rpc/codec/generated/admin-schema.js';
 import type { Caller } from './caller.js';

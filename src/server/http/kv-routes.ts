@@ -1,11 +1,10 @@
-/** The key-value and watch routes. JSON responses have the same shapes as the CLI's. */
+/** The key-value routes. JSON responses have the same shapes as the CLI's. */
 
-import { once } from 'node:events';
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Static, Type } from '@sinclair/typebox';
 import type { FastifyRequest } from 'fastify';
 import { COMPARE_OPERATORS, operationJson } from '../../api/conditional-txn.js';
-import { RkvError, toRkvError, withResumeToken } from '../../api/errors.js';
+import { RkvError } from '../../api/errors.js';
 import {
   bytesField,
   decodeBytesField,
@@ -15,17 +14,13 @@ import {
   notFoundJson,
   scanItemJson,
   valueJson,
-  watchMessageJson,
 } from '../../api/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { LINEARIZABLE } from '../../api/request.js';
-import type { WatchMessage } from '../../api/watch.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
-import { apiStatus } from '../api.js';
 import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
-import { listPayload, overloaded } from './flow-control.js';
-import { problemJson } from './problem.js';
+import { listPayload } from './flow-control.js';
 import {
   type App,
   nullable,
@@ -49,7 +44,7 @@ const tags = [KV_TAG];
 const oneOf = <T extends string>(choices: readonly T[]) =>
   Type.Union(choices.map((text) => Type.Literal(text)));
 
-const WriteQuery = strict({
+export const WriteQuery = strict({
   ...TIMEOUT_QUERY,
   database: Type.Optional(Type.Integer({ description: 'Database, 0 to 15.', default: 0 })),
 });
@@ -409,79 +404,3 @@ const decodeKey = (item: Static<typeof Keys>['keys'][number]): Buffer =>
   typeof item === 'string'
     ? decodeBytesField('key', item)
     : decodeBytesField('key', item.key, item.keyBase64);
-
-const EVENT_STREAM = 'text/event-stream';
-const EVENT_HEADERS = {
-  'content-type': EVENT_STREAM,
-  'cache-control': 'no-store, no-transform',
-  // Stops nginx from holding events back.
-  'x-accel-buffering': 'no',
-  // A connection that became idle during shutdown would delay it.
-  connection: 'close',
-};
-
-const Events = Type.String({
-  description:
-    'Events named put, delete, expire, flush, created, synced or progress, with a resume token as ' +
-    'the ID and JSON as the data. A final event named error holds problem details and resumeToken.',
-});
-
-const formatEvent = (message: WatchMessage): string =>
-  `event: ${message.type}\nid: ${message.token}\ndata: ${JSON.stringify(watchMessageJson(message))}\n\n`;
-
-/** Sends server-sent events (HTML Living Standard, section 9.2). */
-export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions): void {
-  app.get('/v1/watch', {
-    exposeHeadRoute: false,
-    schema: {
-      tags: ['Watch'],
-      operationId: 'watch',
-      summary: 'Stream the changes to a key or prefix as server-sent events',
-      querystring: strict({
-        key: optionalText('The key to watch.'),
-        prefix: optionalText('Replaces `key`. An empty prefix matches every key.'),
-        initial: optionalFlag('Start with the existing keys. Ignored when resuming.'),
-        resume: optionalText('Continue after the event with this token.'),
-        database: WriteQuery.properties.database,
-      }),
-      headers: Type.Object({ 'last-event-id': optionalText('Overrides `resume`.') }),
-      response: responses({ content: { [EVENT_STREAM]: { schema: Events } } }),
-    },
-    async handler({ caller, query, headers, socket }, reply) {
-      const { key, prefix, initial, database = 0 } = query;
-      if ((key === undefined) === (prefix === undefined))
-        throw new RkvError('USAGE', 'pass exactly one of ?key= and ?prefix=');
-      const request = {
-        database,
-        key: Buffer.from(key ?? prefix!, 'latin1'),
-        isPrefix: key === undefined,
-        initial,
-        resumeToken: headers['last-event-id'] || query.resume,
-      };
-      const response = reply.raw;
-      const ended = new AbortController();
-      const { signal } = ended;
-      response.once('close', () => ended.abort());
-      if (response.destroyed) ended.abort();
-      let token: string | undefined;
-      try {
-        for await (const batch of watches.open(caller, request, signal)) {
-          if (!response.headersSent) reply.hijack().raw.writeHead(200, EVENT_HEADERS);
-          const text = await app.scheduler.runTimed(() => batch.map(formatEvent).join(''));
-          if (!app.connections.reserve(socket, text.length))
-            throw withResumeToken(overloaded(), token);
-          token = batch.at(-1)?.token;
-          if (!response.write(text)) await once(response, 'drain', { signal });
-          app.connections.release(socket);
-        }
-      } catch (thrown) {
-        if (!response.headersSent) throw thrown;
-        if (signal.aborted) return;
-        const error = toRkvError(thrown);
-        if (error.code === 'INTERNAL') logger.error({ error: error.message }, 'watch failed');
-        response.write(`event: error\ndata: ${problemJson(error, apiStatus(error).http)}\n\n`);
-      }
-      reply.hijack().raw.end();
-    },
-  });
-}

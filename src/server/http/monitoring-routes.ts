@@ -1,20 +1,11 @@
 /** The health checks, the Prometheus endpoint and the history behind the dashboard's charts. */
 import { Type } from '@sinclair/typebox';
-import { type Metric, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
 import { RkvError } from '../../api/errors.js';
-import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
-import { LATENCY_BOUNDS_MS, LatencyHistogram } from '../../common/metrics.js';
-import { type NodeId, nodeId } from '../../shard/ids.js';
-import {
-  METRICS,
-  type MetricDefinition,
-  type MetricSources,
-  type Series,
-} from '../metrics/definitions.js';
+import { LatencyHistogram } from '../../common/metrics.js';
+import type { MetricSources } from '../metrics/definitions.js';
+import { renderMetrics, sampleEventLoop } from '../metrics/exporter.js';
 import { type App, responses } from './schema.js';
-
-const EVENT_LOOP_SAMPLE_MS = 250;
-const PING_TIMEOUT_MS = 500;
 
 export function addHealthRoutes(app: App, isReady: () => boolean): void {
   const health = { tags: ['Health'], response: responses(Type.Object({ status: Type.String() })) };
@@ -65,68 +56,4 @@ export function addMonitoringRoutes(app: App, sources: MetricSources): void {
       return renderMetrics(sources, eventLoopDelay);
     },
   });
-}
-
-/** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
-function sampleEventLoop(clock: Clock, delay: LatencyHistogram): PeriodicTask {
-  let expectedAt: number | undefined;
-  return repeat(clock, async () => {
-    const now = clock.monotonic();
-    if (expectedAt !== undefined) delay.observe(Math.max(0, now - expectedAt));
-    expectedAt = now + EVENT_LOOP_SAMPLE_MS;
-    return EVENT_LOOP_SAMPLE_MS;
-  });
-}
-
-/**
- * Renders the Prometheus text format. Works without a quorum. An unresponsive peer delays it by at
- * most half a second.
- */
-async function renderMetrics(
-  sources: MetricSources,
-  eventLoopDelay: LatencyHistogram,
-): Promise<string> {
-  const { node, meta } = sources;
-  const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
-  const pings = peers.map(async (peer) => [peer, await roundTripMs(sources, peer)] as const);
-  const roundTripsMs = new Map(await Promise.all(pings));
-  const scrape = { ...sources, roundTripsMs, eventLoopDelay };
-  // A registry per scrape drops the series of shards that have left this node.
-  const registry = new Registry();
-  for (const definition of METRICS) {
-    const { name, help, type } = definition;
-    const values = definition.collect(scrape).flatMap((series) => toSamples(definition, series));
-    // prom-client's Histogram cannot be loaded with bucket counts, but a registry needs only `get`.
-    const metric = { name, get: () => ({ name, help, type, values }) };
-    registry.registerMetric(metric as unknown as Metric);
-  }
-  return registry.metrics();
-}
-
-async function roundTripMs(sources: MetricSources, peer: NodeId): Promise<number | null> {
-  const { clock, peers, raftStore } = sources;
-  if (!raftStore.heartbeats.isAlive(peer)) return null;
-  const sentAt = clock.monotonic();
-  return (await peers.ping(peer, null, PING_TIMEOUT_MS)) ? clock.monotonic() - sentAt : null;
-}
-
-function toSamples(
-  { name, labels: labelNames }: MetricDefinition,
-  [value, ...labelValues]: Series,
-) {
-  if (value === null) return [];
-  const labels = Object.fromEntries(labelNames.map((label, i) => [label, labelValues[i]]));
-  if (typeof value === 'number') return [{ metricName: name, labels, value }];
-  let cumulative = 0;
-  const buckets = Array.from(value.buckets, (count, i) => {
-    cumulative += count;
-    const boundMs = LATENCY_BOUNDS_MS[i];
-    const le = boundMs === undefined ? '+Inf' : boundMs / 1000;
-    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: cumulative };
-  });
-  return [
-    ...buckets,
-    { metricName: `${name}_sum`, labels, value: value.sumMs / 1000 },
-    { metricName: `${name}_count`, labels, value: value.count },
-  ];
 }

@@ -13,12 +13,13 @@ import { addAdminRoutes, addBackupRoutes } from './admin-routes.js';
 import { authorizeRequests, checkSameOrigin } from './authorize.js';
 import { addDashboardRoutes } from './dashboard-routes.js';
 import { Connections, limitBodies, serializePipelinedRequests } from './flow-control.js';
-import { addKvRoutes, addWatchRoute, KV_TAG } from './kv-routes.js';
+import { addKvRoutes, KV_TAG } from './kv-routes.js';
 import { addHealthRoutes, addMonitoringRoutes } from './monitoring-routes.js';
 import { rejectConnection, sendProblem, toRequestError } from './problem.js';
 import { type App, compileValidator, MAX_TIMEOUT_MS } from './schema.js';
 import type { HttpServer, HttpServerOptions } from './types.js';
 import { maskKey, parseQuery } from './url.js';
+import { addWatchRoute } from './watch-route.js';
 
 /** Fits the longest key with every byte percent-encoded, plus ordinary headers. */
 const MAX_HEADER_BYTES = 3 * MAX_KEY_BYTES + 16 * 1024;

@@ -3,7 +3,8 @@ import { RkvError } from '../../api/errors.js';
 import { isErrorReply } from '../../api/reply.js';
 import { failedWriteResult } from '../history-recorder.js';
 import { formatHistoryLine, type HistoryOut, type HistoryResult } from '../verify/history.js';
-import { keyName, type Operation, parseWriteId } from './load.js';
+import type { Operation } from './load.js';
+import { keyName, parseWriteId } from './workload.js';
 
 /** Values are recorded as their write ID, which is short and unique. */
 function toHistoryOut({ kind, reply }: Operation, runId: string): HistoryOut {

@@ -31,29 +31,24 @@ import {
   type ReplicaFinding,
   waitForAvailability,
 } from './checks.js';
-import {
-  affectedNodes,
-  describeFault,
-  injectFaults,
-  planFaults,
-  type Rates,
-  resolveRates,
-} from './faults.js';
+import { affectedNodes, describeFault, injectFaults } from './faults.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
 import { OperationGenerator } from './operations.js';
 import { runOrdering } from './ordering.js';
 import { RedisWorkloadClient } from './redis-client.js';
+import type { ChaosReport } from './report.js';
+import { reshardUntil } from './resharder.js';
+import { planFaults, type Rates, resolveRates } from './schedule.js';
+import { TransactionWorkload } from './transactions.js';
 import {
-  type ChaosReport,
   computeVerdict,
   type FaultCounts,
   type HistoryFinding,
   type OperationCounts,
   RECOVERY_MS,
   type Verification,
-} from './report.js';
-import { reshardUntil } from './resharder.js';
-import { startWatchers, TransactionWorkload } from './transactions.js';
+} from './verdict.js';
+import { startWatchers } from './watchers.js';
 import { Workload } from './workload.js';
 import type { Via, WorkloadClient } from './workload-client.js';
 

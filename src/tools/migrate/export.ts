@@ -6,8 +6,9 @@ import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
 import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
 import { readLibraries } from './libraries.js';
+import { writeNdjson } from './ndjson.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
-import { type KeyRecord, type Totals, writeNdjson } from './records.js';
+import type { KeyRecord, Totals } from './records.js';
 import { ifAllowed, withCompleteKeys } from './target.js';
 
 export interface ExportOptions {

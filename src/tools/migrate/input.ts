@@ -2,8 +2,9 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { fileError } from '../output-file.js';
+import { readNdjson } from './ndjson.js';
 import { rdbVersion, readRdb, verifyRdb } from './rdb-file.js';
-import { type ReadOptions, readNdjson, type SourceRecord, type Totals } from './records.js';
+import type { ReadOptions, SourceRecord, Totals } from './records.js';
 import { SeekableFile } from './seekable-file.js';
 
 /** Copies a pipe to a temporary file, so that it can be read more than once. */

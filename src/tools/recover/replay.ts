@@ -6,7 +6,7 @@
  * @see docs/adr/0033-recovery.md
  */
 
-import { formerReplicasByGroup } from '../../cluster/membership/data-dir.js';
+import { formerReplicasByGroup } from '../../cluster/membership/identity-file.js';
 import { initialMetadata } from '../../cluster/membership/initial-groups.js';
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { MetadataState, openStateMachine } from '../../cluster/metadata/metadata-state.js';

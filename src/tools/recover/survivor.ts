@@ -2,12 +2,8 @@
 import { join } from 'node:path';
 import { RkvError } from '../../api/errors.js';
 import { groupName } from '../../api/status.js';
-import {
-  type DataDir,
-  encodeIdentity,
-  readIdentity,
-  readPeerBoots,
-} from '../../cluster/membership/data-dir.js';
+import { type DataDir, readIdentity, readPeerBoots } from '../../cluster/membership/data-dir.js';
+import { encodeIdentity } from '../../cluster/membership/identity-file.js';
 import { hasLostFrames, isStaleCopy } from '../../cluster/membership/peer-validator.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { acquireLock } from '../../common/lockfile.js';

@@ -5,7 +5,7 @@ import {
   jobCopyProgress,
   jobStatus,
   queuedBytes,
-} from '../../../src/cluster/jobs/job-service.js';
+} from '../../../src/cluster/jobs/job-status.js';
 import type {
   ClusterMetadata,
   JobPlan,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { DataDir, PeerBoot } from '../../../src/cluster/membership/data-dir.js';
+import type { DataDir } from '../../../src/cluster/membership/data-dir.js';
+import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
 import { PeerRejections, PeerValidator } from '../../../src/cluster/membership/peer-validator.js';
 import type {
   ClusterMetadata,

@@ -8,7 +8,7 @@ import { clusterInvalidation, LEASE_MS } from '../../../src/cluster/router/cache
 import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import type { MonoMs } from '../../../src/common/time.js';
-import { FETCH_FUNCTIONS } from '../../../src/kv/commands/scripting.js';
+import { FETCH_FUNCTIONS } from '../../../src/kv/commands/functions.js';
 import { type CommandRequest, toRequest } from '../../../src/kv/request.js';
 import { META_GROUP } from '../../../src/shard/ids.js';
 import { command, MemoryKeyspace, plain, type Token } from '../../kv/support/memory-keyspace.js';

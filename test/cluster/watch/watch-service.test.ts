@@ -3,11 +3,8 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import type { WatchRequest } from '../../../src/api/watch.js';
 import { TokenCodec } from '../../../src/cluster/watch/token.js';
-import {
-  MAX_WATCHERS,
-  WatchService,
-  type WatchServiceDeps,
-} from '../../../src/cluster/watch/watch-service.js';
+import type { WatchServiceDeps } from '../../../src/cluster/watch/types.js';
+import { MAX_WATCHERS, WatchService } from '../../../src/cluster/watch/watch-service.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';

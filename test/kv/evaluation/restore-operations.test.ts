@@ -1,7 +1,7 @@
 /** Copies one shard's chunks into another, with steps that arrive late and twice. */
 import { beforeEach, expect, it } from 'vitest';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/api/limits.js';
-import { readChunks } from '../../../src/cluster/backup/backup-service.js';
+import { readChunks } from '../../../src/cluster/backup/read-chunks.js';
 import type { Operation } from '../../../src/kv/operation.js';
 import { toKeyId } from '../../../src/kv/participant/intent.js';
 import { encodeChunk, parseChunk } from '../../../src/rpc/codec/backup-chunk.js';

@@ -3,7 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { type Command, LINEARIZABLE } from '../../../src/api/request.js';
 import type { UserRecord } from '../../../src/api/users.js';
-import type { Waiter } from '../../../src/cluster/blocking/blocking-service.js';
+import type { Waiter } from '../../../src/cluster/blocking/waiter.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import { toRequest } from '../../../src/kv/request.js';

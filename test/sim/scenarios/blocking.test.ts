@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { isArrayReply, type Reply } from '../../../src/api/reply.js';
-import type { Waiter } from '../../../src/cluster/blocking/blocking-service.js';
+import type { Waiter } from '../../../src/cluster/blocking/waiter.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { SimNode } from '../node/sim-node.js';
 import { command } from './client.js';

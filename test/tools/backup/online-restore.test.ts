@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RESTORE_PROGRESS_KEY } from '../../../src/api/backup.js';
 import type { Command } from '../../../src/api/request.js';
-import { readChunks } from '../../../src/cluster/backup/backup-service.js';
+import { readChunks } from '../../../src/cluster/backup/read-chunks.js';
 import { runToEnd } from '../../../src/common/steps.js';
 import { decodeExec, EXEC, encodeExec } from '../../../src/kv/commands/transaction.js';
 import { keyBucket } from '../../../src/shard/slot.js';

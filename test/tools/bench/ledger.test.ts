@@ -2,12 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import type { Reply } from '../../../src/api/reply.js';
 import { historyLine, Ledger } from '../../../src/tools/bench/history.js';
-import {
-  createValueGenerator,
-  newRunId,
-  type Operation,
-  parseWriteId,
-} from '../../../src/tools/bench/load.js';
+import type { Operation } from '../../../src/tools/bench/load.js';
+import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/workload.js';
 
 const written: Reply = 'OK';
 const value = createValueGenerator(32, 1, 'test');

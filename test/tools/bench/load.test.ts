@@ -3,12 +3,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { Ledger } from '../../../src/tools/bench/history.js';
 import {
-  keyName,
   type LoadOptions,
   type LoadResult,
   type Operation,
   runLoad,
 } from '../../../src/tools/bench/load.js';
+import { keyName } from '../../../src/tools/bench/workload.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
 

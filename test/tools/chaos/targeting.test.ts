@@ -4,10 +4,9 @@ import {
   affectedNodes,
   chooseVictim,
   describeFault,
-  type PlannedFault,
   resolveFault,
-  type FaultSpec as TimedSpec,
 } from '../../../src/tools/chaos/faults.js';
+import type { PlannedFault, FaultSpec as TimedSpec } from '../../../src/tools/chaos/schedule.js';
 
 type Untimed<Spec> = Spec extends unknown ? Omit<Spec, 'forMs'> : never;
 type FaultSpec = Untimed<TimedSpec>;

@@ -4,12 +4,14 @@ import type { FaultKind } from '../../../src/launcher/fault-injector.js';
 import {
   type ChaosReport,
   chaosReportToJson,
+  formatChaosReport,
+} from '../../../src/tools/chaos/report.js';
+import {
   computeVerdict,
   type FaultCounts,
   type Findings,
-  formatChaosReport,
   type Verification,
-} from '../../../src/tools/chaos/report.js';
+} from '../../../src/tools/chaos/verdict.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 const counts = (effective: number): FaultCounts => ({

@@ -6,7 +6,7 @@ import { RkvError } from '../../../src/api/errors.js';
 import { MAX_MEMBER_BYTES } from '../../../src/api/limits.js';
 import type { Command } from '../../../src/api/request.js';
 import { importRecords } from '../../../src/tools/migrate/import.js';
-import { readNdjson } from '../../../src/tools/migrate/records.js';
+import { readNdjson } from '../../../src/tools/migrate/ndjson.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;

@@ -33,7 +33,8 @@ import {
   STAGING_MS,
 } from '../limits.js';
 import type { Outcome, Transaction } from '../transaction.js';
-import { LOCK_BYTES_PER_CHECK, type LongCommand } from './long-commands.js';
+import { LOCK_BYTES_PER_CHECK } from './lock-memory.js';
+import type { LongCommand } from './long-commands.js';
 import {
   type Answer,
   type Call,

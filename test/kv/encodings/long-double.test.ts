@@ -5,7 +5,7 @@ import {
   addLongDoubles,
   formatLongDouble,
   parseLongDouble,
-} from '../../../src/kv/commands/arithmetic.js';
+} from '../../../src/kv/encodings/long-double.js';
 
 const parse = (text: string) => parseLongDouble(Buffer.from(text, 'latin1'));
 function show(text: string): string {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterContext } from '../../src/cluster/context.js';
 import type { PeerClient } from '../../src/cluster/peers/peer-rpc.js';
 import type { MonoMs } from '../../src/common/time.js';
-import { removeNode } from '../../src/node/admin.js';
+import { removeNode } from '../../src/node/remove-node.js';
 import { META_GROUP } from '../../src/shard/ids.js';
 
 type Lifecycle = 'serving' | 'draining';

@@ -1,0 +1,110 @@
+/** Sets a damaged store aside, once the cluster approves, so that the node can rebuild it. */
+
+import { RkvError, toRkvError } from '../api/errors.js';
+import type { LogEnd } from '../cluster/membership/join-protocol.js';
+import { must } from '../common/assert.js';
+import { isStoreCorruption } from '../storage/engine/ordered-store.js';
+import { isLogError, type Log, type LogRecord } from '../storage/wal/log.js';
+import type { NodeContext } from './context.js';
+import { LostLogError } from './errors.js';
+import { openLog, type StorageOptions } from './storage.js';
+
+/** Whether a fatal error is damage to the store, on a node that has peers to rebuild it from. */
+export function shouldRebuildStore(context: NodeContext, error: RkvError): boolean {
+  const { environment, joiner, nodeOptions } = context;
+  const { identity } = context.dataDir;
+  if (environment.lockDamagedStore === undefined || nodeOptions.options.engine === 'memory')
+    return false;
+  if (!identity.bootstrapped || joiner.knownPeers(identity).length === 0) return false;
+  if (error.cause instanceof LostLogError || isLogError(error.cause)) return false;
+  return error.code === 'CORRUPT' || isStoreCorruption(error.cause);
+}
+
+/**
+ * Records store damage that a running node hit, since opening the store may not reveal it.
+ *
+ * @returns The error to exit with: one that supervisors restart after, if the damage was recorded.
+ */
+export async function scheduleRebuild(context: NodeContext, error: RkvError): Promise<RkvError> {
+  if (!shouldRebuildStore(context, error)) return error;
+  const message = `${error.message}; the node will rebuild its store from its peers when it restarts`;
+  return context.dataDir.update({ storeDamage: error.message }).then(
+    () => new RkvError('NOT_READY', message, { cause: error }),
+    () => error,
+  );
+}
+
+/**
+ * Replaces a damaged store with an empty one, if the WAL is intact and the cluster approves. The
+ * leaders then fill it with snapshots.
+ *
+ * Raft's safety rests on the WAL alone, which keeps every term, vote and entry. A replica without
+ * data is quarantined: it votes and appends under its old ID, but cannot lead or serve. Compacted
+ * entries exist only in stores, so the cluster must first confirm that it does not need this one.
+ *
+ * A crash at any step leaves a store that is damaged or empty, so that the next start asks again,
+ * or one with some complete replicas, whose missing ones are quarantined as before.
+ *
+ * @throws {RkvError} `CORRUPT` if the cluster does not approve in time. The store stays in place.
+ */
+export async function setStoreAside(
+  context: NodeContext,
+  storage: StorageOptions,
+  damage: string,
+): Promise<void> {
+  const { environment, logger, dataDir, failure } = context;
+  logger.error(
+    { damage },
+    'the store is damaged; asking the other nodes whether it can be rebuilt',
+  );
+  const dir = storage.options.dataDir;
+  const store = must(await environment.lockDamagedStore?.(dir), 'a store to rebuild');
+  try {
+    // Cleared first, so that after a refusal the node can still start and serve what is readable.
+    await dataDir.update({ storeDamage: undefined });
+    const log = await openLog(storage, environment.files);
+    try {
+      await requestApproval(context, log, damage);
+      await failure.race(abandonPendingSnapshots(log));
+    } finally {
+      await log.close();
+    }
+    logger.warn(
+      { path: await store.setAside() },
+      'set the damaged store aside and rebuilding from peers; delete it once the cluster is healthy',
+    );
+  } finally {
+    await store.release();
+  }
+}
+
+async function requestApproval(
+  { joiner, dataDir }: NodeContext,
+  log: Log,
+  damage: string,
+): Promise<void> {
+  const logs = [...log.restored.groups.values()].map(
+    ({ group, replica, entries, lastCompacted }): LogEnd => [
+      group,
+      replica,
+      (entries.at(-1) ?? lastCompacted).index,
+    ],
+  );
+  try {
+    await joiner.fetchMembership(dataDir.identity, logs);
+  } catch (thrown) {
+    const reason = toRkvError(thrown).message;
+    throw new RkvError('CORRUPT', `${damage}; the store was kept and not rebuilt: ${reason}`, {
+      hint: 'start the other nodes and then this one; otherwise rkv node replace or rkv recover plan',
+    });
+  }
+}
+
+/** Marks pending snapshots as installed: their data is lost, and their prefixes will be reused. */
+async function abandonPendingSnapshots(log: Log): Promise<void> {
+  const records = [...log.restored.groups.values()].flatMap(
+    ({ group, replica, snapshot }): LogRecord[] =>
+      snapshot === null ? [] : [{ kind: 'installed', group, replica, index: snapshot.index }],
+  );
+  if (records.length > 0) await new Promise<void>((resolve) => log.write(records, true, resolve));
+}
