@@ -23,14 +23,18 @@ import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../../storage
 
 type TreeMutation = Extract<Mutation, { kind: 'tree' }>;
 
-// Work is measured in edits of neighboring elements.
+// A chunk's cost estimates the work of applying it. The unit is one edit next to the previous edit.
 const LOCK_COST = 1;
 const WRITE_COST = 3;
 /** An edit in another leaf reads and writes a page. */
 const SCATTERED_EDIT_COST = 8;
 const MAX_NEIGHBOR_DISTANCE = 8;
 const BYTES_PER_COST = 128;
-/** Covers writing a whole string once. A script can patch one more often than a log entry allows. */
+/**
+ * The cost at which even a string's edits are divided. Writing a string of `MAX_VALUE_BYTES` stays
+ * below it. A script that overwrites the same string many times can exceed it, and its edits might
+ * otherwise not fit in one log entry.
+ */
 const MAX_STRING_COST = (1.25 * MAX_VALUE_BYTES) / BYTES_PER_COST;
 
 /** Collects one bucket's next chunk. */
@@ -131,7 +135,11 @@ function renameChain(id: KeyId, byKey: NameMap<Mutation>, targets: NameMap<KeyId
   return [...chain];
 }
 
-/** One write batch moves all the trees, since its writes see the state before it. Their edits follow. */
+/**
+ * Adds a chain of renames, such as a swap of two keys. They share one chunk, because all writes of a
+ * chunk see the state before it: in separate chunks, one rename could overwrite the source of the
+ * next. Edits to the renamed collections follow in later chunks.
+ */
 function* addRenames(builder: ChunkBuilder, mutations: readonly Mutation[]): Generator<NewChunk> {
   const rest: Mutation[] = [];
   for (const mutation of mutations) {
@@ -148,12 +156,14 @@ function* addRenames(builder: ChunkBuilder, mutations: readonly Mutation[]): Gen
   }
 }
 
+/** Adds a key's lock and write, and yields each chunk that its edits fill. */
 function* addKey(builder: ChunkBuilder, id: KeyId, mutation?: Mutation): Generator<NewChunk> {
   if (mutation?.kind !== 'tree') {
     builder.add(id, mutation);
     return;
   }
-  // A scan that has already checked for locks could otherwise return half of a string.
+  // A string of up to `MAX_VALUE_BYTES` stays in one chunk if possible. A scan that has already
+  // checked for locks could otherwise return it half written.
   const isDivisible = (mutation.stringLength ?? Infinity) > MAX_VALUE_BYTES;
   let remaining = mutation;
   let edits: TreeEdit[] = [];

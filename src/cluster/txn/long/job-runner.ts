@@ -1,6 +1,21 @@
 /**
- * A worker's side of an attempt: runs the handler, and hands over its result and its chunks. Data comes
- * from the main thread in batches, because a round trip can take as long as hundreds of reads.
+ * The worker thread's side of a long command. A job is one attempt at the command, in three phases:
+ *
+ * 1. Run the handler. The worker has no store or network, so it asks the main thread
+ *    (worker-runner.ts) to lock and read keys, and blocks until the answer arrives.
+ * 2. Send the result to the main thread.
+ * 3. Send the locks and writes as chunks (chunks.ts), which the main thread stages on the shards.
+ *
+ * Phase 1 can take several runs of the handler. A run is discarded and repeated in two cases:
+ *
+ * - It is speculative. A round trip can take as long as hundreds of reads, so a run that keeps
+ *   opening new keys stops blocking on them. It treats them as absent ("missed"), and they are
+ *   fetched in batches before the next run.
+ * - It is outdated: a lock that it got later has invalidated the time at which it ran. See "Time and
+ *   expiry" in docs/internals/transactions.md.
+ *
+ * In every phase, the job reserves memory in the node's budget as it grows. The main thread ends a
+ * job by answering any call with null, after which the job makes no more calls.
  *
  * @see docs/internals/long-commands.md
  */
@@ -21,6 +36,7 @@ import { encodeReply, writeResult } from '../../../kv/entry/reply.js';
 import { type Budget, OVER_BUDGET } from '../../../kv/handler/budget.js';
 import type { Execution } from '../../../kv/handler/execute.js';
 import { ReplyStream, STREAMED } from '../../../kv/handler/reply-stream.js';
+import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import { declaredLocks } from '../../../kv/participant/declared-locks.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../../kv/participant/intent.js';
@@ -42,23 +58,27 @@ export interface Thread {
   collectGarbage(): void;
 }
 
+/** A value up to this size arrives with its key's lock. A larger one is fetched when it is read. */
 const INLINE_VALUE_BYTES = 1024;
 /** A memory check takes 2 µs. A handler allocates about a megabyte in this many steps. */
 const STEPS_PER_MEMORY_CHECK = 50_000;
 const BYTES_PER_MEMORY_CHECK = 1024 * 1024;
-/** A job reserves this share more than it needs, which bounds its round trips and collections. */
+/** Reserved beyond the memory in use, so that slow growth does not cost a round trip per check. */
 const HEADROOM_SHARE = 1 / 16;
 /** A streamed reply visits each page once, so the cache only has to hold the read-ahead. */
 const STREAMING_CACHE_BYTES = 4 * 1024 * 1024;
-/** A part is copied as it is encoded, passed to the main thread and converted. */
+/** A part of a streamed reply is copied as it is encoded, passed between threads and converted. */
 const PART_COPIES = 4;
 /** Covers the tags and lengths that `replyBytes` does not count. */
 const RESULT_FRAMING_BYTES = 64;
-/** A run blocks on new keys, at this cost each, until that has cost as much as repeating the run. */
+/** The cost of one blocking fetch, in the steps of the execution budget. */
 const ROUND_TRIP_STEPS = 20_000;
+/** How many keys even a short run may fetch one at a time before it becomes speculative. */
 const MIN_BLOCKING_KEYS = 16;
-/** What a speculative run may spend for each key that it finds. A misled one could loop forever. */
+/** The extra steps that a speculative run is allowed for each key that it misses. */
 const STEPS_PER_MISSED_KEY = 100_000;
+/** The total weight of the chunks in one `stage` call, unless a single chunk is heavier. */
+const MAX_STAGE_WEIGHT = 2 * FULL_CHUNK_WEIGHT;
 
 const TOO_MANY_RENAMES = errorReply(
   'TOO_LARGE',
@@ -70,6 +90,7 @@ export function jobRunner(thread: Thread): (job: Job) => void {
   /** The last job's request, and the source that knows which keys it has opened. */
   let last: { readonly request: GroupMember; readonly source: RemoteSource } | null = null;
   return (job) => {
+    // A job without a request retries the last one, and starts by locking what that one has opened.
     const request = job.request
       ? (runToEnd(readWork(new ByteReader(job.request))) as GroupMember)
       : must(last, 'the request to repeat').request;
@@ -79,14 +100,18 @@ export function jobRunner(thread: Thread): (job: Job) => void {
     const running = new RunningJob(job, thread);
     last = { request, source: running.source };
     const footprint = { keys, queries: queries.slice(-MAX_RANGES) };
-    // A retry locks the queries' ranges in advance, but the handler may not repeat the queries.
-    const start = running.source.firstFetches(footprint, INLINE_VALUE_BYTES).slice(0, 1);
-    const execution = running.execute(request, start);
+    // The first fetch locks the keys and the queries' ranges. The others would read the queries'
+    // results, and are dropped because the handler may not repeat those queries.
+    const lockFetches = running.source.firstFetches(footprint, INLINE_VALUE_BYTES).slice(0, 1);
+    const execution = running.execute(request, lockFetches);
     if (execution !== null) running.sendOutput(execution);
   };
 }
 
-/** One job's state. As the handler's `Budget`, it limits memory and speculation, but not time. */
+/**
+ * One job's state. It is also the handler's `Budget`: the handler calls `extend` and `allocate` as it
+ * works, and they abort the run by throwing `OVER_BUDGET`. The main thread enforces the time limit.
+ */
 class RunningJob implements Budget {
   readonly steps = STEPS_PER_MEMORY_CHECK;
   readonly bytes: number;
@@ -95,17 +120,19 @@ class RunningJob implements Budget {
   readonly #job: Job;
   readonly #thread: Thread;
   readonly #pages: LRUCache<string, Page>;
+  /** Whether the main thread has ended the job. Any `#call` can set this. */
   #hasEnded = false;
   #reservedBytes = MIN_WORKER_BYTES;
   /** The part of the reservation that is for the main thread's decoded copy of the reply. */
   #outputBytes = 0;
+  /** What the handler has allocated since the last memory check. */
   #uncheckedBytes = 0;
-  /** The steps that the current run took before it became speculative. */
-  #usedSteps = 0;
-  /** The value of `#usedSteps` when the current run last waited for a lock. */
+  /** The current run's steps. Stops counting when the run becomes speculative. */
+  #stepsBeforeMiss = 0;
+  /** The value of `#stepsBeforeMiss` when the current run last waited for a lock. */
   #stepsAtLastLock = 0;
-  /** The keys on which the current run has blocked one at a time. */
-  #blockingKeys = 0;
+  /** How many keys the current run has asked for one at a time. Infinity forbids blocking on one. */
+  #singleKeyFetches = 0;
 
   constructor(job: Job, thread: Thread) {
     this.#job = job;
@@ -136,44 +163,54 @@ class RunningJob implements Budget {
         if (fetched === null) return null;
         source.add(fetch, fetched);
       }
-      this.#usedSteps = 0;
+      this.#stepsBeforeMiss = 0;
       this.#stepsAtLastLock = 0;
       // After a run that missed many keys, the next one probably will too, and does not block on them.
-      this.#blockingKeys = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
+      this.#singleKeyFetches = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
       const run = source.run(request, this.#job.seed, this);
       if (run.kind === 'ran' && !this.#hasEnded) return run;
     }
     return null;
   }
 
-  sendOutput({ result: whole, writes: [mutations = []] }: Execution): void {
-    const result = { ...(whole as SingleResult) };
+  sendOutput({ result, writes }: Execution): void {
+    // A job runs a single request, never a group, so it has one result and one list of mutations.
+    const mutations = writes[0] ?? [];
+    this.#sendResult(result as SingleResult, mutations.length > 0);
+    if (this.#job.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
+  }
+
+  #sendResult(original: SingleResult, hasWrites: boolean): void {
+    const result = { ...original };
+    // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
     if (this.#job.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
     const isStreamed = result.reply === STREAMED;
     const bytes = replyBytes(toRecorded(result));
-    // Charging one more byte for each item counts the items.
+    // Measured with one more byte of overhead per item, the size grows by the number of items.
     const itemCount = replyBytes(toRecorded(result), ITEM_OVERHEAD_BYTES + 1) - bytes;
     this.#outputBytes = bytes + itemCount * ITEM_HEAP_BYTES;
-    this.#reserve(0);
+    this.#reserveOrEnd(0);
     if (this.#hasEnded) return;
     const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
     writeResult(out, result);
     const encoded = out.finish();
-    const hasWrites = mutations.length > 0;
     this.#call({ kind: 'output', encoded, bytes, itemCount, isStreamed, hasWrites });
-    const { logsIntent, chunkEdits } = this.#job;
-    if (!logsIntent) return;
+  }
+
+  #sendChunks(mutations: readonly Mutation[]): void {
+    const { chunkEdits } = this.#job;
     let chunks: NewChunk[] = [];
     let weight = 0;
     const keys = this.source.openedKeys();
     for (const chunk of toChunks(keys, mutations, this.source.revision, chunkEdits)) {
+      // Only a chain of renames can be this large, because it cannot be divided. `stop` ends the job.
       if (chunkBytes({ ...chunk, id: '' }) > MAX_CHUNK_BYTES)
         this.#call({ kind: 'stop', error: TOO_MANY_RENAMES });
-      if (weight + chunk.weight > 2 * FULL_CHUNK_WEIGHT && chunks.length > 0) {
+      if (weight + chunk.weight > MAX_STAGE_WEIGHT && chunks.length > 0) {
         this.#call({ kind: 'stage', chunks });
         [chunks, weight] = [[], 0];
       }
-      this.#reserve(2 * chunk.writes.length);
+      this.#reserveOrEnd(2 * chunk.writes.length);
       if (this.#hasEnded) return;
       chunks.push(chunk);
       weight += chunk.weight;
@@ -181,8 +218,9 @@ class RunningJob implements Budget {
     if (chunks.length > 0) this.#call({ kind: 'stage', chunks });
   }
 
+  /** Checks the step limit and the memory, every `STEPS_PER_MEMORY_CHECK` steps. */
   extend(usedSteps: number): number {
-    if (this.source.missedKeyCount === 0) this.#usedSteps = usedSteps;
+    if (this.source.missedKeyCount === 0) this.#stepsBeforeMiss = usedSteps;
     if (usedSteps > this.#stepLimit()) throw OVER_BUDGET;
     this.allocate(BYTES_PER_MEMORY_CHECK);
     return usedSteps + STEPS_PER_MEMORY_CHECK;
@@ -204,28 +242,32 @@ class RunningJob implements Budget {
 
   /**
    * A speculative or outdated run will be discarded, and continues only to find more keys. It ends once
-   * that search has cost about as much as repeating the run would.
+   * that search has cost about as much as repeating the run would. Without a limit, a script that is
+   * misled by a missed key could loop forever.
    */
   #stepLimit(): number {
     const { missedKeyCount, isOutdated } = this.source;
     const searchSteps = (MIN_BLOCKING_KEYS + missedKeyCount) * STEPS_PER_MISSED_KEY;
-    if (missedKeyCount > 0) return 2 * this.#usedSteps + searchSteps;
+    if (missedKeyCount > 0) return 2 * this.#stepsBeforeMiss + searchSteps;
     return isOutdated ? 2 * this.#stepsAtLastLock + searchSteps : Infinity;
   }
 
   readonly #sendPart = (part: ReplyPart, isFirst: boolean): void => {
     while (this.#pages.calculatedSize > STREAMING_CACHE_BYTES) this.#pages.pop();
-    this.#reserve(PART_COPIES * replyBytes(part));
+    this.#reserveOrEnd(PART_COPIES * replyBytes(part));
     if (!this.#hasEnded) this.#call({ kind: 'part', encoded: encodeReply(part), isFirst });
   };
 
   /** Ends the job unless it can allocate this many more bytes. */
-  #reserve(newBytes: number): void {
+  #reserveOrEnd(newBytes: number): void {
     if (!this.#tryReserve(newBytes))
       this.#call({ kind: 'out-of-memory', bytes: this.#wantedBytes(newBytes) });
   }
 
-  /** Garbage and cached pages are reserved while memory is free, but never make a job fail. */
+  /**
+   * Makes the reservation cover `newBytes` more than the thread uses now. That use includes garbage
+   * and cached pages, so after a refusal the job frees both and asks once more.
+   */
   #tryReserve(newBytes: number): boolean {
     if (this.#wantedBytes(newBytes, 0) <= this.#reservedBytes || this.#requestReservation(newBytes))
       return true;
@@ -241,23 +283,29 @@ class RunningJob implements Budget {
     return true;
   }
 
+  /** The total reservation that the job needs in order to allocate `newBytes`. */
   #wantedBytes(newBytes: number, headroom = HEADROOM_SHARE): number {
     return Math.ceil((1 + headroom) * this.#thread.usedBytes()) + this.#outputBytes + newBytes;
   }
 
-  /** Blocks for the data, or returns null if it is cheaper to collect more keys speculatively. */
+  /**
+   * Blocks for data that the handler needs, or returns null to make the run speculative. Speculation
+   * means repeating the run, so it starts once the round trips for single keys have cost as much as
+   * the run's own work so far.
+   */
   #fetchDuringRun(fetch: Fetch): Fetched | null {
-    if (fetch.kind === 'acquire' || fetch.kind === 'query') this.#stepsAtLastLock = this.#usedSteps;
+    if (fetch.kind === 'acquire' || fetch.kind === 'query')
+      this.#stepsAtLastLock = this.#stepsBeforeMiss;
     const isSingleKey = fetch.kind === 'acquire' && fetch.items.length === 1;
-    const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#usedSteps / ROUND_TRIP_STEPS;
-    if (isSingleKey && this.#blockingKeys++ >= maxBlockingKeys) return null;
+    const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#stepsBeforeMiss / ROUND_TRIP_STEPS;
+    if (isSingleKey && this.#singleKeyFetches++ >= maxBlockingKeys) return null;
     const fetched = this.#fetch(fetch);
     if (fetched === null) throw new Error('the job has ended');
     return fetched;
   }
 
   #fetch(fetch: Fetch): Fetched | null {
-    this.#reserve(BYTES_PER_MEMORY_CHECK);
+    this.#reserveOrEnd(BYTES_PER_MEMORY_CHECK);
     return this.#call(fetch) as Fetched | null;
   }
 
