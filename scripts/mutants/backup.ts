@@ -21,8 +21,13 @@ const NO_DRAINING = [
 export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'backup: there is no barrier',
-    edits: [NO_PAUSE, NO_CONFIRMATION, ...NO_DRAINING],
-    caughtBy: [scenario('captures whole transactions')],
+    edits: [
+      NO_PAUSE,
+      ...NO_DRAINING,
+      // The whole confirmation must go, because its read waits for intents and can force a retry.
+      { file: PART, find: 'this.#confirmShard(shard)', replace: 'shard' },
+    ],
+    caughtBy: [scenario('captures whole transactions'), scenario('whose coordinator died')],
   },
   {
     name: 'backup: writes are not paused',

@@ -7,6 +7,7 @@ import { writeBackup } from '../../../src/cluster/backup/backup-stream.js';
 import type { StateMachine } from '../../../src/kv/state-machine.js';
 import { decodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import type { Admin } from '../../../src/server/admin.js';
+import { META_GROUP } from '../../../src/shard/ids.js';
 import { requestMerge } from '../jobs.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
@@ -71,7 +72,7 @@ async function readValues(scenario: Scenario, backup: OpenedBackup): Promise<str
 
 const leadersWithIntents = ({ cluster }: Scenario) =>
   cluster.nodes
-    .flatMap(({ running }) => [...running!.raftStore!.replicas.values()])
+    .flatMap(({ running }) => [...(running?.raftStore?.replicas.values() ?? [])])
     .filter(({ isLeader, stateMachine }) => isLeader && stateMachine!.locks.hasWriter);
 
 it('captures whole transactions while they run without a break, and fails none', async () => {
@@ -96,9 +97,18 @@ it('captures whole transactions while they run without a break, and fails none',
 
 it('includes all of a transaction whose coordinator died after the commit', async () => {
   const scenario = await open();
+  // A backup that had to wait for an election would start after the transaction's recovery.
+  await scenario.makeLeader(2, [META_GROUP]);
   scenario.send(INCR_ALL, scenario.node(1));
   await scenario.until('it commits', () => leadersWithIntents(scenario).length === KEYS.length);
+  // Only node 2 learns the outcome, so the transaction stays half applied until its lease ends.
+  const { handler } = scenario.node(3).running!.transport!.options;
+  const dropCalls = vi.spyOn(handler, 'onCall').mockImplementation(() => undefined);
+  await scenario.until('shard 1 applies it', () => leadersWithIntents(scenario).length === 3);
   scenario.kill(1);
+  await scenario.advance(50);
+  dropCalls.mockRestore();
+  expect(leadersWithIntents(scenario)).toHaveLength(3);
   expect(await readValues(scenario, await call(scenario, openBackup, 2))).toBe('2,2,2,2');
 });
 
