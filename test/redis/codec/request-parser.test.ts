@@ -139,8 +139,18 @@ describe('the request parser', () => {
     chunk.fill(0);
     expect(parser.next()).toBe(false);
     expect(copy.map(String)).toEqual(['SET', 'key', 'value']);
-    // The arguments are views of one copy, which ends with the last of them.
-    expect(copy[2]!.byteOffset - copy[0]!.byteOffset).toBeLessThan(chunk.length);
+  });
+
+  it('retains arguments as views of one copy, which ends with the last of them', () => {
+    // A smaller copy would be a slice of Node's buffer pool, which hides where it ends.
+    const value = 'v'.repeat(Buffer.poolSize / 2);
+    const parser = new RequestParser(DEFAULT_REQUEST_LIMITS);
+    parser.push(Buffer.concat([encodeCommand(['SET', 'key', value]), encodeCommand(['PING'])]));
+    parser.next();
+    const copies = new Set(parser.command.retainedArgs(0).map(({ buffer }) => buffer));
+    expect(Array.from(copies, (copy) => Buffer.from(copy).toString())).toEqual([
+      `SET\r\n$3\r\nkey\r\n$${value.length}\r\n${value}`,
+    ]);
   });
 
   it('picks up changed limits', () => {
