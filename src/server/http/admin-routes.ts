@@ -165,7 +165,7 @@ const operation = (operationId: string, summary: string, response: object) => ({
   response: responses(response),
 });
 
-export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): void {
+export function addAdminRoutes(app: App, { admin, clock, limits }: HttpServerOptions): void {
   const timeout = (query: Static<typeof TimeoutQuery>) => requestTimeout(query, limits);
 
   async function status(query: Static<typeof TimeoutQuery>) {
@@ -322,15 +322,26 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     },
     async handler({ body, query }) {
       const timeoutMs = timeout(query);
+      const deadline = clock.monotonic() + timeoutMs;
+      const remainingMs = (): number => {
+        const ms = Math.ceil(deadline - clock.monotonic());
+        if (ms > 0) return ms;
+        throw new RkvError('NOT_READY', `the resize did not finish within ${timeoutMs} ms`, {
+          hint: 'repeat the request',
+        });
+      };
       const local: ResizeAdmin = {
+        // With less time, a running node could miss the status, count as down and be removed.
         status: () => admin.status(timeoutMs),
         jobs: () => admin.jobs.list(),
-        startJob: (job) => admin.jobs.start(randomUUID(), job, timeoutMs),
+        startJob: (job) => admin.jobs.start(randomUUID(), job, remainingMs()),
+        // A refused resize must undo its drains even after the deadline.
         undrainNode: (node) => admin.undrainNode(node, timeoutMs),
-        removeNode: (node) => admin.removeNode(node, timeoutMs),
+        removeNode: (node) => admin.removeNode(node, remainingMs()),
       };
       const { nodes, jobs, notes } = await drainSurplusNodes(local, body);
-      const drains = await Promise.all(jobs.map(({ id }) => admin.jobs.watch(id, timeoutMs)));
+      const waitMs = remainingMs();
+      const drains = await Promise.all(jobs.map(({ id }) => admin.jobs.watch(id, waitMs)));
       for (const drain of drains) {
         const { id, state, error } = drain;
         if (state === 'done') continue;
