@@ -39,6 +39,7 @@ import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/o
 import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
+import { FAIL_ON_SKIP } from './lib/test-results.js';
 
 const SCENARIOS = [
   WEB_SCENARIO,
@@ -63,10 +64,11 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--cases REGEX] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
+  except: { type: 'string' },
   against: { type: 'string' },
   chart: { type: 'string' },
   rounds: { type: 'string' },
@@ -76,7 +78,9 @@ const flags = parseOptions(USAGE, {
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
 });
-const selected = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
+const included = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
+const excluded = flags.except === undefined ? [] : selectByName(USAGE, SCENARIOS, flags.except);
+const selected = included.filter((scenario) => !excluded.includes(scenario));
 const givenRounds =
   flags.rounds === undefined ? undefined : parseInteger(USAGE, 'rounds', flags.rounds, 1);
 const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
@@ -143,7 +147,7 @@ async function runScenario(
           `[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload} (${figures.join(', ')})`,
         );
       }
-    });
+    }, `bench/${scenario.name}`);
     // Cancel out any advantage of running first.
     systems.reverse();
   }
@@ -185,5 +189,5 @@ await runMain(async (scope) => {
     }
     completed += 1;
   }
-  return completed > 0 ? 0 : 1;
+  return completed >= (FAIL_ON_SKIP ? selected.length : 1) ? 0 : 1;
 });

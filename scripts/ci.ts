@@ -8,6 +8,7 @@ import { delimiter, join } from 'node:path';
 import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
+const REPORTERS = ['default', 'json', './test/support/failure-reporter.ts'];
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
 const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
 const totals = { passed: 0, failed: 0, skipped: 0 };
@@ -27,7 +28,11 @@ for (const check of ['check:types', 'check:lint', 'check:unused']) {
 
 function runTier(tier: string): void {
   const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
-  const ok = npmRun(tier, '--reporter=default', '--reporter=json', `--outputFile.json=${path}`);
+  const ok = npmRun(
+    tier,
+    ...REPORTERS.map((name) => `--reporter=${name}`),
+    `--outputFile.json=${path}`,
+  );
   if (!existsSync(path)) {
     totals.failed += 1;
     return;

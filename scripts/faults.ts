@@ -4,6 +4,7 @@
  * scenario fails or none could run.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { DISK_FAULTS } from './faults/disk-faults.js';
 import { KILL_LOOPS } from './faults/kill-loop.js';
 import { NETWORK_FAULTS } from './faults/network-faults.js';
@@ -12,6 +13,7 @@ import { SYSCALL_FAULTS } from './faults/syscall-faults.js';
 import { parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
+import { FAIL_ON_SKIP, keepResult } from './lib/test-results.js';
 
 const SCENARIOS = [...SYSCALL_FAULTS, ...DISK_FAULTS, ...NETWORK_FAULTS, ...KILL_LOOPS];
 const USAGE =
@@ -43,14 +45,17 @@ async function rejectOnTimeout(): Promise<never> {
   throw new Error('The scenario timed out');
 }
 
-async function runScenario(scope: Scope, { requires, run }: FaultScenario) {
+async function runScenario(scope: Scope, { name, requires, run }: FaultScenario) {
   const missing = requires.find((requirement) => !isAvailable(requirement));
-  if (missing !== undefined) return { status: 'skipped', detail: `requires ${missing}` } as const;
+  if (missing !== undefined)
+    return { status: FAIL_ON_SKIP ? 'failed' : 'skipped', detail: `requires ${missing}` } as const;
   try {
     const detail = await Promise.race([run(scope, options), rejectOnTimeout()]);
     return { status: 'passed', detail } as const;
   } catch (error) {
     scope.keepFiles = true;
+    scope.failurePath = `faults/${name}`;
+    keepResult(`faults/${name}/failures.txt`, `${inspect(options)}\n${inspect(error)}\n\n`);
     return { status: 'failed', detail: (error as Error).message } as const;
   }
 }

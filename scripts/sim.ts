@@ -16,6 +16,7 @@ import { availableParallelism } from 'node:os';
 import { pathToFileURL } from 'node:url';
 import type * as Simulator from '../test/sim/main.js';
 import { exitWithUsage, parseInteger, parseOptions } from './lib/options.js';
+import { keepResult } from './lib/test-results.js';
 import { bundleSimulator } from './sim/bundle.js';
 import { pickSeeds } from './sim/pick-seeds.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from './sim/report.js';
@@ -62,6 +63,11 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
   return 8;
 }
 
+function reportFailure(text: string): void {
+  console.log(`${text}\n`);
+  keepResult('sim/failures.txt', `${text}\n\n`);
+}
+
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
   const first = firstSeed + simulator.FIRST_SEED[focus ?? 'ordinary'];
   const required = simulator.REQUIRED_COVERAGE[simulator.seedKind(first)];
@@ -74,7 +80,7 @@ async function runBatch(simulator: typeof Simulator, bundlePath: string): Promis
     onResult(result) {
       report.add(result);
       if (pickCount !== undefined) results.push(result);
-      if (result.violation !== null) console.log(`${formatFailure(result)}\n`);
+      if (result.violation !== null) reportFailure(formatFailure(result));
       else if (report.seeds % 100 === 0) console.log(report.summary(workers));
     },
   });
@@ -83,7 +89,7 @@ async function runBatch(simulator: typeof Simulator, bundlePath: string): Promis
   if (report.seeds > 0) console.log(report.summary(workers));
   if (pickCount !== undefined)
     console.log(`picked: ${pickSeeds(results, pickCount, required).join(', ')}`);
-  if (crash !== null) console.log(crash);
+  if (crash !== null) reportFailure(crash);
   if (report.failedSeeds.length > 0) console.log(`Failed seeds: ${report.failedSeeds.join(', ')}`);
   if (report.failedSeeds.length > 0 || crash !== null) return 8;
   if (report.seeds === 0) {

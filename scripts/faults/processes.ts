@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
 import { ROOT } from '../lib/paths.js';
 import { hasExited, killAndWait, waitFor } from '../lib/process.js';
 import type { Scope } from '../lib/scope.js';
@@ -68,6 +69,8 @@ export class ClientProcess {
 export interface NodeSpec {
   readonly id: number;
   readonly dataDir: string;
+  /** Receives the output of all of the node's processes. Must not be on a disk with faults. */
+  readonly logPath: string;
   readonly grpcAddress: string;
   readonly peerAddress: string;
   readonly namespace: string | undefined;
@@ -120,6 +123,7 @@ export class NodeProcess {
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => {
         this.output = (this.output + text).slice(-4000);
+        appendFileSync(this.spec.logPath, text);
       });
     }
     this.#child.on('message', (message: { kind: string }) => {

@@ -33,10 +33,12 @@ export class Testbed {
     clientNamespace?: string,
   ): Promise<Testbed> {
     const specs: NodeSpec[] = [];
+    const logDir = scope.tempDir('logs');
     for (const { directory = scope.tempDir('node'), ip = '127.0.0.1', namespace } of locations) {
       specs.push({
         id: specs.length + 1,
         dataDir: join(directory, 'data'),
+        logPath: join(logDir, `node-${specs.length + 1}.log`),
         grpcAddress: `${ip}:${namespace ? 7410 : await freePort()}`,
         peerAddress: `${ip}:${namespace ? 7413 : await freePort()}`,
         namespace,

@@ -3,11 +3,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { killAndWait } from './process.js';
+import { keepNodeLogs } from './test-results.js';
 
 /** Owns processes, directories and other resources, and releases them in reverse order. */
 export class Scope {
   /** Set to keep the temporary directories for debugging. */
   keepFiles = false;
+  /** Set after a failure: the directory in test-results/ that receives the nodes' logs. */
+  failurePath: string | undefined;
   readonly #cleanups: (() => unknown)[] = [];
   #closing: Promise<void> | undefined;
 
@@ -27,16 +30,24 @@ export class Scope {
       if (this.keepFiles) console.error(`Kept ${path} for debugging.`);
       else rmSync(path, { recursive: true, force: true, maxRetries: 10 });
     });
+    this.defer(() => this.failurePath && keepNodeLogs(this.failurePath, path));
     return path;
   }
 
-  /** Runs `action` in a nested scope, which closes when the action ends. */
-  async nested<T>(action: (scope: Scope) => Promise<T>): Promise<T> {
+  /**
+   * Runs `action` in a nested scope, which closes when the action ends.
+   *
+   * @param failurePath - Where in test-results/ to keep the nodes' logs if the action throws.
+   */
+  async nested<T>(action: (scope: Scope) => Promise<T>, failurePath?: string): Promise<T> {
     if (this.#closing !== undefined) throw new Error('Interrupted');
     const scope = new Scope();
     this.defer(() => scope.close());
     try {
       return await action(scope);
+    } catch (error) {
+      scope.failurePath = failurePath;
+      throw error;
     } finally {
       await scope.close();
     }

@@ -83,9 +83,8 @@ const byKey = (events: readonly string[]): string[] =>
 describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
   const expected = expectedOf(release);
 
-  it.skipIf(release === FIRST_CANDIDATE)(
-    'a data directory starts, and a watch token resumes',
-    async () => {
+  if (release !== FIRST_CANDIDATE)
+    it('a data directory starts, and a watch token resumes', async () => {
       const node = await serve(unpack(release), expected.stoppedAt + 10_000);
       await expectContents(node, expected);
       const client = await adminClient(node);
@@ -102,8 +101,7 @@ describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
         if (events.length === wanted.length) break;
       }
       expect(byKey(events)).toEqual(byKey(wanted));
-    },
-  );
+    });
 
   it.each(['a file', 'stdin'])('a backup is restored from %s', async (from) => {
     const node = await serve(sandbox.path('empty'));

@@ -1,6 +1,6 @@
 /**
  * A sandbox for tests with real processes. It has its own RKV_HOME and TMPDIR, and fails the test
- * if a process or file is left behind.
+ * if a process or file is left behind. The node logs of a failed test are kept in test-results/.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest';
+import { beforeAll, beforeEach } from 'vitest';
+import { keepNodeLogs, keepResult } from '../../scripts/lib/test-results.js';
 import {
   BASE_STEP,
   bind,
@@ -17,6 +18,7 @@ import {
   portsForNode,
   portsInUse,
 } from '../../src/launcher/ports.js';
+import { afterTests } from '../support/failure-logs.js';
 
 export const PROJECT = resolve(import.meta.dirname, '../..');
 const RUN = join(PROJECT, 'bin', 'run.js');
@@ -198,9 +200,9 @@ async function pidsWithTemp(temp: string): Promise<number[]> {
 /** Creates a sandbox per test or per suite. Hooks registered after this call can use it. */
 export function useSandbox(scope: 'each' | 'all'): Sandbox {
   const sandbox = new Sandbox();
-  const [before, after] = scope === 'each' ? [beforeEach, afterEach] : [beforeAll, afterAll];
+  const before = scope === 'each' ? beforeEach : beforeAll;
   before(() => sandbox.begin());
-  after(() => sandbox.dispose());
+  afterTests(scope, (failurePath) => sandbox.dispose(failurePath));
   return sandbox;
 }
 
@@ -215,12 +217,15 @@ export class Sandbox {
   readonly #bases: number[] = [];
   readonly #knownPids = new Set<number>();
   readonly #children = new Set<ChildProcess>();
+  /** The output of each `rkv serve`, which has no log file, by the name to keep it under. */
+  readonly #outputs = new Map<string, string[]>();
 
   /** Creates empty directories. Can be called again after `dispose`. */
   async begin(): Promise<void> {
     this.#names.clear();
     this.#bases.length = 0;
     this.#knownPids.clear();
+    this.#outputs.clear();
     this.#root = await mkdtemp(join(tmpdir(), 'rkv-e2e-'));
     this.home = this.path('home');
     this.temp = this.path('tmp');
@@ -286,7 +291,21 @@ export class Sandbox {
     this.#children.add(child);
     child.once('close', () => this.#children.delete(child));
     if (child.pid !== undefined) this.#knownPids.add(child.pid);
+    if (args[0] === 'serve') this.#recordOutput(child);
     return child;
+  }
+
+  #recordOutput(child: ChildProcess): void {
+    const output = [`${child.spawnargs.join(' ')}\n`];
+    this.#outputs.set(`serve-${child.pid}.log`, output);
+    // Unlike `on`, this does not resume the stream, so a test that reads it later misses nothing.
+    for (const stream of [child.stdout, child.stderr])
+      stream?.prependListener('data', (chunk) => output.push(String(chunk)));
+  }
+
+  #keepLogs(path: string): void {
+    for (const [name, output] of this.#outputs) keepResult(join(path, name), output.join(''));
+    keepNodeLogs(path, this.#root);
   }
 
   /**
@@ -328,8 +347,10 @@ export class Sandbox {
 
   /**
    * Stops everything and removes every file; throws when a process or a temporary file was left.
+   *
+   * @param failurePath - Where in test-results/ to keep the nodes' logs, if the test has failed.
    */
-  async dispose(): Promise<void> {
+  async dispose(failurePath?: string): Promise<void> {
     if (this.#root === '') return;
     for (const child of this.#children) child.kill('SIGTERM');
     for (const name of this.#names) {
@@ -341,6 +362,8 @@ export class Sandbox {
     for (const pid of leaked) kill(pid);
     for (const base of this.#bases) releaseBasePort(base);
     const leftovers = await readdir(this.temp);
+    if (failurePath !== undefined || leaked.length + leftovers.length > 0)
+      this.#keepLogs(failurePath ?? 'leaks');
     await rm(this.#root, { recursive: true, force: true, maxRetries: 10 });
     if (leaked.length > 0) throw new Error(`processes outlived the test: ${leaked.join(', ')}`);
     if (leftovers.length > 0) throw new Error(`temporary files were left: ${leftovers.join(', ')}`);

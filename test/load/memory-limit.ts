@@ -5,9 +5,10 @@
  */
 import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll } from 'vitest';
+import { beforeAll } from 'vitest';
 import { residentMb } from '../../scripts/lib/process.js';
 import { type LocalCluster, Sandbox, waitFor } from '../integration/support.js';
+import { afterTests } from '../support/failure-logs.js';
 
 const MIB = 1024 * 1024;
 
@@ -55,9 +56,9 @@ export function useLimitedSandbox(containerMib: number) {
     if (cgroup !== null) await launchNodesIn(cgroup, containerMib, sandbox);
     else sandbox.env.RKV_MEMORY = `${Math.floor(0.9 * containerMib)}MiB`;
   });
-  afterAll(async () => {
+  afterTests('all', async (failurePath) => {
     clearInterval(sampler);
-    await sandbox.dispose().finally(async () => {
+    await sandbox.dispose(failurePath).finally(async () => {
       if (cgroup === null) return;
       const children = (await readdir(cgroup)).filter((name) => /^\d+$/.test(name));
       for (const name of [...children, ''])

@@ -2,12 +2,13 @@
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
 import { chromium } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TempCluster } from '../../scripts/lib/cluster.js';
 import { canLimitCpu, limitCpu } from '../../scripts/lib/cpu-quota.js';
 import { Scope } from '../../scripts/lib/scope.js';
 import type { Client, Finding } from '../../src/index.js';
 import { canRun } from '../support/dependencies.js';
+import { afterTests } from '../support/failure-logs.js';
 
 const CORES_PER_NODE = 0.1;
 const TIMEOUT_MS = 120_000;
@@ -30,7 +31,10 @@ describe.skipIf(!canLimitCpu())('a saturated cluster', () => {
     for (const { pid } of nodes) limitCpu(scope, pid, CORES_PER_NODE);
   });
 
-  afterAll(() => scope.close());
+  afterTests('all', (failurePath) => {
+    scope.failurePath = failurePath;
+    return scope.close();
+  });
 
   /** Writes until the test ends. Each node gets `connections`, each with `depth` commands in flight. */
   function startLoad({ targets = nodes, connections = 16, depth = 1, key = anyKey }): void {

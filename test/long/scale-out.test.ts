@@ -7,6 +7,7 @@ import { canLimitCpu, limitCpu } from '../../scripts/lib/cpu-quota.js';
 import { waitFor } from '../../scripts/lib/process.js';
 import { Scope } from '../../scripts/lib/scope.js';
 import { parseAddress } from '../../src/common/address.js';
+import { failurePath } from '../support/failure-logs.js';
 
 /** Low enough that one client process can saturate nine nodes on any machine. */
 const CORES = Math.min(CORES_PER_NODE, 0.17);
@@ -52,7 +53,10 @@ function startCheckedLoad(clients: Readonly<Record<string, Call>>) {
 
 it.runIf(canLimitCpu())('grows from three nodes to nine with no failed request', async () => {
   const scope = new Scope();
-  onTestFinished(() => scope.close());
+  onTestFinished(({ task }) => {
+    scope.failurePath = failurePath(task);
+    return scope.close();
+  });
   const cluster = await TempCluster.start(scope, { nodes: 3 });
   const founders = await cluster.runningNodes();
   const client = await cluster.connect();

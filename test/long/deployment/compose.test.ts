@@ -2,10 +2,11 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canCreateHosts, Network } from '../../integration/deployment/network.js';
 import { waitFor } from '../../integration/support.js';
 import { canRun } from '../../support/dependencies.js';
+import { keepLogsOnFailure } from '../../support/failure-logs.js';
 import { buildImage, canBuildImage } from './image.js';
 
 const NODES = ['rkv1', 'rkv2', 'rkv3'];
@@ -41,9 +42,7 @@ describe.skipIf(!canRunContainers)('containers', () => {
     await waitFor('Podman', () => compose('ls'));
   }, 1_800_000);
 
-  beforeEach(({ onTestFailed }) =>
-    onTestFailed(async () => void process.stderr.write(await compose('logs --tail 20'))),
-  );
+  keepLogsOnFailure(() => compose('logs'));
 
   afterAll(async () => {
     await network?.workstation.spawn(['podman', 'rm', '--all', '--force', '--time', '0'], env);

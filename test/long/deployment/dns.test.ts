@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFailed } from 'vitest';
 import { parse } from 'yaml';
+import { keepResult } from '../../../scripts/lib/test-results.js';
 import {
   canCreateHosts,
   FIXTURES,
@@ -13,6 +14,7 @@ import {
   Network,
 } from '../../integration/deployment/network.js';
 import { PROJECT, waitFor } from '../../integration/support.js';
+import { failurePath } from '../../support/failure-logs.js';
 
 const read = (file: string): string => readFileSync(join(PROJECT, file), 'utf8');
 const finalStage =
@@ -53,7 +55,9 @@ describe.skipIf(!canCreateHosts())('containers', () => {
   function run(id: number, argv: string[], env = {}, writable = instruction('VOLUME')) {
     const confine = ['unshare', '--mount', 'sh', join(FIXTURES, 'confine.sh'), USER, writable];
     const child = host(id).spawn([...confine, ...argv], { ...IMAGE_ENV, ...env });
-    onTestFailed(async () => void process.stderr.write(`${(await child).all}\n`));
+    onTestFailed(async ({ task }) =>
+      keepResult(`${failurePath(task)}/nodes.log`, `${(await child).all}\n`),
+    );
     return child;
   }
 

@@ -6,10 +6,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import { PROJECT } from '../../integration/support.js';
+import { keepLogsOnFailure } from '../../support/failure-logs.js';
 import { buildImage, canBuildImage } from './image.js';
 import { canRunKubernetes, KubernetesCluster, NODES } from './kubernetes-cluster.js';
 
@@ -145,14 +146,11 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     await cluster.start(podmanEnv, images);
   }, 1_800_000);
 
-  beforeEach(({ onTestFailed }) =>
-    onTestFailed(async () => {
-      const report = await cluster.sh(`
-        kubectl get pods -o wide
-        kubectl events | tail -n 30
-        kubectl logs -l app.kubernetes.io/name=rkv --prefix --tail 30 --ignore-errors`);
-      process.stderr.write(`${report}\n`);
-    }),
+  keepLogsOnFailure(() =>
+    cluster.sh(`
+      kubectl get pods -o wide
+      kubectl events
+      kubectl logs -l app.kubernetes.io/name=rkv --prefix --tail=-1 --ignore-errors`),
   );
 
   afterAll(async () => {

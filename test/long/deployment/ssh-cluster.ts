@@ -93,6 +93,12 @@ export class SshCluster {
     return JSON.parse(await this.rkv('status --json'));
   }
 
+  /** The logs of all nodes, with an error message in place of a host that is down. */
+  async journals(): Promise<string> {
+    const read = (host: Host) => host.sh('journalctl --no-pager -u rkv').catch(String);
+    return (await Promise.all(this.hosts.map(read))).join('\n');
+  }
+
   /** The process ID of the node on each host, or 0 if it is stopped. */
   pids(): Promise<string[]> {
     return Promise.all(this.hosts.map((host) => host.sh('systemctl show --value -p MainPID rkv')));

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '../../integration/support.js';
+import { keepLogsOnFailure } from '../../support/failure-logs.js';
 import { canDeployOverSsh, SshCluster } from './ssh-cluster.js';
 
 describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
@@ -14,6 +15,7 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
     await cluster.start();
     tarball = await cluster.pack();
   }, 1_800_000);
+  keepLogsOnFailure(() => cluster.journals());
   afterAll(() => cluster.network.close());
 
   it('changes nothing in a dry run', async () => {

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { keepLogsOnFailure } from '../../support/failure-logs.js';
 import { canDeployOverSsh, SshCluster } from './ssh-cluster.js';
 
 describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
@@ -18,6 +19,7 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
     failedRequests = cluster.network.startLoad('db1.test:7410', cluster.state);
   }, 1_800_000);
   afterEach(async () => expect(await failedRequests()).toEqual([]));
+  keepLogsOnFailure(() => cluster.journals());
   afterAll(() => cluster.network.close());
 
   it('restarts nothing if nothing has changed, or with the wrong state directory', async () => {

@@ -150,20 +150,18 @@ export function orderedStoreConformance(
       ]);
     });
 
-    it.runIf(losePower)(
-      'keeps unsynced batches across a power failure after makeDurable',
-      async () => {
+    if (losePower)
+      it('keeps unsynced batches across a power failure after makeDurable', async () => {
         for (let i = 0; i < 9; i++) {
           const batch = store.batch();
           batch.put(bytes(`k${i}`), bytes('v'));
           await batch.write({ sync: i % 4 === 0 });
         }
         await store.makeDurable();
-        store = (await losePower?.(store)) ?? store;
+        store = await losePower(store);
         const keys = (await drain(store.iterate(EVERYTHING))).map(([key]) => key);
         expect(keys).toEqual(Array.from({ length: 9 }, (_, i) => `k${i}`));
-      },
-    );
+      });
 
     it('equals a sorted map after any batches', async () => {
       const key = fc.uint8Array({ minLength: 1, maxLength: 3 });

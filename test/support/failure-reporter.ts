@@ -1,0 +1,36 @@
+/**
+ * Writes the errors of each test file to test-results/FILE/failures.txt. They include the seeds of
+ * the simulator and of fast-check. With FAIL_ON_SKIP, a skipped test also fails the run.
+ */
+import type { Reporter, SerializedError, TestModule } from 'vitest/node';
+import { FAIL_ON_SKIP, keepResult } from '../../scripts/lib/test-results.js';
+
+function formatError({ message, stack = '', diff, cause }: SerializedError): string {
+  const parts = [!stack.includes(message) && message, stack, diff];
+  return [...parts, cause && `Caused by: ${formatError(cause)}`].filter(Boolean).join('\n');
+}
+
+function keepErrors(dir: string, title: string, errors: readonly SerializedError[] = []): void {
+  const heading = `${new Date().toISOString()} ${title}`;
+  for (const error of errors)
+    keepResult(`${dir}/failures.txt`, `${heading}\n${formatError(error)}\n\n`);
+}
+
+export default class FailureReporter implements Reporter {
+  onTestModuleEnd(module: TestModule): void {
+    const { relativeModuleId: file, children } = module;
+    keepErrors(file, file, module.errors());
+    for (const suite of children.allSuites()) keepErrors(file, suite.fullName, suite.errors());
+    for (const test of children.allTests('failed'))
+      keepErrors(file, test.fullName, test.result().errors);
+  }
+
+  onTestRunEnd(modules: readonly TestModule[], unhandled: readonly SerializedError[]): void {
+    keepErrors('unhandled', 'Unhandled error', unhandled);
+    if (!FAIL_ON_SKIP) return;
+    for (const test of modules.flatMap(({ children }) => [...children.allTests('skipped')])) {
+      console.error(`Must not be skipped: ${test.module.relativeModuleId} > ${test.fullName}`);
+      process.exitCode = 1;
+    }
+  }
+}
