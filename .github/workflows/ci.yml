@@ -26,6 +26,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # For test tools from conda-forge.
       # Root is needed to install packages and to mount the file systems of the full-disk tests.
       - run: sudo env "PATH=$PATH" .ci/run
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: ci
 
   versions:
     runs-on: ubuntu-latest
@@ -42,3 +46,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci && npm test
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: node-${{ matrix.node }}

@@ -23,6 +23,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # The upgrade test builds the previous release from its commit.
       - uses: actions/setup-node@v4
         with:
           node-version: '20.19'
@@ -38,6 +39,10 @@ jobs:
           micromamba create -y -q -p "$RUNNER_TEMP/kubelet" -c conda-forge coredns kubernetes-node
           echo "$RUNNER_TEMP/kubelet/bin" >> "$GITHUB_PATH"
       - run: sudo env "PATH=$PATH" .ci/run npm run ${{ matrix.script }}
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: nightly-${{ strategy.job-index }}
 
   simulator:
     runs-on: ubuntu-latest
@@ -58,3 +63,7 @@ jobs:
           node-version: '24'
       - run: npm ci
       - run: npm run sim -- ${{ matrix.options }} --from "$((GITHUB_RUN_NUMBER * 2000))"
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: simulator-${{ strategy.job-index }}

@@ -1,4 +1,4 @@
-# Feedback in about ten minutes. ci.yml runs the tests with real clusters after the merge.
+# The tests of .ci/run, spread over parallel jobs.
 name: Pull request
 
 on: pull_request
@@ -30,3 +30,30 @@ jobs:
           node-version: '20.19'
       - run: npm ci
       - run: ${{ matrix.command }}
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: test-${{ strategy.job-index }}
+
+  integration:
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '20.19'
+      - uses: mamba-org/setup-micromamba@v2
+      - run: >-
+          sudo env "PATH=$PATH" .ci/run npx vitest run --project integration --project load
+          --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: integration-${{ matrix.shard }}

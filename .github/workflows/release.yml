@@ -25,6 +25,8 @@ jobs:
       - name: Check that the tag names the package's version
         if: github.ref_type == 'tag'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - name: Name this repository in the package, as npm's trusted publishing requires
+        run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
       - run: npm ci && npm pack
       - uses: actions/upload-artifact@v4
         with:
@@ -38,18 +40,20 @@ jobs:
       matrix:
         node: ['20.19', '22', '24', '26']
     steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - uses: actions/setup-node@v4
         with:
           node-version: ${{ matrix.node }}
       - uses: actions/download-artifact@v4
         with:
           name: package
-      - name: Install without warnings, and run a cluster
-        shell: bash
-        run: |
-          npm install --global ./rkv-*.tgz 2>&1 | tee install.log
-          if grep -i 'npm warn' install.log; then exit 1; fi
-          rkv cluster run -n 3 -- rkv set key value
+      - run: npm ci && npm run check:tarball -- --package rkv-*.tgz
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: tarball-${{ matrix.node }}
 
   publish:
     if: github.event_name == 'push' && github.ref_type == 'tag'
