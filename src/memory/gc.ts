@@ -1,4 +1,18 @@
-/** Requests garbage collections that V8 would start too late for a node's memory budget. */
+/**
+ * Keeps garbage within a node's memory budget, like Go's `GOMEMLIMIT`. V8 sizes its heap in proportion
+ * to the live objects, however little memory is left, and so would collect too late.
+ *
+ * The process is expected to hold its reserve, the components' charges and the caches. Resident memory
+ * beyond that is the excess: garbage, or live data that no component has charged. Three rules apply:
+ *
+ * 1. When the process nears the expected size, an incremental collection starts.
+ * 2. When it nears its memory limit, a blocking collection runs. The excess that survives is not garbage,
+ *    so it is charged to the budget as `other`, which leaves less for caches and requests.
+ * 3. V8's heap can fill up while the process has memory left. If a full collection leaves more than
+ *    `MAX_HEAP_BYTES`, `other` is raised until the budget is overdrawn by the difference.
+ *
+ * @see docs/adr/0038-memory-budget.md
+ */
 
 import { existsSync, openSync, readSync } from 'node:fs';
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
@@ -7,18 +21,21 @@ import { runInNewContext } from 'node:vm';
 import { MAX_HEAP_BYTES, type MemoryBudget } from './budget.js';
 
 const MIB = 1024 * 1024;
-/** Twice V8's `kExternalAllocationSoftLimit`. */
+/** A buffer this large makes V8 start a collection: twice its `kExternalAllocationSoftLimit`. */
 const GC_TRIGGER_BYTES = 128 * MIB;
 const STATUS_PATH = '/proc/self/status';
 const SAMPLE_INTERVAL_MS = 250;
 /** Reading large values leaves up to a megabyte of garbage per millisecond. */
-const MAX_BYTES_PER_MS = MIB;
-/** Memory keeps growing while an incremental collection runs. */
+const MAX_GROWTH_BYTES_PER_MS = MIB;
+/** Collections start this far below a limit, because memory keeps growing while they run. */
 const HEADROOM_BYTES = 32 * MIB;
-/** Bounds the time spent on collections while the live objects alone exceed the budget. */
-const MIN_GROWTH = 1.25;
+/**
+ * Growth of the old generation required between two incremental collections. Without it, they would
+ * run back to back while the live objects alone exceed the budget.
+ */
+const MIN_HEAP_GROWTH_FACTOR = 1.25;
 /** Growth of resident memory required between two blocking collections near the limit. */
-const MIN_GROWTH_BYTES = 16 * MIB;
+const MIN_RESIDENT_GROWTH_BYTES = 16 * MIB;
 /** While the heap is full, only a collection can show that evictions have made room. */
 const FULL_HEAP_RECHECK_MS = 500;
 
@@ -30,7 +47,7 @@ const FULL_HEAP_RECHECK_MS = 500;
  * saves as much, but its longest pause is 38 ms instead of 21 ms, and grows with the heap.
  */
 export function requestCollection(): void {
-  // The buffer's pages are never touched.
+  // V8 counts the buffer as external memory. Its pages are never touched, so none becomes resident.
   void new ArrayBuffer(GC_TRIGGER_BYTES);
 }
 
@@ -43,79 +60,136 @@ export function createCollectionPolicy(): (leftBytes: number, oldBytes: number) 
   let liveBytes = Infinity;
   return (leftBytes, oldBytes) => {
     liveBytes = Math.min(liveBytes, oldBytes);
-    if (leftBytes > HEADROOM_BYTES || oldBytes < MIN_GROWTH * liveBytes) return false;
+    if (leftBytes > HEADROOM_BYTES || oldBytes < MIN_HEAP_GROWTH_FACTOR * liveBytes) return false;
     liveBytes = oldBytes;
     return true;
   };
 }
 
 /**
- * Keeps garbage within a budget, like Go's `GOMEMLIMIT`. V8 sizes its heap in proportion to the live
- * objects, whatever memory is left. Does nothing outside Linux.
- *
- * An incremental collection starts when the process nears what it is expected to hold. Near the
- * limit, a blocking one runs, and whatever still exceeds the expectation is charged as `other`.
- *
- * V8's heap limit is about half of a container, so the process can reach it while memory is left. While
- * the live objects exceed `MAX_HEAP_BYTES`, `other` therefore overdraws the budget by the difference.
- * That charge is fixed until the next full collection, so that evictions pay it off.
+ * Applies this module's rules for the life of the process. Does nothing outside Linux.
  *
  * @param cacheBytes - Returns the memory that caches may currently borrow from the budget.
  * @returns A function that reads the resident bytes without mapped files, or 0 if they are unknown.
  */
 export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): () => number {
   if (!existsSync(STATUS_PATH)) return () => 0;
-  setFlagsFromString('--expose-gc');
-  const collect: () => void = runInNewContext('gc');
-  const residentBytes = openMemoryStatus();
-  const shouldCollect = createCollectionPolicy();
-  let resident = 0;
-  let otherBytes = 0;
-  let excessBytes = 0;
-  // The lowest samples since the last blocking collection, which frees buffers in the background.
-  const lowest = { residentBytes: 0, excessBytes: 0 };
-  let collectedAt = 0;
-  const heap = { chargeBytes: 0, measuredAt: 0 };
-  let chargedBytes = 0;
-  onFullCollection(() => {
-    const overBytes = oldGenerationBytes() - MAX_HEAP_BYTES;
-    heap.chargeBytes = overBytes > 0 ? budget.freeBytes + chargedBytes + overBytes : 0;
-    heap.measuredAt = performance.now();
-    budget.refresh();
-  });
-  budget.meter('other', () => {
-    chargedBytes = Math.max(otherBytes, heap.chargeBytes);
-    return chargedBytes;
-  });
-  budget.onRefresh(() => {
-    resident = residentBytes();
-    excessBytes = resident - (budget.limitBytes - budget.freeBytes - chargedBytes + cacheBytes());
-    lowest.residentBytes = Math.min(lowest.residentBytes, resident);
-    lowest.excessBytes = Math.min(lowest.excessBytes, excessBytes);
-    const mustCollect =
-      resident >
-      Math.max(budget.limitBytes - HEADROOM_BYTES, lowest.residentBytes + MIN_GROWTH_BYTES);
-    if (mustCollect || performance.now() - collectedAt > SAMPLE_INTERVAL_MS)
-      otherBytes = Math.max(0, Math.floor(lowest.excessBytes));
-    if (!mustCollect) return;
-    collect();
-    collectedAt = performance.now();
-    lowest.residentBytes = residentBytes();
-    lowest.excessBytes = excessBytes - (resident - lowest.residentBytes);
-  });
-  const sample = (): void => {
-    budget.refresh();
+  const monitor = new MemoryMonitor(budget, cacheBytes);
+  monitor.start();
+  return monitor.readResidentBytes;
+}
+
+class MemoryMonitor {
+  readonly readResidentBytes = openMemoryStatus();
+  readonly #budget: MemoryBudget;
+  readonly #cacheBytes: () => number;
+  readonly #collectBlocking = exposeGc();
+  readonly #shouldCollect = createCollectionPolicy();
+  /** The last measurement. The excess is negative while the process is below its expected size. */
+  readonly #latest = { residentBytes: 0, excessBytes: 0 };
+  /** The minimums since the last blocking collection, which estimate what has survived it. */
+  readonly #lowest = { residentBytes: 0, excessBytes: 0 };
+  #blockingCollectionAt = 0;
+  #fullCollectionAt = 0;
+  /** The charge that rule 2 asks for. */
+  #excessChargeBytes = 0;
+  /** The charge that rule 3 asks for. 0 unless the heap is full. */
+  #heapChargeBytes = 0;
+  /** The budget's current charge for `other`: the larger of the two, as of its last refresh. */
+  #chargedBytes = 0;
+
+  constructor(budget: MemoryBudget, cacheBytes: () => number) {
+    this.#budget = budget;
+    this.#cacheBytes = cacheBytes;
+  }
+
+  start(): void {
+    onFullCollection(() => this.#chargeFullHeap());
+    this.#budget.meter('other', () => {
+      this.#chargedBytes = Math.max(this.#excessChargeBytes, this.#heapChargeBytes);
+      return this.#chargedBytes;
+    });
+    // Large charges refresh the budget too, so rule 2 also applies while no timer can fire.
+    this.#budget.onRefresh(() => {
+      this.#measure();
+      this.#enforceLimit();
+    });
+    this.#sample();
+  }
+
+  /** What the budget would have free without this monitor's own charge. */
+  get #freeBytesBeforeCharge(): number {
+    return this.#budget.freeBytes + this.#chargedBytes;
+  }
+
+  get #blockingThresholdBytes(): number {
+    return this.#budget.limitBytes - HEADROOM_BYTES;
+  }
+
+  #measure(): void {
+    const latest = this.#latest;
+    const lowest = this.#lowest;
+    latest.residentBytes = this.readResidentBytes();
+    const expectedBytes =
+      this.#budget.limitBytes - this.#freeBytesBeforeCharge + this.#cacheBytes();
+    latest.excessBytes = latest.residentBytes - expectedBytes;
+    lowest.residentBytes = Math.min(lowest.residentBytes, latest.residentBytes);
+    lowest.excessBytes = Math.min(lowest.excessBytes, latest.excessBytes);
+  }
+
+  /** Rule 1. Runs again before the process can have grown to the threshold of rule 2. */
+  readonly #sample = (): void => {
+    this.#budget.refresh();
+    const { residentBytes, excessBytes } = this.#latest;
     const oldBytes = oldGenerationBytes();
-    if (
-      shouldCollect(Math.min(-excessBytes, MAX_HEAP_BYTES - oldBytes), oldBytes) ||
-      (heap.chargeBytes > 0 && performance.now() - heap.measuredAt > FULL_HEAP_RECHECK_MS)
-    )
-      requestCollection();
-    const leftBytes = Math.max(MIN_GROWTH_BYTES, budget.limitBytes - HEADROOM_BYTES - resident);
-    setTimeout(sample, Math.min(SAMPLE_INTERVAL_MS, leftBytes / MAX_BYTES_PER_MS)).unref();
+    const leftBytes = Math.min(-excessBytes, MAX_HEAP_BYTES - oldBytes);
+    const isHeapRecheckDue =
+      this.#heapChargeBytes > 0 &&
+      performance.now() - this.#fullCollectionAt > FULL_HEAP_RECHECK_MS;
+    if (this.#shouldCollect(leftBytes, oldBytes) || isHeapRecheckDue) requestCollection();
+    const roomBytes = Math.max(
+      MIN_RESIDENT_GROWTH_BYTES,
+      this.#blockingThresholdBytes - residentBytes,
+    );
+    const delayMs = Math.min(SAMPLE_INTERVAL_MS, roomBytes / MAX_GROWTH_BYTES_PER_MS);
+    setTimeout(this.#sample, delayMs).unref();
   };
-  sample();
-  return residentBytes;
+
+  /** Rule 2. */
+  #enforceLimit(): void {
+    const { residentBytes, excessBytes } = this.#latest;
+    const lowest = this.#lowest;
+    const mustCollect =
+      residentBytes > this.#blockingThresholdBytes &&
+      residentBytes > lowest.residentBytes + MIN_RESIDENT_GROWTH_BYTES;
+    // V8 frees buffers in the background, so the excess is still too high just after a collection.
+    const hasSettled = performance.now() - this.#blockingCollectionAt > SAMPLE_INTERVAL_MS;
+    if (mustCollect || hasSettled)
+      this.#excessChargeBytes = Math.max(0, Math.floor(lowest.excessBytes));
+    if (!mustCollect) return;
+    this.#collectBlocking();
+    this.#blockingCollectionAt = performance.now();
+    lowest.residentBytes = this.readResidentBytes();
+    const freedBytes = residentBytes - lowest.residentBytes;
+    lowest.excessBytes = excessBytes - freedBytes;
+  }
+
+  /**
+   * Rule 3. The charge stays fixed until the next full collection, so the overdraft ends once evictions
+   * have freed as much as the heap was over its limit.
+   */
+  #chargeFullHeap(): void {
+    const overBytes = oldGenerationBytes() - MAX_HEAP_BYTES;
+    this.#heapChargeBytes = overBytes > 0 ? this.#freeBytesBeforeCharge + overBytes : 0;
+    this.#fullCollectionAt = performance.now();
+    this.#budget.refresh();
+  }
+}
+
+/** Returns V8's blocking `gc()`, which only contexts created after the flag is set have. */
+function exposeGc(): () => void {
+  setFlagsFromString('--expose-gc');
+  return runInNewContext('gc');
 }
 
 /**
