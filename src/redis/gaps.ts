@@ -11,6 +11,7 @@ import { RkvError } from '../api/errors.js';
 import { isErrorReply } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
 import type { Lane, PendingCommand } from './lane.js';
+import { isPerBucket } from './ordering.js';
 
 export const SKIPPED = new RkvError(
   'NOT_READY',
@@ -56,7 +57,7 @@ export class Gaps {
   refuses({ ordering }: PendingCommand): boolean {
     const failed = this.#failed;
     if (failed.size === 0) return false;
-    if (typeof ordering === 'string' || failed.has(null)) return true;
+    if (!isPerBucket(ordering) || failed.has(null)) return true;
     return ordering.some((bucket) => failed.has(bucket));
   }
 

@@ -11,11 +11,12 @@
  */
 
 import { Lane, type PendingCommand } from './lane.js';
+import { isPerBucket } from './ordering.js';
 
 const NO_BUCKETS: readonly number[] = [];
 
 const bucketsOf = ({ ordering }: PendingCommand): readonly number[] =>
-  typeof ordering === 'string' ? NO_BUCKETS : ordering;
+  isPerBucket(ordering) ? ordering : NO_BUCKETS;
 
 /** The commands that the multi-bucket lane has on one bucket. */
 interface Claim {

@@ -14,10 +14,11 @@ import {
   type Request,
 } from '../kv/request.js';
 import type { QueuedCommand } from './client.js';
-import type { Ordering } from './ordering.js';
+import { isPerBucket, type Ordering } from './ordering.js';
 import { type RegisteredCommand, register } from './registry.js';
 import type { TrackedCommand } from './tracker.js';
 
+/** The `entry` of a reply that is queued without a command. See `fromEncodedReply`. */
 const PLACEHOLDER_ENTRY = register({
   kind: 'local',
   name: '',
@@ -36,6 +37,7 @@ export class PendingCommand {
   readonly args: Args;
   /** Null for a local command. */
   request: Request | null = null;
+  /** The next command in the reply queue. */
   next: PendingCommand | null = null;
   /** Stays set after the command has left the lane. */
   lane: Lane | null = null;
@@ -80,7 +82,7 @@ export class PendingCommand {
   get bucket(): number | null {
     if (this.lane !== null) return this.lane.bucket;
     const { ordering } = this;
-    return typeof ordering !== 'string' && ordering.length === 1 ? (ordering[0] as number) : null;
+    return isPerBucket(ordering) && ordering.length === 1 ? (ordering[0] as number) : null;
   }
 
   /** A command that may be refused stays out of groups, which can only be refused as a whole. */
@@ -112,7 +114,11 @@ export class Lane {
   /** The unfinished commands, including those in flight, linked by `nextInLane`. */
   head: PendingCommand | null = null;
   #tail: PendingCommand | null = null;
-  /** Shrinks to the number of commands that ran of a group cut short, to avoid rereading large replies. */
+  /**
+   * The size limit of the next group. Large replies can cut a group short, and the work on its
+   * other commands is then wasted. So the limit drops to the number that ran, and doubles after a
+   * whole group.
+   */
   #maxMembers = MAX_GROUP_MEMBERS;
   /** Set once replies were discarded for lack of memory. The lane then sends only if its reply is due next. */
   isThrottled = false;

@@ -18,6 +18,9 @@ import type { RespLimits } from './types.js';
  */
 export type Ordering = 'barrier' | 'sequential' | readonly number[];
 
+export const isPerBucket = (ordering: Ordering): ordering is readonly number[] =>
+  typeof ordering !== 'string';
+
 /**
  * Returns how a data command or a transaction is ordered on its connection.
  *

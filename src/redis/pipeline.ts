@@ -1,10 +1,16 @@
 /**
  * Schedules one connection's pipelined commands.
  *
- * Data commands wait in lanes (see lane.ts), which send them in groups. A barrier (a blocking,
- * keyspace-wide or multi-step local command) waits for all earlier commands and holds back later
- * ones. A command whose lane cannot overlap the running ones (see lane-table.ts) waits in the same way,
- * and then joins its lane.
+ * `onCommand` resolves and authorizes a command, which then takes one of three paths:
+ *
+ * 1. A data command joins a lane (lane.ts). `dispatch` routes the commands of each lane in groups, and
+ *    `#onLaneResponse` completes them.
+ * 2. A local command, such as PING or SELECT, has its handler in this server, and usually runs at once.
+ * 3. Any command that cannot start yet, or must run alone, becomes the barrier. The connection then
+ *    accepts no more commands, and `#maybeRunBarrier` continues when all earlier ones have replied.
+ *
+ * Blocking, keyspace-wide and asynchronous local commands remain the barrier until they complete. A data
+ * command that only had to wait, for CLIENT PAUSE or for other lanes (lane-table.ts), goes on to path 1.
  *
  * reply-queue.ts writes the replies in request order, and gaps.ts decides what may run after a failure.
  */
@@ -64,6 +70,7 @@ import {
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
 
+/** For CLIENT TRACKING: tells each command which keys it has used. */
 const withKeyReports = (routed: Routed, commands: readonly PendingCommand[]): Routed => ({
   ...routed,
   onKeyReport(report, member) {
@@ -77,6 +84,7 @@ const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
 
 export class Pipeline implements Requester {
   readonly replies: ReplyQueue;
+  /** The Redis protocol has no deadlines. See `Requester` for this field and the next. */
   readonly isPatient = true;
   isMidPipeline = false;
   readonly #context: RespContext;
@@ -89,17 +97,20 @@ export class Pipeline implements Requester {
   readonly #gaps = new Gaps();
   /** The last command, while it must wait for the earlier ones or runs alone. No other is accepted. */
   #barrier: PendingCommand | null = null;
-  #barrierRunning = false;
+  #isBarrierRunning = false;
   /** Whether the barrier is blocked by CLIENT PAUSE. */
-  #paused = false;
+  #isPaused = false;
   #closed = false;
+  /** Whether a blocking command, such as BLPOP, may wait for data. See `stopBlocking`. */
   #mayBlock = true;
+  /** Whether the client has finished sending. Its remaining commands still run. */
   #hasInputEnded = false;
+  /** Whether replies are discarded. See `mute`. */
   #isMuted = false;
   /** Immediate replies since the last clock check. */
   #immediateReplies = 0;
   /** Whether the pipeline accepts no command until the scheduler's next time slice. */
-  #yielding = false;
+  #isYielding = false;
 
   constructor(context: RespContext, client: Client, out: ReplyWriter) {
     this.#context = context;
@@ -109,8 +120,9 @@ export class Pipeline implements Requester {
     this.replies = new ReplyQueue(context, client.control, out, () => this.#onProgress());
   }
 
+  /** Back-pressure: whether the connection may call `onCommand` now. */
   get canAccept(): boolean {
-    if (this.#yielding) return false;
+    if (this.#isYielding) return false;
     if (this.replies.inFlight === 0) return true;
     const { inFlight, inFlightBytes } = this.#context.limits;
     return (
@@ -148,7 +160,7 @@ export class Pipeline implements Requester {
     this.#readyLanes = [];
     for (const lane of lanes) {
       if (this.#closed) return;
-      if (this.#maySend(lane)) this.#send(lane);
+      if (this.#maySend(lane)) this.#sendNextGroup(lane);
       else this.#readyLanes.push(lane);
     }
   }
@@ -170,9 +182,9 @@ export class Pipeline implements Requester {
     this.#isMuted = true;
     this.onInputEnd();
     const { pause } = this.#context;
-    if (!this.#paused || (this.#barrier && pause.blocks(this.#barrier.entry, true))) return;
+    if (!this.#isPaused || (this.#barrier && pause.blocks(this.#barrier.entry, true))) return;
     pause.removeClient(this.#client);
-    this.#paused = false;
+    this.#isPaused = false;
     this.#maybeRunBarrier();
   }
 
@@ -186,26 +198,30 @@ export class Pipeline implements Requester {
     this.replies.close();
   }
 
-  /** @param prepared - What a large data command has already been parsed into. */
+  /**
+   * Starts, queues or rejects the connection's next command.
+   *
+   * @param arrivedAt - In monotonic milliseconds.
+   * @param prepared - The request of a large data command, which the connection has parsed in
+   *   advance.
+   */
   onCommand(parsed: Parsed, arrivedAt: number, prepared?: Request | RkvError): void {
     const client = this.#client;
     const { stats, registry } = this.#context;
     stats.commands++;
 
     client.lastActiveAt = arrivedAt;
-    const off = client.reply === 'off';
-    let silent = off || this.#isMuted;
+    const areRepliesOff = client.reply === 'off';
+    let silent = areRepliesOff || this.#isMuted;
     if (client.reply === 'skip') {
       client.reply = 'on';
       silent = true;
     }
     const resolved = resolveCommand(registry, parsed);
     const entry = client.isInSubscriberMode ? restrictToSubscriberMode(resolved) : resolved;
-    client.tracker?.onCommand(
-      typeof entry === 'string' ? '' : entry.fullName,
-      !!client.transaction,
-    );
-    if (typeof entry === 'string') {
+    const isErrorText = typeof entry === 'string';
+    client.tracker?.onCommand(isErrorText ? '' : entry.fullName, !!client.transaction);
+    if (isErrorText) {
       if (HTTP_TOKENS.has(parsed.name(0))) {
         client.control.warn(HTTP_REFUSED);
         client.control.destroy();
@@ -216,31 +232,39 @@ export class Pipeline implements Requester {
     }
     client.lastCommand = entry.fullName;
     const { spec, fullName: name, nameTokens } = entry;
-    const isQueued = client.transaction !== null && !RUNS_IN_MULTI.has(name);
-    if (this.#isMuted && !isQueued && spec.flags.includes('readonly') && spec.group !== 'scripting')
+    const joinsMulti = client.transaction !== null && !RUNS_IN_MULTI.has(name);
+    // A read whose reply is discarded has no effect, but a read-only script may publish.
+    if (
+      this.#isMuted &&
+      !joinsMulti &&
+      spec.flags.includes('readonly') &&
+      spec.group !== 'scripting'
+    )
       return;
-    const args = isQueued ? parsed.retainedArgs(nameTokens) : parsed.args(nameTokens);
+    const args = joinsMulti ? parsed.retainedArgs(nameTokens) : parsed.args(nameTokens);
     const { transaction } = client;
+    // A SELECT inside MULTI applies to the commands that are queued after it.
     const { database } = transaction ?? client;
     let request: Request | RkvError | null = null;
-    const isData = spec.kind === 'data' || (isQueued && spec.kind === 'local' && spec.dataSpec);
+    const isData = spec.kind === 'data' || (joinsMulti && spec.kind === 'local' && spec.dataSpec);
     if (isData) request = prepared ?? parseRequest({ name, database, args });
     else if (name === 'exec') request = takeSimpleTransaction(client);
     if (!this.#authorize(entry, args, request, silent)) return;
     if (this.#context.monitors.size > 0) feedMonitors(this.#context, client, entry, parsed);
-    if (isQueued) {
+    if (joinsMulti) {
       const errorMessage = enqueue(this.#context, client, entry, args, request);
       if (errorMessage === null) this.#replyImmediately((out) => out.simple('QUEUED'), silent);
       else this.replyError(flagTransactionError(client, errorMessage), silent);
       return;
     }
     const size = parsed.end(parsed.argc - 1) - parsed.start(0);
-    const block = request === null ? null : transaction;
-    const pending = new PendingCommand(entry, args, size + (block?.bytes ?? 0), arrivedAt);
+    // An EXEC that runs as a data command also holds the commands of its MULTI block.
+    const multiBytes = request === null ? 0 : (transaction?.bytes ?? 0);
+    const pending = new PendingCommand(entry, args, size + multiBytes, arrivedAt);
     if (name === 'exec') pending.queued = transaction?.queued ?? null;
     // These commands can turn replies back on, in which case they reply themselves.
     const reenablesReplies =
-      entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
+      entry.fullName === 'client|reply' || (areRepliesOff && entry.fullName === 'reset');
     pending.silent = this.#isMuted || (silent && !reenablesReplies);
     if (this.#context.pause.blocks(entry, this.#isMuted)) this.#waitForUnpause();
     if (request !== null) this.#startData(pending, request);
@@ -270,7 +294,7 @@ export class Pipeline implements Requester {
   /** Fails a command whose permission was revoked while it was queued. */
   #rejectIfRevoked(pending: PendingCommand): boolean {
     const denial = this.#recheckAccess(pending);
-    if (denial !== null) this.#onResult(pending, denial);
+    if (denial !== null) this.#completeAndContinue(pending, denial);
     return denial !== null;
   }
 
@@ -294,9 +318,9 @@ export class Pipeline implements Requester {
   }
 
   #waitForUnpause(): void {
-    this.#paused = true;
+    this.#isPaused = true;
     this.#context.pause.onResume(this.#client, () => {
-      this.#paused = false;
+      this.#isPaused = false;
       this.#maybeRunBarrier();
     });
   }
@@ -314,14 +338,15 @@ export class Pipeline implements Requester {
     this.#connection.onProgress();
   }
 
+  /** Stops accepting commands if the time slice is spent, so that other connections get to run. */
   #maybeYield(): void {
     const { scheduler, clock } = this.#context;
     this.#immediateReplies = 0;
     scheduler.charge(clock.monotonic());
     if (!scheduler.mustWait) return;
-    this.#yielding = true;
+    this.#isYielding = true;
     scheduler.run(() => {
-      this.#yielding = false;
+      this.#isYielding = false;
       if (!this.#closed) this.#connection.onProgress();
     });
   }
@@ -335,10 +360,11 @@ export class Pipeline implements Requester {
     const { entry, args } = pending;
     pending.request = request;
     pending.ordering = orderingOf(request, client.mode, this.#context.limits.order);
-    // Before any redirect, which would make the client run the command on another node.
+    // A gap takes precedence over a redirect, which would make the client run the command on
+    // another node, ahead of the one that failed.
     if (this.#gaps.refuses(pending)) {
       this.replies.push(pending);
-      this.#onResult(pending, SKIPPED);
+      this.#completeAndContinue(pending, SKIPPED);
       return;
     }
     const errorMessage =
@@ -347,9 +373,9 @@ export class Pipeline implements Requester {
       this.#reject(pending, errorMessage);
       return;
     }
-    this.#track(pending, request);
+    this.#beginTracking(pending, request);
     this.replies.push(pending);
-    if (!this.#paused && this.#joinLane(pending)) return;
+    if (!this.#isPaused && this.#joinLane(pending)) return;
     this.#barrier = pending;
     this.#maybeRunBarrier();
   }
@@ -370,11 +396,14 @@ export class Pipeline implements Requester {
     this.#complete(this.#lanes.shift(lane), result);
   }
 
-  #track(pending: PendingCommand, request: Request): void {
+  #beginTracking(pending: PendingCommand, request: Request): void {
     const { tracker } = this.#client;
     if (tracker !== null) pending.tracked = this.#context.tracking.begin(tracker, request);
   }
 
+  /**
+   * Whether the lane's first command is free to run, and the connection has room for more replies.
+   */
   #maySend(lane: Lane): boolean {
     if (this.replies.isEncoding || this.#connection.awaitsMemory) return false;
     if (this.#lanes.isBlocked(lane.head as PendingCommand)) return false;
@@ -384,11 +413,11 @@ export class Pipeline implements Requester {
     return room > 0 && !lane.isThrottled && !this.replies.hasSpools;
   }
 
-  #send(lane: Lane): void {
+  #sendNextGroup(lane: Lane): void {
     const group = lane.nextGroup(this.#lanes.isBlocked);
     const first = group[0] as PendingCommand;
     if (first.followsGap) {
-      this.#onResponse(lane, group, SKIPPED);
+      this.#onLaneResponse(lane, group, SKIPPED);
       return;
     }
     const work =
@@ -396,13 +425,18 @@ export class Pipeline implements Requester {
         ? (first.request as Request)
         : groupRequest(group.map(({ request }) => request as GroupMember));
     const read = selectReadMode(this.#client, this.#context.limits);
-    this.#route(work, read, group, (response) => this.#onResponse(lane, group, response));
+    this.#route(work, read, group, (response) => this.#onLaneResponse(lane, group, response));
   }
 
-  #onResponse(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): void {
+  /**
+   * Completes the commands that the response settles. The others stay in the lane to be sent again,
+   * unless a failure has left a gap before them.
+   */
+  #onLaneResponse(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): void {
     if (this.#closed) return;
     if (this.#shouldReread(lane, group, response)) lane.isThrottled = true;
     else if (group.length === 1 || response === SHED || mayHaveApplied(response)) {
+      // The response is final for every command: resending could repeat a write or add to an overload.
       lane.onResponse(group.length, group.length);
       this.#gaps.onResult(group[0] as PendingCommand, response);
       for (const { request } of group) {
@@ -412,11 +446,13 @@ export class Pipeline implements Requester {
         this.#completeFirst(lane, isLost ? REPLY_LOST : response);
       }
     } else if (response instanceof RkvError || !isArrayReply(response)) {
-      // The group was refused as a whole. Resend its commands singly, so that only those at fault fail.
+      // The group was refused as a whole. Resend its commands singly, so that only those at fault
+      // fail. On a full disk, only the commands that add data can be at fault.
       const isFull = response instanceof RkvError && response.code === 'FULL';
       const growing = isFull ? group.filter(({ request }) => request?.growsData) : [];
       for (const pending of growing.length > 0 ? growing : group) pending.wasGroupRefused = true;
     } else {
+      // There is a reply for each command that ran, which may be only a prefix of the group.
       lane.onResponse(group.length, response.length);
       for (const reply of response) this.#completeFirst(lane, reply);
     }
@@ -435,6 +471,7 @@ export class Pipeline implements Requester {
   #shouldReread(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
     const mayWait = this.#context.pool.memory.isLow && group.every(isPlainRead);
     if (mayWait && !this.#connection.admitReply(resultBytes(response))) return true;
+    // The remaining checks limit the replies that would be buffered behind those of another lane.
     if (lane.head === this.replies.head || lane === this.#lanes.sequentialLane) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
     if (isLargeResult(response)) return true;
@@ -442,19 +479,22 @@ export class Pipeline implements Requester {
     return bytes > this.#context.limits.outputBytes / 2;
   }
 
-  /** Runs a command that is in no lane. */
-  #execute(pending: PendingCommand): void {
+  /** Routes a data command that runs alone, such as FLUSHDB. */
+  #routeBarrier(pending: PendingCommand): void {
     const read = selectReadMode(this.#client, this.#context.limits);
     const isCluster = this.#client.mode !== 'standalone';
     const { entry, request } = pending;
     this.#route(request as Request, read, [pending], (result) =>
-      this.#onResult(pending, isCluster ? acceptRepeatedChange(entry.fullName, result) : result),
+      this.#completeAndContinue(
+        pending,
+        isCluster ? acceptRepeatedChange(entry.fullName, result) : result,
+      ),
     );
   }
 
   /** Routes a request of a local command. */
   async #routeLocal(pending: PendingCommand, request: Request): Promise<RoutedResponse> {
-    if (request.kind === 'batch') this.#track(pending, request);
+    if (request.kind === 'batch') this.#beginTracking(pending, request);
     const result = this.#gaps.refuses(pending)
       ? SKIPPED
       : await new Promise<RoutedResponse>((done) =>
@@ -465,6 +505,12 @@ export class Pipeline implements Requester {
     return result;
   }
 
+  /**
+   * Passes a request to the router, as the client's current user.
+   *
+   * @param commands - The commands that `work` stands for. Only the first can need to be authorized
+   *   again, because such a command joins no group.
+   */
   #route(
     work: Request,
     read: ReadMode,
@@ -473,8 +519,8 @@ export class Pipeline implements Requester {
   ): void {
     const first = commands[0] as PendingCommand;
     // A local command is checked by its own name and arguments, except for the batch of an EXEC.
-    const checked = work.kind === 'batch' ? work : first.request;
-    const denial = first.needsAuthorization ? this.#recheckAccess(first, checked) : null;
+    const requestToCheck = work.kind === 'batch' ? work : first.request;
+    const denial = first.needsAuthorization ? this.#recheckAccess(first, requestToCheck) : null;
     if (denial !== null) {
       done(denial);
       return;
@@ -501,27 +547,30 @@ export class Pipeline implements Requester {
       (result) => {
         for (const command of commands) command.isRouted = false;
         if (result !== SHED) this.isMidPipeline = true;
-        // Resends under the user's new permissions. Not for a group, which `#onResponse` splits, or
+        // Resends under the user's new permissions. Not for a group, which `#onLaneResponse` splits, or
         // for a local command inside an EXEC, which the permission check above would not cover.
         const shouldResend =
           result === USER_CHANGED &&
           !this.#closed &&
           this.#client.caller !== caller &&
           commands.length === 1 &&
-          (checked !== null || first.entry.fullName !== 'exec');
+          (requestToCheck !== null || first.entry.fullName !== 'exec');
         if (shouldResend) this.#route(work, read, commands, done);
         else done(result);
       },
     );
   }
 
-  /** A client that has left cannot retry a command that the cluster did not run. */
+  /**
+   * Counts a command as dropped if the cluster did not run it, and its client has left and cannot
+   * retry.
+   */
   #countIfDropped({ entry }: PendingCommand, result: RoutedResponse): void {
     if (!this.#hasInputEnded || !(result instanceof RkvError)) return;
     if (result.retryable && !mayHaveApplied(result)) this.#context.stats.onDropped(entry);
   }
 
-  #onResult(pending: PendingCommand, result: RoutedResponse): void {
+  #completeAndContinue(pending: PendingCommand, result: RoutedResponse): void {
     if (this.#closed) return;
     this.#complete(pending, result);
     this.#onProgress();
@@ -544,23 +593,29 @@ export class Pipeline implements Requester {
     }
     // Running MULTI is cheaper than queueing it, and its transaction should reach admission control at once.
     const mustWait = this.#context.scheduler.mustWait && pending.entry.fullName !== 'multi';
-    if (this.#paused || mustWait || (spec.isBarrier === true && !this.idle)) {
+    if (this.#isPaused || mustWait || (spec.isBarrier === true && !this.idle)) {
       this.replies.push(pending);
       this.#barrier = pending;
-      this.#barrierRunning = false;
+      this.#isBarrierRunning = false;
       this.#maybeRunBarrier();
       return;
     }
     this.#runLocal(pending, spec, false);
   }
 
-  /** @param queued - Whether the command is already at the head of the reply queue. */
-  #runLocal(pending: PendingCommand, spec: LocalSpec, queued: boolean): void {
-    const direct = (queued || this.idle) && !pending.silent;
-    const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
+  /**
+   * Runs a local command's handler. If that is asynchronous, the command is the barrier until it
+   * ends.
+   *
+   * @param isInReplyQueue - Whether the command has waited as the barrier, and so heads the queue.
+   */
+  #runLocal(pending: PendingCommand, spec: LocalSpec, isInReplyQueue: boolean): void {
+    // A reply that is due next goes straight to the connection. Any other is buffered or discarded.
+    const writesDirectly = (isInReplyQueue || this.idle) && !pending.silent;
+    const out = writesDirectly ? this.#out : new ReplyWriter(this.#out.protocol);
     const done = (): void => {
       if (this.#closed) return;
-      pending.setEncodedReply(direct || pending.silent ? [] : out.take());
+      pending.setEncodedReply(writesDirectly || pending.silent ? [] : out.take());
       this.#finish(pending);
       this.#onProgress();
     };
@@ -586,28 +641,35 @@ export class Pipeline implements Requester {
     }
     if (!(completion instanceof Promise)) {
       const { scheduler, slowlog, clock } = this.#context;
-      if (!queued && this.idle) {
+      // With no reply ahead of it, the command is done without ever entering the reply queue.
+      if (!isInReplyQueue && this.idle) {
         scheduler.charge(slowlog.onCompleted(this.#client, pending));
         this.#connection.onProgress();
         return;
       }
       scheduler.charge(clock.monotonic());
-      if (!queued) this.replies.push(pending);
+      if (!isInReplyQueue) this.replies.push(pending);
       done();
       return;
     }
-    if (!queued) this.replies.push(pending);
+    if (!isInReplyQueue) this.replies.push(pending);
     this.#barrier = pending;
-    this.#barrierRunning = true;
+    this.#isBarrierRunning = true;
     completion.then(done, failed);
   }
 
+  /** Starts the barrier, or moves it to its lane, once every earlier reply has been written. */
   #maybeRunBarrier(): void {
     const barrier = this.#barrier;
-    if (barrier === null || this.#barrierRunning || this.#paused || this.replies.head !== barrier)
+    if (
+      barrier === null ||
+      this.#isBarrierRunning ||
+      this.#isPaused ||
+      this.replies.head !== barrier
+    )
       return;
     if (barrier.request !== null && this.#gaps.refuses(barrier)) {
-      this.#onResult(barrier, SKIPPED);
+      this.#completeAndContinue(barrier, SKIPPED);
       return;
     }
     if (barrier.request !== null && this.#joinLane(barrier)) {
@@ -615,7 +677,7 @@ export class Pipeline implements Requester {
       this.#connection.onProgress();
       return;
     }
-    this.#barrierRunning = true;
+    this.#isBarrierRunning = true;
     const { spec } = barrier.entry;
     if (spec.kind === 'local' && barrier.request === null) {
       this.#context.scheduler.run(() => {
@@ -625,12 +687,12 @@ export class Pipeline implements Requester {
     }
     if (this.#rejectIfRevoked(barrier)) return;
     const plan = spec.flags.includes('blocking') && planWait(barrier.request as CommandRequest);
-    if (!plan) this.#execute(barrier);
-    else if (this.#mayBlock) void this.#wait(barrier, plan);
-    else this.#abandon(barrier);
+    if (!plan) this.#routeBarrier(barrier);
+    else if (this.#mayBlock) void this.#runBlocking(barrier, plan);
+    else this.#abandonBlocking(barrier);
   }
 
-  async #wait(pending: PendingCommand, plan: WaitPlan): Promise<void> {
+  async #runBlocking(pending: PendingCommand, plan: WaitPlan): Promise<void> {
     const client = this.#client;
     const waiter = this.#context.blocking.start(
       pending.request as CommandRequest,
@@ -639,33 +701,38 @@ export class Pipeline implements Requester {
       () => client.caller,
       this,
     );
-    if (!(waiter instanceof Waiter)) return this.#onResult(pending, waiter);
+    if (!(waiter instanceof Waiter)) return this.#completeAndContinue(pending, waiter);
     client.waiter = waiter;
     const result = await waiter.result;
     client.waiter = null;
     // Time spent blocked counts as neither idle time nor latency.
     client.lastActiveAt = this.#context.clock.monotonic();
     if (waiter.isBlocked) pending.arrivedAt = client.lastActiveAt;
-    if (result === ABANDONED) this.#abandon(pending);
-    else this.#onResult(pending, result);
+    if (result === ABANDONED) this.#abandonBlocking(pending);
+    else this.#completeAndContinue(pending, result);
   }
 
-  #abandon(pending: PendingCommand): void {
+  /** Ends a blocking command that may no longer wait, without a reply. See `stopBlocking`. */
+  #abandonBlocking(pending: PendingCommand): void {
     if (this.#hasInputEnded) {
       // Later writes still run, but silently: their replies would be mistaken for this command's.
       this.mute();
       pending.silent = true;
-      this.#onResult(pending, null);
+      this.#completeAndContinue(pending, null);
       return;
     }
     this.close();
     this.#connection.endWhenSent();
   }
 
+  /**
+   * The last step of both data and local commands, once `pending` holds its result or encoded
+   * reply.
+   */
   #finish(pending: PendingCommand): void {
     if (pending === this.#barrier) {
       this.#barrier = null;
-      this.#barrierRunning = false;
+      this.#isBarrierRunning = false;
     }
     this.#client.lastActiveAt = this.#context.slowlog.onCompleted(this.#client, pending);
     this.#context.scheduler.startTiming(this.#client.lastActiveAt);
@@ -686,7 +753,7 @@ const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
 const HTTP_REFUSED =
   'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
 
-/** Scripts and transactions may publish, and so must not be repeated. */
+/** Whether a command is safe to run twice. Even a read-only script or transaction may publish. */
 const isPlainRead = ({ request }: PendingCommand): boolean =>
   request?.kind === 'command' &&
   request.spec.group !== 'scripting' &&
