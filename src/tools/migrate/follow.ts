@@ -1,6 +1,17 @@
 /**
  * `rkv import --follow`: copies a snapshot of every master, then applies their command streams.
  *
+ * A link is the replication connection to one master. The spool is a local directory of snapshots and
+ * streams. The checkpoint, stored in rkv, records how far the import has come:
+ *
+ * 1. `#receiveSnapshots` spools the snapshots, and records them as the checkpoint's `candidate`.
+ * 2. `#checkSnapshots` verifies that rkv can store them, and sets the checkpoint's phase to `loading`.
+ * 3. `#loadSnapshots` replaces rkv's keys with them, and sets the phase to `following`.
+ * 4. `#follow` applies the streams in batches, each atomically with its checkpoint.
+ *
+ * A restarted importer continues at the recorded step, and `RecopyNeeded` leads back to step 1. Two rules
+ * protect the data if the source is lost:
+ *
  * - Links write what they receive to the spool, and rkv is written only from the spool. Loading and
  *   applying therefore go on without the source, and after a restart of the importer.
  * - When the streams cannot be resumed, the importer first applies all that it has received. It keeps
@@ -94,6 +105,7 @@ export interface FollowOptions {
 }
 
 export interface FollowStatus {
+  /** For display. It differs from `Checkpoint.phase`, which is `loading` while this is `copying`. */
   readonly phase: 'connecting' | 'receiving' | 'copying' | 'following';
   /** Keys copied and commands applied by this process. */
   readonly keys: number;
@@ -128,7 +140,7 @@ function takeBatch(
 ): BatchItem[] {
   const batch: BatchItem[] = [];
   let bytes = 0;
-  for (let turn = first, idle = 0; idle < streams.length; turn++) {
+  for (let turn = first, emptyInARow = 0; emptyInARow < streams.length; turn++) {
     const master = turn % streams.length;
     let change: Change | null | undefined;
     try {
@@ -136,7 +148,7 @@ function takeBatch(
     } catch (error) {
       onError(error);
     }
-    idle = change ? 0 : idle + 1;
+    emptyInARow = change ? 0 : emptyInARow + 1;
     if (!change) continue;
     bytes += change.bytes;
     if (batch.push({ ...change, master }) === MAX_BATCH_CHANGES || bytes >= MAX_BATCH_BYTES) break;
@@ -144,6 +156,10 @@ function takeBatch(
   return batch;
 }
 
+/**
+ * Turns rkv's refusal of a change into a request for a new copy, or an error that names the
+ * command.
+ */
 function explainRefusal({ commands, end, bytes }: Change, error: RkvError): Error {
   const { code, message } = error;
   // An argument that is too long is refused before any command runs, so the error has no number.
@@ -174,6 +190,9 @@ export class Follower {
   #phase: FollowStatus['phase'] = 'connecting';
   #copied = { keys: 0, bytes: 0 };
   #commands = 0;
+  /**
+   * See `Checkpoint.maxLagMs`. It includes the last commit's duration, so it can be ahead of that.
+   */
   #maxLagMs = 0;
 
   constructor(client: Client, options: FollowOptions) {
@@ -233,7 +252,8 @@ export class Follower {
       this.#watchImport(stop.signal).catch((error) => stop.abort(error));
       await this.#replicateAndRecopy(stop.signal);
     } catch (error) {
-      if (session.id === 0) throw error;
+      if (!session.hasImport) throw error;
+      // A cutover by another process reaches this one as an error, but is the regular way to end.
       if (await session.retry(() => isCutOver(this.#client, session.id)))
         return await session.retry(() => finishImport(this.#client, session.id));
       await this.#cleanUp();
@@ -255,7 +275,7 @@ export class Follower {
     const { id, phase } = (await latestImport(this.#client)) ?? noImport();
     const target = this.#options.targetDatabase ?? undefined;
     let problems: Problem[] = [];
-    const tolerate = (found: Problem[]): void => {
+    const acceptOrRefuse = (found: Problem[]): void => {
       problems = found;
       if (found.length > 0 && !allowsIncomplete) throw refusal(found);
     };
@@ -268,21 +288,22 @@ export class Follower {
       let missingSpools: Problem[] = [];
       await this.#claim(target, (stored) => {
         missingSpools = spoolProblems(stored, this.#options.spoolDirectory);
-        tolerate([...survivors, ...missingSpools]);
+        acceptOrRefuse([...survivors, ...missingSpools]);
       });
       const failure = await this.#drainSpool();
-      if (failure !== null) tolerate([...problems, failure]);
-      // This fails if a restarted importer has taken over, which may have received more. A spool
-      // that the checkpoint does not name is not deleted.
+      if (failure !== null) acceptOrRefuse([...problems, failure]);
+      // The commit fails if a restarted importer has taken over, which may have received more. The
+      // cutover deletes the spools that the checkpoint names, so those with unapplied writes are
+      // removed from the checkpoint to keep them.
       await session.commit({
         problems: problems.map(({ message }) => message),
         ...(failure && { spool: undefined }),
         ...(missingSpools.length > 0 && { spool: undefined, candidate: undefined }),
       });
     }
-    const final = session.id === 0 ? await checkpointOf(this.#client, id) : session.checkpoint;
+    const final = session.hasImport ? session.checkpoint : await checkpointOf(this.#client, id);
     checkDatabases(final, this.#options.source.database, target);
-    await finishImport(this.#client, session.id || id);
+    await finishImport(this.#client, session.hasImport ? session.id : id);
     if (final?.problems?.length && !allowsIncomplete)
       throw new RkvError(
         'CONFLICT',
@@ -324,7 +345,10 @@ export class Follower {
     return Promise.all((await this.#findMasters()).map(inspectMaster));
   }
 
-  /** Returns null if the source is down. A mistyped address does not count as that. */
+  /**
+   * Returns null if the source is down. Throws instead if its address is not the one in the
+   * checkpoint, since it may just be mistyped.
+   */
   #inspectKnownSource(checkpoint: Checkpoint | null): Promise<MasterState[] | null> {
     const known = checkpoint?.sourceAddress ?? this.#sourceAddress;
     return this.#inspectSource().catch((error: RkvError) => {
@@ -357,6 +381,9 @@ export class Follower {
     if (source !== null) this.#checkHistory(open, source);
   }
 
+  /**
+   * Throws if the source has lost writes that rkv has, because a new copy would then destroy them.
+   */
   #checkHistory({ id, checkpoint }: OpenImport, source: readonly MasterState[]): void {
     if (checkpoint === null || hasKeptHistory(checkpoint, source)) return;
     if (id === this.#options.discardsCopy) return;
@@ -403,14 +430,20 @@ export class Follower {
     await this.#session.open();
   }
 
-  /** Takes over the open import unless `check` throws, and also its spool if that is on this machine. */
+  /**
+   * Takes over the open import unless `check` throws, and also its spool if that is on this
+   * machine.
+   *
+   * @param targetDatabase - Must match the checkpoint's, unless it is undefined.
+   */
   async #claim(
     targetDatabase: number | null | undefined,
     check?: (checkpoint: Checkpoint | null) => void,
   ): Promise<void> {
     const session = this.#session;
     const { source, spoolDirectory } = this.#options;
-    // A running importer may win every race until it has drained its spool.
+    // The claim is a compare-and-set on the checkpoint. It can lose against each commit of a
+    // running importer until that has drained its spool, so the retries have no limit.
     await retryFor(Infinity, IDLE_MS, isFenced, async () => {
       const open = (await session.retry(() => readCheckpoint(this.#client))) ?? noImport();
       checkDatabases(open.checkpoint, source.database, targetDatabase);
@@ -479,7 +512,7 @@ export class Follower {
   }
 
   async #replicateAndRecopy(signal: AbortSignal): Promise<never> {
-    await this.#resumeCheck(signal);
+    await this.#resumeSnapshotCheck(signal);
     for (let recopies = 0; ; recopies++) {
       const needsCopy = recopies > 0 || this.#session.checkpoint.phase === 'copying';
       try {
@@ -515,7 +548,10 @@ export class Follower {
     });
   }
 
-  /** The spool counts as obsolete until `#adoptSpool`, so that no crash leaves it behind for good. */
+  /**
+   * Records the new spool as obsolete before creating it, so that the next importer deletes it
+   * after a crash. A later commit makes it the candidate or the current spool.
+   */
   async #createSpool(): Promise<Spool> {
     const session = this.#session;
     const location = newSpoolLocation(this.#options.spoolDirectory);
@@ -527,7 +563,7 @@ export class Follower {
   }
 
   /** Returns the update that makes the checkpoint refer to the spool of the links. */
-  #adoptSpool(): Partial<Checkpoint> {
+  #spoolAdoption(): Partial<Checkpoint> {
     const { spool } = this.#session.checkpoint;
     const { location } = this.#spool as Spool;
     return spool?.path === location.path
@@ -553,10 +589,13 @@ export class Follower {
     }
   }
 
-  /** Returns the problem if a stream has a command that rkv cannot apply. */
+  /**
+   * Applies what the spool holds, without the source. Returns the problem if rkv cannot apply a
+   * command.
+   */
   async #drainSpool(): Promise<Problem | null> {
     const { signal } = new AbortController();
-    await this.#resumeCheck(signal);
+    await this.#resumeSnapshotCheck(signal);
     if (this.#spool === null) return null;
     const { path } = this.#spool.location;
     await this.#prepareResumption();
@@ -603,7 +642,7 @@ export class Follower {
   }
 
   /** Goes on with the snapshots that an earlier importer has received but not finished checking. */
-  async #resumeCheck(signal: AbortSignal): Promise<void> {
+  async #resumeSnapshotCheck(signal: AbortSignal): Promise<void> {
     const { candidate } = this.#session.checkpoint;
     const location = findSpool(candidate?.spool, this.#options.spoolDirectory);
     if (!candidate || !location) return;
@@ -623,6 +662,7 @@ export class Follower {
     const libraries: Buffer[] = [];
     try {
       for (const index of candidate.masters.keys()) {
+        // The function libraries are taken from the first master only.
         const onLibrary = (code: Buffer) => index === 0 && libraries.push(code);
         const options = { onUnsupported, onLibrary, onChecked: report };
         await checkRecords(this.#readSnapshot(index, options, signal), {
@@ -631,12 +671,14 @@ export class Follower {
           clusterVersion,
         });
       }
-      await session.commit({ ...candidate, ...this.#adoptSpool(), phase: 'loading', maxLagMs: 0 }, [
-        restoreLibraries(libraries, 'FLUSH'),
-      ]);
+      await session.commit(
+        { ...candidate, ...this.#spoolAdoption(), phase: 'loading', maxLagMs: 0 },
+        [restoreLibraries(libraries, 'FLUSH')],
+      );
     } catch (error) {
-      // The next run needs new snapshots, taken after the operator has fixed the source. If that is
-      // lost, these may be the last copy.
+      // Snapshots that rkv cannot store are given up, so that the next run takes new ones after the
+      // operator has fixed the data. They are kept if the source is lost, as they may be the last
+      // copy.
       const source = await this.#inspectSource().catch(() => []);
       if (toRkvError(error).kind === 'usage' && hasKeptHistory(session.checkpoint, source))
         await session.commit({ candidate: undefined, obsoleteSpool: candidate.spool });
@@ -681,7 +723,7 @@ export class Follower {
       try {
         const masters: MasterCheckpoint[] = [];
         for (const [index, master] of session.checkpoint.masters.entries())
-          masters.push({ ...master, skipped: await this.#load(index, signal) });
+          masters.push({ ...master, skipped: await this.#loadSnapshot(index, signal) });
         await spool.syncNames();
         await session.commit({ phase: 'following', masters });
       } catch (thrown) {
@@ -696,8 +738,8 @@ export class Follower {
     for (const index of this.#links.keys()) rmSync(spool.path(index, 'rdb'), { force: true });
   }
 
-  /** Returns the number of skipped keys. */
-  async #load(index: number, signal: AbortSignal): Promise<number> {
+  /** Writes one master's snapshot to rkv. Returns the number of skipped keys. */
+  async #loadSnapshot(index: number, signal: AbortSignal): Promise<number> {
     const { id, checkpoint } = this.#session;
     const database = checkpoint.targetDatabase ?? undefined;
     const journal = (this.#spool as Spool).path(index, 'skipped');
@@ -758,10 +800,10 @@ export class Follower {
       const batch = takeBatch(streams, sequence, (error) => errors.push(error));
       if (errors.length > 0) receiving?.abort();
       for (const keys of skipped) keys.save();
-      const isOutdated =
+      const isCheckpointOutdated =
         maxLagMs < this.#maxLagMs ||
         this.#links.some((link, i) => link.replicationId !== masters[i]?.replicationId);
-      if (batch.length > 0 || isOutdated) await this.#applyOrBisect(batch);
+      if (batch.length > 0 || isCheckpointOutdated) await this.#applyOrBisect(batch);
       else if (errors.length > 0) throw errors[0];
       else if (receiving === null || receiving.signal.aborted) return;
       else await sleep(IDLE_MS);
@@ -781,6 +823,10 @@ export class Follower {
     }
   }
 
+  /**
+   * Commits the changes together with the masters' new offsets, and then acknowledges those to the
+   * links.
+   */
   async #apply(batch: readonly BatchItem[]): Promise<void> {
     const session = this.#session;
     const commands = batch.flatMap((item) => item.commands);
@@ -806,11 +852,12 @@ export class Follower {
       },
     );
     const appliedUntil = this.#appliedUntil;
+    // Redis 6 replicates relative TTLs, so its keys expire later in rkv by the importer's lag.
     const hasRelativeTtls = commands.length > 0 && this.#links.some((link) => link.isRedis6);
     const maxLagMs = () =>
       Math.max(this.#maxLagMs, hasRelativeTtls ? Date.now() - appliedUntil : 0);
     await session.commit(
-      { ...this.#adoptSpool(), masters, appliedUntil, maxLagMs: maxLagMs() },
+      { ...this.#spoolAdoption(), masters, appliedUntil, maxLagMs: maxLagMs() },
       commands,
     );
     this.#maxLagMs = maxLagMs();

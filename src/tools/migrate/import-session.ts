@@ -46,6 +46,11 @@ export class ImportSession {
     };
   }
 
+  /** Whether `open` or `claim` has got as far as an import's ID. */
+  get hasImport(): boolean {
+    return this.id !== 0;
+  }
+
   /** Repeats an idempotent call for as long as rkv is unavailable. */
   retry<T>(call: () => Promise<T>): Promise<T> {
     const shouldRetry = (error: RkvError): boolean => {

@@ -21,7 +21,7 @@ function addTo<Key>(map: Map<Key, number[]>, key: Key, id: number): void {
 /**
  * Decides whether a value can still be produced. Most values are written once, so after that write
  * has been linearized and overwritten, a branch that still needs the value can be pruned. With 64
- * clients on four keys, this cuts the search steps to 0.15.
+ * clients on four keys, this cuts the search steps by 85%.
  */
 export class Reachability {
   /** Transitions known to produce each exact value. */

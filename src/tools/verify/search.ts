@@ -4,6 +4,10 @@
  * ("Testing for linearizability", 2017). A configuration is the set of linearized operations and
  * the resulting value. Candidates are the operations called before any remaining one returned.
  *
+ * Each operation is a transition of the value (see model.ts). It is required if it is known to have taken
+ * effect, and optional if its outcome is unknown. The search is depth-first, with an explicit stack of
+ * frames, and succeeds when all required transitions are linearized.
+ *
  * Optimizations, all of which preserve completeness:
  * 1. A read-only candidate that matches the value is linearized immediately, since any valid order
  *   can move it here.
@@ -40,7 +44,7 @@ export type StopSearch = (steps: number) => boolean;
 
 const STOP_CHECK_STEPS = 256;
 /** The previous transition was not optional. */
-const NONE = -1;
+const NO_CLASS = -1;
 /** Transitions examined beyond the candidates to guess which optional one took effect. */
 const READS_AHEAD = 24;
 /**
@@ -48,6 +52,16 @@ const READS_AHEAD = 24;
  * dead branch could enumerate every subset of a dozen increments.
  */
 const CHAIN_LIMITS = [1, 2, 4, Number.POSITIVE_INFINITY];
+
+/**
+ * A branch of the search: the index of a required transition or, if negative, a class of optional ones.
+ * It is a plain number so that the search allocates no object per branch.
+ */
+type Choice = number;
+
+const isRequired = (choice: Choice): boolean => choice >= 0;
+const choiceOfClass = (classIndex: number): Choice => -1 - classIndex;
+const classOfChoice = (choice: Choice): number => -1 - choice;
 
 const encodeValue = (value: SearchState): string =>
   value === ANY ? '?' : value === null ? '-' : `=${value.length}=${value}`;
@@ -58,26 +72,27 @@ interface Configuration {
   /** Required transitions that may be linearized next, by call time. */
   readonly candidates: readonly number[];
   /** The class of the previous transition if it was optional, and the value before it. */
-  readonly last: number;
+  readonly lastClass: number;
   readonly before: SearchState;
   /** Number of consecutive optional transitions so far. */
-  readonly chain: number;
+  readonly chainLength: number;
 }
 
 interface Frame extends Configuration {
   /** Trail length to restore when backtracking to this frame. */
   readonly trail: number;
   readonly frontier: number;
-  /** Branches to try: a required transition's index, or −1 − class. */
-  readonly choices: readonly number[];
+  /** The branches to try, and the index of the next one. */
+  readonly choices: readonly Choice[];
   next: number;
 }
 
 export class KeySearch {
   steps = 0;
   /** Required transitions, by call time. */
-  readonly #transitions: readonly Transition[];
+  readonly #required: readonly Transition[];
   readonly #classes: readonly OptionalClass[];
+  /** The indexes of `#required`, by return time. */
   readonly #byReturn: readonly number[];
   readonly #priorities: readonly number[];
   readonly #reachability = new Reachability();
@@ -88,9 +103,11 @@ export class KeySearch {
   readonly #next: Int32Array;
   readonly #prev: Int32Array;
   readonly #linearized: Uint8Array;
-  readonly #used: Uint32Array;
-  /** The linearization so far, encoded like `Frame.choices`. */
-  readonly #trail: number[] = [];
+  /** How many transitions of each optional class have been linearized. */
+  readonly #usedPerClass: Uint32Array;
+  /** The linearization so far. */
+  readonly #trail: Choice[] = [];
+  /** By `#memoKey`: the values of `#usedPerClass` with which a configuration has failed. */
   readonly #failed = new Map<string, Uint32Array[]>();
   /** Length of the linearized prefix of `#byReturn`, and its maximum so far. */
   #frontier = 0;
@@ -108,19 +125,19 @@ export class KeySearch {
     required.sort((a, b) => a.source.call - b.source.call);
     const optional = transitions.filter((transition) => transition.optional);
     optional.sort((a, b) => a.source.call - b.source.call);
-    this.#transitions = required;
+    this.#required = required;
     this.#classes = groupIntoClasses(optional);
     this.#stop = stop;
     this.#priorities = searchPriorities(required);
     for (const [index, { effect }] of required.entries()) this.#reachability.add(index, effect);
     for (const [at, { transition }] of this.#classes.entries())
-      this.#reachability.add(-1 - at, transition.effect);
+      this.#reachability.add(choiceOfClass(at), transition.effect);
     const returnTime = (index: number): number => (required[index] as Transition).source.return;
     const indexes = required.map((_, index) => index);
     this.#byReturn = indexes.sort((a, b) => returnTime(a) - returnTime(b));
     const count = required.length;
     this.#linearized = new Uint8Array(count);
-    this.#used = new Uint32Array(this.#classes.length);
+    this.#usedPerClass = new Uint32Array(this.#classes.length);
     this.#next = Int32Array.from({ length: count + 1 }, (_, i) => (i === count ? 0 : i + 1));
     this.#prev = Int32Array.from({ length: count + 1 }, (_, i) => (i === 0 ? count : i - 1));
   }
@@ -139,7 +156,12 @@ export class KeySearch {
   }
 
   #round(initial: SearchState): SearchResult {
-    const first = this.#enter({ state: initial, last: NONE, before: initial, chain: 0 });
+    const first = this.#enter({
+      state: initial,
+      lastClass: NO_CLASS,
+      before: initial,
+      chainLength: 0,
+    });
     if (first === 'done') return { kind: 'linearizable' };
     const stack: Frame[] = first === 'failed' ? [] : [first];
     while (stack.length > 0) {
@@ -159,14 +181,19 @@ export class KeySearch {
       frame.next += 1;
       const state = this.#take(choice, frame.state);
       const entered = this.#enter(
-        choice < 0
-          ? { state, last: -1 - choice, before: frame.state, chain: frame.chain + 1 }
-          : { state, last: NONE, before: state, chain: 0 },
+        !isRequired(choice)
+          ? {
+              state,
+              lastClass: classOfChoice(choice),
+              before: frame.state,
+              chainLength: frame.chainLength + 1,
+            }
+          : { state, lastClass: NO_CLASS, before: state, chainLength: 0 },
       );
       if (entered === 'done') return { kind: 'linearizable' };
       if (entered !== 'failed') stack.push(entered);
     }
-    const blocking = this.#transitions[this.#byReturn[this.#furthest] as number] as Transition;
+    const blocking = this.#required[this.#byReturn[this.#furthest] as number] as Transition;
     return { kind: 'violation', at: Math.max(blocking.source.return, this.#latestPrunedReturn) };
   }
 
@@ -180,19 +207,20 @@ export class KeySearch {
   #undo(frame: Pick<Frame, 'trail' | 'frontier'>): void {
     const trail = this.#trail;
     while (trail.length > frame.trail) {
-      const last = trail.pop() as number;
-      if (last < 0) {
-        (this.#used[-1 - last] as number)--;
+      const choice = trail.pop() as Choice;
+      if (!isRequired(choice)) {
+        (this.#usedPerClass[classOfChoice(choice)] as number)--;
         continue;
       }
-      this.#linearized[last] = 0;
-      this.#next[this.#prev[last] as number] = last;
-      this.#prev[this.#next[last] as number] = last;
+      // An unlinked node keeps its own links, so undoing in reverse order restores the list.
+      this.#linearized[choice] = 0;
+      this.#next[this.#prev[choice] as number] = choice;
+      this.#prev[this.#next[choice] as number] = choice;
     }
     this.#frontier = frame.frontier;
   }
 
-  #unlink(index: number): void {
+  #linearizeRequired(index: number): void {
     this.#linearized[index] = 1;
     const next = this.#next[index] as number;
     const prev = this.#prev[index] as number;
@@ -202,32 +230,37 @@ export class KeySearch {
   }
 
   /** Linearizes a choice, and returns the resulting value. */
-  #take(choice: number, state: SearchState): SearchState {
-    if (choice >= 0) this.#unlink(choice);
+  #take(choice: Choice, state: SearchState): SearchState {
+    if (isRequired(choice)) this.#linearizeRequired(choice);
     else {
-      (this.#used[-1 - choice] as number)++;
+      (this.#usedPerClass[classOfChoice(choice)] as number)++;
       this.#trail.push(choice);
     }
     return applyEffect(this.#transitionOf(choice).effect, state) as SearchState;
   }
 
-  #transitionOf(choice: number): Transition {
-    return (choice >= 0 ? this.#transitions[choice] : this.#classes[-1 - choice]?.transition)!;
+  #transitionOf(choice: Choice): Transition {
+    return (
+      isRequired(choice) ? this.#required[choice] : this.#classes[classOfChoice(choice)]?.transition
+    )!;
   }
 
-  /** No operation called after this time may come next. */
+  /**
+   * Advances `#frontier`, and returns the earliest return time of the remaining required
+   * transitions. No operation that was called after it may come next.
+   */
   #firstReturn(): number {
     const byReturn = this.#byReturn;
     while (this.#linearized[byReturn[this.#frontier] as number] === 1) this.#frontier += 1;
     if (this.#frontier > this.#furthest) this.#furthest = this.#frontier;
-    return (this.#transitions[byReturn[this.#frontier] as number] as Transition).source.return;
+    return (this.#required[byReturn[this.#frontier] as number] as Transition).source.return;
   }
 
   /** Linearizes the matching reads, then builds the frame of remaining choices. */
   #enter(arrival: Omit<Configuration, 'candidates'>): Frame | 'done' | 'failed' {
-    const end = this.#transitions.length;
+    const end = this.#required.length;
     const { state, before } = arrival;
-    let { last, chain } = arrival;
+    let { lastClass, chainLength } = arrival;
     let candidates: number[] = [];
     let bound = 0;
     for (let progressed = true; progressed; ) {
@@ -236,17 +269,17 @@ export class KeySearch {
       bound = this.#firstReturn();
       candidates = [];
       for (let at = this.#next[end] as number; at !== end; at = this.#next[at] as number) {
-        const transition = this.#transitions[at] as Transition;
+        const transition = this.#required[at] as Transition;
         if (transition.source.call > bound) break;
         if (transition.readOnly && applyEffect(transition.effect, state) === state) {
-          this.#unlink(at);
+          this.#linearizeRequired(at);
           progressed = true;
-          last = NONE;
-          chain = 0;
+          lastClass = NO_CLASS;
+          chainLength = 0;
         } else candidates.push(at);
       }
     }
-    const at: Configuration = { state, candidates, last, before, chain };
+    const at: Configuration = { state, candidates, lastClass, before, chainLength };
     if (this.#isDeadEnd(at) || this.#hasFailed(at)) return 'failed';
     const choices = this.#choices(at, bound);
     const trail = this.#trail.length;
@@ -260,7 +293,7 @@ export class KeySearch {
       const transition = this.#transitionOf(index);
       const target = expectedValue(transition);
       const end = transition.source.return;
-      const isRemaining = (choice: number) => this.#nextCall(choice) <= end;
+      const isRemaining = (choice: Choice) => this.#nextCall(choice) <= end;
       if (target === undefined || this.#reachability.canBecome(target, state, isRemaining))
         continue;
       this.#latestPrunedReturn = Math.max(this.#latestPrunedReturn, end);
@@ -270,30 +303,37 @@ export class KeySearch {
   }
 
   /** The time from which a choice is available. Infinite if it has been used up. */
-  #nextCall(choice: number): number {
-    if (choice >= 0)
+  #nextCall(choice: Choice): number {
+    if (isRequired(choice))
       return this.#linearized[choice] ? Infinity : this.#transitionOf(choice).source.call;
-    return this.#classes[-1 - choice]?.calls[this.#used[-1 - choice] as number] ?? Infinity;
+    return (
+      this.#classes[classOfChoice(choice)]?.calls[
+        this.#usedPerClass[classOfChoice(choice)] as number
+      ] ?? Infinity
+    );
   }
 
   #choices(
-    { state, candidates, last, before, chain }: Configuration,
+    { state, candidates, lastClass, before, chainLength }: Configuration,
     bound: number,
   ): readonly number[] {
     const choices = candidates.filter((index) => {
-      const { effect } = this.#transitions[index] as Transition;
+      const { effect } = this.#required[index] as Transition;
       const value = applyEffect(effect, state);
       if (value === undefined) return false;
       // Skip it if the preceding optional transition makes no difference (optimization 2).
-      return last === NONE || applyEffect(effect, before) !== value;
+      return lastClass === NO_CLASS || applyEffect(effect, before) !== value;
     });
     const priorities = this.#priorities;
     choices.sort((a, b) => (priorities[a] as number) - (priorities[b] as number));
     if (this.#classes.length === 0) return choices;
-    const optional = [...this.#classes.keys()].filter((at) => this.#nextCall(-1 - at) <= bound);
+    const optional = [...this.#classes.keys()].filter(
+      (at) => this.#nextCall(choiceOfClass(at)) <= bound,
+    );
+    // Ranking many classes takes time too, so every 16 count as a step.
     this.steps += optional.length >> 4;
-    const useful = this.#usefulOptional(optional, candidates, { state, last, before });
-    if (chain < this.#chainLimit) return [...choices, ...useful];
+    const useful = this.#usefulOptional(optional, candidates, { state, lastClass, before });
+    if (chainLength < this.#chainLimit) return [...choices, ...useful];
     this.#hitChainLimit ||= useful.length > 0;
     return choices;
   }
@@ -302,22 +342,26 @@ export class KeySearch {
   #usefulOptional(
     available: readonly number[],
     candidates: readonly number[],
-    { state, last, before }: Pick<Configuration, 'state' | 'last' | 'before'>,
+    { state, lastClass, before }: Pick<Configuration, 'state' | 'lastClass' | 'before'>,
   ): number[] {
-    const classTransition = (at: number): Transition => this.#transitionOf(-1 - at);
+    const classTransition = (at: number): Transition => this.#transitionOf(choiceOfClass(at));
     const observers = candidates.map((at) => this.#transitionOf(at)).filter(({ blind }) => !blind);
     const chainable = available.map(classTransition).filter(({ blind }) => !blind);
     const upcomingReads = this.#readsAhead(candidates);
-    const ranked: (readonly [choice: number, rank: number])[] = [];
+    const ranked: (readonly [choice: Choice, rank: number])[] = [];
     for (const at of available) {
       const transition = classTransition(at);
-      if (last !== NONE && at < last && commute(transition, classTransition(last), before))
+      if (
+        lastClass !== NO_CLASS &&
+        at < lastClass &&
+        commute(transition, classTransition(lastClass), before)
+      )
         continue;
       const value = applyEffect(transition.effect, state);
       if (value === undefined || value === state) continue;
-      if (last !== NONE && applyEffect(transition.effect, before) === value) continue;
+      if (lastClass !== NO_CLASS && applyEffect(transition.effect, before) === value) continue;
       const rank = rankOptional(transition, [state, value], observers, chainable, upcomingReads);
-      if (rank !== null) ranked.push([-1 - at, rank]);
+      if (rank !== null) ranked.push([choiceOfClass(at), rank]);
     }
     ranked.sort(([, a], [, b]) => a - b);
     return ranked.map(([choice]) => choice);
@@ -326,24 +370,26 @@ export class KeySearch {
   /** Values returned by the next reads that are not yet candidates. */
   #readsAhead(candidates: readonly number[]): State[] {
     const values: State[] = [];
-    const end = this.#transitions.length;
+    const end = this.#required.length;
     let at = candidates.length === 0 ? end : (this.#next[candidates.at(-1) as number] as number);
     for (let examined = 0; at !== end && examined < READS_AHEAD; examined += 1) {
-      const { effect } = this.#transitions[at] as Transition;
+      const { effect } = this.#required[at] as Transition;
       if (effect.kind === 'get' && effect.value !== undefined) values.push(effect.value);
       at = this.#next[at] as number;
     }
     return values;
   }
 
-  #memoKey({ candidates, state, last, before, chain }: Configuration): string {
+  #memoKey({ candidates, state, lastClass, before, chainLength }: Configuration): string {
     const key = `${this.#frontier}:${candidates.join()}${encodeValue(state)}`;
-    return last === NONE ? key : `${key}!${last}!${chain}${encodeValue(before)}`;
+    return lastClass === NO_CLASS
+      ? key
+      : `${key}!${lastClass}!${chainLength}${encodeValue(before)}`;
   }
 
   #hasFailed(config: Configuration): boolean {
     if (this.#failed.size === 0) return false;
-    const used = this.#used;
+    const used = this.#usedPerClass;
     const failures = this.#failed.get(this.#memoKey(config)) ?? [];
     return failures.some((counts) => counts.every((count, at) => count <= (used[at] as number)));
   }
@@ -351,7 +397,7 @@ export class KeySearch {
   #memoizeFailure(config: Configuration): void {
     const key = this.#memoKey(config);
     const failures = this.#failed.get(key);
-    if (failures === undefined) this.#failed.set(key, [this.#used.slice()]);
-    else failures.push(this.#used.slice());
+    if (failures === undefined) this.#failed.set(key, [this.#usedPerClass.slice()]);
+    else failures.push(this.#usedPerClass.slice());
   }
 }
