@@ -32,8 +32,8 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: WRITE_QUEUE,
-        find: 'this.#barrier = replica.raft.status().lastIndex;',
-        replace: 'this.#barrier = 0;',
+        find: 'this.#barrierIndex = replica.raft.status().lastIndex;',
+        replace: 'this.#barrierIndex = 0;',
       },
     ],
     caughtBy: [leaderTest('evaluates only after applying'), { seeds: 20 }],
@@ -64,9 +64,9 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: EVALUATOR,
-        find: 'const { result, writes } = attempt;',
+        find: 'const { result, writes } = handled;',
         replace:
-          'const { result, writes } = attempt; if (writes.length === 0) return withoutBatch(replied(result));',
+          'const { result, writes } = handled; if (writes.length === 0) return withoutBatch(replied(result));',
       },
     ],
     caughtBy: [scenario('duplicate of an empty pop')],

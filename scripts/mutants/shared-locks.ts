@@ -41,7 +41,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/evaluation/shard-source.ts',
-        find: 'this.#hasPassedLock = true;',
+        find: 'this.#hasReadLockedKey = true;',
         replace: '',
       },
     ],

@@ -78,8 +78,9 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/storage/store/overlay/flusher.ts',
-        find: 'await this.#fill(sealedShards, flush, batch);',
-        replace: 'await this.#fill(sealedShards, flush, batch); this.#onFlushed(sealedShards);',
+        find: 'await this.#fill(sealedShards, flushNumber, batch);',
+        replace:
+          'await this.#fill(sealedShards, flushNumber, batch); this.#onFlushed(sealedShards);',
       },
     ],
     caughtBy: [

@@ -152,7 +152,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/txn/attempt-clock.ts',
-        find: 'if (now > this.#latest) return true;',
+        find: 'if (now > this.#latestLogTime) return true;',
         replace: '',
       },
     ],

@@ -83,8 +83,14 @@ export interface ReadItemResult {
 /** `busy`: writes are in progress, so it is not known yet whether the buckets are empty. */
 export type RestoreOutcome = 'ok' | 'ended' | 'not-empty' | 'busy' | 'out-of-order';
 
-/** What a request is to a bucket that is being restored or imported. A number is the ID of an import. */
-export type FenceRole = 'reader' | 'writer' | number;
+/** The ID of the import that a batch belongs to. */
+export type ImportId = number;
+
+/**
+ * Decides whether a request may use a bucket that is being restored or imported: see `checkFence`.
+ * Lock operations carry it between nodes in this form.
+ */
+export type FenceRole = 'reader' | 'writer' | ImportId;
 
 /** An operation has either `items` or `buckets`, by which the sender divides it among the shards. */
 export type Operation =

@@ -84,7 +84,7 @@ export class Reader {
     if (!isRequest(work) && work.kind !== 'read-keys')
       throw new RkvError('NOT_ALLOWED', `${work.kind} is not a read`);
     source.begin(time, this.#shard.locks);
-    const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.attempt(work);
+    const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.run(work);
     return attempt.kind === 'ran' ? replied(attempt.result) : attempt;
   }
 
@@ -97,7 +97,7 @@ export class Reader {
       return completed(read, { logTime, revision, results: [] });
     source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
-    const result = source.attemptOperation(() =>
+    const result = source.runOperation(() =>
       completed(read, { logTime, revision, results: read.items.map((item) => reads.read(item)) }),
     );
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;

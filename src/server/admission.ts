@@ -9,6 +9,9 @@
  * The node that the client is connected to decides, before routing. The latency that it sees includes
  * the queues of other nodes, and a refused request has reached no shard.
  *
+ * A request passes two gates: `AdmissionControl` bounds the memory of the arguments in flight, and
+ * then a `Limiter` bounds the number of requests. A client is patient if it has set no deadline.
+ *
  * @see docs/adr/0040-admission-control.md
  * @see RFC 8289 (CoDel), for the minimum delay of an interval as the sign of a standing queue
  */
@@ -30,7 +33,10 @@ import type { RequestScheduler } from './scheduler.js';
 /** Lets a connect, a WATCH and an EXEC fit in a client timeout of one second. */
 const TARGET_MS = 200;
 const INTERVAL_MS = 100;
-/** An election or a slow sync causes fewer slow intervals than this: its requests finish together. */
+/**
+ * Give-ups count only after more slow intervals than this. An election or a slow sync causes fewer,
+ * because an interval ends only with a response, and the delayed responses arrive together.
+ */
 const MIN_SLOW_INTERVALS = 3;
 /** Disconnects and timeouts ("give-ups") that start shedding. A few clients that exit must not. */
 const MIN_GIVE_UPS = 32;
@@ -114,7 +120,15 @@ function extendDeadline(routed: Routed, waitedMs: number): void {
   if (isPatient(routed.requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
 }
 
-/** Limits the requests that compete for the same queues: one class of work on one shard. */
+/**
+ * Limits the requests that compete for the same queues: one class of work on one shard.
+ *
+ * - Normally, requests beyond the limit wait. A fast response can raise the limit at once, and only
+ *   a whole interval of slow ones lowers it.
+ * - Probing: while the limit keeps being reached and no client gives up, the limiter admits a
+ *   growing multiple of it, in case the latency is not caused by load.
+ * - Shedding: after `MIN_GIVE_UPS`, requests beyond the limit are refused instead of queued.
+ */
 class Limiter {
   readonly #deps: AdmissionDeps;
   readonly #minLimit: number;
@@ -133,11 +147,11 @@ class Limiter {
   /** The number of intervals that have ended since the last response within the target. */
   #slowIntervals = 0;
   /** When `#limit` was last reached. */
-  #atLimitAt = -Infinity;
+  #limitReachedAt = -Infinity;
   /** When the doubling of `#limit` starts. */
   #probeFrom = 0;
-  readonly #gaveUp = new Set<Requester | Routed>();
-  #gaveUpAt = 0;
+  readonly #recentGiveUps = new Set<Requester | Routed>();
+  #lastGiveUpAt = 0;
   #shedUntil = 0;
 
   constructor(deps: AdmissionDeps, minLimit: number, refuse: (arrival: Arrival) => void) {
@@ -151,9 +165,9 @@ class Limiter {
   submit(arrival: Arrival, now: MonoMs): void {
     if (this.#inFlight >= this.#limit) {
       // Probing starts late, so that it does not raise the latency before overload has been detected.
-      if (now >= this.#atLimitAt + CALM_MS)
+      if (now >= this.#limitReachedAt + CALM_MS)
         this.#probeFrom = Math.max(this.#probeFrom, now + CALM_MS);
-      this.#atLimitAt = now;
+      this.#limitReachedAt = now;
     }
     const mayWait = arrival.routed.requestId === null;
     if (now < this.#shedUntil) this.#routeOrRefuse(arrival, now);
@@ -170,6 +184,10 @@ class Limiter {
     return this.#inFlight < this.#limit * 2 ** ((now - this.#probeFrom) / PROBE_DOUBLING_MS);
   }
 
+  /**
+   * Decides while shedding. A pipeline that has begun may finish, or its earlier work would be
+   * wasted.
+   */
   #routeOrRefuse(arrival: Arrival, now: MonoMs): void {
     const { hasLeft, isMidPipeline } = arrival.requester;
     const hasRoom = this.#hasRoom(now);
@@ -184,12 +202,12 @@ class Limiter {
     const { router, routing, scheduler } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
     extendDeadline(routed, waitedMs);
-    const position = ++this.#inFlight;
+    const inFlightAtStart = ++this.#inFlight;
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
       this.#inFlight--;
       // HTTP and gRPC requests queue in the scheduler before they are parsed.
-      this.#onResponse(position, now - routedAt + scheduler.delayMs, waitedMs, now);
+      this.#onResponse(inFlightAtStart, now - routedAt + scheduler.delayMs, waitedMs, now);
       if (this.#slowIntervals > MIN_SLOW_INTERVALS) {
         if (wasConnected && requester.hasLeft) this.#onGiveUp(requester, now);
         else if (isTimeout(response)) this.#onGiveUp(routed, now);
@@ -200,15 +218,15 @@ class Limiter {
   }
 
   /**
-   * @param position - The requests in flight when this one was routed, including itself.
+   * @param inFlightAtStart - The requests in flight when this one was routed, including itself.
    * @param latencyMs - Excludes `waitedMs`, the time in this limiter's queue.
    */
-  #onResponse(position: number, latencyMs: number, waitedMs: number, now: number): void {
+  #onResponse(inFlightAtStart: number, latencyMs: number, waitedMs: number, now: number): void {
     this.#respondedAt = now;
     // Little's law. A request that overtakes stuck ones, such as those on a locked key, raises the limit.
     this.#limitEstimate = Math.max(
       this.#limitEstimate,
-      (position * TARGET_MS) / Math.max(1, latencyMs),
+      (inFlightAtStart * TARGET_MS) / Math.max(1, latencyMs),
     );
     if (latencyMs <= TARGET_MS) this.#limit = Math.max(this.#limit, this.#limitEstimate);
     if (latencyMs + waitedMs <= TARGET_MS) this.#slowIntervals = 0;
@@ -220,10 +238,10 @@ class Limiter {
 
   /** @param source - A client that has left, or a request that has timed out. Each counts once. */
   #onGiveUp(source: Requester | Routed, now: number): void {
-    if (now >= this.#gaveUpAt + CALM_MS) this.#gaveUp.clear();
-    this.#gaveUpAt = now;
-    if (this.#gaveUp.add(source).size < MIN_GIVE_UPS) return;
-    this.#gaveUp.clear();
+    if (now >= this.#lastGiveUpAt + CALM_MS) this.#recentGiveUps.clear();
+    this.#lastGiveUpAt = now;
+    if (this.#recentGiveUps.add(source).size < MIN_GIVE_UPS) return;
+    this.#recentGiveUps.clear();
     this.#probeFrom = now + PROBE_AFTER_MS;
     this.#shedUntil = now + CALM_MS;
   }
@@ -252,8 +270,12 @@ class Limiter {
     });
   }
 
+  /**
+   * Runs once per interval while requests wait, to notice disconnects, deadlines and a stalled
+   * queue.
+   */
   #checkWaiting(now: MonoMs): void {
-    this.#atLimitAt = now;
+    this.#limitReachedAt = now;
     let newest: Arrival | null = null;
     for (const arrival of this.#waiting) {
       const { routed, requester, arrivedAt } = arrival;
@@ -342,7 +364,11 @@ export class AdmissionControl implements Router {
     }
   }
 
-  /** Sheds the requests that do not fit. A patient one waits until no request has succeeded for its timeout. */
+  /**
+   * Admits waiting requests while there is memory for arguments, and sheds the others. A patient
+   * request keeps waiting instead, and its timeout restarts whenever a request that held such
+   * memory succeeds.
+   */
   #admitThoseThatFit(): void {
     const { memory, routing } = this.#deps;
     const now = routing.clock.monotonic();

@@ -9,6 +9,10 @@
  * Writes and disconnects are numbered in one sequence. A write waits only for clients that left at a
  * lower position, and no write of a client has a higher position than its disconnect, so waits form no cycle.
  *
+ * Claims are made on labels, which name a key or a wider scope (see write-set.ts). A write must
+ * wait if one of its `WriteSet.conflicts` is among the `WriteSet.labels` that such a client has
+ * claimed.
+ *
  * @see docs/adr/0046-abandoned-writes.md
  */
 
@@ -59,13 +63,13 @@ class Client {
   /** Those of `writes` that are long commands or wait for one. */
   readonly longWrites = new Set<Write>();
   waitingCount = 0;
-  /** The position of the disconnect. */
-  leftAt = Infinity;
+  /** The position of the disconnect. Infinity while the client is connected. */
+  leftAtPosition = Infinity;
   backlog: Backlog | undefined;
   readonly claimedLabels: string[] = [];
 
   get hasLeft(): boolean {
-    return this.leftAt !== Infinity;
+    return this.leftAtPosition !== Infinity;
   }
 }
 
@@ -170,7 +174,7 @@ export class WriteFence {
 
   #submit(client: Client, router: Router, routed: Routed, done: Write['done']): void {
     const { work, user, onLong } = routed;
-    const position = Math.min(++this.#position, client.leftAt);
+    const position = Math.min(++this.#position, client.leftAtPosition);
     // The write was still being decoded or authorized when its client left, so it has no claim yet.
     if (client.hasLeft && client.backlog === undefined) {
       if (this.#mayBeOvertaken(work, position)) {
@@ -198,6 +202,7 @@ export class WriteFence {
     else latest.multiKey = Math.max(latest.multiKey, position);
   }
 
+  /** Whether a write with a later position may already have been submitted for one of the keys. */
   #mayBeOvertaken(work: Request, position: number): boolean {
     const { any, multiKey, byBucket } = this.#latest;
     return position < (hasOneKey(work) ? Math.max(multiKey, byBucket[work.primaryBucket]!) : any);
@@ -222,7 +227,7 @@ export class WriteFence {
     // A request has timed out, but its connection stays open. Its next writes count as a new client's.
     if (!requester.hasLeft) this.#clients.delete(requester);
     if (!client.hasLeft) {
-      client.leftAt = ++this.#position;
+      client.leftAtPosition = ++this.#position;
       for (const { routed } of client.writes)
         this.#claim(client, new WriteSet(routed.user).add(routed.work));
     }
@@ -255,7 +260,8 @@ export class WriteFence {
   #findBlocker({ write, writeSet }: Waiter, group?: Group): Client | null {
     for (const label of writeSet.conflicts)
       for (const client of this.#claims.get(label) ?? [])
-        if (client.leftAt < write.position && !group?.coveredClients.has(client)) return client;
+        if (client.leftAtPosition < write.position && !group?.coveredClients.has(client))
+          return client;
     return null;
   }
 
@@ -265,7 +271,7 @@ export class WriteFence {
     routed.wasConnected ??= !client.hasLeft;
     this.#waiters.add(waiter);
     this.#waitingBytes += heapBytes(waiter.write);
-    // Only `#check` can tell whether the write must stay behind the client's other waiting writes.
+    // Only `#checkWaiters` can tell whether the write must stay behind the client's other waiting writes.
     if (client.waitingCount++ > 0) this.#checkSoon();
     else this.#checkLater();
   }
@@ -281,19 +287,19 @@ export class WriteFence {
     this.#isCheckDeferred = true;
     this.#clock.defer(() => {
       this.#isCheckDeferred = false;
-      this.#check();
+      this.#checkWaiters();
     });
   }
 
   #checkLater(): void {
     this.#timer ??= this.#clock.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null;
-      this.#check();
+      this.#checkWaiters();
     });
   }
 
   /** Routes the waiting writes whose turn has come, and fails those that have waited too long. */
-  #check(): void {
+  #checkWaiters(): void {
     const now = this.#clock.monotonic();
     const groups = new Map<string, Group>();
     /** The labels of each client's writes that keep waiting. A session's writes to a key stay in order. */
@@ -301,21 +307,24 @@ export class WriteFence {
     for (const waiter of [...this.#waiters].sort((a, b) => a.write.position - b.write.position)) {
       const { write, writeSet } = waiter;
       const { client, routed } = write;
-      // Decided anew below. Otherwise a write that waits for its own client would keep itself long.
+      // A waiting write counts as long while its blocker has a long write. The mark is removed
+      // first, because a write that waits for its own client would otherwise find itself and stay
+      // marked.
       const wasLong = client.longWrites.delete(write);
       // As everywhere, waiting for a long command does not count against the timeout.
       if (wasLong) routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
       waiter.checkedAt = now;
-      if (this.#failIfOver(waiter, now)) continue;
+      if (this.#failIfOverdueOrUnsafe(waiter, now)) continue;
       const own = held.get(client);
-      const followsOwn =
+      const followsOwnWrite =
         own !== undefined && [...writeSet.conflicts].some((label) => own.has(label));
-      const blocker = followsOwn ? client : this.#tryRelease(waiter, groups);
+      const blocker = followsOwnWrite ? client : this.#tryRelease(waiter, groups);
       if (blocker === null) continue;
       if (blocker.longWrites.size > 0) {
         client.longWrites.add(write);
         if (!wasLong) routed.onLong?.();
       }
+      // The labels matter only to other waiting writes of the same client.
       if (client.waitingCount === 1) continue;
       const labels = own ?? new Set<string>();
       for (const label of writeSet.labels) labels.add(label);
@@ -325,8 +334,9 @@ export class WriteFence {
     if (this.#waiters.size > 0) this.#checkLater();
   }
 
-  #failIfOver(waiter: Waiter, now: MonoMs): boolean {
+  #failIfOverdueOrUnsafe(waiter: Waiter, now: MonoMs): boolean {
     const { client, routed } = waiter.write;
+    // A pop for a client that has left would remove an element that no client receives.
     const wouldLoseElement = client.hasLeft && isBlockingPop(routed.work);
     if (!wouldLoseElement && now < routed.deadline) return false;
     if (!wouldLoseElement) this.#findBlocker(waiter)?.backlog?.onOverdue();

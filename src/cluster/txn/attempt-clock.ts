@@ -44,7 +44,7 @@ interface ExpiringKey {
   readonly expiresAt: number;
   /** The earliest expiry of the key or an element. Those of the other elements are unknown. */
   readonly firstExpiry: number;
-  /** The log time by which its lock was staged. */
+  /** The log time by which the key's lock was staged, or Infinity if it was not. */
   readonly stagedAt: number;
 }
 
@@ -60,14 +60,15 @@ export class AttemptClock {
   readonly #listings: ListedExpiries[] = [];
   #now: EpochMs;
   /** The latest log time that any shard has reported. */
-  #latest: EpochMs;
+  #latestLogTime: EpochMs;
   /** Everything that is locked has been unchanged since this time. */
   #lockedAt: EpochMs;
   /** Whether every shard had reported its log time since the last lock. */
   #coversAllShards = false;
   /** The handler would have behaved the same at any time from `now` until just before this one. */
   #stableUntil = Infinity;
-  #freeReruns = FREE_RERUNS;
+  /** How many more incomplete runs let `now` advance, whatever they have observed. See `onRerun`. */
+  #freeRerunsLeft = FREE_RERUNS;
   /** How far into the future the last outdated run has put `now`. Null if none was outdated. */
   #leadMs: number | null = null;
   #hasUnstagedExpiry = false;
@@ -75,7 +76,7 @@ export class AttemptClock {
   constructor(options: AttemptClockOptions) {
     this.#options = options;
     this.#now = options.notBefore;
-    this.#latest = options.notBefore;
+    this.#latestLogTime = options.notBefore;
     this.#lockedAt = options.notBefore;
   }
 
@@ -91,7 +92,7 @@ export class AttemptClock {
 
   /** How far `now` is ahead of every shard. */
   get remainingLeadMs(): number {
-    return Math.max(0, this.#now - this.#latest);
+    return Math.max(0, this.#now - this.#latestLogTime);
   }
 
   /** Whether readers could watch an acquired key expire within the horizon. */
@@ -101,7 +102,7 @@ export class AttemptClock {
 
   /** Records the log time in an answer from the bucket's shard. */
   onLogTime(bucket: number, logTime: EpochMs): void {
-    if (logTime > this.#latest) this.#latest = logTime;
+    if (logTime > this.#latestLogTime) this.#latestLogTime = logTime;
     const times = this.#buckets.get(bucket);
     // Without locks, a later answer says nothing about the keys that were read earlier.
     const pick = this.#options.takesLocks ? Math.max : Math.min;
@@ -152,10 +153,10 @@ export class AttemptClock {
    *   lock counts as taken then. Otherwise any run that reads the time, and opens an undeclared key a
    *   millisecond later, would be repeated.
    */
-  onLocked(coversAllShards: boolean, unchangedSince = this.#latest): void {
+  onLocked(coversAllShards: boolean, unchangedSince = this.#latestLogTime): void {
     if (unchangedSince > this.#lockedAt) this.#lockedAt = unchangedSince;
     this.#coversAllShards = coversAllShards;
-    this.#catchUp();
+    this.#advanceIfUnobservable();
   }
 
   /**
@@ -169,23 +170,25 @@ export class AttemptClock {
     if (reason === 'outdated') {
       const shortfallMs = this.#lockedAt - this.#now;
       this.#leadMs = this.#leadMs === null ? 0 : LEAD_GROWTH * (this.#leadMs + shortfallMs);
-      this.#now = (this.#latest + this.#leadMs) as EpochMs;
+      this.#now = (this.#latestLogTime + this.#leadMs) as EpochMs;
       this.#stableUntil = Infinity;
-    } else if (this.#freeReruns > 0) {
-      this.#freeReruns--;
+    } else if (this.#freeRerunsLeft > 0) {
+      this.#freeRerunsLeft--;
       this.#stableUntil = Infinity;
-      this.#catchUp();
+      this.#advanceIfUnobservable();
     }
   }
 
   /** Whether `now` is in the future, or a shard has yet to reach an expiry that the handler has seen. */
   isAheadOfShards(): boolean {
     const now = this.#now;
-    if (now > this.#latest) return true;
+    if (now > this.#latestLogTime) return true;
     const lastOmitted = this.#listings.reduce((last, each) => Math.max(last, each.lastOmitted), 0);
     for (const { logTime, keys } of this.#buckets.values()) {
       if (logTime >= now) continue;
       if (logTime < lastOmitted) return true;
+      // For an expired key, the shard must reach its expiry. For a live key with expired elements,
+      // the shard must reach `now`, because only the first of their expiries is known.
       for (const { expiresAt, firstExpiry } of keys)
         if (expiresAt <= now ? logTime < expiresAt : firstExpiry <= now) return true;
     }
@@ -203,17 +206,20 @@ export class AttemptClock {
     for (const { firstListed } of this.#listings)
       if (firstListed > now) until = Math.min(until, firstListed);
     for (const { expiresAt, firstExpiry, stagedAt } of this.#bucket(bucket).keys) {
+      // If an element has already expired, the next one's expiry is unknown and may be imminent.
       const nextExpiry = Math.max(firstExpiry, now + 1);
+      // A lock that was staged before the expiry keeps readers from seeing it, and sets no limit.
       if (expiresAt > now && nextExpiry <= stagedAt) until = Math.min(until, nextExpiry);
     }
     return until;
   }
 
   get #horizon(): number {
-    return Math.max(this.#now, this.#latest) + this.#options.horizonMs;
+    return Math.max(this.#now, this.#latestLogTime) + this.#options.horizonMs;
   }
 
-  #catchUp(): void {
+  /** Moves `now` up to the last lock, unless the handler would have seen something else by then. */
+  #advanceIfUnobservable(): void {
     if (this.isOutdated && this.#lockedAt < this.#stableUntil) this.#now = this.#lockedAt;
   }
 

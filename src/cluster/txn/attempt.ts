@@ -3,9 +3,17 @@
  * grants (locks in the leaders' memory), picks the handler's revision, and sends every operation up
  * to the prepare. Its `AttemptClock` decides everything that depends on time.
  *
+ * The code that runs the handler drives an attempt through these steps:
+ *
+ * 1. `fetch` and `fetchLocally` acquire keys: they read each key, and lock it unless the attempt is an
+ *    optimistic read. The keys known in advance come first, then those that the handler finds.
+ * 2. `stage` logs a long command's writes in chunks, and `renew` keeps its grants alive.
+ * 3. `awaitLogTimes` lets the shards catch up with the time at which the handler ran.
+ * 4. `prepare` ends an attempt with locks, `validate` one without, and `abort` one that has failed.
+ *
  * Its methods do not throw. The first failure is kept in `failure`, and later calls send nothing.
  *
- * @see docs/internals/transactions.md
+ * @see docs/internals/transactions.md, whose "Terms" define grants, tokens, staging and intents
  */
 
 import { RkvError, toRkvError } from '../../api/errors.js';
@@ -17,7 +25,7 @@ import { sleep } from '../../common/clock.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
-import { fenceRole, isImportRole } from '../../kv/evaluation/fence.js';
+import { fenceRole } from '../../kv/evaluation/fence.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
@@ -40,6 +48,7 @@ import {
 } from '../../kv/participant/intent.js';
 import { inRanges } from '../../kv/participant/lock-scope.js';
 import type { Refusal } from '../../kv/participant/participant.js';
+import { isImportBatch } from '../../kv/request.js';
 import { toStoredResult } from '../../kv/sessions/stored-result.js';
 import type { Revision } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
@@ -88,10 +97,11 @@ export interface AttemptOptions {
 }
 
 interface BucketState {
-  /** Identifies the bucket's grant. Empty without locks. */
+  /** Identifies the bucket's grant. `NO_TOKEN` for an optimistic read. */
   readonly token: string;
   /** Without locks, the lowest revision of the shard at which any of the bucket's keys was read. */
   readAt: Revision;
+  /** The number of acquired keys, which estimates the work of the bucket's prepare. */
   keyCount: number;
 }
 
@@ -104,6 +114,7 @@ const TOO_MANY_RANGES = errorReply(
   'LIMIT',
   `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
 );
+const NO_TOKEN = '';
 const NO_WRITES = encodeWrites([]);
 
 export class Attempt {
@@ -113,20 +124,27 @@ export class Attempt {
   readonly #deps: AttemptDeps;
   readonly #txn: Transaction;
   readonly #options: AttemptOptions;
+  /** Whether this is a long command, whose handler runs in a worker. */
   readonly #isLong: boolean;
-  readonly #role: FenceRole;
+  /** Tells the shards whether the request may lock keys during a restore or an import. */
+  readonly #fenceRole: FenceRole;
+  /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
+  readonly #ignoresExpiry: boolean;
   readonly #staging: Staging = 'none';
   readonly #clock: AttemptClock;
   readonly #buckets = new Map<number, BucketState>();
-  /** Includes the buckets whose lock request failed, since it may still have been granted. */
+  /**
+   * The buckets that `abort` must release. Unlike `#buckets`, it includes those whose lock request
+   * got no answer, since the lock may still have been granted.
+   */
   readonly #requestedBuckets = new Set<number>();
   /** The key ranges that the attempt has asked to lock, by `rangeId`. */
   readonly #ranges = new NameMap<KeyIdRange>();
-  /** When the attempt finished acquiring the keys that were known in advance. */
-  #startedAt: MonoMs | null = null;
+  /** Null until the attempt has acquired the keys that were known in advance. */
+  #initialKeysAcquiredAt: MonoMs | null = null;
   /** The revision of the writes: above that of each shard at the time it granted a lock. */
   #revision = 0 as Revision;
-  #chunkCount = 0;
+  #nextChunkSequence = 0;
 
   constructor(deps: AttemptDeps, txn: Transaction, options: AttemptOptions) {
     this.#deps = deps;
@@ -135,10 +153,12 @@ export class Attempt {
     this.failure = txn.revocation;
     const { kind } = txn.mode;
     this.#isLong = kind === 'worker';
-    this.#role = fenceRole(txn.request.work);
+    this.#fenceRole = fenceRole(txn.request.work);
+    this.#ignoresExpiry = isImportBatch(txn.request.work);
     const takesLocks = kind !== 'local-read' && kind !== 'read';
     if (takesLocks) {
       this.#staging = this.#chooseStaging();
+      // A read that stages needs exclusive locks too, because a chunk cannot hold shared ones.
       this.lockMode = options.logsIntent || this.#staging !== 'none' ? 'exclusive' : 'shared';
     }
     this.#clock = new AttemptClock({
@@ -173,7 +193,12 @@ export class Attempt {
     return this.failure === null ? this.#toFetched(data) : null;
   }
 
-  /** Like `fetch` for one key, while the handler runs. Returns null if it would have to wait. */
+  /**
+   * Like `fetch` for one key, but synchronous, so that the handler need not run again.
+   *
+   * @param stableUntil - See `Fetch.stableUntil`.
+   * @returns Null unless a replica on this node can answer at once.
+   */
   fetchLocally(item: ReadItem, access: Access, stableUntil: number): Fetched | null {
     const shard = this.#localShard(item.bucket);
     if (shard === null || this.#staging !== 'none' || this.failure !== null) return null;
@@ -192,7 +217,7 @@ export class Attempt {
     if (access === 'acquire') {
       this.#clock.onObserved(stableUntil);
       this.#recordKey(item, result, false);
-      if (!this.#wereAlreadyProtected(items)) this.#clock.onLocked(false, unchangedSince);
+      if (!this.#areCoveredByRangeLocks(items)) this.#clock.onLocked(false, unchangedSince);
     }
     return this.#toFetched({ results: [result] });
   }
@@ -224,7 +249,7 @@ export class Attempt {
     const { id, progress } = this.#options;
     const items = chunks.map((chunk) => ({
       ...chunk,
-      sequence: this.#chunkCount++,
+      sequence: this.#nextChunkSequence++,
       token: this.#bucket(chunk.bucket).token,
     }));
     await this.#send({ kind: 'stage', id, leaseMs: this.#txn.leaseMs, items }, (answer, staged) => {
@@ -242,6 +267,7 @@ export class Attempt {
     const { clock } = this.#deps.routing;
     const deadline = this.#options.deadline() + this.#clock.remainingLeadMs;
     for (let polls = 0; this.failure === null && this.#clock.isAheadOfShards(); polls++) {
+      // Log times are polled by renewing grants. An optimistic read has none, and must retry.
       if (this.lockMode === null || clock.monotonic() >= deadline) this.fail(CONFLICT);
       else if (polls > 0) await sleep(clock, LOG_TIME_BACKOFF.delayMs(polls - 1));
       await this.renew();
@@ -295,9 +321,10 @@ export class Attempt {
     const { resolver } = this.#deps;
     const { id, logsIntent, progress } = this.#options;
     const identity = logsIntent ? this.#identityForPrepare() : null;
-    const replies = identity ? this.#replies(identity, result) : [];
+    const replies = identity ? this.#repliesToStore(identity, result) : [];
     const items = this.#prepareItems(writes, replies, hasWrites);
     const buckets = items.map(({ bucket }) => bucket);
+    // Without participants, a shard only confirms the grant and logs no intent.
     const participants = logsIntent ? Uint8Array.from(buckets) : null;
     const refusals: Refusal[] = [];
     let hasLostAnswer = false;
@@ -310,6 +337,8 @@ export class Attempt {
       { deadline, onLostResponse },
     );
 
+    // A read has nothing to commit, and a refusal is final, so both just release the locks. After
+    // an error, every shard may or may not have prepared, and only recovery can find out.
     let resolved: Promise<unknown>;
     if (participants === null || refusals.length > 0) resolved = resolver.abort(id, buckets);
     else if (this.failure === null) resolved = resolver.commit(id, items, progress);
@@ -321,15 +350,11 @@ export class Attempt {
     // forgotten it before the prepare was sent again. Without writes, that makes no difference.
     if (identity && hasWrites && hasLostAnswer && outcome.kind !== 'committed')
       outcome = { kind: 'unknown', identity };
+    // An ID that an earlier try has left in doubt stays in use until some attempt commits.
     else if (outcome.kind === 'committed' || identity !== this.#txn.identity) identity?.release();
     // Applying chunks takes long, and the client's next command would only wait for these keys.
     if (this.#isLong) await resolved;
     return outcome;
-  }
-
-  /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
-  get #ignoresExpiry(): boolean {
-    return isImportRole(this.#role);
   }
 
   #chooseStaging(): Staging {
@@ -367,13 +392,14 @@ export class Attempt {
     return null;
   }
 
+  /** Lists or counts keys, under a range lock that prevents phantoms. */
   async #query(query: KeyQuery) {
     // Like a key, a range inside one that is already locked has not changed since.
     const [from, to] = lockedRange(query);
     const held = [...this.#ranges.values()];
-    const wasProtected = held.some(([start, end]) => start <= from && to <= end);
-    if (!wasProtected) {
-      await this.#lockOrRead([], 'acquire', [], this.#newRanges([query]));
+    const isAlreadyLocked = held.some(([start, end]) => start <= from && to <= end);
+    if (!isAlreadyLocked) {
+      await this.#lockOrRead([], 'acquire', [], this.#addRanges([query]));
       await this.#advanceClock();
     }
     if (this.failure !== null) return null;
@@ -387,12 +413,17 @@ export class Attempt {
     return { listed: { ...result, expiresAt: filter.expiries.firstListed } };
   }
 
+  /**
+   * Locks and reads new keys, stages the locks that need it, and moves the attempt's time past
+   * them.
+   */
   async #acquire(fetch: Extract<Fetch, { kind: 'start' | 'acquire' }>) {
     const { items } = fetch;
     const { progress } = this.#options;
     const isStart = fetch.kind === 'start';
+    // The primary bucket stores the reply, so it takes part even if the request has no key.
     const primary = isStart ? [this.#txn.request.work.primaryBucket] : [];
-    const ranges = isStart ? this.#newRanges(fetch.queries) : [];
+    const ranges = isStart ? this.#addRanges(fetch.queries) : [];
     const results = await this.#lockOrRead(items, 'acquire', primary, ranges);
     if (this.failure !== null) return null;
     const staged = this.#staging === 'none' ? null : await this.#stageLocks(items, results);
@@ -400,8 +431,8 @@ export class Attempt {
     if (progress) progress.lockedKeys += items.length;
     for (const [i, item] of items.entries())
       this.#recordKey(item, results[i] as ReadItemResult, staged?.has(item) ?? false);
-    if (isStart || !this.#wereAlreadyProtected(items)) await this.#advanceClock();
-    if (isStart) this.#startedAt = this.#deps.routing.clock.monotonic();
+    if (isStart || !this.#areCoveredByRangeLocks(items)) await this.#advanceClock();
+    if (isStart) this.#initialKeysAcquiredAt = this.#deps.routing.clock.monotonic();
     return { results };
   }
 
@@ -415,7 +446,7 @@ export class Attempt {
    * them need not advance its time. Never true when it stages all locks: it then relies on blocking
    * readers from its time on, which a range lock does not do.
    */
-  #wereAlreadyProtected(items: readonly ReadItem[]): boolean {
+  #areCoveredByRangeLocks(items: readonly ReadItem[]): boolean {
     if (this.#ranges.size === 0 || this.#staging === 'all') return false;
     const ranges = [...this.#ranges.values()];
     return items.every(({ key }) => inRanges(ranges, key));
@@ -440,7 +471,7 @@ export class Attempt {
     return [...byToken.values()];
   }
 
-  /** Logs chunks without writes, which lock keys against readers. Returns the items that needed it. */
+  /** Logs chunks without writes, which lock keys against readers. Returns the staged items. */
   async #stageLocks(items: readonly ReadItem[], results: readonly ReadItemResult[]) {
     const staged = new Set<ReadItem>();
     const chunks = new Map<number, ChunkDraft>();
@@ -452,7 +483,8 @@ export class Attempt {
       staged.add(item);
       const chunk = chunks.get(bucket) ?? { bucket, keys: [], weight: 0, writes: NO_WRITES };
       chunks.set(bucket, chunk);
-      chunk.weight = chunk.keys.push(key);
+      chunk.keys.push(key);
+      chunk.weight = chunk.keys.length;
       if (blocksScansAt < (chunk.firstKeyExpiry ?? Infinity))
         chunk.firstKeyExpiry = blocksScansAt as EpochMs;
     }
@@ -460,8 +492,11 @@ export class Attempt {
     return staged;
   }
 
-  /** Returns the ranges that the queries need and that the attempt has not locked yet. */
-  #newRanges(queries: readonly KeyQuery[]): KeyIdRange[] {
+  /**
+   * Records the ranges that the queries need, and returns the new ones for the caller to lock.
+   * Beyond `MAX_RANGES`, a range is widened so that later queries are likely to fall inside it.
+   */
+  #addRanges(queries: readonly KeyQuery[]): KeyIdRange[] {
     return queries.flatMap((query) => {
       const isExact = this.#ranges.size < MAX_RANGES;
       const bounds = isExact ? query : (this.#txn.request.authority?.widen(query) ?? ALL_NAMES);
@@ -492,7 +527,8 @@ export class Attempt {
     };
     if (this.lockMode !== null) {
       const items: LockItem[] = [...keys];
-      // Keys are hashed, so a range is locked in every bucket.
+      // Keys are hashed, so a range is locked in every bucket. An item without a key asks for a
+      // grant in its bucket, which the first key's bucket gets anyway.
       for (const bucket of ranges.length > 0 ? Array(BUCKETS).keys() : buckets)
         if (bucket !== keys[0]?.bucket) items.push({ bucket });
       const lock = this.#lockOperation(items, ranges, access);
@@ -530,18 +566,21 @@ export class Attempt {
     // Only the first locks are taken in bucket order, so waiting for a later one could deadlock. A long
     // command waits only for as long as it has run, which is what starting over would cost.
     const maxWaitMs =
-      isLong && this.#startedAt !== null
-        ? this.#deps.routing.clock.monotonic() - this.#startedAt
+      isLong && this.#initialKeysAcquiredAt !== null
+        ? this.#deps.routing.clock.monotonic() - this.#initialKeysAcquiredAt
         : undefined;
     const waits =
-      access === 'acquire' && (this.#isLong || (isContended && this.#startedAt === null));
+      access === 'acquire' &&
+      (this.#isLong || (isContended && this.#initialKeysAcquiredAt === null));
     const growsData = access === 'acquire' && request.work.growsData;
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     const waiting = { waits, waitingSince, maxWaitMs };
-    const role = this.#role === 'writer' ? undefined : this.#role;
+    // `writer` is the default, and is not sent.
+    const role = this.#fenceRole === 'writer' ? undefined : this.#fenceRole;
     return { kind: 'lock', id, leaseMs, mode, role, isLong, growsData, ranges, items, ...waiting };
   }
 
+  /** Records one shard's answer to a lock. Returns a result per item, or none after a conflict. */
   #onLocked(answer: OperationResults['lock'], items: readonly LockItem[], access: Access) {
     const { logTime, grant } = answer;
     if (grant === null) this.fail(CONFLICT);
@@ -551,11 +590,12 @@ export class Attempt {
     return grant?.results ?? [];
   }
 
+  /** Like `#onLocked`, for an optimistic read. */
   #onRead(answer: OperationResults['read-keys'], items: readonly ReadItem[]) {
     if (answer === null) this.fail(CONFLICT);
     else
       for (const { bucket } of items)
-        this.#updateBucket(bucket, '', answer.logTime, answer.revision);
+        this.#updateBucket(bucket, NO_TOKEN, answer.logTime, answer.revision);
     return answer?.results ?? [];
   }
 
@@ -578,7 +618,8 @@ export class Attempt {
     return { kind: 'in-doubt', requestId, release: end };
   }
 
-  #replies({ requestId }: InDoubt, fullResult: Result): IntentReply[] {
+  /** The deduplication records: one for the request, and one per group member with a client's ID. */
+  #repliesToStore({ requestId }: InDoubt, fullResult: Result): IntentReply[] {
     const { work } = this.#txn.request;
     const result = toStoredResult(work, fullResult);
     const replies = [{ requestId, bucket: work.primaryBucket, result }];
@@ -603,6 +644,7 @@ export class Attempt {
     }
     const itemOf = (bucket: number) => must(items.get(bucket), 'a locked bucket');
     for (const [i, mutations] of writes.entries()) {
+      // The members of a group write at consecutive revisions.
       const revision = (this.#revision + i) as Revision;
       for (const mutation of mutations) {
         const item = itemOf(mutation.ref.bucket);
@@ -614,6 +656,7 @@ export class Attempt {
     return [...items.values()];
   }
 
+  /** Divides the operation among the shards, and calls `onResult` with each answer and its items. */
   async #send<Op extends ItemOperation>(
     operation: Op,
     onResult: NonNullable<SendOptions<Op>['onResult']>,
@@ -646,7 +689,12 @@ export class Attempt {
   }
 }
 
-/** Returns what the shards' refusals of a prepare amount to, or null if there are none. */
+/**
+ * Returns what the shards' refusals of a prepare amount to, or null if there are none.
+ *
+ * @param ownId - The ID under which the attempt prepared. A duplicate of it means that an earlier
+ *   try has committed. Any other duplicate is that of a group's member.
+ */
 export function refusalOutcome(
   refusals: readonly Refusal[],
   ownId?: RequestId,
@@ -660,7 +708,8 @@ export function refusalOutcome(
       return { kind: 'committed', result: refusal.result };
     error = new RkvError('ALREADY_COMPLETED', 'a member of the group has already been applied');
   }
-  // The shard with the conflict may hold the proof that this very group has applied the member.
+  // A duplicate member may have been applied by an earlier try of this very group. A shard that
+  // reports a conflict has not confirmed or ruled that out, so the attempt must retry and not fail.
   const hasConflict = refusals.some(({ outcome }) => outcome === 'conflict');
   if (error !== null && !hasConflict) return { kind: 'failed', error };
   if (refusals.some(({ outcome }) => outcome === 'key-expired'))

@@ -13,6 +13,10 @@
  *    group open for the requests that span the same shards.
  * 4. It runs at once.
  *
+ * Three types implement this. A `Ticket` is a place in the queues of some keys. It becomes a `Turn`
+ * when the tickets ahead have been released. While it waits, its `OpenGroup` collects other
+ * requests, which take no ticket of their own and run in that turn as one transaction.
+ *
  * @see docs/internals/transactions.md, "Group commit"
  */
 
@@ -44,7 +48,7 @@ import {
 /** From this many running transactions on, requests that arrive together also share a commit. */
 const MIN_RUNNING_TO_COMBINE = 2;
 
-/** A transaction's place at the head of the queues of its keys. */
+/** The right to run. Transactions that queued later for the same keys wait until it ends. */
 export interface Turn {
   readonly kind: 'turn';
   /** Idempotent. */
@@ -53,14 +57,20 @@ export interface Turn {
 
 type RunGroup = (group: Transaction, turn: Turn) => Promise<Result | RkvError>;
 
-/** A group commits under its own ID, and would miss the stored reply of a request in doubt. */
+/**
+ * A transaction of which no try on this node can have committed. Any other must retry under its own
+ * request ID to find its stored reply, whereas a group commits under a new ID.
+ */
 type Groupable = Transaction & { readonly identity: NotApplied };
 
 /**
- * A member has not run if the group committed only a prefix that ends before it (`not-reached`), or
- * if the group wrote nothing (`run-alone`).
+ * What a group's commit means for one member. In two cases, the member has not run:
+ *
+ * - `not-reached`: the group committed only the members before it. It may join another group.
+ * - `group-refused`: the group wrote nothing, possibly because of this member. It queues with a
+ *   ticket of its own.
  */
-type MemberOutcome = Outcome | 'not-reached' | 'run-alone';
+type MemberOutcome = Outcome | 'not-reached' | 'group-refused';
 
 /** A request's size against `GROUP_LIMITS.items`, including the undeclared keys found so far. */
 const itemCount = ({ request, footprint }: Transaction): number =>
@@ -71,9 +81,12 @@ function isGroupable(txn: Transaction): txn is Groupable {
   if (identity.kind === 'in-doubt') return false;
   const { work } = txn.request;
   if (isImportBatch(work)) return false;
+  // A request that fills over half of a group could not share it with another of its size.
   if (2 * work.bytes > GROUP_LIMITS.bytes || 2 * itemCount(txn) > GROUP_LIMITS.items) return false;
-  // A client's ID needs a single result to store, and a key that makes its bucket a participant.
-  return !identity.clientId || (work.kind !== 'group' && !namedKeys(work).next().done);
+  if (!identity.clientId) return true;
+  // A member with a client's ID stores one reply in its primary bucket. A pipeline has several
+  // replies, and without a key, that bucket would not take part in the commit.
+  return work.kind !== 'group' && !namedKeys(work).next().done;
 }
 
 /** The clients' IDs that a transaction brings into a group. It may be a group that has queued again. */
@@ -86,13 +99,14 @@ function clientIdsOf({
   return [{ index: 0, requestId: clientId, bucket: request.work.primaryBucket }];
 }
 
-function keysOf({ footprint, sharesLocks }: Transaction): KeyLock[] {
+/** The keys for which a transaction queues, in the modes in which it will lock them. */
+function queuedKeysOf({ footprint, sharesLocks }: Transaction): KeyLock[] {
   const keys = footprint.keys.slice(0, MAX_QUEUED_KEYS);
   return sharesLocks ? keys : keys.map(({ id, bucket }) => ({ id, bucket, isShared: false }));
 }
 
-/** The end of one key's queue. */
-interface Tail {
+/** The end of one key's queue. Earlier tickets need no record, since these already wait for them. */
+interface QueueTail {
   /** The last ticket that wants the key exclusively, until it is released. */
   writer: Ticket | null;
   /** The later tickets, which share the key. */
@@ -106,7 +120,7 @@ interface Tail {
 class Ticket {
   /** Resolve when the tickets directly ahead of this one are released. */
   readonly ahead = new Set<Promise<void>>();
-  readonly #tails: NameMap<Tail>;
+  readonly #tails: NameMap<QueueTail>;
   readonly #keys: KeyLock[] = [];
   #onReleased!: () => void;
   readonly #released = new Promise<void>((resolve) => {
@@ -114,7 +128,7 @@ class Ticket {
   });
 
   /** @param tails - By key, shared by all tickets. */
-  constructor(tails: NameMap<Tail>, keys: readonly KeyLock[]) {
+  constructor(tails: NameMap<QueueTail>, keys: readonly KeyLock[]) {
     this.#tails = tails;
     for (const key of keys) {
       for (const other of this.#conflicts(key)) this.ahead.add(other.#released);
@@ -167,7 +181,10 @@ class Ticket {
 /** A group that requests can join, while its first member waits for its turn. */
 class OpenGroup {
   readonly ticket: Ticket;
-  /** The shards that every member spans, or null if the members are related by their keys instead. */
+  /**
+   * What the members have in common. For a group of step 3, it is their shards, and this is its key
+   * in `#groupsByShardSet`. Null for a group of step 2, which is in `#groupsByKey` instead.
+   */
   readonly shardSet: string | null;
   readonly members: { readonly txn: Groupable; resolve(outcome: MemberOutcome): void }[] = [];
   readonly #clientIds: RequestId[] = [];
@@ -179,7 +196,10 @@ class OpenGroup {
     this.shardSet = shardSet;
   }
 
-  /** The group has its first member's deadline, permissions and quotas. */
+  /**
+   * The group runs with its first member's permissions, quotas and deadline. A joiner must
+   * therefore have the same user, and must be able to wait as long.
+   */
   accepts(joiner: Groupable): boolean {
     const { request, deadline } = joiner;
     const first = this.members[0]?.txn;
@@ -189,8 +209,8 @@ class OpenGroup {
       deadline >= (first?.deadline ?? 0) &&
       this.#bytes + request.work.bytes <= GROUP_LIMITS.bytes &&
       this.#items + itemCount(joiner) <= GROUP_LIMITS.items &&
-      // A client's retry can arrive while its first try is still queued.
-      !clientIdsOf(joiner).some(({ requestId }) => this.#includes(requestId))
+      // A client's retry can arrive while its first try is still queued. One group would run both.
+      !clientIdsOf(joiner).some(({ requestId }) => this.#hasClientId(requestId))
     );
   }
 
@@ -201,7 +221,7 @@ class OpenGroup {
     return new Promise((resolve) => this.members.push({ txn, resolve }));
   }
 
-  #includes(id: RequestId): boolean {
+  #hasClientId(id: RequestId): boolean {
     return this.#clientIds.some((own) => isSameRequest(id, own));
   }
 }
@@ -209,8 +229,8 @@ class OpenGroup {
 /** Extracts the outcome of the request whose results start at `offset` in the group's response. */
 function memberOutcome(response: Result | RkvError, work: Request, offset: number): MemberOutcome {
   if (response instanceof RkvError)
-    return response.kind === 'refused' ? 'run-alone' : { kind: 'failed', error: response };
-  if (!isGroupResult(response)) return 'run-alone';
+    return response.kind === 'refused' ? 'group-refused' : { kind: 'failed', error: response };
+  if (!isGroupResult(response)) return 'group-refused';
   const memberResults = response.memberResults.slice(offset, offset + membersOf(work).length);
   if (memberResults[0] === undefined) return 'not-reached';
   const result = work.kind === 'group' ? { memberResults } : fromRecorded(memberResults[0]);
@@ -220,11 +240,12 @@ function memberOutcome(response: Result | RkvError, work: Request, offset: numbe
 export class TransactionQueue {
   readonly #routing: Environment & Pick<Routing, 'route'>;
   readonly #runGroup: RunGroup;
-  readonly #tails = new NameMap<Tail>();
+  readonly #tails = new NameMap<QueueTail>();
   /** The open groups that wait for other transactions, under each contended key of each member. */
   readonly #groupsByKey = new NameMap<OpenGroup>();
   /** The open groups that start in the next iteration of the event loop. */
   readonly #groupsByShardSet = new Map<string, OpenGroup>();
+  /** The tickets whose turn has started and not ended. Their number measures the node's load. */
   readonly #running = new Set<Ticket>();
 
   /** @param runGroup - Must end the turn, and must not reject. */
@@ -233,15 +254,20 @@ export class TransactionQueue {
     this.#runGroup = runGroup;
   }
 
-  /** Returns the transaction's turn, at its deadline at the latest, or its outcome in a group. */
+  /**
+   * Queues a transaction.
+   *
+   * @returns Its outcome if it has run in a group. Otherwise a turn, in which the caller runs it,
+   *   and which the caller must end. The turn starts at the transaction's deadline at the latest.
+   */
   async wait(txn: Transaction): Promise<Turn | Outcome> {
     for (let joined = this.#join(txn); joined !== null; joined = this.#join(txn)) {
       const outcome = await joined;
-      if (outcome === 'run-alone') break;
+      if (outcome === 'group-refused') break;
       if (outcome !== 'not-reached') return outcome;
     }
     // Readers share their locks, so queueing only pays off if it lets them form a group.
-    const keys = txn.request.work.isWrite || isGroupable(txn) ? keysOf(txn) : [];
+    const keys = txn.request.work.isWrite || isGroupable(txn) ? queuedKeysOf(txn) : [];
     const ticket = new Ticket(this.#tails, keys);
     if (ticket.ahead.size > 0 || this.#running.size >= MIN_RUNNING_TO_COMBINE) {
       if (isGroupable(txn)) return this.#leadGroup(txn, ticket);
@@ -258,7 +284,7 @@ export class TransactionQueue {
   }
 
   #findGroup(txn: Groupable): OpenGroup | null {
-    const keys = keysOf(txn);
+    const keys = queuedKeysOf(txn);
     for (const { id } of keys) {
       const group = this.#groupsByKey.get(id);
       if (group !== undefined) return group;
@@ -269,14 +295,15 @@ export class TransactionQueue {
     return group?.ticket.canClaim(keys) ? group : null;
   }
 
+  /** Adds a member, and lets later requests find the group by that member's keys or shards. */
   #add(group: OpenGroup, txn: Groupable): Promise<MemberOutcome> {
     if (group.shardSet === null) {
       // A key that is only being read is no reason for its other readers to wait with this group.
-      for (const { id, isShared } of keysOf(txn))
+      for (const { id, isShared } of queuedKeysOf(txn))
         if (!isShared || this.#tails.get(id)?.writer) this.#groupsByKey.set(id, group);
     } else {
       this.#groupsByShardSet.set(group.shardSet, group);
-      group.ticket.claim(keysOf(txn));
+      group.ticket.claim(queuedKeysOf(txn));
     }
     return group.add(txn);
   }
@@ -291,18 +318,20 @@ export class TransactionQueue {
     if (group.members.length === 1) return turn;
     await this.#commit(group, txn, turn);
     const outcome = await ownOutcome;
-    // The turn has ended. The first member does not queue again, so that no group forms twice.
-    return outcome === 'run-alone' || outcome === 'not-reached' ? turn : outcome;
+    // If the first member has not run, it now runs alone, although the group has ended the turn. If
+    // it queued again, the same group could form and fail again.
+    return outcome === 'group-refused' || outcome === 'not-reached' ? turn : outcome;
   }
 
   /** Stops requests from joining. A newer group may already have replaced this one in the maps. */
   #close(group: OpenGroup): void {
     const { shardSet, members, ticket } = group;
     if (shardSet === null) {
-      const keys = members.flatMap(({ txn }) => keysOf(txn));
+      const keys = members.flatMap(({ txn }) => queuedKeysOf(txn));
       for (const { id } of keys)
         if (this.#groupsByKey.get(id) === group) this.#groupsByKey.delete(id);
-      // Otherwise each later request for a joiner's key would compete with the group for its lock.
+      // So far, the ticket has only the first member's keys. Later requests for the other members'
+      // keys should queue behind the group too, and not compete with it for the locks.
       ticket.claim(keys);
     } else if (this.#groupsByShardSet.get(shardSet) === group)
       this.#groupsByShardSet.delete(shardSet);
@@ -348,7 +377,8 @@ export class TransactionQueue {
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);
     group.prepareBy = first.prepareBy;
-    // Only a group that is not contended queues again after a conflict, so none does so forever.
+    // A group queues again after its first conflict, which marks it as contended. If it then joins
+    // another group, that inherits the mark, or its members could be queued again forever.
     group.isContended = members.some(({ txn }) => txn.isContended);
     const response = await this.#runGroup(group, turn);
     for (const [i, { txn, resolve }] of members.entries())

@@ -4,6 +4,11 @@
  * A read of anything else is a miss. A worker usually blocks until the data has arrived. Otherwise the
  * data appears empty and the run is speculative: its result is discarded, but letting it continue
  * collects many misses for one round trip.
+ *
+ * The source sends nothing itself. Its caller passes each `Fetch` to the `Attempt` and the answer
+ * to `add`: first those of `firstFetches`, and then those of `nextFetches` after each `run` that
+ * was incomplete. To save round trips, a miss also reads ahead: the neighbors of a listed key, the
+ * values of the following keys, or the siblings of a page.
  */
 
 import { toRkvError } from '../../api/errors.js';
@@ -124,7 +129,7 @@ interface RemoteKey extends KeyLock {
   snapshot: KeySnapshot | null;
   value: Uint8Array | null;
   /** The `#runCount` of the last run that opened the key. */
-  openedIn: number;
+  openedInRun: number;
 }
 
 interface RemoteTree {
@@ -149,8 +154,9 @@ const MISSED_KEYS_PER_ACQUIRED_KEY = 16;
 
 /** Unwinds a speculative run that should not continue. */
 const INTERRUPTED = new Error('the run was interrupted');
+/** Stands in for the root of a collection that has not been fetched. */
 const MISSED_TREE = encodeTreeValue(emptyRoot(DEFAULT_PAGE_BYTES));
-/** The zeros parse as the value of any data type's element. */
+/** Stands in for an unfetched value page. Its zeros parse as an element of any data type. */
 const MISSED_VALUE: Page = { kind: 'value', version: 0, value: Buffer.alloc(16) };
 
 const toItem = ({ bucket, id }: KeyLock, maxValueBytes: number): ReadItem => ({
@@ -189,15 +195,15 @@ export class RemoteSource implements TxnSource {
   readonly #keys = new NameMap<RemoteKey>();
   /** In order of first use. */
   readonly #keyList: RemoteKey[] = [];
-  #initialCount = 0;
+  #initialKeyCount = 0;
   #acquiredCount = 0;
   /** By bucket and tree ID. */
   readonly #trees = new Map<string, RemoteTree>();
   /** By `queryId`. */
   readonly #listings = new NameMap<Listing>();
   /** The keys that queries have returned, and the position of each in that list. */
-  readonly #listed: KeyId[] = [];
-  readonly #listedAt = new NameMap<number>();
+  readonly #listedKeys: KeyId[] = [];
+  readonly #listedKeyIndexes = new NameMap<number>();
   /** By `ChannelId`. */
   readonly #receivers = new NameMap<number>();
   #now = 0 as EpochMs;
@@ -208,6 +214,7 @@ export class RemoteSource implements TxnSource {
   #runCount = 0;
   /** The revision that the current run has seen first. Acquiring a key can raise it afterward. */
   #usedRevision: Revision | null = null;
+  /** Null until the current run's first miss, from which on it is speculative. */
   #misses: Misses | null = null;
 
   constructor(settings: SourceSettings, host: SourceHost) {
@@ -218,8 +225,9 @@ export class RemoteSource implements TxnSource {
     this.#host = host;
   }
 
+  /** A run that reads the time would behave differently a millisecond later, so this is recorded. */
   get now(): EpochMs {
-    this.#dependUntil(this.#now + 1);
+    this.#limitStableUntil(this.#now + 1);
     return this.#now;
   }
 
@@ -228,6 +236,7 @@ export class RemoteSource implements TxnSource {
     return this.#isOutdated;
   }
 
+  /** Records the use, because the run must be repeated if a later lock raises the revision. */
   get revision(): Revision {
     this.#usedRevision ??= this.#revision;
     return this.#revision;
@@ -245,7 +254,7 @@ export class RemoteSource implements TxnSource {
   /** Everything that the attempt has asked for. It does not keep the fetched data alive. */
   footprint(): Footprint {
     const keys = this.#keyList.map(({ id, bucket, isShared }) => ({ id, bucket, isShared }));
-    return { keys, queries: this.queries, hasGrown: keys.length > this.#initialCount };
+    return { keys, queries: this.queries, hasGrown: keys.length > this.#initialKeyCount };
   }
 
   /**
@@ -255,11 +264,11 @@ export class RemoteSource implements TxnSource {
    */
   firstFetches({ keys, queries }: Footprint, maxValueBytes: number, sharesLocks = false): Fetch[] {
     for (const { id, bucket, isShared } of keys) {
-      const key = this.#key(id, bucket, isShared);
+      const key = this.#getOrAddKey(id, bucket, isShared);
       // One exclusive use makes the key exclusive.
       key.isShared &&= isShared;
     }
-    this.#initialCount = this.keyCount;
+    this.#initialKeyCount = this.keyCount;
     this.queries.push(...queries);
     const items = this.#keyList.map(
       ({ id, bucket, isShared }): ReadItem => ({
@@ -309,7 +318,7 @@ export class RemoteSource implements TxnSource {
       this.#listings.set(queryId(fetch.query), must(listed, 'the result of a query'));
       for (const key of listed?.keys ?? []) {
         const id = toKeyId({ database: fetch.query.database, key });
-        this.#listedAt.set(id, this.#listed.push(id) - 1);
+        this.#listedKeyIndexes.set(id, this.#listedKeys.push(id) - 1);
       }
     } else
       return fetch.items.every((item, i) => this.#addResult(item, results[i] as ReadItemResult));
@@ -351,43 +360,44 @@ export class RemoteSource implements TxnSource {
 
   /** The acquired keys that the last run has read or written. */
   openedKeys(): readonly KeyLock[] {
-    return this.#keyList.filter((key) => key.snapshot && key.openedIn === this.#runCount);
+    return this.#keyList.filter((key) => key.snapshot && key.openedInRun === this.#runCount);
   }
 
   /** Whether a later read of an acquired key shows that it has not been written in between. */
   isUnchanged(id: KeyId, { type, revision, absence }: KeySnapshot): boolean {
     const known = must(this.#keys.get(id)?.snapshot, 'an acquired key');
     if (known.type !== NONE) return revision === known.revision;
+    // A key that is absent both times may still have been created and deleted in between.
     return type === NONE && absence !== null && absence.since <= (known.absence?.asOf ?? 0);
   }
 
   isExpired(expiresAt: EpochMs): boolean {
     if (expiresAt <= this.#now) return true;
-    this.#dependUntil(expiresAt);
+    this.#limitStableUntil(expiresAt);
     return false;
   }
 
   meta(ref: KeyRef): SourceKey | null {
-    const key = this.#key(toKeyId(ref), ref.bucket);
-    key.openedIn = this.#runCount;
+    const key = this.#getOrAddKey(toKeyId(ref), ref.bucket);
+    key.openedInRun = this.#runCount;
     if (key.snapshot === null && !this.#misses?.keys.has(key)) this.#acquire(key);
     return key.snapshot?.type === NONE ? null : key.snapshot;
   }
 
   value(ref: KeyRef): Uint8Array {
-    const key = this.#key(toKeyId(ref), ref.bucket);
+    const key = this.#getOrAddKey(toKeyId(ref), ref.bucket);
     if (key.value === null) this.#fetchLocally(toItem(key, MAX_BATCH_BYTES), 'reread');
     if (key.value !== null) return key.value;
     const keys = this.#misses?.values.size ? [key] : this.#withFollowingValues(key);
     const items = keys.map((each) => toItem(each, MAX_BATCH_BYTES));
     if (this.#fetchBlocking({ kind: 'reread', items }))
       return must<Uint8Array>(key.value, 'a value');
-    for (const each of keys) this.#miss().values.add(each);
+    for (const each of keys) this.#ensureMisses().values.add(each);
     return key.snapshot?.tree ? MISSED_TREE : EMPTY_BYTES;
   }
 
   forgetValue(ref: KeyRef): void {
-    const key = this.#key(toKeyId(ref), ref.bucket);
+    const key = this.#getOrAddKey(toKeyId(ref), ref.bucket);
     key.value = key.snapshot?.value ?? null;
   }
 
@@ -410,23 +420,23 @@ export class RemoteSource implements TxnSource {
     const id = queryId(query);
     const isCurrent = this.#now < (this.#listings.get(id)?.expiresAt ?? 0);
     if (!isCurrent && (this.#misses || !this.#fetchBlocking({ kind: 'query', query }))) {
-      this.#miss().query = query;
+      this.#ensureMisses().query = query;
       throw INTERRUPTED;
     }
     const listing = this.#listings.get(id) as Listing;
-    this.#dependUntil(listing.expiresAt);
+    this.#limitStableUntil(listing.expiresAt);
     return listing;
   }
 
   countReceivers(channel: ChannelId): number {
     const fetch: Fetch = { kind: 'count-receivers', channels: [channel] };
     if (!this.#receivers.has(channel) && !this.#fetchBlocking(fetch))
-      this.#miss().channels.set(channel, channel);
+      this.#ensureMisses().channels.set(channel, channel);
     return this.#receivers.get(channel) ?? 0;
   }
 
   /** Notes that the run would have seen something else from this time on. */
-  #dependUntil(time: number): void {
+  #limitStableUntil(time: number): void {
     if (time < this.#stableUntil) this.#stableUntil = time;
   }
 
@@ -436,7 +446,7 @@ export class RemoteSource implements TxnSource {
   }
 
   /** @param isShared - Applies only if the key is new. */
-  #key(id: KeyId, bucket: number, isShared = false): RemoteKey {
+  #getOrAddKey(id: KeyId, bucket: number, isShared = false): RemoteKey {
     let key = this.#keys.get(id);
     if (key === undefined) {
       key = {
@@ -446,7 +456,7 @@ export class RemoteSource implements TxnSource {
         index: this.#keys.size,
         snapshot: null,
         value: null,
-        openedIn: 0,
+        openedInRun: 0,
       };
       this.#keys.set(id, key);
       this.#keyList.push(key);
@@ -456,7 +466,7 @@ export class RemoteSource implements TxnSource {
   }
 
   #addResult({ key: id, bucket }: ReadItem, { snapshot, pages }: ReadItemResult): boolean {
-    const key = this.#key(id, bucket);
+    const key = this.#getOrAddKey(id, bucket);
     if (key.snapshot === null) {
       key.snapshot = snapshot;
       this.#acquiredCount++;
@@ -477,13 +487,15 @@ export class RemoteSource implements TxnSource {
     return true;
   }
 
-  #miss(): Misses {
+  /** Returns where to record a miss. Calling it makes the run speculative. */
+  #ensureMisses(): Misses {
     this.#misses ??= new Misses();
     return this.#misses;
   }
 
   #fetchLocally(item: ReadItem, access: Access): boolean {
     const fetched = this.#host.fetchLocally?.(item, access, this.#stableUntil);
+    // `add` stores the results of both kinds of access alike.
     return fetched ? this.add({ kind: 'reread', items: [item] }, fetched) : false;
   }
 
@@ -503,7 +515,7 @@ export class RemoteSource implements TxnSource {
     if (!isSpeculative && this.#fetchLocally(toItem(key, 0), 'acquire')) return;
     const keys = this.#withListedNeighbors(key);
     if (!isSpeculative && this.#fetchBlocking(this.#acquireFetch(keys))) return;
-    const missed = this.#miss().keys;
+    const missed = this.#ensureMisses().keys;
     for (const each of keys) missed.add(each);
     if (
       missed.size >=
@@ -514,13 +526,14 @@ export class RemoteSource implements TxnSource {
 
   /** A script that opens one key of a query's result usually goes on to the others. */
   #withListedNeighbors(key: RemoteKey): RemoteKey[] {
-    const position = this.#listedAt.get(key.id);
+    const position = this.#listedKeyIndexes.get(key.id);
     if (position === undefined) return [key];
+    // The window grows with the keys acquired so far, and is aligned to suit either direction.
     const count = Math.min(64 + 4 * this.#acquiredCount, MAX_READ_AHEAD_KEYS);
     const start = position - (position % count);
-    return this.#listed
+    return this.#listedKeys
       .slice(start, start + count)
-      .map((id) => this.#key(id, keyIdBucket(id)))
+      .map((id) => this.#getOrAddKey(id, keyIdBucket(id)))
       .filter(({ snapshot }) => snapshot === null);
   }
 
@@ -538,6 +551,7 @@ export class RemoteSource implements TxnSource {
   }
 
   #fetchedPage({ key, siblings }: RemoteTree, { id }: PageRef): Page | undefined {
+    // Before a tree's first miss, none of its pages has been fetched.
     return siblings === null ? undefined : this.#host.pages.get(`${key.index}:${id}`);
   }
 
@@ -548,9 +562,9 @@ export class RemoteSource implements TxnSource {
       const first = this.#pageWithSiblings(tree, ref);
       if (this.#fetchBlocking({ kind: 'reread', items: [first] }))
         return must(this.#fetchedPage(tree, ref), 'a requested page');
-      this.#miss().trees.set(tree, { first, others: new Map() });
+      this.#ensureMisses().trees.set(tree, { first, others: new Map() });
     } else missed.others.set(ref.id, ref);
-    if (++this.#miss().pageCount > MAX_MISSED_PAGES) throw INTERRUPTED;
+    if (++this.#ensureMisses().pageCount > MAX_MISSED_PAGES) throw INTERRUPTED;
     return isValueRef(ref) ? MISSED_VALUE : EMPTY_LEAF;
   }
 

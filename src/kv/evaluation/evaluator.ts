@@ -5,6 +5,11 @@
  * Each evaluation sees the batches of all earlier ones. The caller must therefore propose every
  * batch, in order, or discard the evaluator. An outcome may be reported only once an entry proposed
  * after the evaluation has been applied, since it can depend on batches that never commit.
+ *
+ * Work takes one of three paths: `#runRequest` for a client's command, script or group, `#flush`
+ * for FLUSHDB and FLUSHALL, and `#runOperation` for a step of a cross-shard transaction, a restore
+ * or a watch. A batch is accepted by adding it to the proposed state, where it stays until
+ * `onApplied`.
  */
 
 import { ERRORS, type ErrorCode } from '../../api/errors.js';
@@ -55,9 +60,9 @@ import { toKeyWrites } from './key-writes.js';
 import { ProposedState } from './proposed-state.js';
 import { RestoreOperations } from './restore-operations.js';
 import {
-  type AttemptTime,
   type HandlerOutcome,
   type Interruption,
+  type RunContext,
   requestSeed,
   ShardSource,
 } from './shard-source.js';
@@ -96,6 +101,8 @@ const PAUSED: Blocked = { kind: 'blocked', lock: null, wants: NO_LOCKS };
 const SMALL_RECORD_BYTES = 1024;
 /** For this long, a script that keeps exceeding its budget goes straight to a worker. */
 const LONG_SCRIPT_MS = 2000;
+/** Watch registrations expire at multiples of this, so that replicas remove many in one pass. */
+const WATCH_EXPIRY_STEP_MS = 5000;
 
 const withoutBatch = <Kind extends Outcome>(outcome: Kind): Evaluated<Kind> => ({
   kind: 'evaluated',
@@ -106,7 +113,7 @@ const withoutBatch = <Kind extends Outcome>(outcome: Kind): Evaluated<Kind> => (
 const refused = (code: ErrorCode): Refused => withoutBatch({ kind: 'refused', code });
 const FLUSHED: Result = { reply: OK };
 
-/** Omits `KeyWrite.previous` from an oversized batch, so that it does not count against the limit. */
+/** Measures a batch. If it is oversized, drops `KeyWrite.previous`, which is only an optimization. */
 function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly bytes: number } {
   const bytes = batchBytes(full);
   if (bytes <= MAX_BATCH_BYTES) return { batch: full, bytes };
@@ -117,7 +124,11 @@ function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly byte
   return { batch, bytes: batchBytes(batch) };
 }
 
-/** A blocked request wants its keys in their declared modes, unless the blocking key shows otherwise. */
+/**
+ * Describes what a request waits for: its declared keys in their declared modes, and the key `ref`
+ * on which it met `lock`. It wants that key exclusively, unless it is a declared read behind a
+ * writer.
+ */
 function blockedOnKey(locks: LockTable, lock: Lock, ref: KeyRef, request: Request): Blocked {
   const keys: KeyId[] = [];
   const sharedKeys: KeyId[] = [];
@@ -205,7 +216,10 @@ export class Evaluator {
     return this.#lockTables?.proposed.memoryBytes ?? 0;
   }
 
-  /** Avoids `#locks`, which would copy a table that a new leader may still be applying entries to. */
+  /**
+   * Whether the attempt has a grant here. This must not use `#locks`, which would copy the applied
+   * table while a new leader may still be applying earlier entries to it.
+   */
   holdsGrant(id: string): boolean {
     return this.#lockTables?.proposed.grants.has(id) ?? false;
   }
@@ -240,7 +254,7 @@ export class Evaluator {
    */
   evaluate(
     { work, requestId }: WriteRequest,
-    time: AttemptTime,
+    time: RunContext,
     waiters: readonly QueuedWaiter[] = NOTHING,
     mayLoad = true,
   ): Evaluation {
@@ -281,49 +295,55 @@ export class Evaluator {
     const { work } = source;
     if (this.#state.descriptor.mergeState.kind === 'frozen') return MOVED;
     if (this.isPaused && !isTxnOperation(work)) return PAUSED;
+    // Only keyspace-wide commands have a plan, and only the flushes among them write.
     if (work.kind === 'command' && work.spec.plan !== undefined)
       return this.#flush(work, requestId, source.now);
-    if (isRequest(work)) return this.#run(source, work, requestId);
+    if (isRequest(work)) return this.#runRequest(source, work, requestId);
     if ('items' in work && !work.items.every(this.#owns)) return MOVED;
-    return source.attemptOperation(() => this.#runOperation(source, work, waiters)) as Evaluation;
+    return source.runOperation(() => this.#runOperation(source, work, waiters)) as Evaluation;
   }
 
   readonly #owns = ({ bucket }: { bucket: number }): boolean =>
     contains(this.#state.descriptor.range, bucket);
 
-  #run(source: ShardSource, request: Request, requestId: RequestId | null): Evaluation {
+  #runRequest(source: ShardSource, request: Request, requestId: RequestId | null): Evaluation {
     const bucket = request.primaryBucket;
     if (!contains(this.#state.descriptor.range, bucket)) return MOVED;
     const rejection = this.#checkSession(requestId, source.now);
     if (rejection !== null) return rejection;
     const recorded = this.#recordedReply(requestId, bucket);
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
+    // A cross-shard try of this request has prepared. Its outcome decides whether this is a
+    // duplicate.
     const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
     if (pending !== undefined) return { kind: 'blocked', lock: pending, wants: NO_LOCKS };
-    // `ShardSource` fences each key. That misses a batch without keys, and a shard without markers.
+    // An import's batch must fail once the import has ended. `ShardSource` checks that for each
+    // key, but not if the batch has no keys or the shard has no restore markers.
     const header = request.kind === 'batch' ? request.importHeader : null;
     if (header !== null && checkFence(this.#locks.restores.get(bucket), header.id, 'no-key'))
       return refused('IMPORT_ENDED');
-    // The members of a refused group are sent again one by one, so that its reads succeed.
+    // During an import, a group with a write is refused as a whole. Its sender then retries the
+    // members one by one, so that the reads among them succeed.
     if (
       request.kind === 'group' &&
       this.#locks.isImporting(bucket) &&
       fenceRole(request) === 'writer'
     )
       return refused('IMPORTING');
-    const attempt = this.#attempt(source, request);
-    if (attempt.kind === 'locked')
-      return blockedOnKey(this.#locks, attempt.locks[0], attempt.ref, request);
-    if (attempt.kind !== 'ran') return attempt as Evaluation;
-    const { result, writes } = attempt;
+    const handled = this.#runHandler(source, request);
+    if (handled.kind === 'locked')
+      return blockedOnKey(this.#locks, handled.locks[0], handled.ref, request);
+    if (handled.kind !== 'ran') return handled as Evaluation;
+    const { result, writes } = handled;
     const stored = toStoredResult(request, result);
     const reply = toRecorded(stored);
     if (!this.#hasRoomForReply(requestId, reply, source.now)) return this.#sessionsFull();
     // The reply is recorded even if nothing changed: a delayed duplicate might find different data.
     if (writes.length <= 1) {
       const keyWrites = toKeyWrites(writes[0] ?? NOTHING, source);
-      return this.#accept(requestId, result, [{ bucket, reply }], keyWrites);
+      return this.#acceptBatch(requestId, result, [{ bucket, reply }], keyWrites);
     }
+    // Each member of a group gets a batch and a revision of its own.
     const { revision } = source;
     const groupEffects = {
       ...effects(null),
@@ -334,20 +354,20 @@ export class Evaluator {
   }
 
   /** Runs the handler. A script that was just over budget twice in a row goes straight to a worker. */
-  #attempt(source: ShardSource, request: Request): HandlerOutcome {
+  #runHandler(source: ShardSource, request: Request): HandlerOutcome {
     const isScript =
       request.kind === 'command' && (request.name === 'eval' || request.name === 'fcall');
     const script = isScript ? request.args[0] : null;
-    if (!script) return source.attempt(request);
+    if (!script) return source.run(request);
     const last = this.#longScript;
     const isSame =
       last !== null && source.now < last.until && Buffer.compare(script, last.script) === 0;
     if (isSame && last.isRepeated) return { kind: 'over-budget' };
-    const attempt = source.attempt(request);
-    if (attempt.kind === 'over-budget')
+    const handled = source.run(request);
+    if (handled.kind === 'over-budget')
       this.#longScript = { script, until: source.now + LONG_SCRIPT_MS, isRepeated: isSame };
     else if (isSame) this.#longScript = null;
-    return attempt;
+    return handled;
   }
 
   #sessionsFull(): Refused {
@@ -375,7 +395,8 @@ export class Evaluator {
         const { mode, ranges } = operation;
         const fenced = this.#checkLockFence(operation);
         if (fenced !== null) return fenced;
-        // Waiting would keep the transaction's other shards from draining, so report a conflict.
+        // During a pause, a short write gets a conflict. If it waited here, its locks in other
+        // paused shards would keep those from draining.
         if (this.isPaused && mode !== 'shared' && !operation.isLong)
           return completed(operation, { logTime: source.now, grant: null });
         const planned = participant.lock(operation, waiters, this.#newToken);
@@ -396,6 +417,8 @@ export class Evaluator {
       }
       case 'resolve': {
         const planned = participant.resolve(operation);
+        // A repeated commit changes nothing, but its answer must still prove that the first one is
+        // durable. An abort that only revokes a grant has nothing to prove.
         const needsLog = operation.isCommit || planned.changes.length > 0;
         return needsLog ? this.#acceptEffects(source, planned) : completed(operation, null);
       }
@@ -424,12 +447,16 @@ export class Evaluator {
     }
   }
 
-  /** The later operations of a transaction are not fenced. Instead, an import ends only once it has no locks. */
+  /**
+   * Refuses a lock that a restore or an import forbids. A transaction's later operations are not
+   * checked: an import instead waits for all locks to be released before it ends.
+   */
   #checkLockFence({ items, ranges, role = 'writer' }: OperationOf<'lock'>): Evaluated | null {
     const { restores } = this.#locks;
     for (const item of items) {
       const marker = restores.get(item.bucket);
-      if (marker?.hasEnded !== false && !isImportRole(role)) continue;
+      const isRestoring = marker?.hasEnded === false;
+      if (!isRestoring && !isImportRole(role)) continue;
       const key = hasKey(item) ? fromKeyId(item.bucket, item.key) : 'no-key';
       const error = checkFence(marker, role, ranges.length > 0 ? 'all-keys' : key);
       if (error !== null) return refused(error.reply.code);
@@ -468,6 +495,8 @@ export class Evaluator {
     for (let i = 0; i < count; i++) {
       const own = writes[i];
       const reply = replies[i];
+      // The coordinator chose the keys' revision, which this shard may have passed since. The
+      // shard's own revision must still rise with each write, and never be below a key's.
       const keyRevision = own?.revision ?? minRevision ?? (0 as Revision);
       if (keyRevision > 0 || clears.length > 0)
         this.#revision = Math.max(this.#revision + 1, keyRevision);
@@ -506,8 +535,8 @@ export class Evaluator {
       this.#proposed.watchNesting(id) < 2 * MAX_NESTED_WATCH_PREFIXES;
     const selectors = wanted.filter((id) => watches.registrations(id).length > 0 || mayCreate(id));
     if (selectors.length === 0 && wanted.length > 0) return refused('OVERLOADED');
-    // Rounding lets replicas remove expired registrations in one pass every few seconds.
-    const expiresAt = (Math.ceil((now + request.ttlMs) / 5000) * 5000) as EpochMs;
+    const expiresAt = (Math.ceil((now + request.ttlMs) / WATCH_EXPIRY_STEP_MS) *
+      WATCH_EXPIRY_STEP_MS) as EpochMs;
     const revision = this.#revision as Revision;
     const batch = {
       requestId: null,
@@ -543,7 +572,7 @@ export class Evaluator {
     }
     if (clears.length === 0) return withoutBatch(replied(FLUSHED));
     if (!this.#hasRoomForReply(requestId, OK, now)) return this.#sessionsFull();
-    return this.#accept(requestId, FLUSHED, replies, NOTHING, clears);
+    return this.#acceptBatch(requestId, FLUSHED, replies, NOTHING, clears);
   }
 
   /** Rejects a request whose deduplication record may already have been dropped. */
@@ -562,7 +591,7 @@ export class Evaluator {
     return applied === undefined ? this.#proposed.reply(requestId, bucket) : applied;
   }
 
-  #accept(
+  #acceptBatch(
     requestId: RequestId | null,
     result: Result,
     replies: readonly BucketReply[],

@@ -7,7 +7,7 @@ import { PROBE_DATABASE } from '../../api/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { RestoreMarker } from '../entry/types.js';
 import { IMPORT_ENDED, IMPORTING, RESTORING, type TxnAbortedError } from '../handler/errors.js';
-import type { FenceRole } from '../operation.js';
+import type { FenceRole, ImportId } from '../operation.js';
 import type { Request } from '../request.js';
 import { isFunctionStore } from '../scripting/function-store.js';
 import { mayWrite } from '../sessions/stored-result.js';
@@ -18,7 +18,7 @@ export function fenceRole(request: Request): FenceRole {
 }
 
 /** Whether the request is a batch of an import. Its role is then the import's ID. */
-export const isImportRole = (role: FenceRole): role is number => typeof role === 'number';
+export const isImportRole = (role: FenceRole): role is ImportId => typeof role === 'number';
 
 /**
  * Returns the error for a request that may not access `target`, or null.

@@ -15,6 +15,7 @@ const isSameKey = (a: KeyRef, b: KeyRef): boolean => a.key === b.key && a.databa
 
 /** Turns mutations into key writes. `source` must still show the state they were computed from. */
 export function toKeyWrites(mutations: readonly Mutation[], source: ShardSource): KeyWrite[] {
+  // The keys whose tree now belongs to another key, and must not be freed with them.
   let renamed: Set<string> | undefined;
   for (const mutation of mutations) {
     const base = mutation.kind === 'tree' ? mutation.base : null;

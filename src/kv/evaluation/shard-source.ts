@@ -1,7 +1,11 @@
 /**
  * Runs one request against a shard. Reads go through the proposed batches (for writes only), the
  * applied overlay and the store. Pages are read synchronously. If reading keys blocks for too long,
- * the attempt is discarded, and repeated once the request's keys have been loaded in the background.
+ * the run is discarded, and repeated once the request's keys have been loaded in the background.
+ *
+ * Handlers are synchronous and cannot wait. When one needs something that is not available, the
+ * source records an `Interruption` and throws to unwind it. That is safe because its writes are
+ * only buffered.
  */
 
 import { toRkvError } from '../../api/errors.js';
@@ -33,7 +37,7 @@ import type { Completed, Replied } from '../routing.js';
 import { checkFence, fenceRole } from './fence.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
-/** Why an attempt ended without a reply. */
+/** Why a run ended without a reply. */
 export type Interruption =
   /** A key of the command belongs to another shard. */
   | { readonly kind: 'moved' }
@@ -54,14 +58,14 @@ export type HandlerOutcome = Interruption | Execution;
 type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 
 /** Unwinds the handler. */
-const INTERRUPTED = new Error('the attempt was interrupted');
+const INTERRUPTED = new Error('the run was interrupted');
 
 /** A request that reads more than this from the store runs again as a long command. */
 const MAX_READ_BYTES = 16 * 1024 * 1024;
 const UNLIMITED_STEPS = shortBudget(Infinity);
 
-/** The clocks and settings that an attempt runs with. */
-export interface AttemptTime {
+/** The clocks and settings of one run. */
+export interface RunContext {
   /** Cluster time. For a write, the timestamp of the entry that will carry it. */
   readonly now: EpochMs;
   /** Wall-clock time minus cluster time. */
@@ -76,11 +80,11 @@ export interface AttemptTime {
   readonly logTimeSynced?: boolean;
 }
 
-export interface ReadTime extends AttemptTime {
+export interface ReadTime extends RunContext {
   /** The locks that an earlier try of this read returned have been released. */
   readonly hasWaitedForLocks?: boolean;
   readonly deadline: MonoMs | undefined;
-  /** Paces the attempts that follow a load. By default they run at once. */
+  /** Paces the runs that follow a load. By default they start at once. */
   readonly runCommand?: RunCommand;
 }
 
@@ -104,20 +108,22 @@ export class ShardSource implements TxnSource {
   #logTimeSynced = false;
   #budget = SHORT_BUDGET;
   #locks: LockTable | null = null;
-  #role: FenceRole | null = null;
+  #fenceRole: FenceRole | null = null;
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
   readonly #seed: number;
   #interruption: Interruption | null = null;
-  /** The attempt's first key, which most commands use repeatedly. */
+  /** The run's first key, which most commands use repeatedly. */
   #firstRef: KeyRef | null = null;
   #firstVersion: KeyVersion | null = null;
+  /** The time that this run has spent in synchronous store reads. */
   #blockedMs = 0;
   /** Limited only while a handler runs. */
   #readBytesLeft = Infinity;
+  /** See `blockOnReads`. It outlasts the run, so that a request loads its keys at most once. */
   #mustBlock = false;
-  /** Whether the attempt has read a key that a transaction has locked. */
-  #hasPassedLock = false;
+  /** If set, `#checkWrites` must verify that the run has not also written a locked key. */
+  #hasReadLockedKey = false;
 
   /** @param proposed - Null for a read. */
   constructor(state: ShardState, proposed: ProposedState | null, work: ShardWork, seed: number) {
@@ -127,17 +133,21 @@ export class ShardSource implements TxnSource {
     this.#seed = seed;
   }
 
+  get #isWrite(): boolean {
+    return this.#proposed !== null;
+  }
+
   get pageBytes(): number {
     return this.#state.pageBytes;
   }
 
   /**
-   * Starts an attempt on the latest state. Continue with `attempt` or `attemptOperation`.
+   * Starts a run on the latest state. Continue with `run` or `runOperation`.
    *
    * @param locks - The locks to respect, if any.
    * @param revision - For a write, the revision that its keys get.
    */
-  begin(time: AttemptTime, locks: LockTable | null, revision = 0): void {
+  begin(time: RunContext, locks: LockTable | null, revision = 0): void {
     this.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
     this.wallOffsetMs = time.wallOffsetMs;
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
@@ -148,7 +158,7 @@ export class ShardSource implements TxnSource {
     this.#locks = locks;
     this.#firstRef = null;
     this.#blockedMs = 0;
-    this.#hasPassedLock = false;
+    this.#hasReadLockedKey = false;
   }
 
   /** Prepares to turn mutations into the key writes of `revision`, which must not be interrupted. */
@@ -169,13 +179,13 @@ export class ShardSource implements TxnSource {
    *
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
-  attempt(request: Request): HandlerOutcome {
+  run(request: Request): HandlerOutcome {
     const isBounded = request.kind === 'command' && request.spec.isBounded;
     if (!isBounded) this.#readBytesLeft = MAX_READ_BYTES;
     try {
       const budget = isBounded ? UNLIMITED_STEPS : this.#budget;
       const execution = execute(this, request, this.#seed, budget);
-      if (this.#hasPassedLock && this.#proposed !== null) this.#checkWrites(execution);
+      if (this.#hasReadLockedKey && this.#isWrite) this.#checkWrites(execution);
       return execution;
     } catch (thrown) {
       if (thrown === OVER_BUDGET) return { kind: 'over-budget' };
@@ -189,13 +199,15 @@ export class ShardSource implements TxnSource {
     }
   }
 
-  /** Like `attempt`, for an operation, which reads this source directly. */
-  attemptOperation<T>(evaluate: () => T): T | Interruption {
+  /** Like `run`, for an operation, which reads this source directly. */
+  runOperation<T>(evaluate: () => T): T | Interruption {
     try {
       return evaluate();
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
       if (thrown !== RESTORING) throw thrown;
+      // An operation has no reply that could carry the error. Callers treat a failed load as a
+      // refusal.
       return { kind: 'loading', loaded: Promise.reject(replyError(RESTORING.reply)) };
     }
   }
@@ -203,7 +215,7 @@ export class ShardSource implements TxnSource {
   isExpired(expiresAt: EpochMs): boolean {
     if (expiresAt > this.now) return false;
     // A write's own entry advances log time to `now`.
-    if (this.#proposed !== null || expiresAt <= this.#state.descriptor.clusterTime) return true;
+    if (this.#isWrite || expiresAt <= this.#state.descriptor.clusterTime) return true;
     return this.#logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' });
   }
 
@@ -236,7 +248,7 @@ export class ShardSource implements TxnSource {
     const state = this.#state;
     return {
       since: Math.max(state.tombstoneRevision(ref), this.#proposed?.key(ref)?.changedAt ?? 0),
-      asOf: this.#proposed === null ? state.descriptor.revision : this.revision - 1,
+      asOf: this.#isWrite ? this.revision - 1 : state.descriptor.revision,
     };
   }
 
@@ -273,9 +285,12 @@ export class ShardSource implements TxnSource {
     const exclusive = this.#locks.findExclusive(key);
     const lock = exclusive ?? this.#locks.findShared(key);
     if (lock === undefined) return this.#read(ref);
-    if (exclusive === undefined || (this.#proposed === null && onlyReads(lock, ref))) {
-      this.#hasPassedLock = true;
-      // A reader that saw the key expire would have to see the holder's writes in all shards.
+    // Any request may read past a shared lock. Only a read may pass an exclusive one, and only if
+    // the holder has prepared without writing this key.
+    if (exclusive === undefined || (!this.#isWrite && onlyReads(lock, ref))) {
+      this.#hasReadLockedKey = true;
+      // An expired key is the exception: seeing the expiry orders this request after the holder,
+      // whose writes in other shards may not be visible yet.
       const version = this.#read(ref);
       if (version === null || firstExpiry(version) > this.now) return version;
     }
@@ -291,8 +306,8 @@ export class ShardSource implements TxnSource {
   }
 
   #checkFence({ restores }: LockTable, ref: KeyRef): void {
-    this.#role ??= isRequest(this.work) ? fenceRole(this.work) : 'reader';
-    const error = checkFence(restores.get(ref.bucket), this.#role, ref);
+    this.#fenceRole ??= isRequest(this.work) ? fenceRole(this.work) : 'reader';
+    const error = checkFence(restores.get(ref.bucket), this.#fenceRole, ref);
     if (error !== null) throw error;
   }
 
@@ -320,7 +335,7 @@ export class ShardSource implements TxnSource {
     return isRequest(this.work) ? declaredKeys(this.work) : this.keysToLoad;
   }
 
-  /** Limits the time that an attempt spends in store reads. */
+  /** Limits the time that a run spends in store reads. */
   #readBlocking<T>(read: () => T): T {
     if (this.#mustBlock) return read();
     const { clock, syncReadBudgetMs } = this.#state;

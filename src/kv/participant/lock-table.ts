@@ -2,12 +2,19 @@
  * A shard's intents, chunks and restore markers, indexed in memory. The leader's proposed copy also has its
  * grants. Records are stored per bucket, so they follow splits, merges and snapshots.
  *
+ * Every replica has an applied table, which changes through `apply` and reaches the store through
+ * `store`. The leader's `Evaluator` has the proposed copy, which runs ahead of it through
+ * `propose`.
+ *
+ * A `Lock` is a grant, a chunk or a prepared intent. A commit marker is kept as an intent in the
+ * state `committed`, but locks nothing.
+ *
  * @see docs/internals/transactions.md, whose "Terms" define attempts, grants, staging and intents
  */
 
 import { LRUCache } from 'lru-cache';
 import { isSameRequest, type RequestId } from '../../api/request.js';
-import { must } from '../../common/assert.js';
+import { must, unreachable } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
@@ -66,11 +73,11 @@ export interface LockedItem {
   readonly isShared: boolean;
 }
 
-/** Followed by the attempt's ID. */
-const INTENTS = 'i';
-/** Followed by the sequence number, a space and the attempt's ID. */
-const CHUNKS = 'c';
-const RESTORE = 'r';
+/** The store key of a bucket's intents is this, followed by the attempt's ID. */
+const INTENT_KEY_PREFIX = 'i';
+/** See `chunkKey`. */
+const CHUNK_KEY_PREFIX = 'c';
+const RESTORE_KEY = 'r';
 const NONE: readonly never[] = [];
 
 /** Whether the lock's attempt may write in any shard, even if it only shares keys in this one. */
@@ -108,7 +115,7 @@ function removeFrom<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): v
 
 const INTENT_LIST = list(INTENT);
 
-const chunkKey = ({ id, sequence }: ChunkLock): string => `${CHUNKS}${sequence} ${id}`;
+const chunkKey = ({ id, sequence }: ChunkLock): string => `${CHUNK_KEY_PREFIX}${sequence} ${id}`;
 
 const withoutWrites = (chunk: Chunk): Chunk => ({ ...chunk, writes: EMPTY_BYTES });
 
@@ -143,16 +150,22 @@ export class LockTable {
   readonly restores = new Map<number, RestoreMarker>();
   /** Like grants, they exist only in the leader's copy. */
   readonly reservations = new Reservations();
-  /** Recently resolved attempts. A delayed lock request must not hold their keys for a lease. */
-  readonly ended = new LRUCache<string, true>({ maxSize: 1024, sizeCalculation: () => 1 });
+  /**
+   * Attempt IDs. A lock request that arrives after its attempt's resolve is denied, since nothing
+   * would release the keys before the lease ends.
+   */
+  readonly recentlyResolved = new LRUCache<string, true>({
+    maxSize: 1024,
+    sizeCalculation: () => 1,
+  });
   readonly #locks = new Set<Lock>();
-  /** Read it through `#byKey`. */
+  /** Lacks the keys of `#unindexed`. Lookups must use `#byKey`, which adds them first. */
   readonly #keyIndex: KeyIndex = { exclusive: new NameMap(), shared: new NameMap() };
   /** The intents that are not in `#keyIndex` yet. On a follower, most end before any key is looked up. */
   readonly #unindexed = new Set<Lock>();
-  readonly #withRanges = new Set<Lock>();
-  /** The intents that hold a reply, by its sequence number. */
-  readonly #bySequence = new Map<number, Intent[]>();
+  readonly #rangeLocks = new Set<Lock>();
+  /** The unresolved intents that hold a reply, by the `sequence` of its request ID. */
+  readonly #intentsByRequestSequence = new Map<number, Intent[]>();
   /** For each attempt whose intents changed since `store`: the buckets with its stored records. */
   readonly #unstored = new Map<string, readonly number[]>();
   readonly #unstoredRestores = new Set<number>();
@@ -160,9 +173,10 @@ export class LockTable {
   static async load(state: ShardState): Promise<LockTable> {
     const table = new LockTable();
     for await (const { bucket, key, value } of state.records('locks')) {
-      if (key === RESTORE) table.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
-      else if (key.startsWith(CHUNKS)) table.#addChunk(decode(CHUNK, value));
-      else for (const intent of decode(INTENT_LIST, value)) table.#add(intent);
+      if (key === RESTORE_KEY)
+        table.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
+      else if (key.startsWith(CHUNK_KEY_PREFIX)) table.#addChunk(decode(CHUNK, value));
+      else for (const intent of decode(INTENT_LIST, value)) table.#addIntent(intent);
     }
     return table;
   }
@@ -174,7 +188,7 @@ export class LockTable {
     for (const table of tables) {
       for (const intent of [...table.intents.values()].flat())
         for (const part of isInside(intent) ? [intent] : divideByBucket(intent).filter(isInside))
-          copy.#add(part);
+          copy.#addIntent(part);
       for (const chunk of [...table.chunks.values()].flat())
         if (contains(range, chunk.bucket)) copy.#addChunk(chunk);
       for (const [bucket, marker] of table.restores)
@@ -190,15 +204,15 @@ export class LockTable {
       for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE)
         addTo(byBucket, part.buckets[0] as number, part);
       for (const bucket of new Set(stored))
-        if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENTS + id);
+        if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENT_KEY_PREFIX + id);
       for (const [bucket, parts] of byBucket) {
         const value = encode(INTENT_LIST, parts);
-        state.putRecord('locks', bucket, INTENTS + id, value, !stored.includes(bucket));
+        state.putRecord('locks', bucket, INTENT_KEY_PREFIX + id, value, !stored.includes(bucket));
       }
     }
     for (const bucket of this.#unstoredRestores) {
       const value = Buffer.from(JSON.stringify(this.restores.get(bucket)));
-      state.putRecord('locks', bucket, RESTORE, value, false);
+      state.putRecord('locks', bucket, RESTORE_KEY, value, false);
     }
     this.#unstored.clear();
     this.#unstoredRestores.clear();
@@ -303,7 +317,7 @@ export class LockTable {
 
   /** Returns a lock on a range that contains the key. */
   findRange(key: KeyId, exceptId?: string): Lock | undefined {
-    for (const lock of this.#withRanges)
+    for (const lock of this.#rangeLocks)
       if (lock.id !== exceptId && inRanges(lock.ranges, key)) return lock;
     return undefined;
   }
@@ -333,7 +347,7 @@ export class LockTable {
   /** Returns another attempt's intent with a shared lock on the key, or on a range that contains it. */
   findSharedIntent(key: KeyId, exceptId: string): Lock | undefined {
     const isOther = ({ state, id }: Lock): boolean => state === 'prepared' && id !== exceptId;
-    for (const lock of this.#withRanges)
+    for (const lock of this.#rangeLocks)
       if (isOther(lock) && inRanges(lock.ranges, key)) return lock;
     return this.#byKey.shared.get(key)?.find(isOther);
   }
@@ -347,8 +361,8 @@ export class LockTable {
 
   /** Returns the unresolved intent that holds a reply to this request. */
   findRequest(id: RequestId): Intent | undefined {
-    if (this.#bySequence.size === 0) return undefined;
-    return this.#bySequence
+    if (this.#intentsByRequestSequence.size === 0) return undefined;
+    return this.#intentsByRequestSequence
       .get(id.sequence)
       ?.find(({ replies }) => replies.some(({ requestId }) => isSameRequest(requestId, id)));
   }
@@ -367,7 +381,7 @@ export class LockTable {
       this.#indexKey(index, key, grant);
     }
     for (const range of ranges) grant.ranges.push(range);
-    if (ranges.length > 0) this.#withRanges.add(grant);
+    if (ranges.length > 0) this.#rangeLocks.add(grant);
   }
 
   revoke(id: string): void {
@@ -400,6 +414,8 @@ export class LockTable {
       return;
     }
     const { id } = change.kind === 'intent' ? change.intent : change;
+    // Before an attempt's first change since `store`, its intents in memory match those in the
+    // store. An attempt that begins and ends between two calls of `store` is never written.
     const stored =
       this.#unstored.get(id) ?? this.intents.get(id)?.flatMap(({ buckets }) => buckets) ?? NONE;
     this.propose(change);
@@ -409,25 +425,49 @@ export class LockTable {
 
   /** Applies a change in memory only. That is all that a leader's copy needs. */
   propose(change: LockChange): void {
-    if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
-    else if (change.kind === 'intent') this.#add(change.intent);
-    else if (change.kind === 'chunk') this.#addChunk(withoutWrites(change.chunk));
-    else if (change.kind === 'end-chunk') this.#removeChunk(change);
-    else if (change.kind === 'forget') {
-      const kept = this.intents.get(change.id)?.filter(({ state }) => state !== 'committed');
-      if (kept?.length) this.intents.set(change.id, kept);
-      else this.intents.delete(change.id);
-    } else {
-      const intents: readonly Intent[] = this.intents.get(change.id) ?? NONE;
-      const { resolved, others } = selectResolved(intents, change.buckets);
-      this.intents.delete(change.id);
-      for (const intent of intents) {
-        if (others.includes(intent)) addTo(this.intents, intent.id, intent);
-        else this.#unindex(intent);
-      }
-      for (const part of others) if (!intents.includes(part)) this.#add(part);
-      for (const intent of resolved) if (change.kind === 'commit') this.#add(toMarker(intent));
+    switch (change.kind) {
+      case 'restore':
+        this.restores.set(change.bucket, change.marker);
+        break;
+      case 'intent':
+        this.#addIntent(change.intent);
+        break;
+      case 'chunk':
+        this.#addChunk(withoutWrites(change.chunk));
+        break;
+      case 'end-chunk':
+        this.#removeChunk(change);
+        break;
+      case 'forget':
+        this.#forgetMarkers(change.id);
+        break;
+      case 'commit':
+      case 'abort':
+        this.#resolve(change.id, change.buckets, change.kind);
+        break;
+      default:
+        unreachable(change);
     }
+  }
+
+  #forgetMarkers(id: string): void {
+    const kept = this.intents.get(id)?.filter(({ state }) => state !== 'committed');
+    if (kept?.length) this.intents.set(id, kept);
+    else this.intents.delete(id);
+  }
+
+  /** Ends an attempt's intents in these buckets. A commit leaves markers in their place. */
+  #resolve(id: string, buckets: readonly number[], decision: 'commit' | 'abort'): void {
+    const intents: readonly Intent[] = this.intents.get(id) ?? NONE;
+    const { resolved, others } = selectResolved(intents, buckets);
+    this.intents.delete(id);
+    for (const intent of intents) {
+      if (others.includes(intent)) addTo(this.intents, intent.id, intent);
+      else this.#unindex(intent);
+    }
+    // An intent that was resolved in only some of its buckets has been divided into new parts.
+    for (const part of others) if (!intents.includes(part)) this.#addIntent(part);
+    if (decision === 'commit') for (const intent of resolved) this.#addIntent(toMarker(intent));
   }
 
   get #byKey(): KeyIndex {
@@ -437,11 +477,12 @@ export class LockTable {
     return this.#keyIndex;
   }
 
-  #add(intent: Intent): void {
+  #addIntent(intent: Intent): void {
     addTo(this.intents, intent.id, intent);
     if (intent.state === 'committed') return;
     this.#index(intent);
-    for (const { requestId } of intent.replies) addTo(this.#bySequence, requestId.sequence, intent);
+    for (const { requestId } of intent.replies)
+      addTo(this.#intentsByRequestSequence, requestId.sequence, intent);
   }
 
   #addChunk(chunk: ChunkLock): void {
@@ -460,7 +501,7 @@ export class LockTable {
 
   #index(lock: Lock): void {
     this.#locks.add(lock);
-    if (lock.ranges.length > 0) this.#withRanges.add(lock);
+    if (lock.ranges.length > 0) this.#rangeLocks.add(lock);
     if (lock.state === 'prepared') this.#unindexed.add(lock);
     else this.#indexKeys(lock);
   }
@@ -482,14 +523,14 @@ export class LockTable {
 
   #unindex(lock: Lock): void {
     this.#locks.delete(lock);
-    this.#withRanges.delete(lock);
+    this.#rangeLocks.delete(lock);
     if (!this.#unindexed.delete(lock)) {
       for (const key of lock.keys) this.#unindexKey(this.#keyIndex.exclusive, key, lock);
       for (const key of lock.sharedKeys) this.#unindexKey(this.#keyIndex.shared, key, lock);
     }
     if (lock.state === 'granted' || lock.state === 'chunk') return;
     for (const { requestId } of lock.replies)
-      removeFrom(this.#bySequence, requestId.sequence, lock);
+      removeFrom(this.#intentsByRequestSequence, requestId.sequence, lock);
   }
 }
 

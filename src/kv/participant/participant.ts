@@ -2,6 +2,10 @@
  * A shard's side of a cross-shard transaction. The leader evaluates each operation against its proposed
  * state. Only a lock is answered at once; the others wait for their entry to be applied.
  *
+ * An attempt sends `lock`, possibly `stage`, then `prepare`, `resolve` and `forget`. Recovery sends
+ * `inquire`. Any of them can arrive twice or late. Each method returns `Effects`, which the
+ * `Evaluator` turns into write batches.
+ *
  * @see docs/internals/transactions.md
  */
 
@@ -64,6 +68,7 @@ export interface RequestWrites {
   readonly mutations: readonly Mutation[];
 }
 
+/** An operation's answer to the coordinator, and the changes to replicate before it is sent. */
 export interface Effects<Kind extends OperationKind = OperationKind> {
   readonly kind: 'effects';
   readonly result: OperationResults[Kind];
@@ -89,16 +94,16 @@ export type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared'
 
 export const hasKey = (item: LockItem): item is ReadItem => 'key' in item;
 
-/** Whether granting `scope` would make one of the waiters that `counts` wait longer. */
+/** Whether granting `scope` would prolong the wait of a waiter that has priority. */
 function delaysAny<W extends Waiter>(
   scope: LockScope,
   waiters: readonly W[],
-  counts: (waiter: W) => boolean,
+  hasPriority: (waiter: W) => boolean,
 ): boolean {
   if (waiters.length === 0) return false;
   const conflicts = conflictsWith(scope);
   return waiters.some(
-    (each) => (each.wants === 'everything' || conflicts(each.wants)) && counts(each),
+    (each) => (each.wants === 'everything' || conflicts(each.wants)) && hasPriority(each),
   );
 }
 
@@ -118,7 +123,10 @@ const groupReplyFirst = (replies: readonly IntentReply[]): IntentReply[] => [
   ...replies.filter(({ result }) => !isGroupResult(result)),
 ];
 
-/** Evaluates one operation. It changes the grants itself, but only after it can no longer be interrupted. */
+/**
+ * Evaluates one operation. Grants are not replicated, so the methods change them directly. They do
+ * so only after their last read of a key, which can throw to have the operation evaluated again.
+ */
 export class Participant {
   readonly #source: ShardSource;
   readonly #locks: LockTable;
@@ -129,7 +137,15 @@ export class Participant {
     this.#locks = locks;
   }
 
-  /** @param newToken - Never returns a token twice, on any replica of any shard. */
+  /**
+   * Locks and reads all of the keys, or none. If they are not available, the result is one of:
+   *
+   * - `blocked`: the operation waits in the leader's queue.
+   * - `busy`: a long command is involved, and the coordinator polls.
+   * - A null `grant`: the attempt has a conflict.
+   *
+   * @param newToken - Never returns a token twice, on any replica of any shard.
+   */
   lock(
     operation: OperationOf<'lock'>,
     waiters: readonly QueuedWaiter[],
@@ -138,7 +154,7 @@ export class Participant {
     const { id, leaseMs, mode, waits, ranges, isLong, waitingSince, items } = operation;
     const source = this.#source;
     const locks = this.#locks;
-    if (locks.ended.has(id)) return effects({ logTime: source.now, grant: null });
+    if (locks.recentlyResolved.has(id)) return effects({ logTime: source.now, grant: null });
     const held = locks.grants.get(id);
     const lockedItems = this.#withModes(operation, held);
     const wants = toScope(lockedItems, ranges);
@@ -147,10 +163,12 @@ export class Participant {
     // `busy` makes an attempt release its other locks and poll. A short transaction would otherwise
     // hold them for a long time, and a long command could deadlock with the waiter that it yields to.
     const isBusy = isLong ? mustYield : lock !== null && locks.isLong(lock);
+    // A short transaction that polls because of another shard keeps its place in this one too.
     if (isBusy || (!isLong && waitingSince !== undefined))
       locks.reservations.reserve({ wants, since: waitingSince ?? source.now }, source.now);
     if (isBusy) return BUSY;
     if (lock !== null || mustYield) {
+      // Waiting for an intent cannot deadlock, because its attempt takes no more locks.
       if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
       return effects({ logTime: source.now, grant: null });
     }
@@ -179,10 +197,12 @@ export class Participant {
       const expiry = isShared && results[i] ? firstExpiry(results[i].snapshot) : Infinity;
       if (key !== null && expiry !== Infinity) grant.expiries.set(key, expiry);
     }
+    // `source.revision` is that of the next write.
     const revision = (source.revision - 1) as Revision;
     return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
   }
 
+  /** Logs the chunks that are not logged yet, and renews the grant. Answers null if that is lost. */
   stage({ id, leaseMs, items }: OperationOf<'stage'>): Effects<'stage'> {
     const { now } = this.#source;
     const grant = this.#heldGrant(id, items);
@@ -197,7 +217,13 @@ export class Participant {
     return effects({ logTime: now }, changes);
   }
 
-  /** @param checkReply - Returns null if the request is not a duplicate, and its reply can be stored. */
+  /**
+   * Replaces the grant with an intent, which is this shard's vote to commit. For a read, whose
+   * `participants` are null, only confirms the grant.
+   *
+   * @param checkReply - Returns null if the request is not a duplicate, and its reply can be
+   *   stored.
+   */
   prepare(
     { id, leaseMs, participants, items }: OperationOf<'prepare'>,
     checkReply: (reply: IntentReply) => Refusal | null,
@@ -251,9 +277,13 @@ export class Participant {
     return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
   }
 
+  /**
+   * Commits or aborts the attempt in these buckets. While it has chunks, a call ends only some of
+   * them, and the coordinator repeats the operation until the answer is null.
+   */
   resolve({ id, isCommit, items }: OperationOf<'resolve'>): Effects<'resolve'> {
     this.#locks.revoke(id);
-    this.#locks.ended.set(id, true);
+    this.#locks.recentlyResolved.set(id, true);
     const buckets = items.map(({ bucket }) => bucket);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
     const chunks = this.#nextChunks(id, buckets);
@@ -273,12 +303,14 @@ export class Participant {
     return { kind: 'effects', result: null, changes, writes, replies };
   }
 
+  /** Tells recovery whether the attempt has prepared here. If it has not, it never will. */
   inquire({ id, items }: OperationOf<'inquire'>): Effects<'inquire'> {
     const buckets = items.map(({ bucket }) => bucket);
     const state = this.#attemptState(id, buckets);
     return state === 'missing' ? this.#refuse(id, state) : effects(state);
   }
 
+  /** Deletes the commit markers of attempts that every participant has resolved. */
   forget({ items }: OperationOf<'forget'>): Effects<'forget'> {
     const known = items.filter(({ id }) => this.#locks.intents.has(id));
     const changes = known.map(({ id }): LockChange => ({ kind: 'forget', id }));

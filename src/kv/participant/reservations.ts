@@ -23,6 +23,7 @@ interface Reservation {
   expiresAt: number;
 }
 
+/** Names each wanted lock, including its mode, so that scopes can be compared as sets. */
 function lockNames(wants: Waiter['wants']): string[] {
   if (wants === 'everything') return [wants];
   return [

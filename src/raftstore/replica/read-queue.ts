@@ -5,6 +5,11 @@
  * recent enough; otherwise it joins the next round. A lease read needs no round while the leader's lease
  * is valid.
  *
+ * A read moves from `#waiting` to one of `#rounds`, then to `#confirmed`, and runs. In two cases it
+ * must run again, but needs no new round: after it has waited in `#parked` for a transaction's
+ * locks, and after a log entry has advanced log time past an expiry that it met. Only a leader
+ * waits for either.
+ *
  * @see Raft dissertation, section 6.4
  */
 
@@ -21,12 +26,13 @@ import type { InternalProposals } from './internal-proposals.js';
 import { LeaderLease, type LeaseStart } from './leader-lease.js';
 import type { PendingRead, ReplicaContext, ReplicaHandle } from './types.js';
 
+/** Reads that may run once `index` is applied. */
 interface ConfirmedRound {
   readonly index: LogIndex;
   readonly startedAt: MonoMs;
   readonly reads: PendingRead[];
-  /** Whether log time was already advanced for the reads. */
-  readonly timeAdvanced?: boolean;
+  /** See `RunContext.logTimeSynced`. */
+  readonly logTimeSynced?: boolean;
 }
 
 interface Round {
@@ -67,6 +73,9 @@ export class ReadQueue {
   #leaseCandidates: PendingRead[] = [];
   /** Reads that wait for the next round. */
   #waiting: PendingRead[] = [];
+  /**
+   * The ReadIndex rounds in flight, by the context number that Raft returns with the confirmation.
+   */
   #rounds = new Map<number, Round>();
   #confirmed: ConfirmedRound[] = [];
   readonly #parked: ParkedRead[] = [];
@@ -88,7 +97,10 @@ export class ReadQueue {
     return this.#leaseCandidates.length > 0 || this.#mayStartRound;
   }
 
-  /** If it is too early for a round, the group joins the next batch. */
+  /**
+   * Has a side effect: if the node's batcher delays the round, it wakes this replica for the next
+   * batch.
+   */
   get #mayStartRound(): boolean {
     if (this.#waiting.length === 0) return false;
     const { limits, scheduler } = this.#context;
@@ -132,9 +144,9 @@ export class ReadQueue {
   }
 
   /** Queues a read that needs no further round. It runs within the time budget. */
-  requeue(read: PendingRead, timeAdvanced: boolean): void {
+  requeue(read: PendingRead, logTimeSynced: boolean): void {
     const index = this.#replica.applied;
-    this.#confirmed.push({ index, reads: [read], startedAt: NO_ROUND, timeAdvanced });
+    this.#confirmed.push({ index, reads: [read], startedAt: NO_ROUND, logTimeSynced });
     this.#replica.wake();
   }
 
@@ -202,7 +214,7 @@ export class ReadQueue {
 
   /** Runs the reads whose index is applied, including those deferred by the time budget. */
   onApplied(applied: LogIndex): void {
-    if (this.#parked.length > 0) this.#runUnlocked();
+    if (this.#parked.length > 0) this.#requeueUnlocked();
     if (this.#confirmed.length === 0) return;
     const reached = this.#confirmed.filter((confirmed) => confirmed.index <= applied);
     if (reached.length === 0) return;
@@ -210,7 +222,7 @@ export class ReadQueue {
     this.#runAll(reached);
   }
 
-  #runUnlocked(): void {
+  #requeueUnlocked(): void {
     const table = this.#replica.stateMachine?.locks;
     for (const parked of this.#parked.splice(0)) {
       if (!this.#replica.isLeader) parked.read.done({ kind: 'not-leader' });
@@ -228,7 +240,8 @@ export class ReadQueue {
       read.done({ kind: 'refused', code: 'OVERLOADED' });
     else {
       if (lockWaits === 1) this.#replica.lockWaits++;
-      // A merge would bring locks that the read has not waited for.
+      // Pins the shard's range, so that `#finish` answers `moved` after a merge. The merged buckets
+      // could have locks that the read has not waited for.
       const rangeEpoch = read.rangeEpoch ?? stateMachine.state.descriptor.rangeEpoch;
       this.#parked.push({
         read: { ...read, lockWaits, rangeEpoch },
@@ -252,26 +265,26 @@ export class ReadQueue {
       const { reads, startedAt } = round;
       const isNewer = this.#freshAsOf === null || startedAt > this.#freshAsOf;
       if (isNewer && !isFrozen(this.#replica.stateMachine)) this.#freshAsOf = startedAt;
-      const done = outOfTime ? 0 : this.#runUntil(end, round);
-      if (done === reads.length) continue;
-      this.#confirmed.push({ ...round, reads: reads.slice(done) });
+      const runCount = outOfTime ? 0 : this.#runUntil(end, round);
+      if (runCount === reads.length) continue;
+      this.#confirmed.push({ ...round, reads: reads.slice(runCount) });
       outOfTime = true;
     }
     if (outOfTime) this.#replica.wake();
   }
 
   /** Runs at least one read and returns the number run. */
-  #runUntil(end: number, { reads, timeAdvanced = false }: ConfirmedRound): number {
-    let done = 0;
+  #runUntil(end: number, { reads, logTimeSynced = false }: ConfirmedRound): number {
+    let runCount = 0;
     for (const read of reads) {
-      this.#run(read, timeAdvanced);
-      done += 1;
+      this.#run(read, logTimeSynced);
+      runCount += 1;
       if (this.#context.clock.monotonic() > end) break;
     }
-    return done;
+    return runCount;
   }
 
-  #run(read: PendingRead, timeAdvanced: boolean): void {
+  #run(read: PendingRead, logTimeSynced: boolean): void {
     const stateMachine = this.#replica.stateMachine;
     if (stateMachine === null) {
       read.done({ kind: 'not-leader' });
@@ -289,7 +302,7 @@ export class ReadQueue {
         keyspaceEvents: this.#context.keyspaceEvents(),
         clusterVersion: this.#context.clusterVersion(),
         budget: this.#context.limits.budget,
-        logTimeSynced: timeAdvanced,
+        logTimeSynced: logTimeSynced,
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,
         runCommand: this.#context.scheduler.runCommand,
@@ -367,24 +380,25 @@ export class ReadQueue {
 
   rejectTimedOut(now: MonoMs): void {
     if (this.#parked.length > 0) {
-      this.#runUnlocked();
+      this.#requeueUnlocked();
       const table = this.#replica.stateMachine?.locks;
       for (const parked of this.#parked.splice(0)) {
         const { read, locks, parkedAt } = parked;
         if (now - parkedAt >= BUSY_AFTER_MS && locks.some((lock) => table?.isLong(lock)))
           read.done({ kind: 'busy' });
-        else if (this.#removeTimedOut([read], now).length > 0) this.#parked.push(parked);
+        else if (this.#rejectOverdue([read], now).length > 0) this.#parked.push(parked);
       }
     }
-    this.#waiting = this.#removeTimedOut(this.#waiting, now);
-    for (const round of this.#rounds.values()) round.reads = this.#removeTimedOut(round.reads, now);
+    this.#waiting = this.#rejectOverdue(this.#waiting, now);
+    for (const round of this.#rounds.values()) round.reads = this.#rejectOverdue(round.reads, now);
     this.#confirmed = this.#confirmed.map((confirmed) => ({
       ...confirmed,
-      reads: this.#removeTimedOut(confirmed.reads, now),
+      reads: this.#rejectOverdue(confirmed.reads, now),
     }));
   }
 
-  #removeTimedOut(reads: PendingRead[], now: MonoMs): PendingRead[] {
+  /** Fails the reads whose time is up, and returns the others. */
+  #rejectOverdue(reads: PendingRead[], now: MonoMs): PendingRead[] {
     const isTimedOut = ({ deadline, waitUntil = deadline }: PendingRead): boolean =>
       deadline <= now || waitUntil <= now;
     const timedOut = reads.filter(isTimedOut);

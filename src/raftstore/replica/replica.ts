@@ -11,6 +11,11 @@
  * 3. The store switches to the new data. Meanwhile the replica has no state machine, but it still
  *    appends and votes.
  * 4. Apply resumes after the snapshot index, and any quarantine ends.
+ *
+ * A replica can be out of service in three ways. A quarantined one distrusts its data: it appends
+ * and votes, but neither applies nor serves until a snapshot replaces the data. A halted one is
+ * quarantined because it failed to apply an entry, and refuses snapshots. A stopped one does
+ * nothing.
  */
 
 import type { ApplyFailure } from '../../api/status.js';
@@ -68,17 +73,18 @@ export class Replica implements ReplicaHandle {
   /** Set while `CatchUp` slows the group's writes, which then wait for a positive quota. */
   throttle: ReplicaHandle['throttle'] = null;
   readonly #context: ReplicaContext;
-  readonly #cache: EntryCache;
+  readonly #entryCache: EntryCache;
   readonly #applier: Applier;
   readonly #sender: MessageSender;
   readonly #readyQueue: ReadyQueue;
   /** The node that each replica's last message came from. */
-  readonly #senders = new Map<ReplicaId, NodeId>();
+  readonly #senderNodes = new Map<ReplicaId, NodeId>();
   /** Acks that wait for apply, by match index. The leader's in-flight window bounds their number. */
   readonly #delayedAcks = new Map<LogIndex, Message>();
   /** The snapshot being offered or installed. */
   #snapshot: { readonly received: ReceivedSnapshot; accepted: boolean } | null = null;
   #installing: Promise<void> | null = null;
+  /** Set by `close`, after `#stopped`. From then on, no snapshot install may start. */
   #closed = false;
   #stateMachine: StateMachine | null;
   /** Used while there is no state machine: before initialization or during a snapshot install. */
@@ -108,11 +114,11 @@ export class Replica implements ReplicaHandle {
     this.#context = context;
     this.#stateMachine = stateMachine;
     if (stateMachine === null) this.#fallbackDescriptor = emptyDescriptor(group, self);
-    this.#cache = new EntryCache(context.limits.maxUnappliedBytes);
-    this.#sender = new MessageSender(context, this, this.#cache);
+    this.#entryCache = new EntryCache(context.limits.maxUnappliedBytes);
+    this.#sender = new MessageSender(context, this, this.#entryCache);
     this.#readyQueue = new ReadyQueue(raft, (message) => this.#sendPersisted(message));
     this.requests = new PendingRequests(context, this);
-    this.#applier = new Applier(context, this, this.#cache, this.requests);
+    this.#applier = new Applier(context, this, this.#entryCache, this.requests);
   }
 
   get isLeader(): boolean {
@@ -146,7 +152,7 @@ export class Replica implements ReplicaHandle {
 
   /** Records where a message came from. See `nodeForReplica`. */
   observeSender(replica: ReplicaId, node: NodeId): void {
-    if (this.#senders.get(replica) !== node) this.#senders.set(replica, node);
+    if (this.#senderNodes.get(replica) !== node) this.#senderNodes.set(replica, node);
   }
 
   /**
@@ -155,7 +161,7 @@ export class Replica implements ReplicaHandle {
    */
   nodeForReplica(replica: ReplicaId): NodeId | null {
     const member = this.descriptor.members.find((peer) => peer.replica === replica);
-    return member?.node ?? this.#senders.get(replica) ?? null;
+    return member?.node ?? this.#senderNodes.get(replica) ?? null;
   }
 
   replicaOnNode(node: NodeId): ReplicaId | null {
@@ -164,7 +170,10 @@ export class Replica implements ReplicaHandle {
 
   /** The nodes of all members and observed senders, including this node. */
   get knownNodes(): ReadonlySet<NodeId> {
-    return new Set([...this.descriptor.members.map(({ node }) => node), ...this.#senders.values()]);
+    return new Set([
+      ...this.descriptor.members.map(({ node }) => node),
+      ...this.#senderNodes.values(),
+    ]);
   }
 
   /** Streams this replica's state to a follower. */
@@ -245,7 +254,13 @@ export class Replica implements ReplicaHandle {
   /** Proposes a membership change; only one may be pending. `placed` gives new replicas' nodes. */
   changeMembers(change: ConfChange, placed: readonly ReplicaLocation[] = []): ProposalResult {
     if (!this.#isLeader || this.unavailable) return { ok: false, reason: 'not-leader' };
-    const proposal = proposeConfChange(this.raft, this.descriptor, change, placed, this.#cache);
+    const proposal = proposeConfChange(
+      this.raft,
+      this.descriptor,
+      change,
+      placed,
+      this.#entryCache,
+    );
     this.wake();
     return proposal;
   }
@@ -253,7 +268,7 @@ export class Replica implements ReplicaHandle {
   /** Handles a Raft message. For an append, `payloads` holds the entries' bytes. */
   step(message: Message, payloads: readonly Uint8Array[]): void {
     if (this.#stopped) return;
-    if (message.kind === 'append') this.#cache.stage(message.entries, payloads);
+    if (message.kind === 'append') this.#entryCache.stage(message.entries, payloads);
     this.raft.step(message);
     if (message.kind === 'append' || this.raft.hasReady()) this.wake();
     else this.#context.ticker.resumeFullRate();
@@ -272,13 +287,15 @@ export class Replica implements ReplicaHandle {
     if (this.raft.hasReady() || this.#delayedAcks.size > 0) this.wake();
   }
 
-  /** Submits queued requests, handles every Ready and applies committed entries. */
+  /**
+   * Submits queued requests, handles every Ready and, if `shouldApply`, applies committed entries.
+   */
   process(shouldApply = true): void {
     if (this.#stopped) return;
     this.#processing = true;
     this.#madeProgress = false;
     try {
-      this.requests.submit(this.#cache);
+      this.requests.submit(this.#entryCache);
       if (shouldApply) this.#applier.run();
       while (this.raft.hasReady()) {
         const ready = this.raft.ready();
@@ -290,7 +307,7 @@ export class Replica implements ReplicaHandle {
       if (this.#delayedAcks.size > 0) this.#sendDelayedAcks();
     } finally {
       this.#processing = false;
-      this.#cache.clearStaged();
+      this.#entryCache.clearStaged();
       // Completed proposals may have freed capacity for queued requests.
       if (this.#madeProgress && this.requests.hasWork) this.wake();
     }
@@ -306,7 +323,8 @@ export class Replica implements ReplicaHandle {
 
   #onReady(ready: Ready): void {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
-    const entries = ready.entries.map((meta) => this.#cache.take(meta));
+    const entries = ready.entries.map((meta) => this.#entryCache.take(meta));
+    // The appends that the quorum does not need may be sent with a delay.
     const spare = this.#context.outbox.findSpare(ready.messages, this.descriptor);
     for (const message of ready.messages) {
       if (message.kind === 'timeout-now')
@@ -317,7 +335,7 @@ export class Replica implements ReplicaHandle {
       this.#acceptSnapshot(keepsAbove),
     );
     const inFlight = this.#readyQueue.add(ready);
-    if (records.length === 0) this.#complete(inFlight);
+    if (records.length === 0) this.#completeReady(inFlight);
     else this.#context.scheduler.write(records, ready.mustSync, () => this.#onDurable(inFlight));
     if (ready.committed !== null) this.#applier.onCommitted(ready.committed.to);
     for (const state of ready.reads) this.requests.reads.onReadState(state);
@@ -369,8 +387,8 @@ export class Replica implements ReplicaHandle {
 
   #onDurable(inFlight: PendingReady): void {
     if (this.#stopped) return;
-    this.#cache.onDurable(inFlight.ready.entries, this.#context.store.saturated);
-    const durable = (): void => this.#complete(inFlight);
+    this.#entryCache.onDurable(inFlight.ready.entries, this.#context.store.saturated);
+    const durable = (): void => this.#completeReady(inFlight);
     // If the snapshot's data is corrupt, the replica is quarantined but its log must keep
     // advancing.
     const onInstallError = (error: unknown): void => {
@@ -381,7 +399,7 @@ export class Replica implements ReplicaHandle {
     else this.#startInstall().then(durable, onInstallError).catch(this.fail);
   }
 
-  #complete(inFlight: PendingReady): void {
+  #completeReady(inFlight: PendingReady): void {
     if (this.#stopped) return;
     const sent = this.#readyQueue.complete(inFlight);
     // The transport is flushed only by the scheduler, so schedule a run.
@@ -392,11 +410,11 @@ export class Replica implements ReplicaHandle {
   #onSoftState(soft: SoftState): void {
     const { term } = soft;
     const isLeader = soft.role === 'leader';
-    const lost = this.#isLeader && (!isLeader || term !== this.#term);
+    const hasLostLeadership = this.#isLeader && (!isLeader || term !== this.#term);
     if (term !== this.#term) this.#delayedAcks.clear();
     this.#isLeader = isLeader;
     this.#term = term;
-    if (lost) this.requests.onLeadershipLost();
+    if (hasLostLeadership) this.requests.onLeadershipLost();
     this.#context.observer.onSoftState(this.group, soft);
   }
 
@@ -455,8 +473,9 @@ export class Replica implements ReplicaHandle {
     const { index } = received.record;
     const { commit, applied, term } = this.raft.status();
     const lastCompacted = this.#context.wal.lastCompacted(this.group)?.index ?? 0;
-    // If the log already covers the snapshot, install it without the Raft core. While this node may
-    // not lead, the core would accept it and then redeliver entries that the applier already has.
+    // A snapshot of entries that the log already has can still be useful: it replaces quarantined data,
+    // or skips entries that the applier cannot get past. It is installed without the Raft core. While
+    // this node may not lead, the core would accept it and redeliver entries that the applier has.
     const maySkipAhead = this.#applier.blocked || !this.#context.health.mayLead;
     const isUseful = this.#quarantined ? index >= applied : maySkipAhead && index > applied;
     if (isUseful && index <= commit && index >= lastCompacted) {
@@ -475,6 +494,7 @@ export class Replica implements ReplicaHandle {
       this.process(false);
       this.wake();
     }
+    // If the core took the snapshot, `process` has called `#acceptSnapshot` by now.
     if (offered.accepted || this.#snapshot !== offered) return;
     this.#rejectSnapshot(
       message.term < term
@@ -489,7 +509,11 @@ export class Replica implements ReplicaHandle {
     snapshot?.received.onRejected(reason);
   }
 
-  /** Step 2. Returns the WAL record that commits the snapshot. */
+  /**
+   * Step 2. Returns the WAL record that commits the snapshot.
+   *
+   * @param keepsAbove - Whether the log keeps its entries after the snapshot index.
+   */
   #acceptSnapshot(keepsAbove: boolean): LogRecord {
     const snapshot = must(this.#snapshot, 'received snapshot');
     snapshot.accepted = true;
@@ -528,7 +552,7 @@ export class Replica implements ReplicaHandle {
 
   #onInstalled(stateMachine: StateMachine, index: LogIndex): void {
     this.#stateMachine = stateMachine;
-    this.#cache.trim(index);
+    this.#entryCache.trim(index);
     this.#applyFailure = null;
     this.#quarantined = false;
     this.awaitingInitialSnapshot = false;

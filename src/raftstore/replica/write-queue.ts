@@ -5,6 +5,10 @@
  * The operations of cross-shard transactions are evaluated on arrival instead, so that locks are
  * granted and released without waiting for a round. Their entries are proposed with the next round.
  *
+ * A write moves from `#waiting` to an entry in `#unproposed`, and with that entry to `#inFlight`. If it
+ * meets a lock, it is set aside in `#parked`, and later returns to the front of `#waiting`. The queue
+ * evaluates and proposes in turns (`requestTurn`), between which writes accumulate into larger entries.
+ *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
  * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
  * A queue serves one term and one state machine, and is then closed with everything in it.
@@ -25,7 +29,7 @@ import {
 } from '../../kv/entry/types.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import { type Evaluated, Evaluator, type Outcome } from '../../kv/evaluation/evaluator.js';
-import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
+import type { RunContext } from '../../kv/evaluation/shard-source.js';
 import {
   isRequest,
   isTxnOperation,
@@ -68,7 +72,7 @@ interface WriteEntry {
   /** If set, `timestamp` may still advance: these operations can be applied at a later time. */
   hasOnlyTxnOperations: boolean;
   /** The `requestCount` of the writes that a client is waiting for. */
-  urgentCount: number;
+  awaitedRequests: number;
   readonly batches: WriteBatch[];
   /** Null once that request has timed out. */
   readonly requests: (PendingWrite | null)[];
@@ -77,7 +81,9 @@ interface WriteEntry {
   bytes: number;
   /** `bytes` plus the size of patched values, changed pages and replies. */
   memoryBytes: number;
+  /** Set when the entry is first offered to Raft. No write may be added afterward. */
   encoded: Uint8Array | null;
+  /** Set when Raft accepts the entry. */
   id: EntryId | null;
   /** Monotonic time. 0 while `id` is null. */
   proposedAt: number;
@@ -139,7 +145,7 @@ export class WriteQueue {
   readonly #replica: ReplicaHandle;
   #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
-  /** The `requestCount` of the writes that were queued since the last unlimited `evaluate`. */
+  /** The `requestCount` of the writes that were queued since the last turn. */
   #newRequests = 0;
   /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
   readonly #parked: ParkedWrite[] = [];
@@ -147,9 +153,10 @@ export class WriteQueue {
   /** Evaluated, but not yet accepted by Raft. */
   readonly #unproposed: WriteEntry[] = [];
   readonly #inFlight: WriteEntry[] = [];
+  /** The `memoryBytes` of the entries in `#unproposed` and `#inFlight`. */
   #proposedBytes = 0;
   /** Nothing is evaluated until this index is applied. */
-  #barrier: LogIndex;
+  #barrierIndex: LogIndex;
   #pauseCount = 0;
   #isLoading = false;
   #isEvaluating = false;
@@ -169,7 +176,7 @@ export class WriteQueue {
     this.stateMachine = stateMachine;
     this.evaluator = new Evaluator(stateMachine, evaluatorId);
     // For a new leader, the log ends with the first entry of its term.
-    this.#barrier = replica.raft.status().lastIndex;
+    this.#barrierIndex = replica.raft.status().lastIndex;
   }
 
   get hasEntriesInFlight(): boolean {
@@ -191,14 +198,16 @@ export class WriteQueue {
     const { limits, scheduler } = this.#context;
     const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isHeadThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
-    // With one time slice per round trip, the writes of a saturated leader would starve behind its reads.
+    // An unfinished turn continues at once. If each time slice waited for a Raft round trip, the
+    // writes of a saturated leader would starve behind its reads.
     if (mayEvaluate && this.#leftInTurn > 0) return true;
+    // Counts the requests that clients wait for. A `resolve` is not one, unless reads wait for it.
     let queued = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
       : Number(hasBlockedReads);
     let bytes = mayEvaluate ? this.#waitingBytes : 0;
     for (const entry of this.#unproposed) {
-      queued += entry.urgentCount;
+      queued += entry.awaitedRequests;
       bytes += entry.bytes;
     }
     if (bytes >= limits.maxBatchBytes) return true;
@@ -217,7 +226,7 @@ export class WriteQueue {
       const { work, requestId, deadline, done } = pending;
       this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
       try {
-        this.evaluate(1);
+        this.evaluate('overtaking');
       } catch (error) {
         this.#replica.fail(error);
       }
@@ -249,7 +258,7 @@ export class WriteQueue {
   }
 
   /** The time of the next evaluation or entry. */
-  time(): AttemptTime {
+  time(): RunContext {
     const { clusterClock } = this.#context;
     return {
       now: Math.max(clusterClock.now(), this.stateMachine.clusterTime) as EpochMs,
@@ -262,7 +271,7 @@ export class WriteQueue {
 
   /** Suspends evaluation until an entry that changes the shard in another way has been applied. */
   setBarrier(index: LogIndex): void {
-    this.#barrier = index;
+    this.#barrierIndex = index;
   }
 
   /** Parks new writes until all pauses have ended. */
@@ -283,28 +292,31 @@ export class WriteQueue {
   /**
    * Evaluates queued writes in order, all with the same timestamp. Call `propose` next.
    *
-   * @param count - Evaluates only this many, and the parked writes that they unblock.
+   * @param scope - A `turn` covers the whole queue, as far as one time slice allows. `overtaking` covers
+   *   only the operation that has just skipped the queue, and the parked writes that it unblocks.
    */
-  evaluate(count = Infinity): void {
+  evaluate(scope: 'turn' | 'overtaking' = 'turn'): void {
     if (this.#waiting.length === 0 || !this.#canEvaluate) return;
     this.#isEvaluating = true;
-    if (count === Infinity) this.#newRequests = 0;
+    const isTurn = scope === 'turn';
+    if (isTurn) this.#newRequests = 0;
     try {
-      this.#evaluateWaiting(count, this.time());
+      this.#evaluateWaiting(isTurn, this.time());
     } finally {
       this.#isEvaluating = false;
     }
   }
 
-  #evaluateWaiting(count: number, time: AttemptTime): void {
+  #evaluateWaiting(isTurn: boolean, time: RunContext): void {
     const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
-    let remaining = count;
+    let newWritesLeft = isTurn ? Infinity : 1;
+    // Writes that arrive during a turn do not prolong it, or a busy leader's turn would never end.
     const laterArrivals = this.#leftInTurn > 0 ? this.#waiting.length - this.#leftInTurn : 0;
-    if (count === Infinity) this.#leftInTurn = 0;
+    if (isTurn) this.#leftInTurn = 0;
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
-      if (pending.blocked === undefined && remaining-- === 0) return;
-      if (count === Infinity && this.#isHeadThrottled) return;
+      if (pending.blocked === undefined && newWritesLeft-- === 0) return;
+      if (isTurn && this.#isHeadThrottled) return;
       const { blocked } = pending;
       const evaluation =
         blocked !== undefined && this.evaluator.isStillBlocked(blocked)
@@ -321,7 +333,7 @@ export class WriteQueue {
       if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
       if (!this.#canEvaluate) return;
       if (slice.isSpent) {
-        if (count === Infinity)
+        if (isTurn)
           this.#leftInTurn = Math.max(0, this.#waiting.length - Math.max(0, laterArrivals));
         this.#replica.wake();
         return;
@@ -346,7 +358,7 @@ export class WriteQueue {
       entry.proposedAt = this.#context.clock.monotonic();
       this.#unproposed.shift();
       this.#inFlight.push(entry);
-      this.#context.scheduler.writeBatcher.onStarted(entry.urgentCount);
+      this.#context.scheduler.writeBatcher.onStarted(entry.awaitedRequests);
       if (endsWithClear(entry)) this.setBarrier(proposal.index);
     }
     return true;
@@ -358,7 +370,7 @@ export class WriteQueue {
     assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
     this.#inFlight.shift();
     const { clock, scheduler } = this.#context;
-    scheduler.writeBatcher.onEnded(entry.urgentCount, clock.monotonic() - entry.proposedAt);
+    scheduler.writeBatcher.onEnded(entry.awaitedRequests, clock.monotonic() - entry.proposedAt);
     this.#proposedBytes -= entry.memoryBytes;
     for (const batch of entry.batches) this.evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
@@ -384,13 +396,14 @@ export class WriteQueue {
       ...this.#parked.splice(0).map(({ pending }) => pending),
       ...this.#waiting.splice(0),
     ];
-    for (const { urgentCount } of this.#inFlight)
-      this.#context.scheduler.writeBatcher.onEnded(urgentCount);
+    for (const { awaitedRequests } of this.#inFlight)
+      this.#context.scheduler.writeBatcher.onEnded(awaitedRequests);
     const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
     for (const pending of unproposed) pending?.done({ kind: 'not-leader' });
     for (const pending of proposed) pending?.done({ kind: 'outcome-unknown' });
   }
 
+  /** Periodic upkeep: fails overdue writes, expires grants, and lets parked writes try again. */
   rejectTimedOut(now: MonoMs): void {
     for (const { requests } of [...this.#inFlight, ...this.#unproposed]) {
       requests.forEach((pending, i) => {
@@ -412,7 +425,8 @@ export class WriteQueue {
       this.#unpark();
       this.#replica.wake();
     }
-    // A long command's own lock request keeps its place in the queue, unless it could deadlock.
+    // A write that a long command blocks is answered `busy`, and its sender polls. A lock request
+    // keeps its place instead, unless it has set `maxWaitMs` to avoid a deadlock.
     this.#rejectWaiting(
       ({ work, blocked, blockedAt = now }) =>
         now - blockedAt >= (work.kind === 'lock' ? (work.maxWaitMs ?? Infinity) : BUSY_AFTER_MS) &&
@@ -432,7 +446,11 @@ export class WriteQueue {
     return limitShare(this.#context.limits.maxWaitingBytes, range, 1 / 2);
   }
 
-  /** Throttling the later steps of a transaction would only keep its keys locked for longer. */
+  /**
+   * Whether the work must wait because the shard is slowed down for a replica to catch up. A
+   * transaction that has locks is exempt, since delaying it would only keep its keys locked for
+   * longer.
+   */
   #isThrottled(work: PendingWrite['work']): boolean {
     if ((this.#replica.throttle?.quotaBytes ?? 1) > 0) return false;
     return work.kind === 'lock' ? !this.evaluator.holdsGrant(work.id) : !isTxnOperation(work);
@@ -450,7 +468,7 @@ export class WriteQueue {
     if (this.#proposedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
       return false;
     if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
-    return descriptor.applied.index >= this.#barrier;
+    return descriptor.applied.index >= this.#barrierIndex;
   }
 
   /** Whether an operation may skip the queue. It must not overtake a write that was just unparked. */
@@ -501,7 +519,8 @@ export class WriteQueue {
     timestamp: EpochMs,
   ): void {
     const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
-    // Replies count twice, as responses copy them. Those sent together must fit the peer's queue.
+    // A reply counts twice, because its response is a copy. Counting replies also keeps those that
+    // are sent together within the transport's queue for a peer.
     let memoryBytes = bytes + (outcome.kind === 'reply' ? 2 * replyBytes(outcome) : 0);
     for (const { writes } of batches)
       for (const write of writes) memoryBytes += unloggedBytes(write);
@@ -515,7 +534,7 @@ export class WriteQueue {
       entry = {
         timestamp,
         hasOnlyTxnOperations: true,
-        urgentCount: 0,
+        awaitedRequests: 0,
         batches: [],
         requests: [],
         outcomes: [],
@@ -531,7 +550,8 @@ export class WriteQueue {
     if (waitingSince !== undefined) this.evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
     entry.hasOnlyTxnOperations &&= isTxnOperation(work);
-    if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount += requestCount(work);
+    if (work.kind !== 'resolve' && work.kind !== 'forget')
+      entry.awaitedRequests += requestCount(work);
     for (const batch of batches) entry.batches.push(batch);
     entry.requests.push(pending);
     entry.outcomes.push(outcome);

@@ -14,6 +14,10 @@
  * stays logarithmic in the number of insertions (Sen and Tarjan, "Deletion Without Rebalancing in
  * Multiway Search Trees"), and a queue's first page is not refilled at every pop.
  *
+ * A page is a string of cells, one per element or child. A large value is stored out of line, in a
+ * page of its own, and so is the tail of a very long name (see cells.ts). An element's rank, or
+ * index, is its position in the whole tree.
+ *
  * @see docs/internals/collections.md
  */
 import { assert } from '../../common/assert.js';
@@ -150,10 +154,10 @@ function covers(page: OpenPage, index: number | null, name: ByteKey | null): boo
   if (index === null) return coversName(page, name as ByteKey);
   const end = page.rank + page.count;
   if (index < page.rank) return false;
-  return name === null
-    ? index < end
-    : (index > page.rank || page.lowerBound <= name) &&
-        (index < end || (index === end && coversName(page, name)));
+  if (name === null) return index < end;
+  // An insertion at either edge of the page could also go to its neighbor, so the name decides.
+  if (index === page.rank && name < page.lowerBound) return false;
+  return index < end || (index === end && coversName(page, name));
 }
 
 const copyPath = (page: OpenPage): OpenPage => ({
@@ -185,7 +189,7 @@ const MAX_ROOT_BYTES = 4096;
 /** Larger leaves are filled by several edits. */
 const MAX_PACKED_BYTES = 4096;
 /** Up to this length, V8 searches for a string without building tables first. */
-const SEARCHED_BYTES = 6;
+const SEARCHED_SUFFIX_BYTES = 6;
 /** Bounds the memory of a command that reads a whole tree. Changed pages are always kept. */
 const MAX_RETAINED_PAGES = 4096;
 
@@ -219,7 +223,9 @@ export class Tree {
   #bytes: number;
   #checksum = 0;
   #oversizeBytes = 0;
-  readonly #read = new Map<number, Page>();
+  /** A cache of the pages that have been read, by ID. */
+  readonly #retained = new Map<number, Page>();
+  /** See `TreeChange.pages`. */
   readonly #written = new Map<number, Page | null>();
   readonly #unlinked: PageRef[] = [];
   /** The lowest open page. */
@@ -280,6 +286,7 @@ export class Tree {
       const offsets: number[] = [];
       while (offsets.length < count && cell.next()) offsets.push(cell.start);
       for (const offset of reverse ? offsets.reverse() : offsets) {
+        // A cursor reads its next cell at `end`.
         cell.end = offset;
         cell.next();
         yield { name: this.#name(cell), value: this.#value(cell) };
@@ -304,7 +311,7 @@ export class Tree {
     const isOutOfLine = this.#isOutOfLine(value);
     const text = isOutOfLine ? valueFingerprint(value) : toByteKey(value);
     // Searching for the whole text is slow if the values share a prefix, as JSON documents do.
-    const ending = text.slice(-SEARCHED_BYTES);
+    const ending = text.slice(-SEARCHED_SUFFIX_BYTES);
     const indexes: number[] = [];
     for (const { cell, index, count } of this.#leaves(start, end, false)) {
       if (!cell.cells.includes(ending)) continue;
@@ -443,11 +450,11 @@ export class Tree {
   }
 
   #load(ref: PageRef): Page {
-    const known = this.#written.get(ref.id) ?? this.#read.get(ref.id);
+    const known = this.#written.get(ref.id) ?? this.#retained.get(ref.id);
     if (known !== undefined) return known;
     const page = this.#readPage(ref);
-    if (page.kind === 'inner' || (page.kind === 'leaf' && this.#read.size < MAX_RETAINED_PAGES))
-      this.#read.set(ref.id, page);
+    if (page.kind === 'inner' || (page.kind === 'leaf' && this.#retained.size < MAX_RETAINED_PAGES))
+      this.#retained.set(ref.id, page);
     return page;
   }
 
@@ -464,6 +471,7 @@ export class Tree {
     return cell.valueStart === cell.end ? EMPTY_BYTES : fromByteKey(cell.inlineValue);
   }
 
+  /** Finds a name. The scan of its leaf starts at the hint, unless that is already past the name. */
   #locate(name: ByteKey): Position {
     if (this.#lastPosition?.name === name) return this.#lastPosition;
     const leaf = this.#seek(null, name);
@@ -481,12 +489,12 @@ export class Tree {
     const position = { name, index: leaf.rank + index, cell: order === 0 ? cell : null };
     const isUndecided =
       name.length > NAME_PREFIX_BYTES && needsTail(order < 0 ? leaf.upperBound : cell.name, name);
-    this.#lastPosition = isUndecided ? this.#bisect(name, position.index) : position;
+    this.#lastPosition = isUndecided ? this.#locateByTail(name, position.index) : position;
     return this.#lastPosition;
   }
 
   /** Finds a name among those with the same prefix. All elements before `start` are below it. */
-  #bisect(name: ByteKey, start: number): Position {
+  #locateByTail(name: ByteKey, start: number): Position {
     const tail = fromByteKey(name.slice(NAME_PREFIX_BYTES));
     // This bound sorts just after every name with the prefix, so finding its rank reads no tail.
     let [low, high] = [start, this.rank(`${truncate(name)}\0`)];
@@ -523,10 +531,10 @@ export class Tree {
   /**
    * Continues a `#seek` from the lowest open page, or from the root.
    *
-   * @param maxUnread - The path ends at a subtree of up to this many elements that starts at `index`.
-   *   The result then has no cells.
+   * @param maxUnlinkCount - For `#unlinkAt`: stops at a subtree of up to this many elements that starts
+   *   at `index`. The subtree is not read, and an empty leaf stands in for it.
    */
-  #descend(index: number | null, name: ByteKey | null, maxUnread = 0): OpenPage {
+  #descend(index: number | null, name: ByteKey | null, maxUnlinkCount = 0): OpenPage {
     let page = this.#open ?? this.#openPage(this.#root, null, 0, '', null);
     while (page.kind === 'inner') {
       let { rank, count, lowerBound, upperBound } = page;
@@ -534,6 +542,8 @@ export class Tree {
       const cell = cellAt(cells, 0);
       let start = 0;
       let previousStart: number | null = null;
+      // `start`, `rank` and `count` describe the candidate child. `cell` is one child ahead, since
+      // that child's name is the candidate's upper bound.
       for (count = childCount(cell); cell.next(); count = childCount(cell)) {
         const isByName = name !== null && (index === null || index === rank + count);
         if (isByName ? cell.compareName(name) > 0 : (index as number) < rank + count) {
@@ -547,7 +557,7 @@ export class Tree {
       const child = childRef(cellAt(cells, start));
       if (start > 0) lowerBound = child.lowerBound;
       const step = { parent: page, child, start, end: cell.start, previousStart };
-      const loaded = rank === index && count <= maxUnread ? EMPTY_LEAF : this.#load(child);
+      const loaded = rank === index && count <= maxUnlinkCount ? EMPTY_LEAF : this.#load(child);
       page = this.#openPage(loaded as TreePage, step, rank, lowerBound, upperBound);
     }
     return page;
@@ -605,6 +615,7 @@ export class Tree {
     return 2 * value.length > this.#rootLimits.leaf;
   }
 
+  /** Encodes an element, and writes the pages for its name's tail and its value if it needs them. */
   #toCell({ name, value }: Element): string {
     if (name.length > MAX_INLINE_NAME_BYTES) {
       const tail = {
@@ -621,12 +632,12 @@ export class Tree {
     return outOfLineCell(name, value, id);
   }
 
-  #page(kind: TreePage['kind'], cells: string): TreePage {
-    this.#countCopy(cells);
+  #newPage(kind: TreePage['kind'], cells: string): TreePage {
+    this.#countOversizeBytes(cells);
     return { kind, version: this.#version, cells };
   }
 
-  #countCopy(cells: string): void {
+  #countOversizeBytes(cells: string): void {
     this.#oversizeBytes += Math.max(cells.length - 2 * this.#rootLimits.leaf, 0);
   }
 
@@ -675,6 +686,7 @@ export class Tree {
     this.#closeLeaf(false, splitPoint);
   }
 
+  /** Unlinks the subtrees that lie within the range, and edits only the leaves at its two ends. */
   #deleteRange(index: number, count: number): void {
     const { rank, count: leafCount } = this.#seek(index, null);
     const inFirstLeaf = Math.min(count, rank + leafCount - index);
@@ -696,8 +708,8 @@ export class Tree {
   /** Unlinks the largest whole subtrees from `index` on. Returns their number of elements. */
   #unlinkAt(index: number, maxCount: number): number {
     this.#closeAll();
-    const { step, count: first } = this.#descend(index, null, maxCount);
-    if (step === null || first > maxCount) return 0;
+    const { step, count: firstCount } = this.#descend(index, null, maxCount);
+    if (step === null || firstCount > maxCount) return 0;
     const { parent } = step;
     const cell = new CellCursor(parent.cells, step.start);
     let count = 0;
@@ -716,17 +728,19 @@ export class Tree {
   /**
    * Stores the lowest open page if it has changed, splitting, merging or freeing it as needed. Also
    * closes the ancestors that may then have to split or merge.
+   *
+   * @param hasShrunk - Whether to try merging the page with a sibling, and likewise its ancestors.
    */
   #closePage(hasShrunk = false, splitPoint: SplitPoint = 'middle'): void {
     const { kind, step, totals, cells, isChanged } = this.#open as OpenPage;
     this.#open = step?.parent ?? null;
     if (!isChanged) return;
-    let page = this.#page(kind, cells);
+    let page = this.#newPage(kind, cells);
     if (step === null) {
       while (isOverfull(page, this.#rootLimits))
-        page = this.#page(
+        page = this.#newPage(
           'inner',
-          childCells(this.#store(page, summarize(page), '', undefined, splitPoint)),
+          childCells(this.#writeSplitting(page, summarize(page), '', undefined, splitPoint)),
         );
       this.#root = hasShrunk ? this.#collapse(page) : page;
       return;
@@ -734,7 +748,7 @@ export class Tree {
     const { parent } = step;
     const children = this.#replaceChild(step.child, page, totals, splitPoint);
     parent.cells = replaceCells(parent.cells, step.start, step.end, childCells(children));
-    this.#countCopy(parent.cells);
+    this.#countOversizeBytes(parent.cells);
     parent.count += this.#count - totals.count;
     parent.isChanged = true;
     if (hasShrunk) parent.cells = this.#mergeIfUnderfull(parent.cells, step);
@@ -761,11 +775,11 @@ export class Tree {
       bytes: bytes + this.#bytes - before.bytes,
       checksum: (checksum + this.#checksum - before.checksum) | 0,
     };
-    return this.#store(page, summary, lowerBound, id, splitPoint);
+    return this.#writeSplitting(page, summary, lowerBound, id, splitPoint);
   }
 
   /** Writes a page, split into as many as its size requires. The first of them gets `id`. */
-  #store(
+  #writeSplitting(
     page: TreePage,
     summary: Summary,
     lowerBound: ByteKey,
@@ -775,8 +789,8 @@ export class Tree {
     if (isOverfull(page, this.#limits)) {
       const { left, separator, right, rightSummary } = splitPage(page, splitPoint);
       return [
-        ...this.#store(left, addSummaries(summary, rightSummary, -1), lowerBound, id),
-        ...this.#store(right, rightSummary, separator),
+        ...this.#writeSplitting(left, addSummaries(summary, rightSummary, -1), lowerBound, id),
+        ...this.#writeSplitting(right, rightSummary, separator),
       ];
     }
     this.#write(id, page);
@@ -814,7 +828,12 @@ export class Tree {
       while (last.end < leftPage.cells.length) last.next();
       joined = { ...joined, cells: this.#mergeWithNext(joined.cells, last.start) ?? joined.cells };
     }
-    const merged = this.#store(joined, addSummaries(left, right), left.lowerBound, left.id);
+    const merged = this.#writeSplitting(
+      joined,
+      addSummaries(left, right),
+      left.lowerBound,
+      left.id,
+    );
     return replaceCells(cells, start, cell.end, childCells(merged));
   }
 
@@ -831,6 +850,7 @@ export class Tree {
 
   #free(id: number): void {
     this.#write(id, null);
+    // A page that this write created was never stored, so it needs no tombstone.
     if (id >= this.#base.nextPageId) this.#written.delete(id);
   }
 

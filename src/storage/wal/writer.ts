@@ -2,6 +2,9 @@
  * The WAL's group commit loop. Queued writes are packed into one frame at a time, with one write
  * and one sync, and complete in order. A frame is started in a microtask, so consecutive
  * synchronous writes share it. Any failure is fatal.
+ *
+ * Recovery discards a damaged last frame as a torn write. An idle writer therefore seals the log
+ * with a frame that has no data, so that the last acknowledged frame is no longer the last one.
  */
 import { Arena } from '../../common/arena.js';
 import { must, unreachable } from '../../common/assert.js';
@@ -49,14 +52,15 @@ export class FrameWriter {
   readonly #options: WriterOptions;
   readonly #queue: FrameQueue;
   readonly #arena = new Arena(CHUNK_BYTES);
-  #sequence: number;
+  #nextSequence: number;
   /** When the frame write in flight began, or the segment rotation that precedes it. */
   #inFlightSince: number | null = null;
   #scheduled = false;
-  /** True if a queued write needs a frame without lingering. */
-  #urgent = false;
+  /** Whether a queued write needs a frame at once, and not only after `LINGER_MS`. */
+  #isSyncRequested = false;
   #stopped = false;
   #sealQueued = false;
+  /** Whether no data has been written since the last seal. */
   #sealed = true;
   #lastFrameAt = 0;
   #lingerTimer: Timer | null = null;
@@ -71,7 +75,7 @@ export class FrameWriter {
   constructor(options: WriterOptions) {
     this.#options = options;
     this.#queue = new FrameQueue(options.maxFrameBytes - FRAME_HEADER_BYTES);
-    this.#sequence = options.nextSequence;
+    this.#nextSequence = options.nextSequence;
     this.lastFrame = options.nextSequence - 1;
   }
 
@@ -103,7 +107,7 @@ export class FrameWriter {
       const frame = this.#newFrame();
       const buffer = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + payload.length);
       payload.copy(buffer, FRAME_HEADER_BYTES);
-      this.#send(buffer, frame, payload.length, false, [() => resolve(frame)]);
+      this.#writeFrame(buffer, frame, payload.length, false, [() => resolve(frame)]);
     });
   }
 
@@ -153,31 +157,31 @@ export class FrameWriter {
   }
 
   #scheduleFrame(): void {
-    this.#urgent = true;
+    this.#isSyncRequested = true;
     if (this.#inFlightSince !== null || this.#scheduled) return;
     this.#scheduled = true;
     queueMicrotask(() => {
       this.#scheduled = false;
-      this.#next();
+      this.#startNextFrame();
     });
   }
 
   /** Starts the next frame, rotating the segment first if necessary. */
-  #next(): void {
+  #startNextFrame(): void {
     if (this.#stopped || this.#inFlightSince !== null) return;
     const capacity = this.#queue.nextCapacity();
     if (this.#queue.empty) this.#becomeIdle();
-    else if (this.#options.segments.fits(FRAME_HEADER_BYTES + capacity)) this.#build(capacity);
+    else if (this.#options.segments.fits(FRAME_HEADER_BYTES + capacity)) this.#buildFrame(capacity);
     else this.#rotate(capacity);
   }
 
   #rotate(capacity: number): void {
     const { segments, clock } = this.#options;
     this.#inFlightSince = clock.monotonic();
-    segments.rotate(this.#sequence, FRAME_HEADER_BYTES + capacity).then(
+    segments.rotate(this.#nextSequence, FRAME_HEADER_BYTES + capacity).then(
       () => {
         this.#inFlightSince = null;
-        this.#next();
+        this.#startNextFrame();
         this.#options.onRotated();
       },
       (error: LogError) => this.#fail(error),
@@ -186,27 +190,29 @@ export class FrameWriter {
 
   #newFrame(): FrameRef {
     const { ref, end } = this.#options.segments.current;
-    return { segment: ref, offset: end, length: 0, sequence: this.#sequence, payload: null };
+    return { segment: ref, offset: end, length: 0, sequence: this.#nextSequence, payload: null };
   }
 
-  #build(capacity: number): void {
+  #buildFrame(capacity: number): void {
     const buffer = this.#arena.reserve(FRAME_HEADER_BYTES + capacity);
     const frame = this.#newFrame();
     const out = new ByteWriter(buffer, FRAME_HEADER_BYTES);
     const done: (() => void)[] = [];
     const sealOnly = this.#sealQueued && this.#queue.length === 1;
     this.#queue.fill({ out, start: FRAME_HEADER_BYTES, capacity, frame }, done);
-    if (this.#queue.empty) this.#urgent = false;
+    if (this.#queue.empty) this.#isSyncRequested = false;
     const length = out.offset - FRAME_HEADER_BYTES;
+    // Nothing needs writing if the batches were empty, or held only copies of entries that are
+    // gone.
     if (length === 0) {
-      this.#finish(done);
+      this.#onFrameDone(done);
       return;
     }
     this.#arena.commit(FRAME_HEADER_BYTES + length);
-    this.#send(buffer, frame, length, sealOnly, done);
+    this.#writeFrame(buffer, frame, length, sealOnly, done);
   }
 
-  #send(
+  #writeFrame(
     buffer: Buffer,
     frame: FrameRef,
     length: number,
@@ -218,7 +224,7 @@ export class FrameWriter {
     frame.length = length;
     writeFrameHeader(buffer, length, frame.segment.key, frame);
     cache.add(frame, buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length));
-    this.#sequence += 1;
+    this.#nextSequence += 1;
     const startedAt = clock.monotonic();
     this.#inFlightSince = startedAt;
     this.#sealQueued = false;
@@ -235,7 +241,7 @@ export class FrameWriter {
       this.#options.syncLatency?.observe(this.#lastFrameAt - startedAt);
       this.lastFrame = frame.sequence;
       this.frames += 1;
-      this.#finish(done);
+      this.#onFrameDone(done);
     };
     writeAll(files, fd, buffer, 0, total, frame.offset, (error) => {
       if (error || files.durableWrites) written(error);
@@ -244,18 +250,18 @@ export class FrameWriter {
   }
 
   /** Starts the next frame before running callbacks, to keep the disk busy. */
-  #finish(done: readonly (() => void)[]): void {
+  #onFrameDone(done: readonly (() => void)[]): void {
     if (this.#stopped) return;
     this.#inFlightSince = null;
     if (this.#queue.empty) this.#becomeIdle();
-    else if (this.#urgent || this.#queue.resuming) this.#next();
+    else if (this.#isSyncRequested || this.#queue.resuming) this.#startNextFrame();
     for (const callback of done) callback();
     this.onFrame();
     this.#maybeDrained();
   }
 
   #becomeIdle(): void {
-    this.#urgent = false;
+    this.#isSyncRequested = false;
     this.#lingerTimer?.cancel();
     this.#lingerTimer = null;
     if (!this.#sealed) this.#sealTimer ??= this.#sealAfter(LINGER_MS);
@@ -299,10 +305,11 @@ interface QueuedBatch {
   readonly items: readonly BatchItem[];
   readonly onDurable: (() => void) | null;
   /** First item not yet in a frame, and its first entry not yet in a frame. */
-  item: number;
-  entry: number;
+  nextItem: number;
+  nextEntry: number;
 }
 
+/** The size of the flags that start a frame's payload. */
 const FLAG_BYTE = 1;
 const maxEntryBytes = (ref: EntryRef): number => MAX_ENTRY_HEADER_BYTES + ref.size;
 
@@ -363,11 +370,11 @@ export class FrameQueue {
   /** True if an earlier frame holds part of the first batch. */
   get resuming(): boolean {
     const head = this.#batches[0];
-    return head !== undefined && (head.item > 0 || head.entry > 0);
+    return head !== undefined && (head.nextItem > 0 || head.nextEntry > 0);
   }
 
   push(items: readonly BatchItem[], onDurable: (() => void) | null): void {
-    this.#batches.push({ items, onDurable, item: 0, entry: 0 });
+    this.#batches.push({ items, onDurable, nextItem: 0, nextEntry: 0 });
     for (const item of items) this.#queuedBytes += maxItemBytes(item);
   }
 
@@ -395,21 +402,21 @@ export class FrameQueue {
 
   /** The capacity needed to make progress: one record, or one entry with its record header. */
   #minCapacity(): number {
-    const head = this.#batches.find((batch) => batch.item < batch.items.length);
-    const item = head?.items[head.item];
+    const head = this.#batches.find((batch) => batch.nextItem < batch.items.length);
+    const item = head?.items[head.nextItem];
     if (head === undefined || item === undefined) return 0;
     if (item.kind !== 'append' && item.kind !== 'copy') return maxItemBytes(item);
-    const ref = item.refs[head.entry];
+    const ref = item.refs[head.nextEntry];
     return MAX_RECORD_HEADER_BYTES + (ref === undefined ? 0 : maxEntryBytes(ref));
   }
 
   #fillBatch(batch: QueuedBatch, into: FrameBuilder): boolean {
-    while (batch.item < batch.items.length) {
-      const item = must(batch.items[batch.item], 'item');
-      const endFlag = batch.item === batch.items.length - 1 ? END_OF_BATCH_FLAG : 0;
+    while (batch.nextItem < batch.items.length) {
+      const item = must(batch.items[batch.nextItem], 'item');
+      const endFlag = batch.nextItem === batch.items.length - 1 ? END_OF_BATCH_FLAG : 0;
       if (!this.#fillItem(batch, item, endFlag, into)) return false;
-      batch.item += 1;
-      batch.entry = 0;
+      batch.nextItem += 1;
+      batch.nextEntry = 0;
     }
     return true;
   }
@@ -447,10 +454,10 @@ export class FrameQueue {
   ): boolean {
     const { refs, owner } = item;
     let maxBytes = MAX_RECORD_HEADER_BYTES;
-    let to = batch.entry;
+    let to = batch.nextEntry;
     for (; to < refs.length; to++) {
       const entryBytes = maxEntryBytes(must(refs[to], 'entry'));
-      const alone = to === batch.entry && isEmpty(into);
+      const alone = to === batch.nextEntry && isEmpty(into);
       if (!fits(into, maxBytes + entryBytes)) break;
       maxBytes += entryBytes;
       if (alone && entryBytes > this.#maxPayloadBytes) {
@@ -458,15 +465,16 @@ export class FrameQueue {
         break;
       }
     }
-    if (to === batch.entry) return false;
+    if (to === batch.nextEntry) return false;
     const isComplete = to === refs.length;
-    const taken = refs.slice(batch.entry, to);
+    const taken = refs.slice(batch.nextEntry, to);
     const flags = isComplete ? endFlag : 0;
     beginEntries(into.out, 'append', flags, owner, taken[0]!.index, taken.length);
     for (const ref of taken)
       placeEntry(into, ref, must(ref.bytes, 'the payload of a queued entry'));
+    // The remaining entries need a record header again in the next frame.
     this.#queuedBytes -= isComplete ? maxBytes : maxBytes - MAX_RECORD_HEADER_BYTES;
-    batch.entry = to;
+    batch.nextEntry = to;
     return isComplete;
   }
 }

@@ -60,9 +60,11 @@ export class Flusher {
   readonly #replicas: ReplicaRegistry;
   readonly #onFlushed: (sealedShards: readonly SealedShard[]) => void;
   #running: Promise<void> | null = null;
-  #next: Promise<void> | null = null;
-  #timer: Timer | null = null;
-  #scheduled = false;
+  /** The flush that follows the running one. All callers that arrive meanwhile share it. */
+  #queuedFlush: Promise<void> | null = null;
+  #ageTimer: Timer | null = null;
+  #isFlushDeferred = false;
+  /** Whether `saturated` has told a caller to wait, so that `onDrained` is due after this flush. */
   #wasSaturated = false;
   #closed = false;
 
@@ -95,15 +97,15 @@ export class Flusher {
 
   /** Schedules a flush. Called on every change, so it must be cheap. */
   onDirty(): void {
-    if (this.#scheduled || this.#closed) return;
+    if (this.#isFlushDeferred || this.#closed) return;
     const { clock, pages } = this.#context;
     const pending = this.#overlay.activeBytes + PAGE_FLUSH_WEIGHT * pages.dirtyBytes;
     if (pending >= this.#options.flushBytes) {
-      this.#scheduled = true;
+      this.#isFlushDeferred = true;
       // Defer, because a log entry is being applied.
       clock.defer(() => this.#flushInBackground());
-    } else if (this.#timer === null) {
-      this.#timer = clock.after(this.#options.flushAgeMs, () => this.#flushInBackground());
+    } else if (this.#ageTimer === null) {
+      this.#ageTimer = clock.after(this.#options.flushAgeMs, () => this.#flushInBackground());
     }
   }
 
@@ -114,17 +116,17 @@ export class Flusher {
     if (!this.#isDirty()) return this.#running ?? Promise.resolve();
     if (this.#running === null) return this.#start();
     // Wait for the release phase too: cached records track only one running flush.
-    this.#next ??= this.#running.then(() => {
-      this.#next = null;
+    this.#queuedFlush ??= this.#running.then(() => {
+      this.#queuedFlush = null;
       return this.flush();
     });
-    return this.#next;
+    return this.#queuedFlush;
   }
 
   close(): void {
     this.#closed = true;
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#ageTimer?.cancel();
+    this.#ageTimer = null;
   }
 
   #isDirty(): boolean {
@@ -133,9 +135,9 @@ export class Flusher {
   }
 
   #flushInBackground(): void {
-    this.#scheduled = false;
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#isFlushDeferred = false;
+    this.#ageTimer?.cancel();
+    this.#ageTimer = null;
     // The writer has already reported any failure through `onFatal`.
     if (!this.#closed) this.flush().catch(() => undefined);
   }
@@ -150,21 +152,21 @@ export class Flusher {
 
   async #run(): Promise<void> {
     let sealedShards: SealedShard[] = [];
-    let flush = 0;
+    let flushNumber = 0;
     const { clock, pages } = this.#context;
     await this.#writer.write(async (batch) => {
-      flush = this.#overlay.nextFlush;
+      flushNumber = this.#overlay.nextFlush;
       sealedShards = this.#seal();
       const sealedPages = pages.seal(
         ({ storagePrefix, bucket }) =>
           this.#replicas.findOwner(storagePrefix, bucket) !== undefined,
       );
-      await this.#fill(sealedShards, flush, batch);
+      await this.#fill(sealedShards, flushNumber, batch);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, batch, writePage);
     });
-    for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flush);
+    for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flushNumber);
     this.#onFlushed(sealedShards);
-    await this.#release(sealedShards, flush);
+    await this.#release(sealedShards, flushNumber);
     pages.release();
     this.#overlay.flushingBytes = 0;
     this.#finishRun();
@@ -179,14 +181,14 @@ export class Flusher {
     this.#overlay.nextFlush++;
     this.#overlay.flushingBytes = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
     this.#overlay.activeBytes = 0;
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#ageTimer?.cancel();
+    this.#ageTimer = null;
     return sealedShards;
   }
 
   async #fill(
     sealedShards: readonly SealedShard[],
-    flush: number,
+    flushNumber: number,
     batch: BatchBuilder,
   ): Promise<void> {
     const { clock } = this.#context;
@@ -194,7 +196,7 @@ export class Flusher {
       const { shard } = sealed;
       // Write the shard even if it has been detached since sealing: a split or merge may have given
       // its records to another shard. Obsolete data is deleted by a later batch.
-      const job = { shard, flush, batch, prefixes: sealed.prefixes };
+      const job = { shard, flushNumber, batch, prefixes: sealed.prefixes };
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, job, writeKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, job, writeAux);
       const group = shard.descriptor.shard;
@@ -204,10 +206,10 @@ export class Flusher {
     }
   }
 
-  async #release(sealedShards: readonly SealedShard[], flush: number): Promise<void> {
+  async #release(sealedShards: readonly SealedShard[], flushNumber: number): Promise<void> {
     const { clock } = this.#context;
     for (const { shard, prefixes, keys, aux } of sealedShards) {
-      const job = { shard, flush, prefixes };
+      const job = { shard, flushNumber, prefixes };
       await forEachYielding(clock, SLICE_MS.storeWrites, keys, job, releaseKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, aux, job, releaseAux);
       shard.keys.flushing = [];
@@ -216,7 +218,7 @@ export class Flusher {
 
   #finishRun(): void {
     this.#running = null;
-    if (this.#next === null && this.#isDirty()) this.onDirty();
+    if (this.#queuedFlush === null && this.#isDirty()) this.onDirty();
     if (this.#wasSaturated) {
       this.#wasSaturated = false;
       this.#context.hooks.onDrained();
@@ -226,7 +228,7 @@ export class Flusher {
 
 interface ReleaseJob {
   readonly shard: ShardStore;
-  readonly flush: number;
+  readonly flushNumber: number;
   /** Storage prefix of each bucket when the flush started. */
   readonly prefixes: Uint32Array;
 }
@@ -242,24 +244,25 @@ function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore 
   return shard.context.findOwner(storagePrefix, bucket) ?? shard;
 }
 
-const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
-  shard.aux.writeTo(item, flush, prefixes[item.bucket] as StoragePrefix, batch);
+const writeAux = ({ shard, flushNumber, batch, prefixes }: WriteJob, item: AuxRecord): void => {
+  shard.aux.writeTo(item, flushNumber, prefixes[item.bucket] as StoragePrefix, batch);
 };
 const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
-  findOwner(job, item.bucket).keys.release(item, job.flush);
+  findOwner(job, item.bucket).keys.release(item, job.flushNumber);
 const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
-  findOwner(job, item.bucket).aux.release(item, job.flush);
+  findOwner(job, item.bucket).aux.release(item, job.flushNumber);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
-function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
+function writeKey({ prefixes, flushNumber, batch }: WriteJob, item: CachedKey): void {
   const { meta, record } = item.atFlushStart ?? item;
   item.atFlushStart = null;
-  item.batchedFlushNumber = flush;
+  item.batchedFlushNumber = flushNumber;
   const { bucket, database, key } = item;
   const storagePrefix = prefixes[bucket] as StoragePrefix;
   const expiresAt = earliestExpiry(meta);
   if (record !== null) {
     const keyLength = dataKeyLength(key.length);
+    // A cached record is the store's key followed by its value.
     batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
   } else if (item.stored) {
     batch.del(dataKey(storagePrefix, bucket, database, key));
