@@ -11,7 +11,8 @@
  *
  * Claims are made on labels, which name a key or a wider scope (see write-set.ts). A write must
  * wait if one of its `WriteSet.conflicts` is among the `WriteSet.labels` that such a client has
- * claimed.
+ * claimed. A client also claims the keys of its `Backlog`: the pipelined requests that its
+ * connection has received but not finished, some of which have yet to reach the fence.
  *
  * @see docs/adr/0046-abandoned-writes.md
  */

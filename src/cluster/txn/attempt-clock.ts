@@ -12,7 +12,8 @@
  * 3. No reader sees something expire that the handler saw alive, and then misses the attempt's writes.
  *    See `validUntil`.
  *
- * All times are in milliseconds of cluster time. Infinity means never.
+ * All times are in milliseconds of cluster time. Infinity means never. A shard's log time is the
+ * latest timestamp that it has applied. A leader that answers a lock reports its current time.
  *
  * @see docs/internals/transactions.md, "Time and expiry"
  */
@@ -163,8 +164,13 @@ export class AttemptClock {
    * Call between two runs, before locking what the first one has missed.
    *
    * A handler may choose its keys by the time, and then needs a new lock whenever `now` has caught up
-   * with the last one. To end that chase, `now` first stops following incomplete runs. From the second
-   * outdated run on, it is then put far enough into the future for all locks to precede it.
+   * with the last one. These steps end that livelock:
+   *
+   * 1. After each of the first `FREE_RERUNS` incomplete runs, `now` may advance freely. After later
+   *    ones, it advances only if the handler cannot tell, so the handler keeps its choice of keys.
+   * 2. After the first outdated run, `now` moves to the latest log time.
+   * 3. After each further one, `now` is put into the future by a growing lead, until all of a run's
+   *    locks precede it. `Attempt.awaitLogTimes` then waits for the shards to reach it.
    */
   onRerun(reason: RerunReason): void {
     if (reason === 'outdated') {

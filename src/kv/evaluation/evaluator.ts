@@ -140,7 +140,10 @@ function blockedOnKey(locks: LockTable, lock: Lock, ref: KeyRef, request: Reques
 }
 
 export class Evaluator {
-  /** While set, writes are blocked, except those of transactions that already hold their locks. */
+  /**
+   * While set, writes are blocked, and a short transaction that asks for exclusive locks gets a
+   * conflict. All other operations of transactions proceed, so that the shard can drain.
+   */
   isPaused = false;
   readonly #stateMachine: StateMachine;
   readonly #state: ShardState;

@@ -1,6 +1,7 @@
 /**
  * A shard's side of a cross-shard transaction. The leader evaluates each operation against its proposed
- * state. Only a lock is answered at once; the others wait for their entry to be applied.
+ * state. A lock on keys, and an abort that only revokes a grant, are answered at once. The other
+ * operations, including a granted lock on a range, wait for their entry to be applied.
  *
  * An attempt sends `lock`, possibly `stage`, then `prepare`, `resolve` and `forget`. Recovery sends
  * `inquire`. Any of them can arrive twice or late. Each method returns `Effects`, which the

@@ -5,7 +5,8 @@
  *
  * A received snapshot goes through these steps, one snapshot at a time:
  *
- * 1. `offerSnapshot` passes it to the Raft core, which ignores it or returns it in a Ready.
+ * 1. `offerSnapshot` passes it to the Raft core, which ignores it or returns it in a Ready. A
+ *    snapshot that repairs the data at an index that is already committed here bypasses the core.
  * 2. Apply pauses, or it could pass the snapshot index, and the snapshot's WAL record is written.
  *    That record is the commit point: once it is durable, a restart completes the install.
  * 3. The store switches to the new data. Meanwhile the replica has no state machine, but it still

@@ -2,8 +2,9 @@
  * A leader's writes. Each one is queued, evaluated into a write batch, proposed as part of a log
  * entry, and answered when that entry is applied.
  *
- * The operations of cross-shard transactions are evaluated on arrival instead, so that locks are
- * granted and released without waiting for a round. Their entries are proposed with the next round.
+ * The operations of cross-shard transactions skip the queue if they can (`#mayOvertake`), so that
+ * locks are granted and released without waiting for a Raft round trip. They are evaluated on
+ * arrival, and their entries are proposed in the next turn.
  *
  * A write moves from `#waiting` to an entry in `#unproposed`, and with that entry to `#inFlight`. If it
  * meets a lock, it is set aside in `#parked`, and later returns to the front of `#waiting`. The queue
@@ -190,7 +191,8 @@ export class WriteQueue {
 
   /**
    * Returns whether to `evaluate` and `propose` now. It is false while the next entry should grow,
-   * because earlier ones are in flight. The group then joins the node's next batch of rounds.
+   * because earlier ones are in flight. The node's `writeBatcher` can also delay the turn, so that
+   * the proposals of several shards start together.
    *
    * @param hasBlockedReads - Whether reads are waiting for intents to be resolved.
    */

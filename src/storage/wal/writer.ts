@@ -101,7 +101,10 @@ export class FrameWriter {
     else this.#lingerTimer ??= this.#options.clock.after(LINGER_MS, () => this.#onLingerTimeout());
   }
 
-  /** Writes the last frame that startup found again, as a frame of its own. */
+  /**
+   * Writes a copy of the last frame that startup has found. The original may have been read from
+   * the page cache without ever reaching the disk.
+   */
   rewrite(payload: Buffer): Promise<FrameRef> {
     return new Promise((resolve) => {
       const frame = this.#newFrame();

@@ -191,7 +191,7 @@ export class Follower {
   #copied = { keys: 0, bytes: 0 };
   #commands = 0;
   /**
-   * See `Checkpoint.maxLagMs`. It includes the last commit's duration, so it can be ahead of that.
+   * The next value of `Checkpoint.maxLagMs`. Unlike that, it includes the last commit's duration.
    */
   #maxLagMs = 0;
 
@@ -830,7 +830,8 @@ export class Follower {
   async #apply(batch: readonly BatchItem[]): Promise<void> {
     const session = this.#session;
     const commands = batch.flatMap((item) => item.commands);
-    // Only the cutover of a single database needs to tell writes from expiry.
+    // The cutover of a single database watches `writeOffset` to detect clients that still write, so
+    // the deletion of an expired key must not move it. Other imports skip this check.
     const isWrite =
       session.checkpoint.sourceDatabase === null ||
       (await session.retry(() => hasWrites(this.#client, commands)));

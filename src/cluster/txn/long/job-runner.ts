@@ -6,13 +6,14 @@
  * 2. Send the result to the main thread.
  * 3. Send the locks and writes as chunks (chunks.ts), which the main thread stages on the shards.
  *
- * Phase 1 can take several runs of the handler. A run is discarded and repeated in two cases:
+ * Phase 1 can take several runs of the handler. A run is discarded and repeated in three cases:
  *
  * - It is speculative. A round trip can take as long as hundreds of reads, so a run that keeps
  *   opening new keys stops blocking on them. It treats them as absent ("missed"), and they are
  *   fetched in batches before the next run.
  * - It is outdated: a lock that it got later has invalidated the time at which it ran. See "Time and
  *   expiry" in docs/internals/transactions.md.
+ * - It has read the revision of its writes, and a later lock has raised that revision.
  *
  * In every phase, the job reserves memory in the node's budget as it grows. The main thread ends a
  * job by answering any call with null, after which the job makes no more calls.
