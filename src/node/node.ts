@@ -22,7 +22,7 @@ import { PubSub } from '../cluster/pubsub/pubsub.js';
 import { clusterInvalidation } from '../cluster/router/cache-invalidation.js';
 import { ShardRouter } from '../cluster/router/router.js';
 import { createRouting } from '../cluster/router/routing-table.js';
-import { ScriptCache } from '../cluster/router/script-cache.js';
+import { ScriptRouter } from '../cluster/router/script-router.js';
 import { createScriptLog } from '../cluster/router/script-log.js';
 import { ClusterSettings } from '../cluster/settings.js';
 import { groupReports, type NodeReport, Rates } from '../cluster/status/reports.js';
@@ -225,7 +225,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     longCommands,
     scriptLog: createScriptLog(clock, logger),
   });
-  const router = new ScriptCache(
+  const router = new ScriptRouter(
     shardRouter,
     routing,
     clusterInvalidation(cluster, messenger),

@@ -1,6 +1,5 @@
 /**
- * A node's script cache, in front of the router. It rewrites EVALSHA to EVAL and attaches its library
- * to FCALL, so that the code is found whichever shard or leader runs it.
+ * A node's cache of script sources.
  *
  * The cache holds the scripts that this node's clients have sent, and copies of those in the durable
  * store (kv/scripting/script-store.ts). A digest always denotes the same source, so only SCRIPT FLUSH
@@ -12,36 +11,18 @@
 
 import { LRUCache } from 'lru-cache';
 import { RkvError } from '../../api/errors.js';
-import { MAX_REQUEST_BYTES } from '../../api/limits.js';
-import { bulk, isArrayReply, isErrorReply, OK, type Reply } from '../../api/reply.js';
+import { bulk, isErrorReply } from '../../api/reply.js';
 import { type Command, LINEARIZABLE } from '../../api/request.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { arg } from '../../kv/commands/args.js';
-import { changesLibraries, isFunctionCall } from '../../kv/commands/functions.js';
-import {
-  FETCH_SCRIPTS,
-  type FetchedScripts,
-  scriptKeyIndexes,
-} from '../../kv/commands/scripting.js';
-import {
-  type BatchMember,
-  batchRequest,
-  type CommandRequest,
-  commandRequest,
-  commandsOf,
-  type GroupMember,
-  groupRequest,
-  type Request,
-} from '../../kv/request.js';
-import { functionId } from '../../kv/scripting/function-store.js';
+import { FETCH_SCRIPTS, type FetchedScripts } from '../../kv/commands/scripting.js';
+import { commandRequest } from '../../kv/request.js';
 import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
-import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
-import { MemoryBudget } from '../../memory/budget.js';
-import { type CacheName, type DefineInvalidation, LEASE_MS } from './cache-invalidation.js';
-import { FunctionCache, type Functions } from './function-cache.js';
-import { asReadIfPossible } from './read-only-scripts.js';
+import { parseSha } from '../../kv/scripting/source.js';
+import type { MemoryBudget } from '../../memory/budget.js';
+import { LEASE_MS } from './cache-invalidation.js';
 import type { Routing } from './routing-table.js';
-import type { Routed, RoutedResponse, Router } from './types.js';
+import type { RoutedResponse, Router } from './types.js';
 
 interface CachedScript {
   readonly body: Uint8Array;
@@ -49,8 +30,8 @@ interface CachedScript {
   checkedAt: MonoMs;
 }
 
-type UserCache = LRUCache<string, CachedScript>;
-type Done = (response: RoutedResponse) => void;
+/** One user's scripts, by SHA-1 digest. */
+export type UserCache = LRUCache<string, CachedScript>;
 /** How often a script in use is checked against a SCRIPT FLUSH that did not reach this node. */
 const CHECK_INTERVAL_MS = LEASE_MS;
 /** If the store does not reply within this time, the cached script is used anyway. */
@@ -60,120 +41,31 @@ const MAX_USER_BYTES = 3 * MAX_STORED_BYTES;
 const MAX_TOTAL_BYTES = 4 * MAX_USER_BYTES;
 const ENTRY_BYTES = Math.ceil(MAX_STORED_BYTES / MAX_STORED_SCRIPTS);
 
-const isScripting = (member: Request): member is CommandRequest =>
-  member.kind === 'command' && member.spec.group === 'scripting';
-const usesScripts = (request: Request): boolean =>
-  'members' in request ? request.members.some(usesScripts) : isScripting(request);
-const takesSha = ({ name }: Command): boolean => name === 'evalsha' || name === 'evalsha_ro';
-const hasCacheableSource = ({ name, args }: Command): boolean =>
-  (name === 'eval' || name === 'eval_ro' || name === 'script|load') &&
-  arg(args, 0).length <= MAX_SCRIPT_BYTES;
+export const takesSha = ({ name }: Command): boolean => name === 'evalsha' || name === 'evalsha_ro';
 
-function libraryBytes(request: Request): number {
-  let bytes = 0;
-  for (const library of new Set(Array.from(commandsOf(request), (each) => each.library)))
-    bytes += library?.source.length ?? 0;
-  return bytes;
-}
-
-/** Deployment tools act on the replies of FUNCTION LIST and the like, so these do not rely on a lease. */
-const readsCodeByLease = ({ read }: Routed, commands: readonly CommandRequest[]): boolean =>
-  read.kind === 'lease' && commands.some(({ name }) => /^(function|script)\|/.test(name));
-
-export class ScriptCache implements Router {
+export class ScriptCache {
   readonly #router: Router;
   readonly #routing: Pick<Routing, 'clock' | 'clusterNow'>;
   readonly #caches = new Map<string, UserCache>();
   readonly #maxBytes: number;
-  readonly #functions: FunctionCache;
-  readonly #invalidateEverywhere: ReturnType<DefineInvalidation>;
 
   constructor(
     router: Router,
     routing: Pick<Routing, 'clock' | 'clusterNow'>,
-    defineInvalidation: DefineInvalidation,
-    memory = new MemoryBudget(),
+    memory: MemoryBudget,
   ) {
-    this.#maxBytes = Math.max(MAX_USER_BYTES, memory.scaled(MAX_TOTAL_BYTES));
-    memory.meter('scriptCache', () => this.#bytes);
-    this.#functions = new FunctionCache(router, routing.clock);
-    // After `clear`, a lookup in flight fills a detached cache, and so cannot restore a flushed script.
-    this.#invalidateEverywhere = defineInvalidation((cache) =>
-      cache === 'scripts' ? this.#caches.clear() : this.#functions.invalidate(),
-    );
     this.#router = router;
     this.#routing = routing;
+    this.#maxBytes = Math.max(MAX_USER_BYTES, memory.scaled(MAX_TOTAL_BYTES));
+    memory.meter('scriptCache', () => this.#bytes);
   }
 
-  execute(routed: Routed, done: Done): void {
-    if (!usesScripts(routed.work)) {
-      this.#router.execute(routed, done);
-      return;
-    }
-    const commands = [...commandsOf(routed.work)].filter(isScripting);
-    const isChange = commands.some(({ spec }) => changesLibraries(spec));
-    // A call that may follow a change in the same request must read the store instead.
-    if (isChange || !commands.some(({ name }) => isFunctionCall(name)))
-      this.#send(routed, commands, null, done);
-    else {
-      this.#functions.get(routed.deadline, (functions) =>
-        functions instanceof RkvError
-          ? done(functions)
-          : this.#send(routed, commands, functions, done),
-      );
-    }
+  /** A lookup in flight then fills a detached cache, and so cannot restore a flushed script. */
+  clear(): void {
+    this.#caches.clear();
   }
 
-  #send(
-    routed: Routed,
-    commands: readonly CommandRequest[],
-    functions: Functions | null,
-    done: Done,
-  ): void {
-    const { work, user = '', scriptPermissions: permissions = null } = routed;
-    const scripts = this.#cacheOf(user);
-    this.#refresh(scripts, commands, routed.deadline, done, () => {
-      const scriptIdentity =
-        user === '' && permissions === null ? undefined : { user, permissions };
-      const rewrite = (request: GroupMember): GroupMember => {
-        const expanded =
-          request.kind === 'batch'
-            ? batchRequest(this.#expand(scripts, functions, request.members), request)
-            : (this.#expand(scripts, functions, [request])[0] as BatchMember);
-        if (expanded.scriptIdentity === scriptIdentity) return expanded;
-        // On Node 20, a spread that adds a field gives every copy its own hidden class.
-        const identified = Object.assign({}, expanded, { scriptIdentity });
-        // A client's retry must find the reply of a try that ran before the user lost its write access.
-        return routed.requestId === null ? asReadIfPossible(identified) : identified;
-      };
-      const rewritten =
-        work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
-      // The permissions are forwarded with each member.
-      const copies = work.kind === 'group' ? work.members.length : 1;
-      let bytes = rewritten.bytes + copies * (permissions?.length ?? 0);
-      // Libraries are rarely forwarded, so they count only if the request could then be too large.
-      const withLibraries = bytes + (functions === null ? 0 : libraryBytes(rewritten));
-      if (withLibraries > MAX_REQUEST_BYTES) bytes = withLibraries;
-      if (work.kind === 'group' && bytes > MAX_REQUEST_BYTES) {
-        // The members are then sent singly, which is cheaper than running them as a long command.
-        done(new RkvError('LIMIT', `the group and its scripts exceed ${MAX_REQUEST_BYTES} bytes`));
-        return;
-      }
-      // A write sees the latest data whatever the client's read mode is, also if it has become a read.
-      const read = work.isWrite || readsCodeByLease(routed, commands) ? LINEARIZABLE : routed.read;
-      this.#router.execute({ ...routed, read, work: { ...rewritten, bytes } }, (response) => {
-        if (response instanceof RkvError) return done(response);
-        const stale: CacheName[] = [];
-        const reply = this.#onReply(scripts, work, response, stale);
-        if (stale.length === 0) return done(reply);
-        void Promise.all([...new Set(stale)].map(this.#invalidateEverywhere)).then(() =>
-          done(reply),
-        );
-      });
-    });
-  }
-
-  #cacheOf(user: string): UserCache {
+  forUser(user: string): UserCache {
     const scripts =
       this.#caches.get(user) ??
       new LRUCache<string, CachedScript>({
@@ -201,11 +93,15 @@ export class ScriptCache implements Router {
     return shas.length > 1 ? [...new Set(shas)] : shas;
   }
 
-  #refresh(
+  /**
+   * Fetches the scripts of `commands` that are not cached, and drops those that were flushed. Calls
+   * `onFailure` if the store is needed and cannot be read, and otherwise `onReady`.
+   */
+  refresh(
     scripts: UserCache,
     commands: readonly Command[],
     deadline: MonoMs,
-    onFailure: Done,
+    onFailure: (response: RoutedResponse) => void,
     onReady: () => void,
   ): void {
     const now = this.#routing.clock.monotonic();
@@ -240,58 +136,13 @@ export class ScriptCache implements Router {
   ): void {
     for (const [i, sha] of shas.entries()) {
       const body = bodies[i];
-      if (body) this.#add(scripts, sha, body, requestedAt);
+      if (body) this.add(scripts, sha, body, requestedAt);
       else if ((scripts.peek(sha)?.cachedAt ?? Infinity) < flushedAt) scripts.delete(sha);
     }
   }
 
-  /** Caches the sources among the commands, and inserts the source at the first use of each digest. */
-  #expand(
-    scripts: UserCache,
-    functions: Functions | null,
-    members: readonly BatchMember[],
-  ): BatchMember[] {
-    const included = new Set<string>();
-    return members.map((command) => {
-      if (!isScripting(command)) return command;
-      const { name, database, args } = command;
-      if (functions !== null && isFunctionCall(name))
-        return { ...command, ...(functions.get(functionId(arg(args, 0))) ?? { library: null }) };
-      // Cached before it runs: clients switch to EVALSHA even if their first EVAL times out.
-      if (hasCacheableSource(command))
-        this.#add(scripts, sha1Hex(arg(args, 0)), arg(args, 0), this.#routing.clusterNow());
-      if (!takesSha(command) || scriptKeyIndexes(args) === null) return command;
-      const sha = parseSha(arg(args, 0));
-      const cached = scripts.get(sha);
-      if (cached === undefined || included.has(sha)) return command;
-      included.add(sha);
-      return commandRequest({
-        name: name === 'evalsha' ? 'eval' : 'eval_ro',
-        database,
-        args: args.with(0, cached.body),
-      });
-    });
-  }
-
-  /** @param stale - Receives the caches that every node must invalidate before the client gets the reply. */
-  #onReply(scripts: UserCache, command: Request, reply: Reply, stale: CacheName[]): Reply {
-    if ('members' in command && isArrayReply(reply))
-      return reply.map((own, i) =>
-        this.#onReply(scripts, command.members[i] as Request, own, stale),
-      );
-    if (!isScripting(command)) return reply;
-    const { name, args } = command;
-    if (name === 'script|exists' && isArrayReply(reply))
-      return reply.map((isStored, i) => isStored || Number(scripts.has(parseSha(arg(args, i)))));
-    if (name === 'script|flush' && reply === OK) stale.push('scripts');
-    // An error, too, can tell the client that an earlier try has made the change.
-    if (changesLibraries(command.spec)) stale.push('functions');
-    if (hasCacheableSource(command) && isErrorReply(reply) && reply.code === 'BAD_SCRIPT')
-      scripts.delete(sha1Hex(arg(args, 0)));
-    return reply;
-  }
-
-  #add(scripts: UserCache, sha: string, source: Uint8Array, cachedAt: EpochMs): void {
+  /** @param cachedAt - Cluster time. A later SCRIPT FLUSH makes the entry stale. */
+  add(scripts: UserCache, sha: string, source: Uint8Array, cachedAt: EpochMs): void {
     const cached = scripts.peek(sha);
     // An unpooled copy does not pin a socket buffer.
     const body = cached?.body ?? Buffer.from(new Uint8Array(source).buffer);

@@ -1,6 +1,6 @@
 /**
  * EVAL, EVALSHA and SCRIPT. The node that receives an EVALSHA rewrites it to EVAL (see
- * cluster/router/script-cache.ts), so a shard needs no state to run a script.
+ * cluster/router/script-router.ts), so a shard needs no state to run a script.
  */
 
 import { bulk, OK } from '../../api/reply.js';

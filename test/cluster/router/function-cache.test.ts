@@ -5,7 +5,7 @@ import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { clusterInvalidation, LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
-import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
+import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import { FETCH_FUNCTIONS } from '../../../src/kv/commands/functions.js';
@@ -49,7 +49,7 @@ function startNode(node: number) {
     },
   } as unknown as Messenger;
   const routing = { clock, clusterNow: () => keyspace.now };
-  const cache = new ScriptCache(router, routing, clusterInvalidation(cluster, messenger));
+  const cache = new ScriptRouter(router, routing, clusterInvalidation(cluster, messenger));
   const call = (name: string, ...args: Token[]) =>
     new Promise((resolve) => {
       const work = toRequest(command(name, ...args));

@@ -63,7 +63,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],
-  'rkv.scripts': ['test/cluster/router/script-cache.test.ts', 'fetches a script'],
+  'rkv.scripts': ['test/cluster/router/script-router.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
   'rkv.get': ['test/kv/commands/rkv.test.ts', 'rkv.get'],
   'rkv.mget': ['test/kv/commands/rkv.test.ts', 'rkv.mget'],

@@ -5,7 +5,7 @@ import type { Reply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
 import type { ClusterStatus } from '../../../src/api/status.js';
 import { ALL_GRANTS, type Grants, NO_GRANTS } from '../../../src/api/users.js';
-import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
+import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Routed } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/time.js';
@@ -295,7 +295,7 @@ describe('command rules', () => {
 
 describe('scope', () => {
   const keyspace = new MemoryKeyspace();
-  const router = new ScriptCache(
+  const router = new ScriptRouter(
     { execute: ({ work }, done) => done(keyspace.execute(work)) },
     { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
     () => async () => undefined,

@@ -5,7 +5,7 @@ import { bulk } from '../../../src/api/reply.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import { ALL_GRANTS } from '../../../src/api/users.js';
 import type { DefineInvalidation } from '../../../src/cluster/router/cache-invalidation.js';
-import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
+import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/time.js';
@@ -59,8 +59,8 @@ type Client = (name: string, ...args: Token[]) => unknown;
 /** Reaches no other node. */
 const isolated: DefineInvalidation = (invalidate) => async (cache) => invalidate(cache);
 
-const newCache = (): ScriptCache =>
-  new ScriptCache(
+const newCache = (): ScriptRouter =>
+  new ScriptRouter(
     router,
     {
       clock: { ...systemClock, monotonic: () => Number(keyspace.now) as MonoMs },
@@ -73,7 +73,7 @@ const startNode = (): Client => connect(newCache());
 
 const READER = new Permissions({ ...ALL_GRANTS, rights: ['read'] }).encoded;
 
-function connect(cache: ScriptCache, user?: string, scriptPermissions?: Uint8Array): Client {
+function connect(cache: ScriptRouter, user?: string, scriptPermissions?: Uint8Array): Client {
   return (name, ...args) => {
     let result: unknown;
     cache.execute(
@@ -207,7 +207,7 @@ it("keeps a user's stored scripts when others, with similar names, load too many
 });
 
 it("keeps a user's cached scripts when others fill the node, and bounds the total", () => {
-  const node = new ScriptCache(
+  const node = new ScriptRouter(
     { execute: ({ work }, done) => done(nameOf(work) === FETCH_SCRIPTS ? [0, []] : [0]) },
     { clock: { ...systemClock, monotonic: () => 0 as MonoMs }, clusterNow: () => keyspace.now },
     isolated,
