@@ -84,8 +84,8 @@ export const FOOTPRINT_SCENARIOS: readonly Scenario[] = [
   { name: 'idle', description: 'CPU usage without load', run: idle },
   { name: 'memory', description: 'resident memory after loading 256-byte values', run: memory },
   {
-    name: 'failover',
-    description: 'time from killing a leader to the next acknowledged write',
+    name: 'client-failover',
+    description: 'time from killing a leader to the next write of the rkv client',
     run: failover,
   },
 ];
