@@ -35,6 +35,7 @@ import { TRANSACTION_SCENARIO } from './bench/transactions.js';
 import { WATCH_SCENARIO } from './bench/watch.js';
 import { WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
+import { buildCommit } from './lib/build-commit.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
@@ -100,19 +101,14 @@ interface Baseline {
   readonly root: string;
 }
 
-/** Builds a commit, with its own dependencies, in a temporary directory. A built tree is used as is. */
-async function buildBaseline(scope: Scope, ref: string): Promise<Baseline> {
+/** Builds the commit that `ref` names. The path of a built tree is used as is. */
+async function buildBaseline(ref: string): Promise<Baseline> {
   if (existsSync(join(ref, 'dist'))) return { commit: ref, root: resolve(ref) };
   const inRepo = execa({ cwd: ROOT });
   const { stdout: commit } = await inRepo`git rev-parse --short --verify ${ref}^{commit}`.catch(
     () => exitWithUsage(USAGE, `--against: '${ref}' is not a commit in this repository.`),
   );
-  console.error(`Building ${commit}...`);
-  const root = scope.tempDir('baseline');
-  await inRepo`git archive ${commit}`.pipe`tar -x -C ${root}`;
-  await execa({ cwd: root })`npm ci --include=dev --ignore-scripts --prefer-offline --no-audit`;
-  await execa({ cwd: root })`npm run build`;
-  return { commit, root };
+  return { commit, root: await buildCommit(commit) };
 }
 
 async function runScenario(
@@ -164,8 +160,7 @@ await runMain(async (scope) => {
     for (const { name, description } of SCENARIOS) console.log(`${name}: ${description}`);
     return 0;
   }
-  const baseline =
-    flags.against === undefined ? undefined : await buildBaseline(scope, flags.against);
+  const baseline = flags.against === undefined ? undefined : await buildBaseline(flags.against);
   const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GiB`;
   console.log(`Medians on ${machine}, Node ${process.versions.node}.`);
   let completed = 0;
