@@ -33,6 +33,7 @@ import {
 import type { MonoMs } from '../../common/time.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
+import { ATOMIC } from '../../kv/commands/transaction.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
@@ -53,6 +54,7 @@ import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
+import type { Routing } from './routing-table.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
 import { RoutingContext, ShardRequest } from './shard-request.js';
@@ -95,7 +97,7 @@ export class ShardRouter implements Router {
     const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
     const { work } = routed;
     const finish: OnResult = (result) => this.#finish(routed, result, done);
-    const tooNew = checkClusterVersion(work, this.#context.routing.clusterVersion());
+    const tooNew = checkNewCommands(work, this.#context.routing);
     if (tooNew !== null) done(tooNew);
     else if (isPublishRequest(work)) void this.#publishNow(work).then(done);
     else if (work.kind === 'command' && work.spec.plan !== undefined)
@@ -240,13 +242,26 @@ export class ShardRouter implements Router {
   }
 }
 
-/** A node of an earlier release could neither run a JSON command nor decode its recorded reply. */
-function checkClusterVersion(request: Request, current: number): RkvError | null {
+/**
+ * Refuses the commands that 1.0.0-rc.2 lacks. Its leaders answer them with `not-leader`, so they would
+ * be retried until their deadline.
+ *
+ * JSON commands wait for the cluster version, because that release cannot decode their recorded replies
+ * after a rollback. RKV.ATOMIC stores nothing new, so it only waits for the last node's upgrade.
+ */
+function checkNewCommands(request: Request, routing: Routing): RkvError | null {
+  const current = routing.clusterVersion();
   const { clusterVersion, description } = JSON_DOCUMENTS;
   if (current >= clusterVersion) return null;
   for (const { spec } of commandsOf(request)) {
     if (spec.group === 'json')
       return new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
+    const oldNode = spec.name === ATOMIC ? routing.findNodeOnRelease('1.0.0-rc.2') : undefined;
+    if (oldNode !== undefined)
+      return new RkvError(
+        'UNKNOWN_COMMAND',
+        `node ${oldNode} runs 1.0.0-rc.2, which lacks RKV.ATOMIC; upgrade every node`,
+      );
   }
   return null;
 }

@@ -65,6 +65,8 @@ export function setup() {
     splitAt: 128,
     /** Shard 2 has been merged into shard 1. */
     merged: false,
+    clusterVersion: Infinity,
+    nodeByRelease: new Map<string, number>(),
   };
   const bucketGroup = (bucket: number): number => {
     if (bucket >= 128) return state.merged ? 1 : 2;
@@ -84,7 +86,8 @@ export function setup() {
     pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
-    clusterVersion: () => Infinity,
+    clusterVersion: () => state.clusterVersion,
+    findNodeOnRelease: (release) => state.nodeByRelease.get(release),
     route,
     firstBuckets: () => {
       if (state.merged) return [0];
