@@ -189,6 +189,8 @@ it('allows large members at once in a new cluster, and in a held one only after 
   const [first, , held] = nodes;
   client = await open(nodes);
   await expect(add()).rejects.toThrow(refusal);
+  const jsonUser = { password: 'secret', rights: ['admin', '+@json'] } as const;
+  await expect(client.admin.users.add('json', jsonUser)).rejects.toThrow(refusal);
   expect(await backup(first, 'restore', 'new.rkvb')).toMatchObject({
     code: 7,
     stderr: expect.stringContaining(refusal),
