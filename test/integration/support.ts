@@ -260,7 +260,7 @@ export class Sandbox {
 
   /** Runs `rkv …` to completion. */
   async rkv(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-    const child = spawn(process.execPath, [RUN, ...args], {
+    const child = spawn(process.execPath, [options.program ?? RUN, ...args], {
       cwd: this.#root,
       env: this.#environment(args, options.env),
       stdio: ['pipe', 'pipe', 'pipe'],
