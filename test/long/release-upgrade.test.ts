@@ -42,9 +42,10 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
     return MixedCluster.run({ ...setup, flags }, OLD_NODES, (cluster) =>
       underLoad(cluster, async (progress) => {
         const { admin } = cluster.client;
-        /** Lets every node lead a shard under load, starting with this one. */
+        /** Lets every node lead a shard, and this node the first one. */
+        const leadFrom = (id: number) => cluster.placeLeaders([...new Set([id, ...cluster.ids])]);
         const exercise = async (id: number): Promise<void> => {
-          await cluster.placeLeaders([...new Set([id, ...cluster.ids])]);
+          await leadFrom(id);
           await Promise.all([progress(), cluster.expectEqualReplicas()]);
           expect((await admin.status()).nodes.map(({ version }) => version)).toEqual(
             cluster.ids.map((each) => releaseOf(cluster.builds.get(each))),
@@ -65,7 +66,8 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
           await exercise(id);
         };
         const splitShardOf = async (id: number): Promise<void> => {
-          const shard = (await admin.status()).shards.find(({ leader }) => leader === id)!.id;
+          await leadFrom(id);
+          const shard = (await admin.status()).shards[0]!.id;
           await cluster.runJob({ kind: 'split', shard, at: null, into: 2 });
         };
 
