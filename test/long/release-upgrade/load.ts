@@ -12,9 +12,8 @@ import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-client.js';
 import { TransactionWorkload } from '../../../src/tools/chaos/transactions.js';
 import { startWatchers } from '../../../src/tools/chaos/watchers.js';
 import { Workload } from '../../../src/tools/chaos/workload.js';
-import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
+import type { TransactionStep, WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
 import { HistoryChecker } from '../../../src/tools/verify/linearizability.js';
-import { waitFor } from '../../integration/support.js';
 import { type MixedCluster, PASSWORD, TIMEOUT_MS } from './cluster.js';
 
 const SEED = 1;
@@ -103,7 +102,14 @@ export async function underLoad(
     checker.add(op);
     if (op.result === 'ok') successes[op.client]!++;
   });
-  const txnClients = [...grpcClients, ...redisClients('redis')];
+  const txnClients = [...grpcClients, ...redisClients('redis')].map((client) => ({
+    commits: 0,
+    async transact(steps: readonly TransactionStep[]) {
+      const values = await client.transact(steps);
+      this.commits++;
+      return values;
+    },
+  }));
   const transactions = new TransactionWorkload(txnClients, 'load:txn:', SEED);
 
   const [load, watching] = [new AbortController(), new AbortController()];
@@ -127,14 +133,13 @@ export async function underLoad(
   ]);
   const checkWatches = startWatchers(connections, transactions, WATCH_DURATION_MS, watching.signal);
 
-  const commitsOf = (index: number): number =>
-    transactions.listHistory.filter(({ client, result }) => client === index && result === 'ok')
-      .length;
-  const counts = () => [...successes, ...rounds, ...txnClients.map((_, i) => commitsOf(i))];
+  const counts = () => [...successes, ...rounds, ...txnClients.map(({ commits }) => commits)];
   const progress = async (): Promise<void> => {
     const before = counts();
-    const hasAdvanced = () => counts().every((count, i) => count > before[i]!);
-    await waitFor('every client to succeed', () => failures.length > 0 || hasAdvanced(), 60_000);
+    const stalledClients = () => counts().flatMap((count, i) => (count > before[i]! ? [] : [i]));
+    await expect
+      .poll(() => (failures.length > 0 ? [] : stalledClients()), { timeout: 60_000 })
+      .toEqual([]);
     if (failures.length > 0) throw failures[0];
   };
 
