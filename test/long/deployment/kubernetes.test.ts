@@ -40,6 +40,15 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
 
   const kubectl = (args: string) => cluster.sh(`kubectl ${args}`);
   const get = (objects: string, path: string) => kubectl(`get ${objects} -o jsonpath='{${path}}'`);
+  /** kubectl's own wait can hang if the StatefulSet recreates a pod under the same name. */
+  const deletePods = async (pods: string, flags = '') => {
+    const uids = async (objects: string) => (await get(objects, '..metadata.uid')).split(' ');
+    const deleted = await uids(pods);
+    await kubectl(`delete ${pods} --wait=false ${flags}`);
+    await eventually(async () =>
+      expect((await uids(PODS)).filter((uid) => deleted.includes(uid))).toEqual([]),
+    );
+  };
   const upgrade = (values: string, timeout = TIMEOUT) =>
     cluster.sh(`helm upgrade rkv ${CHART} --reuse-values --set ${values} --wait ${timeout}`);
   const status = async (): Promise<ClusterStatus> =>
@@ -221,7 +230,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
   });
 
   it('brings back a pod that is deleted without a clean shutdown', async () => {
-    await kubectl('delete pod rkv-3 --now');
+    await deletePods('pod rkv-3', '--now');
     await expectHealthy(3);
   });
 
@@ -229,7 +238,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     const volume = () => get(`pvc data-rkv-${ordinal}`, '.spec.volumeName');
     const [lost, before] = [await volume(), await status()];
     await kubectl(`delete pvc data-rkv-${ordinal} --wait=false`);
-    await kubectl(`delete pod rkv-${ordinal}`);
+    await deletePods(`pod rkv-${ordinal}`);
     expect((await expectHealthy(pods)).cluster.id).toBe(before.cluster.id);
     expect(await volume()).not.toBe(lost);
   }
@@ -275,7 +284,7 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
   });
 
   it('keeps every write when all pods are killed and get new addresses', async () => {
-    await kubectl(`delete ${PODS} --now`);
+    await deletePods(PODS, '--now');
     // Requests fail during this outage.
     await expectNoLostWrite();
     await expectHealthy(5);
@@ -294,15 +303,17 @@ describe.skipIf(!canRunKubernetes() || !canBuildImage())('the Helm chart on Kube
     const onSurvivor = (script: string) =>
       kubectl(`exec rkv-${survivor?.labels.ordinal} -- sh -ec '${script}'`);
     const contents = () => onSurvivor('rkv exec dbsize; rkv get count');
-    const setMaintenance = (isOn: boolean) =>
-      cluster.sh(`
-        helm upgrade rkv ${CHART} --reuse-values --no-hooks --set maintenance=${isOn}
-        kubectl delete ${PODS}`);
+    const setMaintenance = async (isOn: boolean) => {
+      await cluster.sh(
+        `helm upgrade rkv ${CHART} --reuse-values --no-hooks --set maintenance=${isOn}`,
+      );
+      await deletePods(PODS);
+    };
     const before = await contents();
 
     // The survivor's pod stays until the others have new volumes, or one could take its zone.
     await kubectl(`delete pvc ${lostPods.map((pod) => `data-${pod}`).join(' ')} --wait=false`);
-    await kubectl(`delete pods ${lostPods.join(' ')}`);
+    await deletePods(`pods ${lostPods.join(' ')}`);
     await eventually(() => kubectl(`wait pods ${lostPods.join(' ')} --for condition=PodScheduled`));
     await setMaintenance(true);
     await eventually(() => onSurvivor('true'));
