@@ -38,6 +38,8 @@ jobs:
             protoc-gen-go-grpc g++ pkg-config libgrpc++-dev libprotobuf-dev
           micromamba create -y -q -p "$RUNNER_TEMP/kubelet" -c conda-forge coredns kubernetes-node
           echo "$RUNNER_TEMP/kubelet/bin" >> "$GITHUB_PATH"
+      - name: Let the tests that switch to another user reach the checkout
+        run: chmod o+x "$HOME"
       - run: sudo env "PATH=$PATH" .ci/run npm run ${{ matrix.script }}
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
