@@ -28,8 +28,8 @@ async function succeeds(run: Promise<RunResult>): Promise<string> {
   return stdout;
 }
 
-async function isRefused(run: Promise<RunResult>, reason: string): Promise<void> {
-  expect(await run).toMatchObject({ code: 7, stderr: expect.stringContaining(reason) });
+async function isRefused(run: Promise<RunResult>, reason: string, code = 7): Promise<void> {
+  expect(await run).toMatchObject({ code, stderr: expect.stringContaining(reason) });
 }
 
 const waitForVersion10 = (cluster: MixedCluster) =>
@@ -147,7 +147,7 @@ it('restores backups across releases, and refuses what a release cannot do', asy
     // leader, or to a new leader.
     for (const leaders of [[2], [1, 2], [2, 1]]) {
       await cluster.placeLeaders(leaders);
-      expect((await restoreOnline()).stderr).toContain('a node is too old for an online restore');
+      await isRefused(restoreOnline(), 'a node is too old for an online restore', 4);
       expect(await client.call('DBSIZE', [])).toBe(0);
     }
     for (const cli of ['old', 'new'] as const) {
@@ -206,6 +206,8 @@ it('serves the CLI of the other release', () =>
       const lists = ['node', 'shard', 'user', 'client', 'job'].map((topic) => `${topic} list`);
       for (const line of ['status', 'health', 'slowlog', 'balance', ...lists])
         expect(await rkv(line)).not.toMatch(/undefined|NaN/);
+      expect(await rkv('user list')).toContain('admin');
+      expect(await rkv('node list')).toContain(cluster.address(3, 'grpc'));
     }
   }));
 

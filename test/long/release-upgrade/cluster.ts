@@ -146,13 +146,18 @@ export class MixedCluster {
     };
     const args = ['serve', '--data-dir', this.dataDir(id), ...membership, ...(flags?.(id) ?? [])];
     const child = sandbox.start(args, { env, program: this.#program(build) });
-    this.#running.set(id, await waitUntilReady(child));
-    this.builds.set(id, build);
+    // A node that refuses to start reports that in the rejection, and not in the cluster's log.
+    let startupLog: string | null = '';
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (bytes) => {
-        this.log += bytes;
+        if (startupLog === null) this.log += bytes;
+        else startupLog += bytes;
       });
     }
+    this.#running.set(id, await waitUntilReady(child));
+    this.log += startupLog;
+    startupLog = null;
+    this.builds.set(id, build);
   }
 
   async kill(id: number, signal: NodeJS.Signals = 'SIGKILL') {
