@@ -164,6 +164,7 @@ await runMain(async (scope) => {
   const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GiB`;
   console.log(`Medians on ${machine}, Node ${process.versions.node}.`);
   let completed = 0;
+  const failed: string[] = [];
   for (const scenario of selected) {
     console.log(
       `\n## ${scenario.name}: ${scenario.description} (${roundsOf(scenario)} round(s))\n`,
@@ -176,13 +177,20 @@ await runMain(async (scope) => {
       console.log(`Skipped: install ${missing} to run this scenario.`);
       continue;
     }
-    const results = await runScenario(scope, scenario, baseline);
-    console.log(scenario.report?.(results) ?? results.toMarkdown());
-    if (results.disagreements.size > 0) {
-      console.error(`The systems' replies differ in: ${[...results.disagreements].join('; ')}`);
-      return 1;
+    try {
+      const results = await runScenario(scope, scenario, baseline);
+      console.log(scenario.report?.(results) ?? results.toMarkdown());
+      if (results.disagreements.size > 0)
+        throw new Error(`The systems' replies differ in: ${[...results.disagreements].join('; ')}`);
+      completed += 1;
+    } catch (error) {
+      console.error(error);
+      failed.push(scenario.name);
     }
-    completed += 1;
+  }
+  if (failed.length > 0) {
+    console.error(`Failed: ${failed.join(', ')}`);
+    return 1;
   }
   return completed >= (FAIL_ON_SKIP ? selected.length : 1) ? 0 : 1;
 });
