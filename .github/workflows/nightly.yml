@@ -40,7 +40,7 @@ jobs:
           echo "$RUNNER_TEMP/kubelet/bin" >> "$GITHUB_PATH"
       - name: Let the tests that switch to another user reach the checkout
         run: chmod o+x "$HOME"
-      - run: sudo env "PATH=$PATH" .ci/run npm run ${{ matrix.script }}
+      - run: sudo env "PATH=$PATH" FAIL_ON_SKIP=1 .ci/run npm run ${{ matrix.script }}
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:

@@ -7,10 +7,12 @@ import type { Check } from './checks.js';
 /** With these, a missing program or a skipped test is a failure. */
 const STRICT_ENV = { CI: 'true', FAIL_ON_SKIP: '1', NO_COLOR: '1' };
 
+const DIRTY = ' with uncommitted changes';
+
 function describeSource(repository: string): string {
   const git = (...args: string[]) =>
     execFileSync('git', args, { cwd: repository, encoding: 'utf8' }).trim();
-  const changes = git('status', '--porcelain') === '' ? '' : ' with uncommitted changes';
+  const changes = git('status', '--porcelain') === '' ? '' : DIRTY;
   return git('rev-parse', 'HEAD') + changes;
 }
 
@@ -25,7 +27,7 @@ function runCommand(command: string, cwd: string, logPath: string): boolean {
 /**
  * Continues after a failure. Writes NAME.log for each check, and the printed lines as summary.txt.
  *
- * @returns Whether all checks passed, and the source was the same after each of them.
+ * @returns Whether all checks passed, and the source was one unmodified commit throughout.
  */
 export function runChecks(
   checks: readonly Check[],
@@ -52,5 +54,5 @@ export function runChecks(
     report(`${name}: ${outcome} (${Math.round((performance.now() - startedAt) / 1000)} s)`);
   }
   report(`${checks.length - failed} passed, ${failed} failed on ${source}`);
-  return failed === 0;
+  return failed === 0 && !source.endsWith(DIRTY);
 }

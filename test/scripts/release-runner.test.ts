@@ -8,11 +8,12 @@ import { runChecks } from '../../scripts/release/runner.js';
 const COMMIT = 'git -c user.name=test -c user.email= commit -q --no-gpg-sign --allow-empty -m test';
 
 /** Runs the commands as checks in a new repository. */
-function run(commands: Record<string, string>) {
+function run(commands: Record<string, string>, prepare = 'true') {
   const scope = new Scope();
   onTestFinished(() => scope.close());
   const [cwd, logDir] = [scope.tempDir('repository'), scope.tempDir('logs')];
   const commit = String(execSync(`git init -q && ${COMMIT} && git rev-parse HEAD`, { cwd })).trim();
+  execSync(prepare, { cwd });
   const checks = Object.entries(commands).map(([name, command]) => ({ name, command }));
   const ok = runChecks(checks, cwd, logDir, () => undefined);
   return { ok, commit, read: (file: string) => readFileSync(join(logDir, file), 'utf8') };
@@ -34,4 +35,10 @@ it.each([COMMIT, 'touch new-file'])('fails if the source changes: %s', (command)
   const { ok, read } = run({ a: command });
   expect(ok).toBe(false);
   expect(read('summary.txt')).toContain('a: passed, but INVALID');
+});
+
+it('fails if the source is not committed', () => {
+  const { ok, read } = run({ a: 'true' }, 'touch new-file');
+  expect(ok).toBe(false);
+  expect(read('summary.txt')).toContain('with uncommitted changes');
 });
