@@ -11,16 +11,23 @@
 import { defineConfig } from 'vitest/config';
 
 const SMOKE = ['test/integration/smoke.test.ts', 'test/sim/smoke.test.ts'];
-/** Unit tests that try thousands of generated inputs or crash points, or wait for real processes. */
+/** Unit tests that try thousands of inputs or crash points, fill a limit, or wait for real processes. */
 const SLOW = [
-  'test/kv/commands/{collections,dump}.test.ts',
-  'test/kv/evaluation/evaluator.test.ts',
-  'test/launcher/lock.test.ts',
+  'test/cli/code-cache.test.ts',
+  'test/client/exit.test.ts',
+  'test/cluster/router/script-router.test.ts',
+  'test/kv/commands/{collections,dump,hyperloglog}.test.ts',
+  'test/kv/evaluation/{evaluator,restore-operations}.test.ts',
+  'test/launcher/{lock,supervised-node}.test.ts',
+  'test/node/{joiner,start}.test.ts',
   'test/raft/fuzz.test.ts',
+  'test/redis/{large,resource-limits,server}.test.ts',
   'test/runtime/node.test.ts',
   'test/scripts/options.test.ts',
+  'test/server/admission.test.ts',
   'test/server/grpc/call-guard.test.ts',
-  'test/storage/store/{merge,power-cut,split}.test.ts',
+  'test/storage/store/gc/cleared-key-gc.test.ts',
+  'test/storage/store/{counters,integrity,merge,power-cut,split}.test.ts',
   'test/storage/tree/tree.test.ts',
   'test/storage/wal/conformance/adapters.test.ts',
   'test/storage/wal/{model,scan}.test.ts',
