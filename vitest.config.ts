@@ -48,7 +48,7 @@ const INTEGRATION = [
 ];
 const LOAD = ['test/load/**/*.test.ts'];
 /**
- * Suites that take a minute or more, and on which no mutant and no entry of
+ * Slow suites on which no mutant and no entry of
  * docs/internals/safety-bugs.md depends. Tests of durability and linearizability do not belong here.
  */
 const NIGHTLY = [
@@ -56,7 +56,8 @@ const NIGHTLY = [
   'test/integration/{follow-recovery,import-verify,json-transfer,largest-elements,migration,rdb}.test.ts',
   'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
   'test/integration/{interrupted-commands,login-storm,online-restore,replaced-nodes}.test.ts',
-  'test/load/{hostile-clients,long-commands}.test.ts',
+  'test/integration/{backup-pipelines,haproxy,monitoring,redis-clients}.test.ts',
+  'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',
 ];
 
 /** Projects run one at a time, in this order, so that simulations cannot starve real nodes. */

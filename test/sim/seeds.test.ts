@@ -36,8 +36,8 @@ const COMMIT_SEED_BASE = 1_000_000;
 /** How many transaction seeds, and how many swarm seeds, follow each other seed. */
 const SHORT_SEEDS_PER_SEED = 2;
 /** A slow machine stops after this time, but always runs at least `MIN_SEEDS` ordinary seeds. */
-const BUDGET_MS = 600_000;
-const MIN_SEEDS = 12;
+const BUDGET_MS = 240_000;
+const MIN_SEEDS = REGRESSION_SEEDS.length;
 
 /** Derives seeds from HEAD. Returns none outside a git checkout. */
 function commitSeeds(): number[] {

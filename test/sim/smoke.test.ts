@@ -18,7 +18,7 @@ it('violates no invariant in the first few seeds of each kind', async () => {
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds,
-    workers: 1,
+    workers: 2,
     onResult: (result) => results.push(result),
   });
   expect(crash).toBeNull();
