@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TempCluster } from '../lib/cluster.js';
 import { listFiles } from '../lib/paths.js';
-import { cpuTimeMs, residentMb, waitFor } from '../lib/process.js';
+import { residentMb, stolenCpuMs, waitFor } from '../lib/process.js';
 
 type Nodes = Awaited<ReturnType<TempCluster['runningNodes']>>;
 
@@ -39,7 +39,7 @@ export async function measureResources(
   const nodes = await cluster.runningNodes();
   const pids = nodes.map(({ pid }) => pid);
   const before = await scrape(nodes);
-  const generatorCpuBeforeMs = cpuTimeMs([process.pid]);
+  const stolenBeforeMs = stolenCpuMs();
   const peaks = pids.map(() => 0);
   const end = performance.now() + durationMs;
   while (performance.now() < end) {
@@ -60,7 +60,6 @@ export async function measureResources(
     'snapshots sent MB': increase('rkv_snapshot_sent_bytes_total') / 1e6,
     'mean WAL sync µs': (syncSeconds / increase('rkv_wal_fsync_duration_seconds_count')) * 1e6,
     'nodes CPU s': increase('rkv_process_cpu_seconds_total'),
-    // The load generator does the same work in every period, so this shows the machine's speed.
-    'generator CPU ms': cpuTimeMs([process.pid]) - generatorCpuBeforeMs,
+    'stolen CPU s': (stolenCpuMs() - stolenBeforeMs) / 1000,
   };
 }

@@ -31,6 +31,8 @@ class RedisLoad {
   readonly reads = createHistogram();
   readonly writes = createHistogram();
   failures = 0;
+  /** Requests that were not sent, because `MAX_IN_FLIGHT` were waiting. */
+  dropped = 0;
   readonly #redis: Redis;
   readonly #strings: number;
   #inFlight = 0;
@@ -55,7 +57,7 @@ class RedisLoad {
 
   #send(latencies: typeof this.reads, request: () => Promise<unknown>): void {
     if (this.#inFlight >= MAX_IN_FLIGHT) {
-      this.failures++;
+      this.dropped++;
       return;
     }
     this.#inFlight++;
@@ -101,16 +103,21 @@ async function runWatchers(client: Client, signal: AbortSignal): Promise<void> {
   await Promise.all([...watchers, write().finally(() => stopWatching.abort())]);
 }
 
-/** Makes node `leader` lead every shard, kills node `victim`, and restarts it after `downMs`. */
+/**
+ * Kills the first shard's leader or one of its followers, and restarts it after `downMs`. The test
+ * transfers no leadership, because that would pin the leader to a node that the clients then leave.
+ */
 async function killNode(
   cluster: TempCluster,
   { admin }: Client,
-  { victim, leader, downMs }: { victim: number; leader: number; downMs: number },
+  role: 'leader' | 'follower',
+  downMs: number,
 ): Promise<void> {
-  await waitFor(`node ${leader} to lead`, async () => {
-    const elsewhere = (await admin.status()).shards.filter((shard) => shard.leader !== leader);
-    for (const { id } of elsewhere) await admin.transferLeader(id, leader);
-    return elsewhere.length === 0;
+  const victim = await waitFor('a leader', async () => {
+    const { leader, members } = (await admin.status()).shards[0]!;
+    assert(leader !== null);
+    const followers = members.filter(({ node }) => node !== leader);
+    return role === 'leader' ? leader : followers[randomInt(followers.length)]!.node;
   });
   await cluster.manage('kill', String(victim));
   await sleep(downMs);
@@ -118,8 +125,8 @@ async function killNode(
 }
 
 /**
- * Kills one node at the start of each period but the first: twice the leader, then a follower. The
- * last node is spared, so that a leak shows.
+ * Kills one node at the start of each period but the first. The leader is spared for two thirds of
+ * the periods, so that a leak shows, and is killed in each of the rest.
  */
 async function* soak(
   { scope }: BenchContext,
@@ -148,10 +155,9 @@ async function* soak(
     let workload = `Period ${period + 1}`;
     const downMs = period > 0 ? periodMs / 10 : 0;
     if (period > 0) {
-      const victim = nodes[(period - 1) % (nodes.length - 1)]!.id;
-      const leader = period % 3 === 0 ? nodes.at(-1)!.id : victim;
-      await killNode(cluster, client, { victim, leader, downMs });
-      workload += `, ${victim === leader ? 'leader' : 'follower'} killed`;
+      const role = period < (2 * periods) / 3 ? 'follower' : 'leader';
+      await killNode(cluster, client, role, downMs);
+      workload += `, ${role} killed`;
     }
     const metrics = {
       ...(await measureResources(cluster, periodMs - downMs)),
@@ -161,10 +167,12 @@ async function* soak(
       'write p99 ms': load.writes.percentile(99) / 1e6,
       'max ms': Math.max(load.reads.max, load.writes.max) / 1e6,
       errors: load.failures,
+      dropped: load.dropped,
     };
     load.reads.reset();
     load.writes.reset();
     load.failures = 0;
+    load.dropped = 0;
     yield { workload, metrics };
   }
 

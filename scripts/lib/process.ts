@@ -112,3 +112,9 @@ export async function waitUntilIdle(pids: readonly number[], windowMs = 1000): P
   };
   await waitFor('the servers to become idle', isIdle, { timeoutMs: 600_000, intervalMs: 0 });
 }
+
+/** The CPU time that a hypervisor has withheld from all cores since boot. See proc_stat(5). */
+export function stolenCpuMs(): number {
+  const stealTicks = readFileSync('/proc/stat', 'utf8').split(/\s+/)[8];
+  return Number(stealTicks) * CLOCK_TICK_MS;
+}
