@@ -209,7 +209,9 @@ export class AccessControl {
     if (!caller.isAuthenticated) {
       // An unknown name is not logged, because it may be a password typed into the wrong field.
       const fields = { user: this.hasUser(user) ? user : null, client: address };
-      this.#warnings.warn(address, fields, 'login failed');
+      const message =
+        caller === NOT_LOADED ? 'login refused: the node is not ready' : 'login failed';
+      this.#warnings.warn(address, fields, message);
     }
     return caller;
   }

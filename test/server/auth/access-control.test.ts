@@ -163,9 +163,10 @@ describe('login', () => {
     const { store } = await withUsers();
     const table = await store.read();
     store.hasQuorum = false;
-    const { auth } = memoryAccessControl({ store, expectsUsers: true });
+    const { auth, log } = memoryAccessControl({ store, expectsUsers: true });
     expect(auth.anonymous().isAuthenticated).toBe(false);
     expect(await login(auth, 'admin')).toBe('NOT_READY');
+    expect(log).toMatchObject([{ message: 'login refused: the node is not ready' }]);
     auth.load(table);
     expect([await login(auth, 'app'), await login(auth, 'admin'), auth.isReady]).toEqual([
       'NOT_READY',
