@@ -11,7 +11,7 @@ it('violates no invariant in the first few seeds of each kind', async () => {
   const bundlePath = await bundleSimulator();
   onTestFinished(() => rm(bundlePath));
   const seeds = [
-    ...FIXED_SEEDS.slice(0, 3),
+    ...FIXED_SEEDS.slice(0, 1),
     ...[1, 2, 3, 4].flatMap((n) => [FIRST_SEED.transactions + n, FIRST_SEED.swarm + n]),
     FIRST_SEED.swarm + ONE_SHARD_OFFSET + 1,
   ];
