@@ -51,6 +51,8 @@ export interface Completed {
 
 /** The sender stops its deadline's clock while it gets `busy`, so this must be well below a timeout. */
 export const BUSY_AFTER_MS = 400;
+/** A coordinator must send a lock request again after it has waited this long for a long command. */
+export const LOCK_RESEND_MS = 2_000;
 
 /** The result of sending work to a local or remote replica. */
 export type RouteResult =
@@ -62,7 +64,7 @@ export type RouteResult =
   | { readonly kind: 'not-leader' }
   /** Outcome unknown. Retry only with the same request ID. */
   | { readonly kind: 'outcome-unknown' }
-  /** Not applied. The shard no longer owns the key. */
+  /** Not applied. The shard no longer owns the key, or its leader wants the work sent again. */
   | { readonly kind: 'moved' }
   /** Not applied. The command needs keys of another shard, or keeps finding its keys locked. */
   | { readonly kind: 'needs-coordinator' }

@@ -28,6 +28,7 @@ const REGRESSION_SEEDS = [
   87_000_749, // A leader with a new disk was rejected by a peer unaware of the replacement.
   93_001_149, // A split child was never opened because its parent had left the node.
   198_257_565, // The watch model ignored the leaves that COPY appends whole.
+  1_000_000_667, // A dead coordinator's queued lock request blocked a key for a second lease.
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
   2_000_091_276, // The final operations began while a long command waited for a dropped call.
 ];

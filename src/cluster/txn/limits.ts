@@ -4,7 +4,7 @@ import { MAX_BATCH_BYTES, MAX_REPLY_BYTES, MAX_STORED_ELEMENT_BYTES } from '../.
 import { assert } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
 import { MAX_RESERVATION_MS } from '../../kv/participant/reservations.js';
-import { BUSY_AFTER_MS } from '../../kv/routing.js';
+import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -85,6 +85,10 @@ export const MAX_QUEUED_KEYS = EVENT_LOOP_LIMITS.keys / 2;
 assert(FORGET_DELAY_MS.max < LEASE_MS, 'a marker is forgotten before recovery would look at it');
 assert(2 * BUSY_AFTER_MS <= MAX_RESERVATION_MS, 'a reservation survives a late poll');
 assert(MAX_RESERVATION_MS < LONG_OPERATION_TIMEOUT_MS, 'a lock request outlasts a reservation');
+assert(
+  LOCK_RESEND_MS + RENEWAL_MS < LONG_LEASE_MS,
+  "a crashed coordinator's lock request leaves the queue before its leases end",
+);
 assert(MAX_STORED_ELEMENT_BYTES + MIB < MAX_CHUNK_BYTES, 'the largest element can end a chunk');
 assert(EVENT_LOOP_LIMITS.queries <= MAX_RANGES, 'only a long command widens its ranges');
 assert(

@@ -39,7 +39,7 @@ import {
   type ShardWork,
 } from '../../kv/operation.js';
 import type { Blocked, QueuedWaiter } from '../../kv/participant/participant.js';
-import { BUSY_AFTER_MS } from '../../kv/routing.js';
+import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { limitShare } from '../../shard/descriptor.js';
@@ -427,20 +427,31 @@ export class WriteQueue {
       this.#unpark();
       this.#replica.wake();
     }
-    // A write that a long command blocks is answered `busy`, and its sender polls. A lock request
-    // keeps its place instead, unless it has set `maxWaitMs` to avoid a deadlock.
-    this.#rejectWaiting(
-      ({ work, blocked, blockedAt = now }) =>
-        now - blockedAt >= (work.kind === 'lock' ? (work.maxWaitMs ?? Infinity) : BUSY_AFTER_MS) &&
-        blocked !== undefined &&
-        this.evaluator.isBlockedByLongCommand(blocked),
-      { kind: 'busy' },
-    );
+    this.#returnBlockedByLongCommands(now);
     this.#rejectWaiting(({ deadline, blocked }) => blocked !== undefined && deadline <= now, {
       kind: 'refused',
       code: 'TIMEOUT',
     });
     this.#rejectWaiting(({ deadline }) => deadline <= now, { kind: 'refused', code: 'NOT_READY' });
+  }
+
+  /** Returns writes that wait for a long command to their senders. Reservations keep their place. */
+  #returnBlockedByLongCommands(now: MonoMs): void {
+    const hasWaited = ({ blocked, blockedAt = now }: QueuedWrite, ms: number): boolean =>
+      now - blockedAt >= ms &&
+      blocked !== undefined &&
+      this.evaluator.isBlockedByLongCommand(blocked);
+    // `busy` makes an attempt release its other locks, so a lock request gets it only if it has set
+    // `maxWaitMs` to avoid a deadlock.
+    const busyAfterMs = ({ work }: QueuedWrite): number =>
+      work.kind === 'lock' ? (work.maxWaitMs ?? Infinity) : BUSY_AFTER_MS;
+    this.#rejectWaiting((write) => hasWaited(write, busyAfterMs(write)), { kind: 'busy' });
+    // Any other lock request must be sent again, which shows that its coordinator is alive. If one node
+    // crashed with both the holder and the waiter, the keys would otherwise be blocked for two leases.
+    this.#rejectWaiting(
+      (write) => busyAfterMs(write) === Infinity && hasWaited(write, LOCK_RESEND_MS),
+      { kind: 'moved' },
+    );
   }
 
   get #maxWaitingBytes(): number {

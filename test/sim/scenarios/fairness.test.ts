@@ -2,6 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import type { Command } from '../../../src/api/request.js';
+import { LOCK_RESEND_MS } from '../../../src/kv/routing.js';
 import { type Attempt, command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
@@ -130,4 +131,30 @@ it.each([
   const attempts = ['a', 'b'].map((key) => scenario.send(script('eval', body, key)));
   await expectNoDeadlock(scenario, attempts);
   expect(await scenario.execute(command('mget', 'a', 'b'))).toBe(expected);
+});
+
+it("keeps a long command's locks in one shard while it sends its request to another again", async () => {
+  const scenario = await openWithShortBudget();
+  scenario.cluster.steps.active.add(({ node, pending, write }) => {
+    const isRead = pending.work.kind === 'prepare' && pending.work.participants === null;
+    if (isRead)
+      node.running?.process.schedule(1.5 * LOCK_RESEND_MS, 'request', () => write(pending));
+    return isRead;
+  });
+  // `b` precedes `a` in bucket order.
+  const increment = (...keys: string[]) =>
+    command('eval', `${COMPUTE} return redis.call('incr', 'b')`, `${keys.length}`, ...keys);
+  // Both writers must have become long commands before the reader takes its lock, and the second
+  // must be in the queue for `b` when the first sends its request again.
+  for (const id of [1, 2]) {
+    const delays = [400 * id];
+    scenario.node(id).workerDelayMs = () => delays.pop() ?? 0;
+  }
+  const attempts: Attempt[] = [];
+  for (const [i, each] of [increment('a', 'b'), increment('b'), reader('a')].entries()) {
+    attempts.push(scenario.send(each, scenario.node(1 + i)));
+    await scenario.advance(50);
+  }
+  await scenario.until('all have replies', () => attempts.every((a) => a.reply !== undefined));
+  expect(attempts.map(({ reply }) => reply)).toEqual([1, 2, null]);
 });

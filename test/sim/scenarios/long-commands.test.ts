@@ -5,6 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply, unwrapReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
+import { LONG_LEASE_MS } from '../../../src/cluster/txn/limits.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
@@ -107,6 +108,38 @@ it('lets requests wait for its keys beyond their timeout', async () => {
   );
   expect(waiters[0]?.reply).toBe(300);
   expect(await scenario.get('b')).toBe('30');
+});
+
+it.for([1, 2, 3])(
+  'frees a key after one lease, although the dead coordinator also had a command waiting (seed %i)',
+  async (seed) => {
+    const scenario = await Scenario.open({ seed, options: { ...TINY, chunkEdits: 1 } });
+    await scenario.makeLeader(1);
+    for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
+    const push = command('rpush', 'list', ...numbers(300).map((i) => i.padEnd(200)));
+    scenario.send(push, scenario.node(2));
+    scenario.send(push, scenario.node(2));
+    await scenario.until('a chunk is staged', () => hasChunks(scenario));
+    scenario.kill(2);
+    const write = scenario.send(command('rpush', 'list', 'x'), scenario.node(1));
+    await scenario.until('the key is free', () => write.reply !== undefined, 1.5 * LONG_LEASE_MS);
+    expect(write.reply).toBe(1);
+  },
+);
+
+it('keeps the order of long commands that must send their lock requests again', async () => {
+  const scenario = await open(1);
+  for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
+  const push = command('rpush', 'list', ...numbers(100).map((i) => i.padEnd(200)));
+  const pushes = [scenario.send(push, scenario.node(1))];
+  for (const id of [2, 3]) {
+    await scenario.advance(300);
+    pushes.push(scenario.send(push, scenario.node(id)));
+  }
+  await scenario.advance(LONG_LEASE_MS);
+  expect(pushes[0]?.reply).toBeUndefined();
+  await scenario.until('all have replies', () => pushes.every(({ reply }) => reply), 120_000);
+  expect(pushes.map(({ reply }) => reply)).toEqual([100, 200, 300]);
 });
 
 it('completes although its keys expire while it runs', async () => {
