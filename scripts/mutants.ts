@@ -9,7 +9,7 @@ import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { describeDetector, runDetector } from './mutants/detectors.js';
-import { type Detector, type Mutant, patchedFiles } from './mutants/mutant.js';
+import { controlDetectors, type Detector, type Mutant, patchedFiles } from './mutants/mutant.js';
 import { MUTANTS } from './mutants/table.js';
 
 const COPIED = [
@@ -76,7 +76,7 @@ await runMain(async (parent) => {
   const control: Mutant = {
     name: 'unmodified',
     edits: [],
-    caughtBy: selected.flatMap(({ caughtBy }) => caughtBy),
+    caughtBy: controlDetectors(selected),
   };
   const problems: string[] = [];
   for (const mutant of [...selected, control]) {

@@ -37,6 +37,23 @@ export interface Mutant {
   readonly caughtBy: readonly Detector[];
 }
 
+/**
+ * The detectors that must pass on unmodified code. Searches of one focus start at the same seed, so
+ * the longest one covers the others if it checks every invariant.
+ */
+export function controlDetectors(mutants: readonly Mutant[]): Detector[] {
+  const tests: Detector[] = [];
+  const searches = new Map<SimulatorDetector['focus'], SimulatorDetector>();
+  for (const detector of mutants.flatMap(({ caughtBy }) => caughtBy)) {
+    if (!('seeds' in detector)) tests.push(detector);
+    else if (detector.seeds > (searches.get(detector.focus)?.seeds ?? 0)) {
+      const { invariant: _, ...search } = detector;
+      searches.set(detector.focus, search);
+    }
+  }
+  return [...tests, ...searches.values()];
+}
+
 export const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
 /**

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { listFiles, ROOT } from '../../scripts/lib/paths.js';
 import { RAFT_SCRIPTS } from '../../scripts/mutants/detectors.js';
-import { type Detector, patchedFiles } from '../../scripts/mutants/mutant.js';
+import { controlDetectors, type Detector, patchedFiles } from '../../scripts/mutants/mutant.js';
 import { MUTANTS } from '../../scripts/mutants/table.js';
 
 const contains = (path: string, text: string): boolean =>
@@ -20,6 +20,17 @@ function exists(detector: Detector): boolean {
 
 const isUnitTest = (detector: Detector): boolean =>
   'file' in detector && !/^test\/(sim|integration)\//.test(detector.file);
+
+it('runs each seed once on unmodified code, with all invariants', () => {
+  const test = { file: 'a.test.ts', test: 'a' };
+  const swarm = { seeds: 5, focus: 'swarm' } as const;
+  const caughtBy = [{ seeds: 8 }, { seeds: 40, invariant: 'expiry' }, swarm, { seeds: 12 }, test];
+  expect(controlDetectors([{ name: 'a', edits: [], caughtBy }])).toEqual([
+    test,
+    { seeds: 40 },
+    swarm,
+  ]);
+});
 
 describe.each(MUTANTS)('mutant $name', (mutant) => {
   it('applies to the current source', () => {
