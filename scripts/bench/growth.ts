@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { defaultOptions } from '../../src/config/options.js';
+import { MIB } from '../../src/config/units.js';
 import { TempCluster } from '../lib/cluster.js';
 import { diskBytesWritten, residentMb, timeMs, waitFor } from '../lib/process.js';
 import { median } from './compare.js';
@@ -27,8 +29,8 @@ const REQUESTS = { set: 25_000, get: 75_000 };
 const SUSTAINED_WRITES = 200_000;
 const AFTER_RESTART_MS = 60_000;
 const OPERATION_TIMEOUT_MS = 3_600_000;
-/** More than a leader keeps in its log for a follower that is down. */
-const LOG_FILLER_MIB = 100;
+/** More than the WAL keeps of the entries that no follower holds back. */
+const RELEASED_LOG_BYTES = 256 * MIB;
 /** New keys that are written while a follower receives its snapshot. */
 const CATCH_UP_KEYS = 10_000;
 
@@ -178,13 +180,20 @@ async function operation(
 const countKeys = async (cluster: TempCluster): Promise<number> =>
   (await cluster.status()).shards.reduce((sum, { keys }) => sum + keys, 0);
 
-/** Restarts node 3 after the log has moved on, and runs SETs until it has caught up. */
-async function catchUp({ cluster, keys }: Loaded): Promise<Sample> {
+/**
+ * Restarts node 3 after the log has moved on, and runs SETs until it has caught up.
+ *
+ * @param shardBytes - The shard's size, which decides how much log the leader retains for node 3.
+ * @see docs/adr/0041-catching-up.md
+ */
+async function catchUp({ cluster, keys }: Loaded, shardBytes: number): Promise<Sample> {
   const port = await cluster.redisPort();
   const address = `127.0.0.1:${port}`;
   const client = await cluster.connect({ timeoutMs: 60_000 });
   await cluster.manage('kill', '3');
-  for (let i = 0; i < LOG_FILLER_MIB; i++) await client.set('filler', randomBytes(2 ** 20));
+  const retainedBytes = Math.min(defaultOptions().logBytesPerGroup, 2 * shardBytes);
+  for (let written = 0; written < retainedBytes + RELEASED_LOG_BYTES; written += MIB)
+    await client.set('filler', randomBytes(MIB));
   await client.mdel(['filler']);
   let hasSeenSnapshot = false;
   let isDone = false;
@@ -237,7 +246,7 @@ async function verify({ scope }: BenchContext, cluster: TempCluster, keys: numbe
 }
 
 /** Adds a node, and copies the data to a new cluster through a backup. */
-export async function* administer(
+async function* administer(
   { scope, root }: BenchContext,
   cluster: TempCluster,
 ): AsyncGenerator<Sample> {
@@ -281,7 +290,7 @@ async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
   const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0);
   yield { workload: 'Size', metrics: { shards: shards.length, MB: bytes / 1e6 } };
   if (!context.cases.test('admin')) return;
-  yield await catchUp(large);
+  yield await catchUp(large, bytes);
   yield await operation('Split into four', cluster, () => cluster.rkv('shard', 'split', '4'));
   yield await operation('Verify', cluster, () => verify(context, cluster, keys + CATCH_UP_KEYS));
   yield* administer(context, cluster);
