@@ -29,7 +29,7 @@ const REQUESTS = { set: 25_000, get: 75_000 };
 const SUSTAINED_WRITES = 200_000;
 const AFTER_RESTART_MS = 60_000;
 const OPERATION_TIMEOUT_MS = 3_600_000;
-/** More than the WAL keeps of the entries that no follower holds back. */
+/** Exceeds the old segments that the WAL keeps even after the leader has released their entries. */
 const RELEASED_LOG_BYTES = 256 * MIB;
 /** New keys that are written while a follower receives its snapshot. */
 const CATCH_UP_KEYS = 10_000;
