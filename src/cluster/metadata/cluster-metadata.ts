@@ -345,6 +345,6 @@ export const notFound = (subject: string): Rejection =>
  * raised once all nodes support a higher one.
  */
 export const MIN_CLUSTER_VERSION = 9;
-const MAX_CLUSTER_VERSION = 10;
+const MAX_CLUSTER_VERSION = 11;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
