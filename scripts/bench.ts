@@ -28,6 +28,7 @@ import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
+import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
@@ -56,6 +57,7 @@ const SCENARIOS = [
   LONG_COMMAND_SCENARIO,
   WATCH_SCENARIO,
   ZONE_SCENARIO,
+  SLOW_NODE_SCENARIO,
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,

@@ -32,7 +32,7 @@ export function median(values: readonly number[]): number {
   return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
 }
 
-function formatNumber(value: number): string {
+export function formatNumber(value: number): string {
   if (!Number.isFinite(value)) return '-';
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 100 ? 2 : 0 });
 }
@@ -69,9 +69,19 @@ export class Results {
     }
   }
 
-  median(workload: string, metric: string, system: string): number {
+  #values(workload: string, metric: string, system: string): number[] {
     const row = this.#rows.get(`${workload}\n${metric}`);
-    return median(row?.bySystem[this.systems.indexOf(system)] ?? []);
+    return row?.bySystem[this.systems.indexOf(system)] ?? [];
+  }
+
+  median(workload: string, metric: string, system: string): number {
+    return median(this.#values(workload, metric, system));
+  }
+
+  /** The median, or the maximum for errors: a median would hide those that occur in only one round. */
+  summary(workload: string, metric: string, system: string): number {
+    const values = this.#values(workload, metric, system);
+    return metric.endsWith('errors') && values.length > 0 ? Math.max(...values) : median(values);
   }
 
   /** Returns the medians of one metric for the given systems, grouped by workload. */
@@ -89,11 +99,8 @@ export class Results {
 
   toMarkdown(): string {
     const [first, ...others] = this.systems;
-    const rows = [...this.#rows.values()].map(({ workload, metric, bySystem }) => {
-      // A median would hide errors that occur in only one round.
-      const summaries = bySystem.map((values) =>
-        metric === 'errors' && values.length > 0 ? Math.max(...values) : median(values),
-      );
+    const rows = [...this.#rows.values()].map(({ workload, metric }) => {
+      const summaries = this.systems.map((system) => this.summary(workload, metric, system));
       const ratios = summaries.slice(1).map((other) => summaries[0]! / other);
       return [workload, metric, ...[...summaries, ...ratios].map(formatNumber)];
     });
