@@ -255,6 +255,10 @@ class FileLog implements Log {
     return this.#writer.frameAgeMs();
   }
 
+  probe(): void {
+    if (this.#closing === null) this.#writer.probe();
+  }
+
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
     if (this.#closing !== null || this.#failure !== null) return;
     const items = records.map((record) => this.#state.apply(copyDescriptor(record)));

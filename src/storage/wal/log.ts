@@ -89,6 +89,8 @@ export interface Log {
    * syncs, and each restarts the count, so that a busy disk does not look stalled.
    */
   frameAgeMs(): number;
+  /** Syncs a frame with no data if the log is idle, so that the disk's latency is measured. */
+  probe(): void;
   /** Reads entries `from` to `to` inclusive, up to `maxBytes` (at least one). Null if compacted. */
   entries(
     group: GroupId,

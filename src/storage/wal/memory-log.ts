@@ -76,6 +76,8 @@ class MemoryLog extends LogState implements Log {
 
   setDiskLow(): void {}
 
+  probe(): void {}
+
   stats(): LogStats {
     let bytes = 0;
     for (const log of this.groups.values()) bytes += log.bytes;

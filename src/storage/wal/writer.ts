@@ -136,6 +136,11 @@ export class FrameWriter {
     await this.#drain();
   }
 
+  /** See `Log.probe`. */
+  probe(): void {
+    if (this.#idle) this.#pushSeal();
+  }
+
   onDiskFull(): void {
     this.#maybeDrained();
   }

@@ -277,6 +277,7 @@ function interceptWal(
     write,
     setFrameListener: (run) => log.setFrameListener(run),
     frameAgeMs: () => log.frameAgeMs(),
+    probe: () => log.probe(),
     entries: (group, from, to, bytes) => log.entries(group, from, to, bytes),
     cachedEntries: (group, from, to, bytes) => log.cachedEntries?.(group, from, to, bytes) ?? null,
     release(group, index) {
