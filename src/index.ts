@@ -51,6 +51,7 @@ export type {
   SettingList,
   ShardStateName,
   ShardStatus,
+  Slowness,
   Topology,
 } from './api/status.js';
 export type { Grants, Right, User, UserChange } from './api/users.js';

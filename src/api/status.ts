@@ -118,6 +118,15 @@ export interface MemoryStatus {
 /** From this cluster version on, the metadata records which drains belong to a resize. */
 export const DRAINED_BY_CLUSTER_VERSION = 10;
 
+/** Why a node counts as slow. Other nodes then lead its shards and serve its reads. */
+export interface Slowness {
+  readonly cause: 'disk' | 'link' | 'cpu';
+  /** The time of a WAL sync, the increase of a round trip, or the wait for a core per second. */
+  readonly delayMs: number;
+  /** The median of the same delay on the node's healthy peers. */
+  readonly peerDelayMs: number;
+}
+
 /** Status of a node. `version`, `pid` and `uptimeMs` are null if unknown. */
 export interface NodeStatus {
   readonly id: number;
@@ -144,6 +153,8 @@ export interface NodeStatus {
   readonly tornTail?: { readonly segment: string; readonly offset: number };
   /** Set while free disk space is below the reserve and writes that add data are rejected. */
   readonly nearlyFull?: { readonly freeBytes: number; readonly reserveBytes: number };
+  /** Set while the node is much slower than its peers. Needs cluster version 11. */
+  readonly slow?: Slowness;
   /** Milliseconds that the node's clock is ahead of the cluster's. Set beyond a second either way. */
   readonly clockSkewMs?: number;
   /** Net milliseconds that the cluster's wall clocks have jumped forward. Absent if 0. */
@@ -155,10 +166,13 @@ export interface NodeStatus {
   };
 }
 
-/** Something that limits the cluster or explains its layout. It does not affect the cluster's health. */
+/** Something that limits the cluster or explains its layout. Only a slow node affects the cluster's health. */
 export interface Finding {
   /** Described in docs/guide/scaling.md. `no-replicas` is informational. */
   readonly kind:
+    | 'slow-disk'
+    | 'slow-link'
+    | 'slow-cpu'
     | 'hot-key'
     | 'clients-on-one-node'
     | 'cross-shard-requests'
@@ -184,7 +198,7 @@ export interface ClusterStatus {
     readonly id: string;
     readonly version: number;
     /**
-     * `degraded`: a node is down or nearly full, or a replica is not replicating or is quarantined.
+     * `degraded`: a node is down, slow or nearly full, or a replica is not replicating or is quarantined.
      * `unavailable`: a group has no leader, or a restore is unfinished.
      */
     readonly health: 'ok' | 'degraded' | 'unavailable';
@@ -200,7 +214,7 @@ export interface ClusterStatus {
   readonly meta: ShardStatus;
   readonly nodes: readonly NodeStatus[];
   readonly shards: readonly ShardStatus[];
-  /** Bottlenecks first, then findings about placement. Absent if there are none. */
+  /** Slow nodes and bottlenecks first, then findings about placement. Absent if there are none. */
   readonly findings?: readonly Finding[];
 }
 

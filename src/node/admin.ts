@@ -120,6 +120,10 @@ async function transfer(
       throw new RkvError('NOT_READY', `node ${to} is down`, { shard: id, hint: 'rkv node list' });
     await sleep(cluster.clock, TRANSFER_POLL_MS);
   }
+  if (cluster.raftStore.heartbeats.isSlow(nodeId(to))) {
+    const message = `node ${to} is slow, and would give the leadership away again`;
+    throw new RkvError('CONFLICT', message, { shard: id, hint: 'rkv status' });
+  }
   const reply = await cluster.metaClient.propose(
     { op: 'set-preferred-leader', shard: id, preference: { node: to, by: 'operator' } },
     timeoutMs,

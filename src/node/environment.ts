@@ -77,6 +77,8 @@ export interface Environment {
   readonly pid: number;
   readonly clock: Clock;
   mainThreadTime(): ThreadTime;
+  /** Cumulative milliseconds that the event loop has run or blocked. Absent if it cannot block. */
+  eventLoopActiveMs?(): number;
   /** Cumulative milliseconds that all threads have run, and the cores that they may currently use. */
   processCpu(): { readonly cpuMs: number; readonly cores: number };
   /** Returns an integer from 0 to `bound` - 1. */
@@ -159,6 +161,7 @@ export const systemEnvironment: Environment = {
   startCommandWorker: (memoryBytes) => new WorkerThread(memoryBytes),
   clock: systemClock,
   mainThreadTime: threadTimeMeter(),
+  eventLoopActiveMs: () => performance.eventLoopUtilization().active,
   processCpu: () => ({ cpuMs: processCpuMs(), cores: readCpuQuota() ?? availableParallelism() }),
   random: (bound) => randomInt(bound),
   randomBytes: (count) => randomBytes(count),

@@ -53,6 +53,7 @@ import { createAdmin } from './admin.js';
 import { startApiServers } from './api-servers.js';
 import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
 import type { NodeContext } from './context.js';
+import { DelayMonitor } from './delay-monitor.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults.js';
@@ -260,6 +261,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => watch.close());
   environment.observer?.watch?.(watch);
   const registration = new Registration(context, cluster, transport);
+  const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
   serveForwards(messenger, raftStore, clock, scheduler, routing.forward);
   link.messenger = messenger;
   link.onJoin = (request) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, request);
@@ -316,6 +318,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   local.diskSpace.onReady();
   const poller = startMetadataPoller(cluster);
   const scrubber = startScrubber(context, raftStore, storage.state);
+  const delayChecks = delayMonitor.start();
   const txnRecovery = shardRouter.resolver.startRecovery(raftStore);
   context.liveOptions.watch(['balanceMs'], () => balancer.start());
   registration.start();
@@ -332,6 +335,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         txnRecovery,
         balancer,
         scrubber,
+        delayChecks,
         poller,
         local.diskSpace,
       ];
@@ -426,6 +430,7 @@ function localReport(
       memory: memoryStatus(),
       ...(tornTail === null ? {} : { tornTail }),
       ...diskSpace.shortage(),
+      ...(raftStore.health.slowness && { slow: raftStore.health.slowness }),
       ...clockStatus(raftStore.clusterClock),
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },

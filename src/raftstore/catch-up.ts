@@ -193,6 +193,8 @@ export class CatchUp {
       if (position < view.lastCompacted.index || used > (gotSnapshot ? 1 : 1 / 4)) continue;
       if (lag > this.#maxLag(replica, node, gotSnapshot)) continue;
       if (position < retainAfter) retainAfter = position;
+      // A slow node would set the pace of the writes for as long as its fault lasts.
+      if (this.#context.heartbeats.isSlow(node)) continue;
       // Writes do not prolong a snapshot, so they are slowed only if the log might outgrow the allowance.
       if (match >= position || used > 1 / 4) throttle.lagBytes += lag;
     }

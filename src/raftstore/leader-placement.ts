@@ -1,6 +1,7 @@
 /** Decides which node leads each group, beyond what Raft's own elections do. */
 
 import { Backoff } from '../common/backoff.js';
+import { minBy } from '../common/ranking.js';
 import type { MonoMs } from '../common/time.js';
 import type { RaftStatus } from '../raft/types.js';
 import type { Descriptor } from '../shard/descriptor.js';
@@ -19,6 +20,11 @@ export class LeaderTransferPolicy {
   readonly #caughtUpSince = new Map<GroupId, MonoMs>();
   /** Recent transfers per group. If this node is the leader again, they failed. */
   readonly #attempts = new Map<GroupId, { readonly count: number; readonly at: MonoMs }>();
+
+  /** Keeps earlier transfers from delaying an urgent one. */
+  resetBackoff(): void {
+    this.#attempts.clear();
+  }
 
   /** For a group this node leads, returns the replica to transfer leadership to now, or null. */
   pickTransferee(
@@ -71,6 +77,7 @@ export class PreferredLeaders {
   readonly #context: RaftStoreContext;
   readonly #policy = new LeaderTransferPolicy();
   #nextCheckAt = 0;
+  #wasImpaired = false;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
@@ -79,15 +86,17 @@ export class PreferredLeaders {
   onTick(now: MonoMs): void {
     if (now < this.#nextCheckAt) return;
     this.#nextCheckAt = now + CHECK_INTERVAL_MS;
+    const { health } = this.#context;
+    const isImpaired = health.diskSpaceLow || health.slowness !== null;
+    if (isImpaired && !this.#wasImpaired) this.#policy.resetBackoff();
+    this.#wasImpaired = isImpaired;
     for (const [group, replica] of this.#context.replicas) {
       if (!replica.isLeader || replica.stateMachine === null) continue;
       const to = this.#policy.pickTransferee(
         replica.descriptor,
         replica.view(),
         this.#context.node,
-        this.#context.health.diskSpaceLow
-          ? this.#pickOtherVoter(replica)
-          : this.#context.desired.leader(group),
+        isImpaired ? this.#pickOtherVoter(replica) : this.#context.desired.leader(group),
         (node) => this.#canTakeOver(replica, node),
         now,
       );
@@ -99,22 +108,29 @@ export class PreferredLeaders {
 
   /** Writes stop until the transferee has the whole log, and even a few entries can be large. */
   #canTakeOver(replica: Replica, node: NodeId): boolean {
-    const { heartbeats, limits } = this.#context;
+    const { health, heartbeats, limits } = this.#context;
     const { progress, commit } = replica.view();
     const member = progress.find((peer) => peer.replica === replica.replicaOnNode(node));
     const lagBytes = replica.raft.logBytes(member?.match ?? commit, commit);
-    return heartbeats.acceptsLeadership(node) && lagBytes <= limits.maxInflightBytes;
+    if (member?.state !== 'replicate' || lagBytes > limits.maxInflightBytes) return false;
+    // A slow leader is better than one that refuses writes.
+    return health.diskSpaceLow ? heartbeats.isEligible(node) : heartbeats.acceptsLeadership(node);
   }
 
-  /** A node that is low on disk space prefers any other eligible voter as the leader. */
+  /** A node that is slow or low on disk space prefers any other voter, despite pins and zones. */
   #pickOtherVoter(replica: Replica): NodeId | null {
-    const others = replica.descriptor.members.filter(
-      ({ role, node }) =>
-        role === 'voter' &&
-        node !== this.#context.node &&
-        this.#context.heartbeats.acceptsLeadership(node),
-    );
-    return others[0]?.node ?? this.#context.desired.leader(replica.group);
+    const { desired, heartbeats, node: self } = this.#context;
+    const preferred = desired.leader(replica.group);
+    const others = replica.descriptor.members
+      .flatMap(({ role, node }) => (role === 'voter' && node !== self ? node : []))
+      .filter((node) => this.#canTakeOver(replica, node));
+    // The lowest ID keeps the leaders together, and with the next Sentinel master.
+    const rank = (node: NodeId) => [
+      Number(heartbeats.isSlow(node)),
+      Number(node !== preferred),
+      node,
+    ];
+    return minBy(others, rank) ?? preferred;
   }
 }
 

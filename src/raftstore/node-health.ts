@@ -1,5 +1,6 @@
-/** Tracks whether this node can lead and accept data: disk stalls, free disk space and shutdown. */
+/** Tracks whether this node can lead and accept data: disk stalls, free disk space, slowness and shutdown. */
 
+import type { Slowness } from '../api/status.js';
 import type { DiskSpaceLevel } from '../storage/disk-space.js';
 import type { RaftStoreOptions } from './types.js';
 
@@ -10,6 +11,7 @@ export class NodeHealth {
   #diskStalled = false;
   #frameWaitMs = 0;
   #diskSpace: DiskSpaceLevel = 'ok';
+  #slowness: Slowness | null = null;
 
   constructor(options: RaftStoreOptions) {
     this.#options = options;
@@ -22,8 +24,21 @@ export class NodeHealth {
     this.#options.wal.setDiskLow(low);
   }
 
-  /** Whether leadership may be transferred to this node. */
-  get acceptsLeadership(): boolean {
+  setSlowness(slowness: Slowness | null): void {
+    if (slowness?.cause !== this.#slowness?.cause) {
+      if (slowness === null) this.#options.logEvent('this node is no longer slow');
+      else this.#options.logEvent('this node is slow; transferring leadership', { ...slowness });
+    }
+    this.#slowness = slowness;
+  }
+
+  /** Why this node is slow, or null. A slow node still campaigns, as it may have the longest log. */
+  get slowness(): Slowness | null {
+    return this.#slowness;
+  }
+
+  /** Whether this node could accept writes as a leader, however slowly. */
+  get isEligible(): boolean {
     return this.mayLead && !this.diskSpaceLow;
   }
 

@@ -32,6 +32,7 @@ export class NodeHeartbeats {
   /** Peer timestamps, like `#startedAt` and `#majorityAliveAt`, are in listening time. */
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
+  readonly #slow = new Set<NodeId>();
   /** For nodes that are down, the time at which they were last seen. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #startedAt: number;
@@ -146,15 +147,26 @@ export class NodeHeartbeats {
     return this.silentMs(node) > DEAD_AFTER_MS;
   }
 
-  /** Whether the node is alive and eligible for a leadership transfer. */
+  /** Whether the node last reported that it is much slower than its peers. */
+  isSlow(node: NodeId): boolean {
+    const { health, node: self } = this.#context;
+    return node === self ? health.slowness !== null : this.#slow.has(node);
+  }
+
+  /** Whether the node is a good target for a leadership transfer. */
   acceptsLeadership(node: NodeId): boolean {
+    return this.isEligible(node) && !this.isSlow(node);
+  }
+
+  /** Whether the node is alive and could take over from a leader that cannot continue. */
+  isEligible(node: NodeId): boolean {
     if (node === this.#context.node) return this.#isEligible;
     return this.isAlive(node) && !this.#ineligible.has(node);
   }
 
   /** A node cut off from the majority cannot win an election and would only disrupt the group. */
   get #isEligible(): boolean {
-    return this.#context.health.acceptsLeadership && this.majorityAlive;
+    return this.#context.health.isEligible && this.majorityAlive;
   }
 
   get allQuiesced(): boolean {
@@ -244,6 +256,8 @@ export class NodeHeartbeats {
     this.#lastSeenAt.set(from, this.#listeningTime());
     if (heartbeat.ineligible) this.#ineligible.add(from);
     else this.#ineligible.delete(from);
+    if (heartbeat.slow) this.#slow.add(from);
+    else this.#slow.delete(from);
     const { clusterClock } = this.#context;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
     if (!clusterClock.trusted) this.#adjustClock();
@@ -321,6 +335,7 @@ export class NodeHeartbeats {
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
       ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
+      ...(this.isSlow(this.#context.node) ? { slow: true as const } : {}),
     };
     for (const peer of peers) this.#context.transport.heartbeat(peer, heartbeat);
     this.#context.transport.flush();

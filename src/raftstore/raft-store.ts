@@ -271,7 +271,7 @@ export class RaftStore {
       ({ isLeader, descriptor }) =>
         isLeader &&
         descriptor.members.some(
-          ({ node }) => node !== this.node && this.heartbeats.acceptsLeadership(node),
+          ({ node }) => node !== this.node && this.heartbeats.isEligible(node),
         ),
     );
   }

@@ -21,7 +21,7 @@ function setup(nodes: number) {
     onHeartbeat: () => undefined,
     onPeerDown: () => undefined,
   };
-  const health = { acceptsLeadership: true };
+  const health = { isEligible: true, slowness: null };
   const components = {
     node: nodeId(1),
     replicas: new Map<number, unknown>(),
@@ -91,7 +91,7 @@ describe('a node accepts leadership', () => {
     receiveFrom(2, 3);
     expect(advertisesEligible()).toBe(true);
     expect(heartbeats.acceptsLeadership(nodeId(1))).toBe(true);
-    health.acceptsLeadership = false;
+    health.isEligible = false;
     expect(advertisesEligible()).toBe(false);
     expect(heartbeats.acceptsLeadership(nodeId(1))).toBe(false);
   });

@@ -152,6 +152,7 @@ function heartbeatFrom(wire: rkv.peer.NodeHeartbeat): NodeHeartbeat {
     wallMs,
     clusterMs,
     ...(wire.ineligible ? { ineligible: true as const } : {}),
+    ...(wire.slow ? { slow: true as const } : {}),
     ledGroups:
       leads?.map((lead) => ({
         group: groupId(lead.group),

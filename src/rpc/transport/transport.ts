@@ -23,6 +23,8 @@ export interface NodeHeartbeat {
   readonly clusterMs: number;
   /** The sender must not lead: it is stopping or isolated, or its disk is stalled or nearly full. */
   readonly ineligible?: true;
+  /** The sender is much slower than its peers, so it leads only as a last resort. */
+  readonly slow?: true;
   /** All groups the sender leads, or null if unchanged since the last heartbeat. */
   readonly ledGroups:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]

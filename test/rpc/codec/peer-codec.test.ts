@@ -147,7 +147,10 @@ describe('validation', () => {
 
   test('preserves the leadership eligibility flag', () => {
     const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, ledGroups: null };
-    for (const sent of [nodeHeartbeat, { ...nodeHeartbeat, ineligible: true as const }]) {
+    for (const sent of [
+      nodeHeartbeat,
+      { ...nodeHeartbeat, ineligible: true, slow: true } as const,
+    ]) {
       const frame = { messages: [], heartbeat: sent, offers: [] };
       expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });
     }

@@ -157,12 +157,21 @@ describe('a very slow follower', () => {
   });
 });
 
+it('does not throttle writes for a follower that counts as slow', async () => {
+  const { scenario, setLink, store, write } = await underLoad();
+  setLink(3, 0.7);
+  scenario.slowDisk(3);
+  await write(12_000);
+  expect(store(3).health.slowness?.cause).toBe('disk');
+  expect(await write(8000)).toBeGreaterThan(0.9);
+});
+
 it('holds no election when the whole machine stalls while a follower is frozen', async () => {
   const { scenario, store, write } = await underLoad();
   const view = () => store(1).replicas.get(groupId(1))!.view();
   const { term } = view();
   const [leader, follower, frozen] = [1, 2, 3].map((id) => scenario.node(id).running!.process);
-  scenario.slowDisk(1);
+  for (const id of [1, 2]) scenario.slowDisk(id);
   frozen!.pause();
   for (let i = 0; i < 10; i++) {
     await write(700 + 20 * i);

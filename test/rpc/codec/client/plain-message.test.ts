@@ -112,6 +112,7 @@ const status: Complete<ClusterStatus> = {
       sync: false,
       tornTail: { segment: 's', offset: 5 },
       nearlyFull: { freeBytes: 2 ** 33, reserveBytes: 2 ** 34 },
+      slow: { cause: 'disk', delayMs: 200, peerDelayMs: 1 },
       clockSkewMs: -1500.5,
       wallOffsetMs: -7,
       faults: { disk: { kind: 'slow', delayMs: 8 }, clockOffsetMs: -9 },

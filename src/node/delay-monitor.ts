@@ -1,0 +1,166 @@
+/**
+ * Measures this node's delays once a second, and fetches those of its peers, which also times the
+ * links to them. Sets `NodeHealth.slowness` to the verdict of the `SlownessDetector`.
+ */
+import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
+import { type PeriodicTask, repeat } from '../common/clock.js';
+import type { RaftStore } from '../raftstore/raft-store.js';
+import { META_GROUP, type NodeId } from '../shard/ids.js';
+import type { NodeContext } from './context.js';
+import type { LocalState } from './local-state.js';
+import { type Delays, isSuspectSync, lowerMedian, SlownessDetector } from './slowness.js';
+
+/** An older leader would not know that a node is slow, and would return the leadership to it. */
+const SLOW_NODE_CLUSTER_VERSION = 11;
+const INTERVAL_MS = 1_000;
+/** The verdict uses the median of this many samples, which ignores a single stall. */
+const WINDOW_SAMPLES = 5;
+
+/** The latest samples of one measurement. */
+class SlidingWindow {
+  readonly samples: number[] = [];
+
+  add(sample: number): void {
+    if (this.samples.push(sample) > WINDOW_SAMPLES) this.samples.shift();
+  }
+
+  get latest(): number {
+    return this.samples.at(-1) ?? 0;
+  }
+
+  get median(): number {
+    return lowerMedian(this.samples);
+  }
+}
+
+interface Peer {
+  readonly delays: Delays;
+  readonly roundTripsMs: SlidingWindow;
+  /** The distance to the peer, which is not a fault. */
+  readonly bestRoundTripMs: number;
+}
+
+/** Uses the fastest recent round trip, because the others may have queued behind this node's own traffic. */
+const linkDelayMs = ({ roundTripsMs, bestRoundTripMs }: Peer): number =>
+  Math.min(...roundTripsMs.samples) - bestRoundTripMs;
+
+/** All times are cumulative milliseconds. */
+function readCounters({ clock, environment, metrics }: NodeContext) {
+  return {
+    at: clock.monotonic(),
+    syncs: metrics.walSync.count,
+    syncMs: metrics.walSync.sumMs,
+    thread: environment.mainThreadTime(),
+    process: environment.processCpu(),
+    activeMs: environment.eventLoopActiveMs?.() ?? 0,
+  };
+}
+
+export class DelayMonitor {
+  readonly #context: NodeContext;
+  readonly #raftStore: RaftStore;
+  readonly #local: LocalState;
+  readonly #fetchDelays: RemoteCall<{ readonly probeDisk: boolean }, Delays>;
+  readonly #detector = new SlownessDetector();
+  readonly #peers = new Map<NodeId, Peer>();
+  readonly #syncMs = new SlidingWindow();
+  readonly #cpuWaitMs = new SlidingWindow();
+  readonly #idleShare = new SlidingWindow();
+  readonly #usedCores = new SlidingWindow();
+  #counters: ReturnType<typeof readCounters>;
+  #linkDelayMs = 0;
+
+  constructor(context: NodeContext, raftStore: RaftStore, local: LocalState, messenger: Messenger) {
+    this.#context = context;
+    this.#raftStore = raftStore;
+    this.#local = local;
+    this.#counters = readCounters(context);
+    this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk }) => {
+      if (probeDisk) this.#probeDisk();
+      return this.#delays;
+    });
+  }
+
+  start(): PeriodicTask {
+    const round = async (): Promise<number> => {
+      if (this.#local.meta.clusterVersion >= SLOW_NODE_CLUSTER_VERSION) this.#check();
+      return INTERVAL_MS;
+    };
+    return repeat(this.#context.clock, round, INTERVAL_MS);
+  }
+
+  get #delays(): Delays {
+    return {
+      disk: this.#syncMs.median,
+      link: this.#linkDelayMs,
+      cpu: this.#cpuWaitMs.median,
+      cores: this.#counters.process.cores,
+    };
+  }
+
+  #check(): void {
+    const { health, heartbeats } = this.#raftStore;
+    const voters = this.#otherVoters().filter((node) => heartbeats.isAlive(node));
+    this.#sample(voters.flatMap((node) => this.#peers.get(node) ?? []));
+    const successors = voters
+      .filter((node) => heartbeats.acceptsLeadership(node))
+      .flatMap((node) => this.#peers.get(node)?.delays ?? []);
+    const usage = { idleShare: this.#idleShare.median, usedCores: this.#usedCores.median };
+    health.setSlowness(this.#detector.update(this.#delays, usage, successors, this.#counters.at));
+    // An idle node repeats its last sync time, so both sides of a suspicion need new syncs.
+    const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
+    if (probeDisk) this.#probeDisk();
+    for (const node of voters) void this.#poll(node, probeDisk);
+  }
+
+  /**
+   * The other voters of this node's shards, which have the same writes to sync. A node without shards
+   * uses those of the metadata group.
+   */
+  #otherVoters(): NodeId[] {
+    const replicas = [...this.#raftStore.replicas.values()];
+    const shards = replicas.filter(({ group }) => group !== META_GROUP);
+    const voters = (shards.length > 0 ? shards : replicas)
+      .flatMap(({ descriptor }) => descriptor.members)
+      .filter(({ role, node }) => role === 'voter' && node !== this.#context.self);
+    return [...new Set(voters.map(({ node }) => node))];
+  }
+
+  #sample(peers: readonly Peer[]): void {
+    const before = this.#counters;
+    const now = readCounters(this.#context);
+    this.#counters = now;
+    const elapsedMs = now.at - before.at;
+
+    const syncs = now.syncs - before.syncs;
+    const meanSyncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : this.#syncMs.latest;
+    this.#syncMs.add(Math.max(meanSyncMs, this.#local.storage.log.frameAgeMs()));
+    this.#linkDelayMs = lowerMedian(peers.map(linkDelayMs));
+
+    const waitMs = now.thread.waitMs - before.thread.waitMs;
+    const runnableMs = now.thread.cpuMs - before.thread.cpuMs + waitMs;
+    // Only the event loop counts blocking reads, and only the kernel counts a late wake-up.
+    const busyMs = Math.max(runnableMs, now.activeMs - before.activeMs);
+    this.#cpuWaitMs.add((1000 * waitMs) / elapsedMs);
+    this.#idleShare.add(Math.max(0, 1 - busyMs / elapsedMs));
+    this.#usedCores.add((now.process.cpuMs - before.process.cpuMs) / elapsedMs);
+  }
+
+  #probeDisk(): void {
+    const hasNewSync = this.#context.metrics.walSync.count > this.#counters.syncs;
+    if (!hasNewSync && !this.#raftStore.health.diskSpaceLow) this.#local.storage.log.probe();
+  }
+
+  async #poll(node: NodeId, probeDisk: boolean): Promise<void> {
+    const { clock } = this.#context;
+    const sentAt = clock.monotonic();
+    const delays = await this.#fetchDelays(node, { probeDisk });
+    if (delays === undefined) return;
+    const roundTripMs = clock.monotonic() - sentAt;
+    const known = this.#peers.get(node);
+    const roundTripsMs = known?.roundTripsMs ?? new SlidingWindow();
+    roundTripsMs.add(roundTripMs);
+    const bestRoundTripMs = Math.min(roundTripMs, known?.bestRoundTripMs ?? Infinity);
+    this.#peers.set(node, { delays, roundTripsMs, bestRoundTripMs });
+  }
+}

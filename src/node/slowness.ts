@@ -1,0 +1,104 @@
+/**
+ * Decides whether this node's disk, network link or CPU is much slower than those of its peers.
+ *
+ * A node's own load must not make it slow: the load would follow its leaders to the next node.
+ *
+ * @see docs/adr/0052-slow-nodes.md
+ */
+import type { Slowness } from '../api/status.js';
+import { Backoff } from '../common/backoff.js';
+
+/** What delayed a node recently. Peers exchange it as JSON. */
+export interface Delays {
+  /** Milliseconds per WAL sync. */
+  readonly disk: number;
+  /** Milliseconds that a round trip to a quorum takes beyond its best time since the node started. */
+  readonly link: number;
+  /** Milliseconds per second that the main thread waited for a core. */
+  readonly cpu: number;
+  /** The cores that the node may use. */
+  readonly cores: number;
+}
+
+/** How busy this node was while it measured its delays. */
+export interface Usage {
+  /** The share of the time in which the event loop had nothing to do, from 0 to 1. */
+  readonly idleShare: number;
+  readonly usedCores: number;
+}
+
+/** A lack of CPU comes first, because it also lengthens syncs and round trips. */
+const CAUSES = ['cpu', 'disk', 'link'] as const;
+/** Shorter delays are never slow, however fast the peers are. */
+const FLOOR_MS = { disk: 20, link: 40, cpu: 300 } as const;
+/** A slow node's delay is over this many times that of its peers. */
+const SLOW_FACTOR = 4;
+/** Both thresholds are divided by this while the node is slow. */
+const HYSTERESIS = 2;
+/** Peers need this long to report a delay that affects them too. */
+const CONFIRM_MS = 4_000;
+/** Doubles with each relapse, because a throttled disk or CPU may look healthy until it leads again. */
+const RECOVERY_TIME = new Backoff(10_000, 320_000);
+const RELAPSE_WINDOW_MS = 10 * 60_000;
+
+/** The lower of the two middle values if their number is even, and 0 if there are none. */
+export const lowerMedian = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
+
+const typical = (peers: readonly Delays[], field: keyof Delays): number =>
+  lowerMedian(peers.map((peer) => peer[field]));
+
+/** The delay above which a node becomes slow. Without peers, nothing is slow. */
+const thresholdMs = (peers: readonly Delays[], cause: Slowness['cause']): number =>
+  peers.length === 0 ? Infinity : Math.max(FLOOR_MS[cause], SLOW_FACTOR * typical(peers, cause));
+
+/** Whether a WAL sync took long enough to make a node slow, or to keep it slow. */
+export const isSuspectSync = (syncMs: number, peers: readonly Delays[]): boolean =>
+  syncMs > thresholdMs(peers, 'disk') / HYSTERESIS;
+
+export class SlownessDetector {
+  #slowness: Slowness | null = null;
+  /** When the measurements began to contradict `#slowness`, or null if they agree with it. */
+  #contradictedAt: number | null = null;
+  #recoveredAt = -Infinity;
+  #relapses = 0;
+
+  /**
+   * @param peers - The delays of the healthy nodes that could take over this node's leaders.
+   * @param now - Monotonic time in milliseconds.
+   * @returns Why this node is slow, or null if it is not.
+   */
+  update(own: Delays, usage: Usage, peers: readonly Delays[], now: number): Slowness | null {
+    const measured = this.#compare(own, usage, peers);
+    const wasSlow = this.#slowness !== null;
+    if (wasSlow !== (measured !== null)) {
+      this.#contradictedAt ??= now;
+      const requiredMs = wasSlow ? RECOVERY_TIME.delayMs(this.#relapses) : CONFIRM_MS;
+      if (now - this.#contradictedAt < requiredMs) return this.#slowness;
+      if (wasSlow) this.#recoveredAt = now;
+      else this.#relapses = now - this.#recoveredAt < RELAPSE_WINDOW_MS ? this.#relapses + 1 : 0;
+    }
+    this.#contradictedAt = null;
+    this.#slowness = measured;
+    return measured;
+  }
+
+  #compare(own: Delays, usage: Usage, peers: readonly Delays[]): Slowness | null {
+    const peerCores = Math.min(1, typical(peers, 'cores'));
+    const unexplainedMs = {
+      // A busy event loop is late to notice that a sync or a round trip has completed.
+      disk: own.disk * usage.idleShare,
+      link: own.link * usage.idleShare,
+      // A node that uses up the same quota as its peers have is saturated, not starved.
+      cpu: usage.usedCores * SLOW_FACTOR < peerCores ? own.cpu : 0,
+    };
+    const divisor = this.#slowness === null ? 1 : HYSTERESIS;
+    const cause = CAUSES.find((each) => unexplainedMs[each] > thresholdMs(peers, each) / divisor);
+    if (cause === undefined) return null;
+    return {
+      cause,
+      delayMs: Math.round(own[cause]),
+      peerDelayMs: Math.round(typical(peers, cause)),
+    };
+  }
+}
