@@ -180,8 +180,10 @@ export class Balancer {
 
   #nodeView(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
-    if (report !== undefined)
-      return { state: 'up', availableBytes: report.availableBytes, load: report.load };
+    if (report !== undefined) {
+      const { availableBytes, load } = report;
+      return { state: 'up', availableBytes, load, isSlow: report.node.slow !== undefined };
+    }
     const lost = this.#cluster.raftStore.heartbeats.isDead(node);
     return { state: lost ? 'lost' : 'unreachable', availableBytes: null };
   }
@@ -280,7 +282,8 @@ export class Balancer {
     return metadata.shards
       .filter((shard) => {
         const preferred = preferredLeaderNode(shard);
-        if (preferred === null || nodes.get(preferred)?.state !== 'up') return false;
+        const node = preferred === null ? undefined : nodes.get(preferred);
+        if (node?.state !== 'up' || node.isSlow) return false;
         return leaders.get(shardId(shard.id)) !== preferred;
       })
       .map(({ id }) => id);

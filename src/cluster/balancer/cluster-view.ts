@@ -22,6 +22,8 @@ export interface NodeView {
   readonly availableBytes: number | null;
   /** Absent if the node did not report. */
   readonly load?: NodeLoadReport;
+  /** Whether the node is so much slower than its peers that it declines leadership. */
+  readonly isSlow?: boolean;
 }
 
 export interface ShardStats {
@@ -110,6 +112,10 @@ export class PlannerIndex {
 
   isUp(node: number): boolean {
     return this.#nodes.get(node)?.state === 'up';
+  }
+
+  isSlow(node: number): boolean {
+    return this.#nodes.get(node)?.isSlow === true;
   }
 
   hasQuorum({ members }: ShardRecord): boolean {

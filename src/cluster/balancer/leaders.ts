@@ -233,6 +233,7 @@ export class LeaderPlanner {
     const { leaderZone } = this.#view.policy;
     if (!this.#index.isUp(node.id)) return 'not responding';
     if (!this.#index.canAcceptVoter(node.id, 0)) return 'draining, full or not voting';
+    if (this.#index.isSlow(node.id)) return 'slow';
     if (node.pinned > 0) return `${node.pinned} transferred here by an operator`;
     if (leaderZone !== null && this.#index.zone(node.id) !== leaderZone)
       return `outside the leader zone, ${leaderZone}`;
@@ -285,12 +286,12 @@ export class LeaderPlanner {
     return requests >= margin * this.#clientBoundRequests;
   }
 
-  /** The preferred node, or the node that has taken over while the preferred one is down. */
+  /** The preferred node, or the node that has taken over while the preferred one is down or slow. */
   #leadingNode(shard: ShardRecord): NodeLoad | undefined {
     const preferred = preferredLeaderNode(shard) ?? 0;
     const elected = shardStats(this.#view, shard.id).leader?.node ?? 0;
-    const hasFailedOver =
-      !this.#index.isUp(preferred) && !isPinned(shard) && hasVoterOn(shard, elected);
+    const isImpaired = !this.#index.isUp(preferred) || this.#index.isSlow(preferred);
+    const hasFailedOver = isImpaired && !isPinned(shard) && hasVoterOn(shard, elected);
     const current = this.#nodes.get(hasFailedOver ? elected : preferred);
     // A node that only the balancer cannot reach may still be leading.
     const isUnknown =
@@ -306,7 +307,7 @@ export class LeaderPlanner {
   /** The nodes that may lead, restricted to the leader zone if it has any. */
   #eligibleAmong(ids: readonly number[]): readonly NodeLoad[] {
     const nodes = ids
-      .filter((id) => this.#index.canAcceptVoter(id, 0))
+      .filter((id) => this.#index.canAcceptVoter(id, 0) && !this.#index.isSlow(id))
       .flatMap((id) => this.#nodes.get(id) ?? []);
     const inZone = nodes.filter((node) => this.#isInZone(node));
     return inZone.length > 0 ? inZone : nodes;

@@ -105,6 +105,8 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
       (mergeableBoundaries === null || mergeableBoundaries.has(merge.boundary)) &&
       index.isAvailable(merge.target) &&
       index.isAvailable(merge.source) &&
+      // A merge blocks writes until every replica has caught up.
+      ![...merge.target.members, ...merge.source.members].some(({ node }) => index.isSlow(node)) &&
       // An operator's choice of leader would disappear with the source.
       merge.source.preferredLeader?.by !== 'operator' &&
       !hasExhaustedAttempts(merge),

@@ -104,6 +104,8 @@ export function createRouting(
     firstBuckets: () => table.firstBuckets,
     leader: (group: GroupId) => raftStore.leaders.get(group),
     alive: (peer: NodeId) => raftStore.heartbeats.isAlive(peer),
+    /** Whether a node, which may be this one, is much slower than its peers. */
+    isSlow: (id: NodeId) => raftStore.heartbeats.isSlow(id),
     /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
     isIsolated: () => !raftStore.heartbeats.majorityAlive,
     /** For how long `isIsolated` has been true, in milliseconds. */

@@ -369,20 +369,29 @@ export class ShardRequest {
     const { routing } = this.#context;
     const leader = routing.leader(route.group);
     const localNode = routing.isReadable(route.group) ? routing.node : null;
+    const isHealthy = (node: NodeId): boolean => routing.alive(node) && !routing.isSlow(node);
     if (this.#readsAtLeader) return leader;
     if (this.#routed.read.kind === 'follower') {
-      if (localNode !== null && !local?.isLeader) return localNode;
-      const others = route.nodes.filter((node) => node !== leader && routing.alive(node));
+      if (localNode !== null && !local?.isLeader && isHealthy(localNode)) return localNode;
+      const others = route.nodes.filter((node) => node !== leader && isHealthy(node));
       return others[this.#tries % Math.max(1, others.length)] ?? leader ?? localNode;
     }
     // Stale reads need no leader. Alternate between the local replica and each remote one.
     if (this.#routed.read.kind === 'stale' && this.#routed.read !== UNCONFIRMED) {
       if (localNode !== null && this.#tries % 2 === 1) return localNode;
       const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
+      others.sort((a, b) => Number(routing.isSlow(a)) - Number(routing.isSlow(b)));
       return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
     }
+    if (this.#skipsSlowReplica) return leader ?? localNode;
     if (localNode !== null && this.#tries === this.#localTry) return localNode;
     return leader ?? localNode;
+  }
+
+  /** A slow node is late to apply the read index, so its replica serves only what the leader refuses. */
+  get #skipsSlowReplica(): boolean {
+    const { routing } = this.#context;
+    return this.#tries === 1 && routing.isSlow(routing.node);
   }
 
   readonly #onResponse = (response: RouteResult): void => {
@@ -486,8 +495,10 @@ export class ShardRequest {
   get #mayReturnToLocalReplica(): boolean {
     const { routing } = this.#context;
     const route = routing.route(this.#bucket);
-    const isPastLocalTry = this.#access === 'read' && this.#tries > this.#localTry;
-    return isPastLocalTry && route !== null && routing.isReadable(route.group);
+    const wasForwarded = this.#tries > this.#localTry || this.#skipsSlowReplica;
+    return (
+      this.#access === 'read' && wasForwarded && route !== null && routing.isReadable(route.group)
+    );
   }
 
   /** Names the node whose disk is full, since the others may have plenty of space. */

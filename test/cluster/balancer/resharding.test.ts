@@ -133,6 +133,13 @@ describe('a merge', () => {
     expect(plannedMerges(viewWithSizes(busy))).toEqual([]);
   });
 
+  it('skips shards with a replica on a slow node', () => {
+    const view = viewWithSizes(metadata);
+    const nodes = new Map(view.nodes).set(3, { ...view.nodes.get(3)!, isSlow: true });
+    expect(plannedMerges(view)).toEqual([[5, 1]]);
+    expect(plannedMerges({ ...view, nodes })).toEqual([]);
+  });
+
   it('skips shards with a pinned leader, a canceled merge or an unreachable node', () => {
     const preference = { node: 2, by: 'operator' } as const;
     expect(

@@ -97,6 +97,7 @@ export function setup() {
     budget: SHORT_BUDGET,
     maxBusyMs: () => 10_000,
     alive: () => true,
+    isSlow: () => false,
     isIsolated: () => false,
     isolatedMs: () => 0,
     local: (group) =>
