@@ -3,6 +3,7 @@ import { type ClusterStatus, laggingNodes } from '../src/api/status.js';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import {
   appendLowDiskWarning,
+  describeAvailabilityProblem,
   describeHalt,
   describeHealthProblem,
   describeProbeFailure,
@@ -16,6 +17,8 @@ const POLL_MS = 250;
 interface Verdict {
   readonly health: ClusterStatus['cluster']['health'];
   readonly reason: string | null;
+  /** Set by `--wait` if all nodes are up and caught up. A slow node must not block an upgrade. */
+  readonly isCaughtUp?: true;
 }
 
 async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdict> {
@@ -53,17 +56,17 @@ export default class Health extends ClientCommand<typeof Health> {
 
   async run(): Promise<void> {
     const { wait } = this.flags;
-    const { health, reason } = await (wait === undefined
+    const { health, reason, isCaughtUp } = await (wait === undefined
       ? this.withClient(async (client) => checkHealth(client, await client.admin.status()))
       : this.#waitUntilHealthy(wait));
-    if (wait === undefined ? health === 'unavailable' : health !== 'ok') this.setExitCode(5);
+    if (wait === undefined ? health === 'unavailable' : !isCaughtUp) this.setExitCode(5);
     await this.print(
       { health, reason },
       { text: () => (reason === null ? health : `${health}: ${reason}`) },
     );
   }
 
-  /** Returns the first `ok` verdict, or the last verdict before the timeout. */
+  /** Returns the first verdict with all nodes caught up, or the last verdict before the timeout. */
   async #waitUntilHealthy(timeoutMs: number): Promise<Verdict> {
     const deadline = systemClock.monotonic() + timeoutMs;
     let previous: ClusterStatus | null = null;
@@ -72,14 +75,16 @@ export default class Health extends ClientCommand<typeof Health> {
       const lagging = [...laggingNodes(status, previous)].map((id) => `node ${id}`);
       previous = status;
       const verdict = await checkHealth(client, status);
-      if (verdict.health !== 'ok' || lagging.length === 0) return verdict;
+      if (verdict.health === 'unavailable' || describeAvailabilityProblem(status) !== null)
+        return verdict;
+      if (lagging.length === 0) return { ...verdict, isCaughtUp: true };
       return { health: 'degraded', reason: `catching up: ${lagging.join(', ')}` };
     };
     for (;;) {
       const verdict = await this.withClient(poll).catch(
         (thrown): Verdict => ({ health: 'unavailable', reason: describeOutage(thrown) }),
       );
-      if (verdict.health === 'ok' || systemClock.monotonic() >= deadline) return verdict;
+      if (verdict.isCaughtUp || systemClock.monotonic() >= deadline) return verdict;
       await sleep(systemClock, POLL_MS);
     }
   }

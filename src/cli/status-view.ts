@@ -60,6 +60,15 @@ export function appendLowDiskWarning(
 
 /** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
 export const describeHealthProblem = (status: ClusterStatus): string | null =>
+  describeAvailabilityProblem(status) ?? describeSlowNodes(status);
+
+function describeSlowNodes({ nodes }: ClusterStatus): string | null {
+  const names = nodes.flatMap(({ id, slow }) => (slow ? `node ${id} (${slow.cause})` : []));
+  return names.length === 0 ? null : `slow: ${names.join(', ')}`;
+}
+
+/** Describes the most severe problem that makes it unsafe to stop a node, or returns null. */
+export const describeAvailabilityProblem = (status: ClusterStatus): string | null =>
   appendLowDiskWarning(
     describeHalt(status) ?? describeRestore(status) ?? describeReplicationProblem(status),
     status,

@@ -152,6 +152,20 @@ describe('health --wait', () => {
     expect(await waiting).toMatchObject({ stdout: 'ok\n', code: 0 });
   });
 
+  it('names a slow node, but does not wait for it to recover', async () => {
+    const { cluster, nodes } = status();
+    node.setStatus({
+      cluster: { ...cluster, health: 'degraded' },
+      nodes: [{ ...nodes[0]!, slow: { cause: 'disk', delayMs: 200, peerDelayMs: 1 } }],
+      meta: shard(0, { commit: 119 }),
+      shards: [],
+    });
+    expect(await run(Health, '--wait', '10s')).toMatchObject({
+      stdout: 'degraded: slow: node 1 (disk)\n',
+      code: 0,
+    });
+  });
+
   it('reports a node that stays unreachable', async () => {
     const result = await runCommand(Health, ['--endpoints', '127.0.0.1:1', '--wait', '300ms']);
     expect(result).toMatchObject({ stdout: expect.stringContaining('refused'), code: 5 });

@@ -3,7 +3,7 @@
  * the balancer's own tests of the workload, so that the advice agrees with what the balancer does.
  */
 
-import type { ClusterStatus, Finding, NodeStatus } from '../../api/status.js';
+import type { ClusterStatus, Finding, NodeStatus, Slowness } from '../../api/status.js';
 import type { Options } from '../../config/options.js';
 import { META_GROUP } from '../../shard/ids.js';
 import {
@@ -56,12 +56,40 @@ function atCpuLimit(nodes: readonly MeasuredNode[]): string {
   return `${subject(nodes, 'is at its', 'are at their')} CPU limit${quota}`;
 }
 
-/** Returns the bottlenecks in the order in which to address them, and then findings about placement. */
+/** Returns slow nodes and bottlenecks in the order in which to address them, and then findings about placement. */
 export const diagnose = (observed: Observations): Finding[] => [
+  ...observed.status.nodes.flatMap(slowNode),
   ...bottlenecks(observed),
   ...sharedHosts(observed),
   ...nodesWithoutReplicas(observed),
 ];
+
+function slowNode({ id, slow }: NodeStatus): Finding[] {
+  if (slow === undefined) return [];
+  const { symptom, remedy } = explainSlowness(slow);
+  const summary = `Node ${id} ${symptom}, against ${slow.peerDelayMs} ms on its peers. Leaders and reads avoid it.`;
+  return [{ kind: `slow-${slow.cause}`, nodes: [id], summary, remedy }];
+}
+
+function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remedy: string } {
+  switch (cause) {
+    case 'disk':
+      return {
+        symptom: `took ${delayMs} ms per disk sync`,
+        remedy: 'Look for other users of its disk, an exhausted IOPS quota or a failing device.',
+      };
+    case 'link':
+      return {
+        symptom: `took ${delayMs} ms longer than usual per network round trip`,
+        remedy: 'Check its network. If the longer route is intended, restart the node.',
+      };
+    case 'cpu':
+      return {
+        symptom: `waited ${delayMs} ms per second for a core`,
+        remedy: 'Raise its CPU quota, or move other programs off its machine.',
+      };
+  }
+}
 
 function bottlenecks(observed: Observations): Finding[] {
   const nodes = observed.status.nodes.flatMap((node): MeasuredNode[] => {

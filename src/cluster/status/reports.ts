@@ -266,7 +266,7 @@ function clusterHealth(
     group.members.every((member) => member.state === 'replicate' && member.quarantined !== true),
   );
   const nodesHealthy = nodes.every(
-    (node) => node.state !== 'down' && node.nearlyFull === undefined,
+    (node) => node.state !== 'down' && node.nearlyFull === undefined && node.slow === undefined,
   );
   return replicasHealthy && nodesHealthy ? 'ok' : 'degraded';
 }

@@ -80,6 +80,7 @@ function HealthBanner({ cluster, meta, nodes, shards }: ClusterStatus) {
     ...nodes
       .filter(({ nearlyFull }) => nearlyFull)
       .map(({ id }) => `Node ${id} is out of disk space.`),
+    ...nodes.filter(({ slow }) => slow).map(({ id }) => `Node ${id} is slow.`),
     ...(meta.leader === null ? ['The metadata group has no leader.'] : []),
   ];
   return (

@@ -324,6 +324,10 @@ const METRICS_BY_NAME = {
   rkv_wal_pending_fsync_seconds: gauge('Age of the WAL write in progress, or 0.', ({ wal }) =>
     seconds(wal.frameAgeMs()),
   ),
+  rkv_node_slow: gauge(
+    "1 while the node's disk, link or CPU is so much slower than its peers' that it declines leadership.",
+    ({ raftStore }) => Number(raftStore.health.slowness !== null),
+  ),
   rkv_wal_bytes: gauge('Size of the WAL.', ({ wal }) => wal.stats().bytes),
   rkv_store_flushed_bytes_total: counter(
     'Keys and values written to the store.',

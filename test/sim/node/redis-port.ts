@@ -7,6 +7,8 @@ import type { RespServerOptions } from '../../../src/redis/types.js';
 import { ReplyParser } from '../../redis/support/reply-parser.js';
 import type { RespValue } from '../../redis/support/resp-value.js';
 
+/** A simulated node advertises a Redis port only with this value of `listenRedis`. */
+export const SIMULATED_REDIS_PORT = '127.0.0.1:5';
 /** A simulated node advertises a cluster port only with this value of `listenRedisCluster`. */
 export const SIMULATED_CLUSTER_PORT = '127.0.0.1:4';
 

@@ -29,7 +29,7 @@ import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
 import { GcTracker, hasFlushedRecords } from './gc-tracker.js';
 import type { Observer, Running } from './observer.js';
-import { SIMULATED_CLUSTER_PORT } from './redis-port.js';
+import { SIMULATED_CLUSTER_PORT, SIMULATED_REDIS_PORT } from './redis-port.js';
 
 export interface SimNodeDeps {
   readonly id: number;
@@ -368,7 +368,7 @@ export class SimNode {
         const clusterAddress =
           options.listenCluster === SIMULATED_CLUSTER_PORT ? `sim-${this.id}:4` : null;
         return {
-          address: null,
+          address: options.listen === SIMULATED_REDIS_PORT ? `sim-${this.id}:5` : null,
           clusterAddress,
           sentinelAddress: null,
           slowlog: { entries: [], reset: () => 0 },

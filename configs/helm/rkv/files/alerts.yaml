@@ -116,6 +116,14 @@ groups:
           summary: "Fsync on {{ $labels.instance }} is slow"
           runbook: docs/guide/runbook.md#rkvslowfsync
 
+      - alert: RkvNodeSlow
+        expr: rkv_node_slow == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than its peers"
+          runbook: docs/guide/runbook.md#rkvnodeslow
+
       - alert: RkvHighErrorRate
         expr: |
           sum by (job, api) (rate(rkv_request_errors_total{code=~"NO_LEADER|NOT_READY|OVERLOADED|FULL|TIMEOUT|OUTCOME_UNKNOWN|INTERNAL"}[5m]))
