@@ -7,8 +7,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/write-fence.ts',
-        find: 'if (client.leftAtPosition < write.position &&',
-        replace: 'if (client.leftAtPosition < 0 &&',
+        find: 'claim.position < position &&',
+        replace: 'claim.position < 0 &&',
       },
     ],
     caughtBy: [

@@ -8,10 +8,10 @@ import { parseRequest } from '../server/validator.js';
 import type { Client, QueuedCommand } from './client.js';
 import type { RequestParser } from './codec/request-parser.js';
 import type { PendingCommand } from './lane.js';
-import { type RespContext, resolveCommand } from './registry.js';
+import { type RegisteredCommand, type RespContext, resolveCommand } from './registry.js';
 import type { ReplyQueue } from './reply-queue.js';
 
-/** Looking ahead is not time-sliced. It ends after about 8,000 commands, and the other keys are unknown. */
+/** Looking ahead is not time-sliced. It ends after about 8,000 commands, and the rest claims nothing. */
 const MAX_LOOKAHEAD_WORK = 32 * 1024;
 const MAX_LOOKAHEAD_BYTES = 8 * 1024 * 1024;
 
@@ -23,13 +23,22 @@ interface BacklogOwner {
   stopWaitingForReader(): void;
 }
 
-const mayWrite = ({ entry }: PendingCommand): boolean => entry.writes || entry.fullName === 'exec';
+const mayWrite = (entry: RegisteredCommand): boolean => entry.writes || entry.fullName === 'exec';
+
+function* queuedRequests(block: readonly QueuedCommand[]): Generator<Request> {
+  for (const { command } of block.slice(0, MAX_LOOKAHEAD_WORK))
+    if (command !== null && typeof command !== 'string') yield command;
+}
 
 export class ConnectionBacklog implements Backlog {
   readonly #context: RespContext;
   readonly #connection: BacklogOwner;
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
+  /** The size of the input behind the last listed write. */
+  #unlistedBytes = 0;
+  /** The writes that were unfinished when the last listed one reached the pipeline. Null until then. */
+  #lastWrites: PendingCommand[] | null = null;
 
   constructor(
     context: RespContext,
@@ -48,51 +57,56 @@ export class ConnectionBacklog implements Backlog {
     return user === DEFAULT_USER ? undefined : user;
   }
 
+  /** Whether the listed writes have finished. Reads and unlisted writes may still follow. */
   get isFinished(): boolean {
-    return !this.#mayHave(mayWrite);
+    return this.#allListedWrites(({ completed }) => completed);
   }
 
   get isRouted(): boolean {
-    return !this.#mayHave((pending) => mayWrite(pending) && !pending.isRouted);
+    return this.#allListedWrites(({ completed, isRouted }) => completed || isRouted);
   }
 
-  #mayHave(matches: (pending: PendingCommand) => boolean): boolean {
-    if (this.#parser.hasInput || this.#connection.isPreparingRequest) return true;
-    for (const pending of this.#replies.unfinished()) if (matches(pending)) return true;
-    return false;
+  #allListedWrites(matches: (pending: PendingCommand) => boolean): boolean {
+    if (this.#lastWrites === null) {
+      const { unreadBytes } = this.#parser;
+      const isPreparingLast =
+        unreadBytes === this.#unlistedBytes && this.#connection.isPreparingRequest;
+      if (unreadBytes > this.#unlistedBytes || isPreparingLast) return false;
+      this.#lastWrites = [...this.#replies.unfinished()].filter(({ entry }) => mayWrite(entry));
+    }
+    return this.#lastWrites.every(matches);
   }
 
-  *requests(): Generator<Request | null> {
+  *listWrites(): Generator<Request | null> {
     const { client, isPreparingRequest } = this.#connection;
+    // The connection has the writes listed again after a login.
     if (!client.caller.isAuthenticated) return;
-    const blocks = new Set<readonly QueuedCommand[]>([client.transaction?.queued ?? []]);
+    this.#unlistedBytes = Infinity;
+    this.#lastWrites = null;
     for (const { request, queued } of this.#replies.unfinished()) {
       if (request !== null) yield request;
-      else if (queued !== null) blocks.add(queued);
+      else yield* queuedRequests(queued ?? []);
     }
-    for (const queued of blocks) {
-      if (queued.length > MAX_LOOKAHEAD_WORK) yield null;
-      else
-        for (const { command } of queued)
-          if (command !== null && typeof command !== 'string') yield command;
-    }
-    if (isPreparingRequest) yield null;
-    if (this.#parser.hasInput) yield* this.#unparsedWrites();
+    yield* queuedRequests(client.transaction?.queued ?? []);
+    if (isPreparingRequest) yield* this.#examine(this.#parser);
+    if (!this.#parser.hasInput || this.#parser.unreadBytes > MAX_LOOKAHEAD_BYTES) return;
+    const lookahead = this.#parser.fork();
+    while (lookahead.next(MAX_LOOKAHEAD_WORK)) yield* this.#examine(lookahead);
   }
 
-  *#unparsedWrites(): Generator<Request | null> {
-    if (this.#parser.unreadBytes > MAX_LOOKAHEAD_BYTES) return yield null;
+  /** Lists the parser's current command if it is a write. */
+  *#examine({ command, unreadBytes }: RequestParser): Generator<Request | null> {
+    const entry = resolveCommand(this.#context.registry, command);
+    if (typeof entry === 'string' || !mayWrite(entry)) return;
+    this.#unlistedBytes = unreadBytes;
+    if (!entry.writes) return;
+    // A command with a single key names it first, so its other arguments can be cut off.
+    if (command.argc > MAX_LOOKAHEAD_WORK && entry.singleKeyIndex < 0) return yield null;
     const { caller, database } = this.#connection.client;
-    const parser = this.#parser.fork();
-    while (parser.next(MAX_LOOKAHEAD_WORK) && parser.work < MAX_LOOKAHEAD_WORK) {
-      const entry = resolveCommand(this.#context.registry, parser.command);
-      if (typeof entry === 'string' || !entry.writes) continue;
-      const args = parser.command.args(entry.nameTokens);
-      const request = parseRequest({ name: entry.fullName, database, args });
-      // A client must not hold up writes to keys that it has no access to.
-      if (!(request instanceof RkvError) && caller.checkRequest(request) === null) yield request;
-    }
-    if (parser.work >= MAX_LOOKAHEAD_WORK) yield null;
+    const args = command.args(entry.nameTokens, MAX_LOOKAHEAD_WORK);
+    const request = parseRequest({ name: entry.fullName, database, args });
+    // A client must not hold up writes to keys that it has no access to.
+    if (!(request instanceof RkvError) && caller.checkRequest(request) === null) yield request;
   }
 
   onOverdue(): void {

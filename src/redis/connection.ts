@@ -140,7 +140,7 @@ export class Connection implements ClientControl {
   #paused = false;
   #readAheadTimer: Timer | null = null;
   #readsAhead = false;
-  /** Set from the end of the input until its last write has finished. */
+  /** Set from the end of the input until the writes that it lists have finished. */
   #backlog: ConnectionBacklog | null = null;
   #backlogListings = 0;
   /** The client must read its replies, because the input buffer or the output limit is exceeded. */

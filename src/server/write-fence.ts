@@ -2,17 +2,18 @@
  * Keeps an abandoned write from overwriting a later one.
  *
  * A client that gives up on a write and reconnects expects its next write to win, as on Redis. But the
- * first may still be waiting, in any of many queues and retry loops that keep no order. So when a client
- * leaves, it claims the keys of its unfinished writes, and later writes to those keys wait here until it
- * has none left. The fence is in front of all those queues, and needs to know none of them.
+ * first may still be in one of many queues and retry loops that keep no order. The fence is in front of them all:
  *
- * Writes and disconnects are numbered in one sequence. A write waits only for clients that left at a
- * lower position, and no write of a client has a higher position than its disconnect, so waits form no cycle.
+ * 1. When a client leaves, each of its unanswered writes claims the keys that it may touch (write-set.ts).
+ *    A Redis connection makes one more claim for its `Backlog`, the writes that it has yet to route.
+ * 2. A write waits here while an earlier claim overlaps it.
+ * 3. A claim ends when its write is answered, or its backlog is finished.
  *
- * Claims are made on labels, which name a key or a wider scope (see write-set.ts). A write must
- * wait if one of its `WriteSet.conflicts` is among the `WriteSet.labels` that such a client has
- * claimed. A client also claims the keys of its `Backlog`: the pipelined requests that its
- * connection has received but not finished, some of which have yet to reach the fence.
+ * Writes and claims are numbered in one sequence. A write waits only for claims at a lower position, and
+ * a claim lasts only for writes at its own position or lower, so waits form no cycle.
+ *
+ * This order is a courtesy, since a write without a reply may take effect at any later time. Input that
+ * the node has not examined therefore claims nothing.
  *
  * @see docs/adr/0046-abandoned-writes.md
  */
@@ -38,7 +39,6 @@ import {
   membersOf,
   type Request,
 } from '../kv/request.js';
-import { BUCKETS } from '../shard/slot.js';
 import { ROUTED_ARGUMENT_BYTES, SHED } from './admission.js';
 import { WriteSet } from './write-set.js';
 
@@ -49,6 +49,8 @@ const CHECK_INTERVAL_MS = 50;
  * timed out in flight would have an unknown outcome, and could still be applied after later ones.
  */
 const MIN_RUN_MS = 1000;
+/** How long a write waits for a backlog before it calls `Backlog.onOverdue`. */
+const BACKLOG_GRACE_MS = 1000;
 /** A waiting write can outlive its connection, and then counts toward no client's memory. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
@@ -58,20 +60,49 @@ const TIMED_OUT = new RkvError(
 );
 const DROPPED = new RkvError('TIMEOUT', 'the client left before the write could start');
 
+interface Claim {
+  readonly position: number;
+  readonly writeSet: WriteSet;
+  readonly client: Client;
+  /** The write that holds the claim, or else the backlog that does. */
+  readonly write?: Write;
+  readonly backlog?: Backlog;
+}
+
+/** Claims, indexed by the labels of their write sets. */
+class ClaimTable {
+  readonly #byLabel = new Map<string, Set<Claim>>();
+
+  get isEmpty(): boolean {
+    return this.#byLabel.size === 0;
+  }
+
+  add(claim: Claim): Claim {
+    for (const label of claim.writeSet.labels)
+      this.#byLabel.set(label, (this.#byLabel.get(label) ?? new Set<Claim>()).add(claim));
+    return claim;
+  }
+
+  delete(claim: Claim): void {
+    for (const label of claim.writeSet.labels) {
+      const claims = this.#byLabel.get(label);
+      if (claims?.delete(claim) && claims.size === 0) this.#byLabel.delete(label);
+    }
+  }
+
+  find(labels: Iterable<string>, matches: (claim: Claim) => boolean): Claim | null {
+    for (const label of labels)
+      for (const claim of this.#byLabel.get(label) ?? []) if (matches(claim)) return claim;
+    return null;
+  }
+}
+
 class Client {
   /** The unanswered writes, both waiting and routed. */
   readonly writes = new Set<Write>();
-  /** Those of `writes` that are long commands or wait for one. */
-  readonly longWrites = new Set<Write>();
-  waitingCount = 0;
-  /** The position of the disconnect. Infinity while the client is connected. */
-  leftAtPosition = Infinity;
-  backlog: Backlog | undefined;
-  readonly claimedLabels: string[] = [];
-
-  get hasLeft(): boolean {
-    return this.leftAtPosition !== Infinity;
-  }
+  /** The waiting writes. They hold up only this client, whose writes to a key must stay in order. */
+  readonly waiters = new ClaimTable();
+  backlogClaim: Claim | null = null;
 }
 
 interface Write {
@@ -80,17 +111,25 @@ interface Write {
   readonly router: Router;
   readonly routed: Routed;
   readonly done: (response: RoutedResponse) => void;
+  /** Null until the write is abandoned. */
+  claim: Claim | null;
+  /** Whether the write is a long command, or waits for one. */
+  isLong: boolean;
 }
 
-interface Waiter {
+/** A waiting write, which is also a claim in `Client.waiters`. */
+interface Waiter extends Claim {
   readonly write: Write;
-  readonly writeSet: WriteSet;
-  mayJoinGroup: boolean;
+  readonly mayJoinGroup: boolean;
+  readonly queuedAt: MonoMs;
   checkedAt: MonoMs;
 }
 
-const hasOneKey = (work: Request): boolean =>
-  work.kind === 'command' && work.keyIndexes.length === 1 && !work.spec.hasUndeclaredKeys;
+const writeSetOf = ({ claim, routed }: Write): WriteSet =>
+  claim?.writeSet ?? new WriteSet(routed.user).add(routed.work);
+
+const waitsForLongCommand = ({ write, client }: Claim): boolean =>
+  write?.isLong ?? [...client.writes].some(({ isLong }) => isLong);
 
 const isBlockingPop = (work: Request): boolean =>
   work.kind === 'command' && work.spec.flags.includes('blocking') && planWait(work) !== null;
@@ -131,21 +170,17 @@ class Group {
     this.waiters.push(waiter);
     this.#members += membersOf(routed.work).length;
     this.#bytes += routed.work.bytes;
-    if (client.writes.size === 1 && (client.backlog?.isRouted ?? true))
-      this.coveredClients.add(client);
+    if (client.backlogClaim?.backlog?.isRouted ?? true) this.coveredClients.add(client);
   }
 }
 
 export class WriteFence {
   readonly #clock: Clock;
   readonly #clients = new WeakMap<Requester, Client>();
-  /** The clients that have left with unfinished writes, by the labels of their `WriteSet`s. */
-  readonly #claims = new Map<string, Set<Client>>();
+  readonly #claims = new ClaimTable();
   readonly #waiters = new Set<Waiter>();
   #waitingBytes = 0;
   #position = 0;
-  /** For `#mayBeOvertaken`: the position of the latest write, multi-key write, and single-key write per bucket. */
-  readonly #latest = { any: 0, multiKey: 0, byBucket: new Float64Array(BUCKETS) };
   #timer: Timer | null = null;
   #isCheckDeferred = false;
 
@@ -160,7 +195,7 @@ export class WriteFence {
         if (!routed.work.isWrite || routed.requester === undefined) router.execute(routed, done);
         else this.#submit(this.#clientOf(routed.requester), router, routed, done);
       },
-      abandon: (requester, backlog) => this.#abandon(requester, backlog),
+      abandon: (requester, backlog) => this.#abandon(this.#clientOf(requester), backlog),
     };
   }
 
@@ -173,114 +208,78 @@ export class WriteFence {
     return client;
   }
 
+  #nextPosition(client: Client): number {
+    // The writes of a backlog must not wait for the later writes that are waiting for them.
+    return client.backlogClaim?.position ?? ++this.#position;
+  }
+
   #submit(client: Client, router: Router, routed: Routed, done: Write['done']): void {
-    const { work, user, onLong } = routed;
-    const position = Math.min(++this.#position, client.leftAtPosition);
-    // The write was still being decoded or authorized when its client left, so it has no claim yet.
-    if (client.hasLeft && client.backlog === undefined) {
-      if (this.#mayBeOvertaken(work, position)) {
-        done(DROPPED);
-        return;
-      }
-      this.#claim(client, new WriteSet(user).add(work));
-    }
-    this.#recordPosition(work, position);
-    const write: Write = { client, position, router, routed, done };
+    const position = this.#nextPosition(client);
+    const write: Write = { client, position, router, routed, done, claim: null, isLong: false };
     client.writes.add(write);
+    const { onLong } = routed;
     routed.onLong = () => {
-      if (client.writes.has(write)) client.longWrites.add(write);
+      write.isLong = true;
       onLong?.();
     };
-    if (this.#claims.size === 0 && client.waitingCount === 0) this.#route(write);
-    else this.#routeOrWait(write);
-  }
-
-  #recordPosition(work: Request, position: number): void {
-    const latest = this.#latest;
-    const bucket = work.primaryBucket;
-    latest.any = Math.max(latest.any, position);
-    if (hasOneKey(work)) latest.byBucket[bucket] = Math.max(latest.byBucket[bucket]!, position);
-    else latest.multiKey = Math.max(latest.multiKey, position);
-  }
-
-  /** Whether a write with a later position may already have been submitted for one of the keys. */
-  #mayBeOvertaken(work: Request, position: number): boolean {
-    const { any, multiKey, byBucket } = this.#latest;
-    return position < (hasOneKey(work) ? Math.max(multiKey, byBucket[work.primaryBucket]!) : any);
-  }
-
-  #routeOrWait(write: Write): void {
-    const { routed, client } = write;
-    const writeSet = new WriteSet(routed.user).add(routed.work);
-    const waiter = {
-      write,
-      writeSet,
-      mayJoinGroup: isGroupable(routed),
-      checkedAt: this.#clock.monotonic(),
-    };
-    if (client.waitingCount === 0 && this.#findBlocker(waiter) === null) this.#route(write);
+    if (routed.requester?.hasLeft) this.#claim(write, position);
+    if (this.#claims.isEmpty && client.waiters.isEmpty) return void this.#route(write);
+    const waiter = this.#toWaiter(write, isGroupable(routed));
+    if (this.#findBlocker(waiter) === null) this.#route(write);
     else if (this.#waitingBytes >= MAX_WAITING_BYTES) this.#finish(write, SHED);
     else this.#enqueue(waiter);
   }
 
-  #abandon(requester: Requester, backlog: Backlog | undefined): void {
-    const client = this.#clientOf(requester);
-    // A request has timed out, but its connection stays open. Its next writes count as a new client's.
-    if (!requester.hasLeft) this.#clients.delete(requester);
-    if (!client.hasLeft) {
-      client.leftAtPosition = ++this.#position;
-      for (const { routed } of client.writes)
-        this.#claim(client, new WriteSet(routed.user).add(routed.work));
-    }
-    client.backlog = backlog;
-    if (backlog !== undefined) {
-      const writeSet = new WriteSet(backlog.user);
-      for (const request of backlog.requests()) writeSet.add(request);
-      this.#claim(client, writeSet);
-    }
-    this.#releaseIfFinished(client);
+  #abandon(client: Client, backlog: Backlog | undefined): void {
+    const position = this.#nextPosition(client);
+    for (const write of client.writes) this.#claim(write, position);
+    this.#endClaim(client.backlogClaim);
+    client.backlogClaim = null;
+    if (backlog === undefined) return;
+    const writeSet = new WriteSet(backlog.user);
+    for (const request of backlog.listWrites()) if (writeSet.add(request).isFull) break;
+    client.backlogClaim = this.#claims.add({ position, writeSet, client, backlog });
   }
 
-  #claim(client: Client, { labels }: WriteSet): void {
-    for (const label of labels) {
-      this.#claims.set(label, (this.#claims.get(label) ?? new Set<Client>()).add(client));
-      client.claimedLabels.push(label);
-    }
+  #claim(write: Write, position: number): void {
+    const { client } = write;
+    write.claim ??= this.#claims.add({ position, writeSet: writeSetOf(write), client, write });
   }
 
-  #releaseIfFinished(client: Client): void {
-    if (client.claimedLabels.length === 0 || client.writes.size > 0 || client.backlog) return;
-    for (const label of client.claimedLabels.splice(0)) {
-      const claimants = this.#claims.get(label);
-      if (claimants?.delete(client) && claimants.size === 0) this.#claims.delete(label);
-    }
+  #endClaim(claim: Claim | null): void {
+    if (claim === null) return;
+    this.#claims.delete(claim);
     this.#checkSoon();
   }
 
-  /** Returns a client that the write must wait for, even as the next member of `group`. */
-  #findBlocker({ write, writeSet }: Waiter, group?: Group): Client | null {
-    for (const label of writeSet.conflicts)
-      for (const client of this.#claims.get(label) ?? [])
-        if (client.leftAtPosition < write.position && !group?.coveredClients.has(client))
-          return client;
-    return null;
+  /** Returns a claim that the write must wait for, even as the next member of `group`. */
+  #findBlocker({ position, client, writeSet: { conflicts } }: Waiter, group?: Group): Claim | null {
+    const blocks = (claim: Claim): boolean =>
+      claim.position < position && !group?.coveredClients.has(claim.client);
+    return this.#claims.find(conflicts, blocks) ?? client.waiters.find(conflicts, blocks);
+  }
+
+  #toWaiter(write: Write, mayJoinGroup: boolean): Waiter {
+    const { position, client } = write;
+    const writeSet = writeSetOf(write);
+    const now = this.#clock.monotonic();
+    return { position, writeSet, client, write, mayJoinGroup, queuedAt: now, checkedAt: now };
   }
 
   #enqueue(waiter: Waiter): void {
-    const { routed, client } = waiter.write;
+    const { write, client } = waiter;
     // Admission control detects overload by the clients that give up, including those that do so here.
-    routed.wasConnected ??= !client.hasLeft;
+    write.routed.wasConnected ??= write.claim === null;
     this.#waiters.add(waiter);
-    this.#waitingBytes += heapBytes(waiter.write);
-    // Only `#checkWaiters` can tell whether the write must stay behind the client's other waiting writes.
-    if (client.waitingCount++ > 0) this.#checkSoon();
-    else this.#checkLater();
+    client.waiters.add(waiter);
+    this.#waitingBytes += heapBytes(write);
+    this.#checkLater();
   }
 
   #dequeue(waiter: Waiter): void {
     this.#waiters.delete(waiter);
+    waiter.client.waiters.delete(waiter);
     this.#waitingBytes -= heapBytes(waiter.write);
-    waiter.write.client.waitingCount--;
   }
 
   #checkSoon(): void {
@@ -303,51 +302,37 @@ export class WriteFence {
   #checkWaiters(): void {
     const now = this.#clock.monotonic();
     const groups = new Map<string, Group>();
-    /** The labels of each client's writes that keep waiting. A session's writes to a key stay in order. */
-    const held = new Map<Client, Set<string>>();
-    for (const waiter of [...this.#waiters].sort((a, b) => a.write.position - b.write.position)) {
-      const { write, writeSet } = waiter;
-      const { client, routed } = write;
-      // A waiting write counts as long while its blocker has a long write. The mark is removed
-      // first, because a write that waits for its own client would otherwise find itself and stay
-      // marked.
-      const wasLong = client.longWrites.delete(write);
-      // As everywhere, waiting for a long command does not count against the timeout.
+    for (const waiter of [...this.#waiters].sort((a, b) => a.position - b.position)) {
+      const { write } = waiter;
+      const { routed, isLong: wasLong } = write;
+      // Waiting for a long command does not count against the timeout.
       if (wasLong) routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
       waiter.checkedAt = now;
-      if (this.#failIfOverdueOrUnsafe(waiter, now)) continue;
-      const own = held.get(client);
-      const followsOwnWrite =
-        own !== undefined && [...writeSet.conflicts].some((label) => own.has(label));
-      const blocker = followsOwnWrite ? client : this.#tryRelease(waiter, groups);
-      if (blocker === null) continue;
-      if (blocker.longWrites.size > 0) {
-        client.longWrites.add(write);
-        if (!wasLong) routed.onLong?.();
+      write.isLong = false;
+      // An abandoned pop would remove an element that no client receives.
+      if (write.claim !== null && isBlockingPop(routed.work)) this.#fail(waiter, DROPPED);
+      else if (now >= routed.deadline) {
+        this.#findBlocker(waiter)?.backlog?.onOverdue();
+        this.#fail(waiter, TIMED_OUT);
+      } else {
+        const blocker = this.#tryRelease(waiter, groups);
+        if (blocker === null) continue;
+        if (now - waiter.queuedAt >= BACKLOG_GRACE_MS) blocker.backlog?.onOverdue();
+        write.isLong = waitsForLongCommand(blocker);
+        if (write.isLong && !wasLong) routed.onLong?.();
       }
-      // The labels matter only to other waiting writes of the same client.
-      if (client.waitingCount === 1) continue;
-      const labels = own ?? new Set<string>();
-      for (const label of writeSet.labels) labels.add(label);
-      held.set(client, labels);
     }
     for (const { waiters } of groups.values()) this.#routeGroup(waiters);
     if (this.#waiters.size > 0) this.#checkLater();
   }
 
-  #failIfOverdueOrUnsafe(waiter: Waiter, now: MonoMs): boolean {
-    const { client, routed } = waiter.write;
-    // A pop for a client that has left would remove an element that no client receives.
-    const wouldLoseElement = client.hasLeft && isBlockingPop(routed.work);
-    if (!wouldLoseElement && now < routed.deadline) return false;
-    if (!wouldLoseElement) this.#findBlocker(waiter)?.backlog?.onOverdue();
+  #fail(waiter: Waiter, error: RkvError): void {
     this.#dequeue(waiter);
-    this.#finish(waiter.write, wouldLoseElement ? DROPPED : TIMED_OUT);
-    return true;
+    this.#finish(waiter.write, error);
   }
 
-  /** Routes the write or adds it to one of `groups`, or else returns the client that it waits for. */
-  #tryRelease(waiter: Waiter, groups: Map<string, Group>): Client | null {
+  /** Routes the write or adds it to one of `groups`, or else returns the claim that it waits for. */
+  #tryRelease(waiter: Waiter, groups: Map<string, Group>): Claim | null {
     const label = this.#groupLabel(waiter);
     let group = label === null ? undefined : (groups.get(label) ?? new Group());
     if (group?.waiters.length && !group.accepts(waiter.write.routed)) group = undefined;
@@ -366,10 +351,10 @@ export class WriteFence {
   }
 
   /** Only writes that compete for a key share a group. Others must not depend on each other's shards. */
-  #groupLabel({ write, writeSet, mayJoinGroup }: Waiter): string | null {
-    if (!mayJoinGroup || !write.client.hasLeft || write.client.writes.size > 1) return null;
+  #groupLabel({ write, client, writeSet, mayJoinGroup }: Waiter): string | null {
+    if (!mayJoinGroup || write.claim === null || client.writes.size > 1) return null;
     for (const label of writeSet.conflicts)
-      if ((this.#claims.get(label)?.size ?? 0) > 1) return label;
+      if (this.#claims.find([label], (claim) => claim.client !== client)) return label;
     return null;
   }
 
@@ -411,7 +396,7 @@ export class WriteFence {
       else {
         // Gives back the time spent in the group, which may have waited for another member's shard.
         routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
-        this.#enqueue({ ...waiter, mayJoinGroup, checkedAt: now });
+        this.#enqueue(this.#toWaiter(waiter.write, mayJoinGroup));
       }
     }
     this.#checkSoon();
@@ -419,8 +404,7 @@ export class WriteFence {
 
   #finish(write: Write, response: RoutedResponse): void {
     write.client.writes.delete(write);
-    write.client.longWrites.delete(write);
+    this.#endClaim(write.claim);
     write.done(response);
-    this.#releaseIfFinished(write.client);
   }
 }

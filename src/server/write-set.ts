@@ -12,10 +12,16 @@
 import { DEFAULT_USER } from '../api/users.js';
 import { toByteKey } from '../common/bytes.js';
 import { mapKey } from '../common/map-key.js';
-import { type CommandRequest, commandsOf, type Request } from '../kv/request.js';
+import {
+  type CommandRequest,
+  commandsOf,
+  type GroupMember,
+  membersOf,
+  type Request,
+} from '../kv/request.js';
 import { keySlot } from '../shard/slot.js';
 
-/** Listing keys is not time-sliced. Beyond this many, they count as unknown. */
+/** Listing keys is not time-sliced. If one command or transaction has more, they count as unknown. */
 const MAX_KEYS = 16 * 1024;
 const OPENING_BRACE = 0x7b;
 /** How much of a key or an argument, and how many arguments of a script, are searched for prefixes. */
@@ -60,24 +66,33 @@ export class WriteSet {
     this.#userScope = `user:${user}`;
   }
 
-  /** @param request - Null stands for writes to unknown keys. */
+  /** Whether adding further requests would block the event loop for too long. */
+  get isFull(): boolean {
+    return this.#keyCount > MAX_KEYS;
+  }
+
+  /** @param request - Null stands for a write to unknown keys. */
   add(request: Request | null): this {
     if (request === null) this.#addUnknownKeys();
-    else {
-      for (const command of commandsOf(request)) {
-        if (this.#keyCount > MAX_KEYS) break;
-        if (command.isWrite) this.#addCommand(command);
-      }
-    }
+    else for (const member of membersOf(request)) this.#addMember(member);
     return this;
+  }
+
+  #addMember(member: GroupMember): void {
+    const maxKeyCount = this.#keyCount + MAX_KEYS;
+    for (const command of commandsOf(member)) {
+      if (!command.isWrite) continue;
+      this.#keyCount += command.keyIndexes.length;
+      if (this.#keyCount > maxKeyCount) return void this.#addUnknownKeys();
+      this.#addCommand(command);
+    }
   }
 
   #addCommand({ spec, args, keyIndexes }: CommandRequest): void {
     const isScripting = spec.group === 'scripting';
-    this.#keyCount += keyIndexes.length;
     if (isScripting && !spec.hasUndeclaredKeys) this.#take('scripts');
     else if (spec.plan !== undefined) this.#take('keyspace');
-    else if (keyIndexes.length === 0 || this.#keyCount > MAX_KEYS) this.#addUnknownKeys();
+    else if (keyIndexes.length === 0) this.#addUnknownKeys();
     else {
       this.#enter('keyspace');
       this.#enter(this.#userScope);

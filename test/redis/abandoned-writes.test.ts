@@ -150,3 +150,45 @@ it('stops waiting for a half-closed client that reads no replies', async () => {
   await drain();
   expect(value()).toBe('new');
 });
+
+const repeat = (count: number, text: (i: number) => string): string =>
+  Array.from({ length: count }, (_, i) => text(i)).join('');
+/** Unlike an inline command, this form has no limit on its length. */
+const multibulk = (line: string): string => {
+  const args = line.split(' ');
+  return `*${args.length},${args.map((arg) => `$${arg.length},${arg}`)}`;
+};
+
+describe.each(['address', 'clusterAddress'] as const)('a bystander on the port at %s', (port) => {
+  it.each([
+    ['many reads', 'GET b,'.repeat(60_000)],
+    ['many writes', repeat(20_000, (i) => `SET {f}${i} 1,`)],
+    ['writes with many keys in total', `DEL${' f'.repeat(6000)},`.repeat(4)],
+    ['a huge read', `GET f,${multibulk(`MGET${' b'.repeat(40_000)}`)}`],
+    ['a huge write to one key', `GET f,${multibulk(`RPUSH f${' b'.repeat(40_000)}`)}`],
+    ['a MULTI block without its EXEC', `GET f,MULTI,${'INCR f,'.repeat(40_000)}`],
+  ])('does not wait for a client that left behind %s', async (_, commands) => {
+    const { sendAndClose, overwrite, router, value } = await open(port);
+    await sendAndClose(commands);
+    await overwrite();
+    router.held.at(-1)?.finish();
+    expect(value()).toBe('new');
+  });
+
+  it.each(['SET b old', 'FLUSHALL'])('does not wait for the reads behind %s', async (write) => {
+    const { sendAndClose, overwrite, router, value } = await open(port);
+    await sendAndClose(`${write},${'GET f,'.repeat(100)}`);
+    router.held[0]?.finish();
+    await overwrite();
+    router.held.at(-1)?.finish();
+    expect(value()).toBe('new');
+  });
+
+  it('does not cause the loss of writes that were too many to list', async () => {
+    const { sendAndClose, overwrite, router, drain } = await open(port, { inFlight: 256 });
+    await sendAndClose(`${'INCR f,'.repeat(15_000)}DEL b,INCR f`);
+    await overwrite();
+    await drain();
+    expect(`${router.keyspace.run('get', 'f')}`).toBe('15001');
+  });
+});

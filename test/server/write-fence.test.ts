@@ -195,15 +195,50 @@ it('drops a waiting pop whose client has left', () => {
   expect(held).toEqual([]);
 });
 
-it('drops a write that arrives after its client has left only if it may have been overtaken', () => {
+it('orders a write that arrives after its client has left from its arrival on', () => {
   const { send, router, inFlight } = setUp();
   const requester = { hasLeft: true };
   router.abandon(requester);
-  send('set a new');
-  send('set a dropped', { requester });
+  send('mset c other d other');
   send('set b late', { requester });
   send('set b waiting');
-  expect(inFlight()).toEqual([['new'], ['late']]);
+  expect(inFlight()).toEqual([['other'], ['late']]);
+});
+
+it("ends each claim of a session with its write, while the session's other writes are stuck", () => {
+  const { send, respond, inFlight } = setUp();
+  const { requester } = send('eval s 0');
+  send('set a stuck', { requester }).leave();
+  send('set b other');
+  respond();
+  expect(inFlight()).toEqual([['stuck'], ['other']]);
+});
+
+it('does not wait for the writes that a departed client adds later', () => {
+  const { send, respond, inFlight } = setUp();
+  const requester = { hasLeft: true };
+  send('set a 1', { requester });
+  send('set a other');
+  send('set a 2', { requester });
+  respond();
+  expect(inFlight()).toContainEqual(['other']);
+});
+
+it('reports an overdue backlog in time for the waiting write to run', () => {
+  const { send, router, clock, inFlight } = setUp();
+  const requester = { hasLeft: true };
+  const onOverdue = () => router.abandon(requester);
+  router.abandon(requester, {
+    user: undefined,
+    isRouted: false,
+    listWrites: () => [null],
+    onOverdue,
+  });
+  send('set a 1', { deadline: (clock.monotonic() + 5000) as MonoMs });
+  clock.advance(900);
+  expect(inFlight()).toEqual([]);
+  clock.advance(200);
+  expect(inFlight()).toEqual([['1']]);
 });
 
 it("orders a connection's write after one that it has given up on", () => {

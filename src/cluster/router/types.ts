@@ -29,15 +29,15 @@ export interface Requester {
   readonly isPatient?: boolean;
 }
 
-/** The requests that a client sent before it left, and that its connection has yet to finish. */
+/** The writes that a client sent before it left, and that its connection has yet to finish. */
 export interface Backlog {
   /** As in `Routed.user`. */
   readonly user: string | undefined;
-  /** Whether all of the remaining writes have been passed to the router. */
+  /** Whether all of the listed writes have been passed to the router. */
   readonly isRouted: boolean;
-  /** Null stands for requests that are too many or too large to list. */
-  requests(): Iterable<Request | null>;
-  /** Called when another client's write has timed out waiting for the backlog. */
+  /** Lists the first several thousand, in order. Null stands for a write with too many keys to list. */
+  listWrites(): Iterable<Request | null>;
+  /** Called, repeatedly, once another client's write has waited too long for the backlog. */
   onOverdue(): void;
 }
 
