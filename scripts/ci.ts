@@ -4,15 +4,17 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { delimiter, join, relative } from 'node:path';
 import type { JsonTestResults } from 'vitest/node';
 import { exitWithUsage } from './lib/options.js';
 
 const REPORTERS = ['default', 'json', './test/support/failure-reporter.ts'];
+const SLOWEST_FILES = 20;
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
 const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
+const fileTimes: { readonly path: string; readonly seconds: number }[] = [];
 
 function npmRun(script: string, ...args: string[]): boolean {
   const label = `${script} (Node.js ${execFileSync('node', ['--version']).toString().trim()})`;
@@ -26,10 +28,12 @@ for (const check of ['check:types', 'check:lint', 'check:unused']) {
   totals[npmRun(check) ? 'passed' : 'failed'] += 1;
 }
 
-function runTier(tier: string): void {
+/** @param filters - Run only the files whose path contains one of these. */
+function runTier(tier: string, ...filters: string[]): void {
   const path = join(mkdtempSync(join(reportDir, 'report-')), 'results.json');
   const ok = npmRun(
     tier,
+    ...filters,
     ...REPORTERS.map((name) => `--reporter=${name}`),
     `--outputFile.json=${path}`,
   );
@@ -42,13 +46,19 @@ function runTier(tier: string): void {
   // An import error or an unhandled rejection fails the run without failing any test.
   totals.failed += Math.max(report.numFailedTests, ok ? 0 : 1);
   totals.skipped += report.numPendingTests + report.numTodoTests;
+  for (const { name, startTime, endTime } of report.testResults)
+    fileTimes.push({ path: relative('.', name), seconds: (endTime - startTime) / 1000 });
 }
 
-runTier('test');
+runTier('test', 'smoke.test.ts');
 process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
 runTier('test');
 runTier('test:integration');
 
+console.log('Slowest files:');
+fileTimes.sort((a, b) => b.seconds - a.seconds);
+for (const { path, seconds } of fileTimes.slice(0, SLOWEST_FILES))
+  console.log(`${seconds.toFixed(0).padStart(5)} s  ${path}`);
 for (const script of failedScripts) console.log(`Failed: npm run ${script}`);
 const skipped = totals.skipped > 0 ? `, ${totals.skipped} skipped` : '';
 console.log(`${totals.passed} passed, ${totals.failed} failed${skipped}`);
