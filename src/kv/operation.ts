@@ -208,6 +208,8 @@ export type Operation =
 export interface OperationResults {
   lock: {
     readonly logTime: EpochMs;
+    /** Set if the leader's free disk space is below the reserve. */
+    readonly isDiskLow?: true;
     readonly grant: {
       readonly token: string;
       /** The shard's revision. */
@@ -292,12 +294,6 @@ export const isTxnOperation = ({ kind }: ShardWork): boolean =>
 
 export const isWriteWork = (work: ShardWork): boolean =>
   isRequest(work) ? work.isWrite : IS_WRITE[work.kind];
-
-/** Whether a nearly full disk rejects the write. */
-export const growsData = (work: ShardWork): boolean =>
-  'growsData' in work
-    ? work.growsData
-    : work.kind === 'restore-start' || work.kind === 'restore-load';
 
 /** The buckets of work that addresses a range of them instead of keys. */
 export const bucketRange = (work: ShardWork): BucketRange | undefined =>

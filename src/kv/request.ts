@@ -40,7 +40,7 @@ export type GroupMember = CommandRequest | BatchRequest | OnceRequest;
 interface Summary {
   /** Whether the request goes through the log. */
   readonly isWrite: boolean;
-  /** Whether a nearly full disk rejects the request. */
+  /** Whether the request may add data, for which a nearly full disk rejects it. See growth.ts. */
   readonly growsData: boolean;
   /** The size that counts against `MAX_REQUEST_BYTES`. */
   readonly bytes: number;

@@ -46,6 +46,10 @@ export function openTree(
   return { tree, header };
 }
 
+/** See `TreeStats.bytes`. */
+export const treeBytes = (header: Uint8Array, { root }: TreeChange): number =>
+  TREE_STATS_BYTES + header.length + root.bytes + CELL_OVERHEAD_BYTES * root.count;
+
 /**
  * @param source - Must show the state before the write's batch.
  * @param known - The outcome of the edits, if they have been made on this state already.
@@ -61,7 +65,7 @@ export function toTreeResult(
   const { root } = change;
   const stats = {
     id: base.kind === 'new' ? base.id : treeIdOf(source, base.ref),
-    bytes: TREE_STATS_BYTES + header.length + root.bytes + CELL_OVERHEAD_BYTES * root.count,
+    bytes: treeBytes(header, change),
     nextElementExpiry,
     stringLength,
     hasPages: root.nextPageId > 0,

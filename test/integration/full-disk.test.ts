@@ -12,6 +12,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { RespClient } from '../redis/support/resp-client.js';
 import { skipUnlessCi } from '../support/dependencies.js';
 import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
 import { connectToCluster } from './writers.js';
@@ -180,11 +181,12 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
   timeout: 90_000,
 }, async (test) => {
   if (skipReason !== null) return test.skip(skipReason);
-  const { name } = await sandbox.up(['--data-dir', disk]);
+  const { name, nodes } = await sandbox.up(['--data-dir', disk]);
   const rkv = (...args: string[]) => sandbox.rkv([...args, '--cluster', name]);
   const allNodesWarning =
     /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n(dashboard: .*\n)?$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
+  expect(await rkv('set', 'lock', 'v')).toMatchObject({ code: 0 });
   // Stay below the reserve of 256 MiB even after three ballasts of 32 MiB are released.
   await fillUntil(140 * MIB);
   const full = await waitFor('growth to be refused', async () => {
@@ -192,6 +194,13 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
     return result.code === 5 && result;
   });
   expect(full.stderr).toMatch(/disk space of node [123] is below/);
+  const redis = await RespClient.connect(nodes[0]!.addresses.redis!);
+  const scripts = ["'set', 'more', 'v'", "'del', 'lock'", "'set', 'lock', 'v'", "'get', 'k'"];
+  const replies = await redis
+    .pipeline(scripts.map((call) => ['EVAL', `return redis.call(${call})`, '0']))
+    .finally(() => redis.close());
+  const refused = expect.stringMatching(/^-OOM/);
+  expect(replies).toEqual([refused, 1, refused, 'v']);
   expect(await rkv('cluster', 'down')).toMatchObject({ code: 0 });
 
   expect(await rkv('cluster', 'up', '-d', '--data-dir', disk)).toMatchObject({

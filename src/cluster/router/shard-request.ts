@@ -489,7 +489,12 @@ export class ShardRequest {
     } else if (code === 'OVERLOADED' && this.#mayReturnToLocalReplica) {
       this.#localTry = this.#tries + 1;
       this.#retry();
-    } else this.#finish(code === 'FULL' ? this.#diskFullError() : new RkvError(code, message));
+    } else
+      this.#finish(
+        code === 'FULL'
+          ? diskFullError(this.#context.routing, this.#bucket)
+          : new RkvError(code, message),
+      );
   }
 
   get #mayReturnToLocalReplica(): boolean {
@@ -499,16 +504,6 @@ export class ShardRequest {
     return (
       this.#access === 'read' && wasForwarded && route !== null && routing.isReadable(route.group)
     );
-  }
-
-  /** Names the node whose disk is full, since the others may have plenty of space. */
-  #diskFullError(): RkvError {
-    const { routing } = this.#context;
-    const route = routing.route(this.#bucket);
-    const leader = route === null ? null : routing.leader(route.group);
-    if (route === null || leader === null) return new RkvError('FULL', ERRORS.FULL.help);
-    const message = `free disk space of node ${leader} is below the reserve`;
-    return new RkvError('FULL', message, { shard: route.group, hint: 'rkv status' });
   }
 
   #deadlineError(): RkvError {
@@ -552,4 +547,13 @@ export class ShardRequest {
     this.#end();
     this.#done(response);
   }
+}
+
+/** Names the node whose disk is full, since the others may have plenty of space. */
+export function diskFullError(routing: Routing, bucket: number): RkvError {
+  const route = routing.route(bucket);
+  const leader = route === null ? null : routing.leader(route.group);
+  if (route === null || leader === null) return new RkvError('FULL', ERRORS.FULL.help);
+  const message = `free disk space of node ${leader} is below the reserve`;
+  return new RkvError('FULL', message, { shard: route.group, hint: 'rkv status' });
 }

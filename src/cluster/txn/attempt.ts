@@ -27,6 +27,12 @@ import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { fenceRole } from '../../kv/evaluation/fence.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
+import {
+  DISK_REPORT_CLUSTER_VERSION,
+  type Growth,
+  isJudgedByWrites,
+  isNetGrowth,
+} from '../../kv/growth.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
 import type {
@@ -62,7 +68,7 @@ import {
   type SendOptions,
 } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/routing-table.js';
-import { BUSY, UNCONFIRMED } from '../router/shard-request.js';
+import { BUSY, diskFullError, UNCONFIRMED } from '../router/shard-request.js';
 import { AttemptClock, type RerunReason, type Staging } from './attempt-clock.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
@@ -130,6 +136,10 @@ export class Attempt {
   readonly #fenceRole: FenceRole;
   /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
   readonly #ignoresExpiry: boolean;
+  /** Whether `checkGrowth` decides about a nearly full disk. Otherwise the shards do, when they lock. */
+  readonly #isJudgedByWrites: boolean;
+  /** The locked buckets whose leaders are low on disk space. Null if there are none. */
+  #lowSpaceBuckets: Set<number> | null = null;
   readonly #staging: Staging = 'none';
   readonly #clock: AttemptClock;
   readonly #buckets = new Map<number, BucketState>();
@@ -155,6 +165,9 @@ export class Attempt {
     this.#isLong = kind === 'worker';
     this.#fenceRole = fenceRole(txn.request.work);
     this.#ignoresExpiry = isImportBatch(txn.request.work);
+    this.#isJudgedByWrites =
+      deps.routing.clusterVersion() >= DISK_REPORT_CLUSTER_VERSION &&
+      isJudgedByWrites(txn.request.work);
     const takesLocks = kind !== 'local-read' && kind !== 'read';
     if (takesLocks) {
       this.#staging = this.#chooseStaging();
@@ -242,6 +255,19 @@ export class Attempt {
   /** Extends the lease of the buckets' grants, and updates their log times. */
   async renew(buckets: Iterable<number> = this.#buckets.keys()): Promise<void> {
     await this.#lockOrRead([], 'reread', [...buckets]);
+  }
+
+  /**
+   * Fails the attempt with `FULL` if its scripts add more than they free in the shards that are low on
+   * disk space. Call it before any write is staged or prepared.
+   */
+  checkGrowth(measure: () => Growth): void {
+    const low = this.#lowSpaceBuckets;
+    if (low === null || !this.#isJudgedByWrites) return;
+    const growth = measure().filter(([bucket]) => low.has(bucket));
+    if (!isNetGrowth(growth)) return;
+    const [bucket] = must(growth[0], 'a written bucket');
+    this.fail({ kind: 'failed', error: diskFullError(this.#deps.routing, bucket) });
   }
 
   /** Logs chunks in buckets that are locked. */
@@ -572,7 +598,7 @@ export class Attempt {
     const waits =
       access === 'acquire' &&
       (this.#isLong || (isContended && this.#initialKeysAcquiredAt === null));
-    const growsData = access === 'acquire' && request.work.growsData;
+    const growsData = access === 'acquire' && request.work.growsData && !this.#isJudgedByWrites;
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     const waiting = { waits, waitingSince, maxWaitMs };
     // `writer` is the default, and is not sent.
@@ -583,6 +609,10 @@ export class Attempt {
   /** Records one shard's answer to a lock. Returns a result per item, or none after a conflict. */
   #onLocked(answer: OperationResults['lock'], items: readonly LockItem[], access: Access) {
     const { logTime, grant } = answer;
+    if (answer.isDiskLow) {
+      this.#lowSpaceBuckets ??= new Set();
+      for (const { bucket } of items) this.#lowSpaceBuckets.add(bucket);
+    }
     if (grant === null) this.fail(CONFLICT);
     else for (const { bucket } of items) this.#updateBucket(bucket, grant.token, logTime);
     if (grant !== null && access === 'acquire')

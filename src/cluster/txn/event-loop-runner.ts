@@ -10,6 +10,7 @@ import { replyBytes, toRecorded } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import { measureGrowth } from '../../kv/growth.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { mutationBytes } from '../../kv/handler/source.js';
 import { INLINE_VALUE_BYTES } from '../../kv/participant/remote-reads.js';
@@ -129,6 +130,7 @@ export class EventLoopRunner {
 
   async #commit(execution: Execution | null): Promise<Outcome> {
     const attempt = this.#attempt;
+    attempt.checkGrowth(() => measureGrowth(this.#source, execution?.writes[0]));
     await attempt.awaitLogTimes();
     if (execution === null || attempt.failure !== null) void attempt.abort();
     else if (attempt.lockMode !== null)

@@ -25,6 +25,7 @@ import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
+import { isJudgedByWrites, isNetGrowth, measureGrowth } from '../growth.js';
 import {
   completed,
   isRequest,
@@ -92,10 +93,13 @@ export type Evaluation =
   | Completed
   | Blocked
   | { readonly kind: 'busy' }
+  | typeof DISK_FULL
   | Exclude<Interruption, { kind: 'needs-time' | 'locked' }>;
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
+/** Reported at once, since the log may have no room for the entry that other outcomes wait for. */
+const DISK_FULL = { kind: 'refused', code: 'FULL' } as const;
 const PAUSED: Blocked = { kind: 'blocked', lock: null, wants: NO_LOCKS };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
@@ -338,6 +342,10 @@ export class Evaluator {
       return blockedOnKey(this.#locks, handled.locks[0], handled.ref, request);
     if (handled.kind !== 'ran') return handled as Evaluation;
     const { result, writes } = handled;
+    if (source.isDiskLow && isJudgedByWrites(request)) {
+      source.blockOnReads();
+      if (isNetGrowth(measureGrowth(source, writes[0]))) return DISK_FULL;
+    }
     const stored = toStoredResult(request, result);
     const reply = toRecorded(stored);
     if (!this.#hasRoomForReply(requestId, reply, source.now)) return this.#sessionsFull();
@@ -406,9 +414,12 @@ export class Evaluator {
         if (planned.kind !== 'effects') return planned;
         // A range is scanned in the applied state, which must first catch up with the proposed one.
         const needsLog = planned.result.grant !== null && ranges.length > 0;
-        return needsLog
-          ? this.#acceptEffects(source, planned)
-          : completed(operation, planned.result);
+        const { isDiskLow } = source;
+        const answer = completed(
+          operation,
+          isDiskLow ? { ...planned.result, isDiskLow } : planned.result,
+        );
+        return needsLog ? this.#acceptEffects(source, planned, answer) : answer;
       }
       case 'stage':
         return this.#acceptEffects(source, participant.stage(operation));

@@ -76,6 +76,8 @@ export interface RunContext {
   readonly clusterVersion?: number;
   /** Default: `SHORT_BUDGET`. */
   readonly budget?: Budget | undefined;
+  /** For a write: whether free disk space is below the reserve. */
+  readonly isDiskLow?: boolean;
   /** For a read: log time has been advanced for it, and alone decides what has expired. */
   readonly logTimeSynced?: boolean;
 }
@@ -100,6 +102,7 @@ export class ShardSource implements TxnSource {
   wallOffsetMs = 0;
   keyspaceEvents = 0;
   clusterVersion = 0;
+  isDiskLow = false;
   revision = 0 as Revision;
   /** The keys to load for an operation if blocking reads are too slow. A request declares its own. */
   keysToLoad: readonly KeyRef[] = [];
@@ -152,6 +155,7 @@ export class ShardSource implements TxnSource {
     this.wallOffsetMs = time.wallOffsetMs;
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
     this.clusterVersion = time.clusterVersion ?? 0;
+    this.isDiskLow = time.isDiskLow === true;
     this.revision = revision as Revision;
     this.#logTimeSynced = time.logTimeSynced === true;
     this.#budget = time.budget ?? SHORT_BUDGET;

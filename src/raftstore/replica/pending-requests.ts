@@ -5,12 +5,8 @@
 
 import type { MonoMs } from '../../common/time.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
-import {
-  growsData,
-  isRequest,
-  type OperationOf,
-  type OperationResults,
-} from '../../kv/operation.js';
+import { needsDiskSpace } from '../../kv/growth.js';
+import { isRequest, type OperationOf, type OperationResults } from '../../kv/operation.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import type { EntryCache } from './entry-cache.js';
@@ -60,7 +56,7 @@ export class PendingRequests {
       pending.done({ kind: 'moved' });
       return;
     }
-    if (this.#context.health.diskSpaceLow && growsData(pending.work)) {
+    if (this.#context.health.diskSpaceLow && needsDiskSpace(pending.work)) {
       pending.done({ kind: 'refused', code: 'FULL' });
       return;
     }
@@ -93,7 +89,7 @@ export class PendingRequests {
   lockNow(lock: OperationOf<'lock'>): LocalLock | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
-    if (this.#context.health.diskSpaceLow && lock.growsData) return null;
+    if (this.#context.health.diskSpaceLow && needsDiskSpace(lock)) return null;
     const result = this.#writeQueue(stateMachine).lockNow(lock);
     if (result !== null) this.loadSampler.record(lock);
     return result;

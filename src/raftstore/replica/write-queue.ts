@@ -268,6 +268,7 @@ export class WriteQueue {
       keyspaceEvents: this.#context.keyspaceEvents(),
       clusterVersion: this.#context.clusterVersion(),
       budget: this.#context.limits.budget,
+      isDiskLow: this.#context.health.diskSpaceLow,
     };
   }
 

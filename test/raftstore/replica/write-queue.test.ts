@@ -54,6 +54,7 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
     clusterClock: { now: () => at(driver.time), wallOffsetMs: 0 },
     keyspaceEvents: () => 0,
     clusterVersion: () => Infinity,
+    health: { diskSpaceLow: false },
   };
   const replica = { raft: { status: () => ({ lastIndex: 0 }) }, wake: () => undefined };
   const queue = new WriteQueue(

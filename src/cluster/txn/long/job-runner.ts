@@ -34,6 +34,7 @@ import {
 import { must } from '../../../common/assert.js';
 import { runToEnd } from '../../../common/steps.js';
 import { encodeReply, writeResult } from '../../../kv/entry/reply.js';
+import { type Growth, measureGrowth } from '../../../kv/growth.js';
 import { type Budget, OVER_BUDGET } from '../../../kv/handler/budget.js';
 import type { Execution } from '../../../kv/handler/execute.js';
 import { ReplyStream, STREAMED } from '../../../kv/handler/reply-stream.js';
@@ -177,11 +178,11 @@ class RunningJob implements Budget {
   sendOutput({ result, writes }: Execution): void {
     // A job runs a single request, never a group, so it has one result and one list of mutations.
     const mutations = writes[0] ?? [];
-    this.#sendResult(result as SingleResult, mutations.length > 0);
+    this.#sendResult(result as SingleResult, measureGrowth(this.source, mutations));
     if (this.#job.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
   }
 
-  #sendResult(original: SingleResult, hasWrites: boolean): void {
+  #sendResult(original: SingleResult, growth: Growth): void {
     const result = { ...original };
     // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
     if (this.#job.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
@@ -195,7 +196,7 @@ class RunningJob implements Budget {
     const out = new ByteWriter(Buffer.allocUnsafeSlow(bytes + RESULT_FRAMING_BYTES));
     writeResult(out, result);
     const encoded = out.finish();
-    this.#call({ kind: 'output', encoded, bytes, itemCount, isStreamed, hasWrites });
+    this.#call({ kind: 'output', encoded, bytes, itemCount, isStreamed, growth });
   }
 
   #sendChunks(mutations: readonly Mutation[]): void {

@@ -7,6 +7,7 @@
 
 import type { ErrorReply } from '../../../api/reply.js';
 import { readValue, writeValue } from '../../../kv/entry/value.js';
+import type { Growth } from '../../../kv/growth.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
@@ -38,7 +39,8 @@ export interface Output {
   /** As measured by `replyBytes`. */
   readonly bytes: number;
   readonly itemCount: number;
-  readonly hasWrites: boolean;
+  /** Empty if the handler has written nothing. */
+  readonly growth: Growth;
   /** Whether the parts that were sent replace the result's reply. */
   readonly isStreamed: boolean;
 }

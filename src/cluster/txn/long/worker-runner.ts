@@ -173,7 +173,7 @@ export class WorkerRunner {
         this.#workerBytes = call.bytes;
       } else if (call.kind === 'stop') command.stop(call.error);
       else if (call.kind === 'out-of-memory') this.#onOutOfMemory(attempt, call.bytes);
-      else if (call.kind === 'output') output = this.#onOutput(call, job);
+      else if (call.kind === 'output') output = this.#onOutput(attempt, call, job);
       else if (call.kind === 'part') await this.#writePart(attempt, call);
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
@@ -222,7 +222,7 @@ export class WorkerRunner {
       return attempt.failure;
     }
     command.phase = 'committing';
-    const { hasWrites } = output as Output;
+    const hasWrites = (output as Output).growth.length > 0;
     return attempt.prepare({ result: result as Result, writes: [] }, hasWrites, deadline());
   }
 
@@ -257,7 +257,8 @@ export class WorkerRunner {
     }
   }
 
-  #onOutput(output: Output, { logsIntent }: Job): Output {
+  #onOutput(attempt: Attempt, output: Output, { logsIntent }: Job): Output {
+    attempt.checkGrowth(() => output.growth);
     this.#deps.longCommands.checkHeap(this.#command, output.itemCount * ITEM_HEAP_BYTES);
     if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
       this.#command.stop(REPLY_NOT_STORABLE);

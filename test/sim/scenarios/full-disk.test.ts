@@ -1,0 +1,107 @@
+/** Below the disk reserve, a script runs unless its writes grow the data. */
+
+import { describe, expect, it, vi } from 'vitest';
+import { RkvError } from '../../../src/api/errors.js';
+import { isErrorReply } from '../../../src/api/reply.js';
+import type { Command } from '../../../src/api/request.js';
+import { buildExec } from '../workload/operation.js';
+import { command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+const RESERVE_BYTES = 64 * 1024 * 1024;
+const options = { balanceMs: 0, diskReserveBytes: RESERVE_BYTES };
+const UNLOCK = "if redis.call('get', 'a') == 'token' then redis.call('del', 'a') end";
+const LONG_LOOP = 'for i = 1, 3e6 do end';
+
+/** Translates `del a, set b 1` to Lua. With four shards, the keys `a` to `d` are in different ones. */
+const calls = (lines: string): string =>
+  lines
+    .split(', ')
+    .map((line) => `redis.pcall('${line.replaceAll(' ', "', '")}')`)
+    .join(' ');
+
+async function fillDisks(scenario: Scenario, nodes = scenario.cluster.nodes): Promise<void> {
+  for (const { disk } of nodes) disk.faults.freeBytes = RESERVE_BYTES / 2;
+  await scenario.until('the disks are low', () =>
+    nodes.every(({ running }) => running?.raftStore?.health.diskSpaceLow),
+  );
+}
+
+/** Sends the request once. Returns the code of its error, or `ran`. */
+async function outcome(scenario: Scenario, request: Command, node = 1): Promise<string> {
+  const attempt = scenario.send(request, scenario.node(node));
+  await scenario.until('the reply arrives', () => attempt.reply !== undefined);
+  const { reply = null } = attempt;
+  return reply instanceof RkvError || isErrorReply(reply) ? reply.code : 'ran';
+}
+
+const STEPS = [
+  [calls('llen b, get a'), 'ran'],
+  [calls('pexpire a 600000, pexpire d 600000'), 'ran'],
+  [calls('set a token px 600000'), 'ran'],
+  [calls('set new '), 'FULL'],
+  [calls('append a x'), 'FULL'],
+  [calls('rpush b '), 'FULL'],
+  [calls(`del a, set new ${'x'.repeat(100)}`), 'FULL'],
+  [calls(`set d ${'y'.repeat(5000)}`), 'FULL'],
+  [calls('set new 1, del new'), 'ran'],
+  [calls('lpop b'), 'ran'],
+  [calls('del d, xadd c * event removed'), 'ran'],
+  [UNLOCK, 'ran'],
+] as const;
+
+const LIBRARY = `#!lua name=steps\n${STEPS.map(
+  ([code], i) => `redis.register_function('step${i}', function() ${code} end)`,
+).join('\n')}`;
+const script = (code: string): Command => command('eval', code, '1', 'a');
+
+describe.each([1, 4])('with %i shards', (shards) => {
+  it.each<[string, (code: string, step: number) => Command]>([
+    ['a script', script],
+    ['a function', (_, step) => command('fcall', `step${step}`, '1', 'a')],
+    ['a script in MULTI', (code) => buildExec([command('llen', 'b'), script(code)])],
+    ['a long script', (code) => script(`${code} ${LONG_LOOP}`)],
+  ])('judges %s by its writes', async (_, toRequest) => {
+    const scenario = await Scenario.open({ options: { ...options, shards } });
+    await scenario.execute(command('function|load', LIBRARY));
+    await scenario.execute(command('mset', 'a', 'token', 'd', 'x'.repeat(5000)));
+    await scenario.execute(command('rpush', 'b', '1', '2', '3'));
+    await fillDisks(scenario);
+    for (const [i, [code, expected]] of STEPS.entries()) {
+      expect(await scenario.get('a')).toBe('token');
+      expect(await outcome(scenario, toRequest(code, i), 1 + (i % 3)), `step ${i}`).toBe(expected);
+    }
+    expect(await scenario.execute(command('exists', 'a', 'd', 'new'))).toBe('0');
+    expect(await scenario.execute(command('lrange', 'b', '0', '-1'))).toBe('2,3');
+  });
+});
+
+it('counts only the writes to shards that are low on space', async () => {
+  const scenario = await Scenario.open({ replicas: 1, options: { ...options, shards: 4 } });
+  const value = 'x'.repeat(500);
+  await scenario.set('c', value);
+  expect(scenario.leader(1)).not.toBe(scenario.leader(2));
+  await fillDisks(scenario, [scenario.leader(1)!]);
+  expect(await outcome(scenario, script(calls('del c, set b 1')))).toBe('FULL');
+  expect(await outcome(scenario, script(calls(`get b, append c ${value}`)))).toBe('ran');
+});
+
+it('runs allow-oom scripts, retries and repeated loads, but no plain write beside a script', async () => {
+  const scenario = await Scenario.open({ options });
+  const node = scenario.node(1);
+  const push = script("return redis.call('rpush', 'a', 'x')");
+  const requestId = scenario.nextRequestId();
+  await scenario.execute(push, node, requestId);
+  await scenario.execute(command('script|load', UNLOCK));
+  await fillDisks(scenario);
+  expect(await scenario.awaitReply(scenario.send(push, node, requestId))).toBe('1');
+  for (const [request, expected] of [
+    [script(`#!lua flags=allow-oom\n${calls('set b 1')}`), 'ran'],
+    [command('script|load', UNLOCK), 'ran'],
+    [command('script|load', 'return 1'), 'FULL'],
+    [buildExec([script(calls('del a')), command('set', 'b', '2')]), 'FULL'],
+  ] as const)
+    expect(await outcome(scenario, request)).toBe(expected);
+});
