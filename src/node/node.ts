@@ -206,8 +206,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const routing = createRouting(cluster, context.metrics.transactions, randomBytes);
   const scheduler = new RequestScheduler(clock);
-  const livePeers = () => [...link.connected.keys()].filter(routing.alive);
-  const pubsub = new PubSub(messenger, livePeers, scheduler, memory);
+  const connectedPeers = () => [...link.connected.keys()];
+  const livePeers = () => connectedPeers().filter(routing.alive);
+  const pubsub = new PubSub(
+    { ...cluster, messenger, connectedPeers, livePeers },
+    scheduler,
+    memory,
+  );
+  link.onPeerDisconnected = (peer) => pubsub.presence.onPeerDown(peer);
   raftStore.expiry.publishTo((message) => pubsub.publish(message));
   const longCommands = new LongCommands(
     clock,
@@ -316,6 +322,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     startHttpServer,
   });
   local.diskSpace.onReady();
+  const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
   const scrubber = startScrubber(context, raftStore, storage.state);
   const delayChecks = delayMonitor.start();
@@ -347,6 +354,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       // Client requests finish before the WAL and the store close.
       const services = [watches, watch, ...servers, blocking, keyChanges, accessControl, backup];
       await Promise.all(services.map((service) => service.close()));
+      announcer.stop();
       raftStore.stop();
       await transport.close();
       await storage.close();

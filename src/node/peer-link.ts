@@ -26,6 +26,7 @@ export interface PeerLink {
   readonly maxVersions: ReadonlyMap<NodeId, number>;
   /** Called whenever a peer connects. */
   onPeerConnected?: () => void;
+  onPeerDisconnected?: (peer: NodeId) => void;
   /** Serves peer RPCs. Like join requests, they are ignored until their handler is set. */
   messenger?: Messenger;
   onJoin?: (request: unknown) => Promise<unknown>;
@@ -111,6 +112,7 @@ export async function openPeerLink(
     onPeerDown(peer) {
       validator.onPeerDown(peer);
       link.connected.delete(peer);
+      link.onPeerDisconnected?.(peer);
       context.raftStore?.heartbeats.onPeerDown(peer);
     },
     onDropped: (peer, group) => context.raftStore?.heartbeats.onDropped(peer, group),

@@ -49,6 +49,11 @@ export interface ClientControl extends PushTarget {
    * failure closes the connection, since part of the reply may have been sent.
    */
   stream(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+  /**
+   * Sends the output so far, and buffers further output until the promise resolves. The caller must
+   * be a barrier command that awaits the result, so that no reply is streamed meanwhile.
+   */
+  holdOutput(until: Promise<void>): Promise<void>;
   /** @param line - RESP-encoded, and shared by all monitors. */
   sendMonitorLine(line: Buffer): void;
 }

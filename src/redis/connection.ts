@@ -126,8 +126,8 @@ export class Connection implements ClientControl {
   /** The unsent part of large replies. It does not count toward the output limits. */
   #exemptBytes = 0;
   #isWritingInSteps = false;
-  /** While a reply is streamed, pushed messages stay in `#out`. */
-  #isStreaming = false;
+  /** While a reply is streamed, and during `holdOutput`, new output stays in `#out`. */
+  #holdsOutput = false;
   /** Set while a streamed reply waits for the client to read. */
   #onOutputSent: (() => void) | null = null;
   /** Whether parsing is put off, because it has used up its quota or the connection is new. */
@@ -276,7 +276,7 @@ export class Connection implements ClientControl {
   }
 
   async stream(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.#isStreaming = true;
+    this.#holdsOutput = true;
     const out = new ReplyWriter();
     for (const earlier of this.#out.take()) out.reference(earlier);
     try {
@@ -299,7 +299,15 @@ export class Connection implements ClientControl {
     } catch (thrown) {
       if (!this.#isStopped) this.#evict(`cannot read its reply from disk: ${thrown}`);
     }
-    this.#isStreaming = false;
+    this.#holdsOutput = false;
+    this.#scheduleFlush();
+  }
+
+  async holdOutput(until: Promise<void>): Promise<void> {
+    this.#send(this.#out);
+    this.#holdsOutput = true;
+    await until;
+    this.#holdsOutput = false;
     this.#scheduleFlush();
   }
 
@@ -681,7 +689,7 @@ export class Connection implements ClientControl {
   readonly #flush = (): void => {
     this.#flushScheduled = false;
     if (this.#isStopped) return;
-    if (!this.#isStreaming) this.#send(this.#out);
+    if (!this.#holdsOutput) this.#send(this.#out);
     if (!this.#draining || !this.#pipeline.idle || this.#outputBytes > 0) this.resume();
     else if (this.#isSocketClosed) this.#release();
     else if (this.#parser.error !== null && this.client.caller.isAuthenticated) this.#linger();
@@ -756,7 +764,7 @@ export class Connection implements ClientControl {
       socket.write(last, onWritten);
       socket.uncork();
     }
-    if (this.#flushedBytes === 0 && !this.#isStreaming) this.#out.rewind();
+    if (this.#flushedBytes === 0 && !this.#holdsOutput) this.#out.rewind();
   }
 
   #enforceOutputLimit(limitBytes: number): void {

@@ -219,6 +219,8 @@ export interface LocalCall {
   readonly context: RespContext;
   /** Receives a reply that the handler does not return. Inside MULTI, this becomes one element of the EXEC reply. */
   readonly out: ReplyWriter;
+  /** Set if EXEC runs the command. */
+  readonly isInTransaction?: true;
   /** Set if `out` is discarded because of CLIENT REPLY, which does not suppress push messages. */
   readonly pushOut: ReplyWriter | null;
   /** Routes an authorized request with the server's timeout, unless the pipeline has failed. */

@@ -7,6 +7,7 @@
 
 import { LRUCache } from 'lru-cache';
 import { bulk } from '../api/reply.js';
+import { TRACKING_CHANNEL } from '../cluster/pubsub/subscriptions.js';
 import type { KeyChange, KeyChangeListener } from '../cluster/watch/key-change-feed.js';
 import { partitionPoint } from '../common/binary-search.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../common/bytes.js';
@@ -43,7 +44,7 @@ const MAX_HELD = 1024;
 
 const INVALIDATE = bulk('invalidate');
 const MESSAGE = bulk('message');
-const CHANNEL = bulk('__redis__:invalidate');
+const CHANNEL = bulk(TRACKING_CHANNEL);
 const REDIRECT_BROKEN = bulk('tracking-redir-broken');
 
 const prefixId = (prefix: ByteKey): string => `\0p${prefix}`;

@@ -4,12 +4,12 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MAX_REPLY_ELEMENTS } from '../../src/api/limits.js';
 import { bulk } from '../../src/api/reply.js';
 import { Messenger } from '../../src/cluster/peers/messenger.js';
-import { PubSub } from '../../src/cluster/pubsub/pubsub.js';
 import { type SubscriptionKind, Subscriptions } from '../../src/cluster/pubsub/subscriptions.js';
 import { runToEnd, type StepRunner } from '../../src/common/steps.js';
 import { MemoryBudget } from '../../src/memory/budget.js';
 import { ClientSubscriber } from '../../src/redis/subscriber.js';
 import { nodeId } from '../../src/shard/ids.js';
+import { isolatedPubSub } from './support/isolated-pubsub.js';
 import { RespClient } from './support/resp-client.js';
 import { type SlowServer, startSlowServer } from './support/slow-server.js';
 
@@ -107,12 +107,7 @@ describe('subscription memory', () => {
 });
 
 it('refuses to list too many channels, but lists those that match a pattern', async () => {
-  const pubsub = new PubSub(
-    new Messenger(nodeId(1), { call: vi.fn() }),
-    () => [],
-    scheduler,
-    new MemoryBudget(),
-  );
+  const pubsub = isolatedPubSub(new Messenger(nodeId(1), { call: vi.fn() }), scheduler);
   const { subscriber } = connect(pubsub.subscriptions);
   for (const name of numbered(MAX_REPLY_ELEMENTS + 1))
     pubsub.subscriptions.add('channel', name, subscriber);

@@ -1,6 +1,6 @@
 /**
  * Cluster-wide publish/subscribe, outside the Raft log. Each node knows only its own subscribers,
- * and every message is broadcast to the live nodes. Delivery is at most once.
+ * and every message goes to the live nodes that may have any. Delivery is at most once.
  */
 
 import { RkvError } from '../../api/errors.js';
@@ -14,8 +14,10 @@ import { CommandError } from '../../kv/handler/errors.js';
 import type { ChannelId } from '../../kv/handler/source.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { NodeId } from '../../shard/ids.js';
-import type { Messenger, RemoteCall } from '../peers/messenger.js';
+import type { RemoteCall } from '../peers/messenger.js';
+import { type PresenceDeps, SubscriberPresence } from './presence.js';
 import {
+  isTrackingChannel,
   MAX_USER_MATCH_STEPS,
   nameChunks,
   type SubscriptionKind,
@@ -60,6 +62,7 @@ const emptyMessage = (id: ChannelId): ChannelMessage => [
 
 export class PubSub {
   readonly subscriptions: Subscriptions;
+  readonly presence: SubscriberPresence;
   readonly #maxUndeliveredBytes: number;
   readonly #node: NodeId;
   readonly #livePeers: () => readonly NodeId[];
@@ -75,14 +78,10 @@ export class PubSub {
   #undeliveredBytes = 0;
   #lastListing: Promise<unknown> = Promise.resolve();
 
-  /** @param livePeers - Returns the other nodes that are currently reachable. */
-  constructor(
-    messenger: Messenger,
-    livePeers: () => readonly NodeId[],
-    scheduler: StepRunner,
-    memory: MemoryBudget,
-  ) {
+  constructor(deps: PresenceDeps, scheduler: StepRunner, memory: MemoryBudget) {
+    const { messenger, livePeers } = deps;
     this.subscriptions = new Subscriptions(memory);
+    this.presence = new SubscriberPresence(deps, this.subscriptions);
     this.#maxUndeliveredBytes = memory.scaled(MAX_UNDELIVERED_BYTES);
     memory.meter('pubsub', () => this.#undeliveredBytes);
     this.#node = messenger.node;
@@ -114,8 +113,10 @@ export class PubSub {
   async countReceivers(channels: readonly ChannelId[]): Promise<number[]> {
     const exact = channels.filter(isExact).map(channelName);
     const others = channels.filter((id) => !isExact(id));
+    const coversTracking = channels.some((id) => isTrackingChannel('channel', channelName(id)));
+    const nodes = this.#nodes('cluster', coversTracking);
     const askAll = <Request>(call: RemoteCall<Request, number[]>, request: Request) =>
-      Promise.all(this.#nodes('cluster').map((node) => call(node, request, RECEIVERS_TIMEOUT_MS)));
+      Promise.all(nodes.map((node) => call(node, request, RECEIVERS_TIMEOUT_MS)));
     const [ofExact, ofOthers] = await Promise.all([
       exact.length > 0 ? askAll(this.#count, ['channel', exact]) : [],
       others.length > 0 ? askAll(this.#countReceivers, others) : [],
@@ -128,8 +129,11 @@ export class PubSub {
 
   /** Counts the subscribers of each name in one of `nameChunks`. Unreachable nodes are left out. */
   async countSubscribers(request: CountRequest, scope: Scope): Promise<number[]> {
-    const counts = await Promise.all(this.#nodes(scope).map((node) => this.#count(node, request)));
-    return request[1].map((_, i) => sumColumn(counts, i));
+    const [kind, names] = request;
+    const coversTracking = names.some((name) => isTrackingChannel(kind, name));
+    const nodes = this.#nodes(scope, coversTracking);
+    const counts = await Promise.all(nodes.map((node) => this.#count(node, request)));
+    return names.map((_, i) => sumColumn(counts, i));
   }
 
   /**
@@ -140,7 +144,9 @@ export class PubSub {
   listNames(request: ListRequest, scope: Scope): Promise<NameSet> {
     // One at a time, because each can hold every name in memory.
     const listing = this.#lastListing.then(async () => {
-      const lists = await Promise.all(this.#nodes(scope).map((node) => this.#list(node, request)));
+      const [kind] = request;
+      const nodes = this.#nodes(scope, kind === 'channel');
+      const lists = await Promise.all(nodes.map((node) => this.#list(node, request)));
       if (lists.includes(null)) throw LISTING_TOO_LARGE;
       return this.#scheduler.runSteps(union(lists));
     });
@@ -151,8 +157,11 @@ export class PubSub {
     return listing;
   }
 
-  #nodes(scope: Scope): NodeId[] {
-    return [this.#node, ...(scope === 'cluster' ? this.#livePeers() : [])];
+  /** @param coversTracking - Whether the request may concern `TRACKING_CHANNEL`. */
+  #nodes(scope: Scope, coversTracking: boolean): NodeId[] {
+    if (scope === 'node') return [this.#node];
+    const peers = coversTracking ? this.#livePeers() : this.presence.peersWithSubscribers();
+    return [this.#node, ...peers];
   }
 
   *#listLocally([kind, pattern]: ListRequest): Steps<Listing> {
@@ -204,7 +213,8 @@ export class PubSub {
     while (this.#outbox.length > 0) {
       const batch = this.#takeBatch();
       const messages = batch.map(({ message }) => message);
-      const nodes = this.#nodes('cluster');
+      const coversTracking = messages.some(([kind, name]) => isTrackingChannel(kind, name));
+      const nodes = this.#nodes('cluster', coversTracking);
       const responses = await Promise.all(nodes.map((node) => this.#deliver(node, messages)));
       for (const [i, { done }] of batch.entries()) done(sumColumn(responses, i));
     }

@@ -11,6 +11,17 @@ import { type MemoryBudget, UserQuota } from '../../memory/budget.js';
 /** Channels and shard channels are separate namespaces. Patterns match only the former. */
 export type SubscriptionKind = ChannelMessage[0] | 'pattern';
 
+/**
+ * RESP2 tracking clients subscribe to this channel, often on every node, but their own node sends the
+ * invalidations. These subscriptions are not announced, and a PUBLISH to the channel goes to all nodes.
+ */
+export const TRACKING_CHANNEL: ByteKey = '__redis__:invalidate';
+
+export const isTrackingChannel = (kind: SubscriptionKind, name: ByteKey | Uint8Array): boolean =>
+  kind === 'channel' &&
+  name.length === TRACKING_CHANNEL.length &&
+  (typeof name === 'string' ? name : toByteKey(name)) === TRACKING_CHANNEL;
+
 /** Estimated memory of one user's subscriptions on one node. */
 const MAX_USER_SUBSCRIPTION_BYTES = 256 * 1024 * 1024;
 /** Glob steps that one user's patterns may take per message: several hundred milliseconds. */
@@ -78,6 +89,12 @@ export class Subscriptions {
     if (!subscribers?.delete(subscriber) || subscribers.size > 0) return;
     this.#subscribers[kind].delete(name);
     if (kind === 'pattern') this.#matchers.delete(name);
+  }
+
+  /** Whether there is a subscription to anything but `TRACKING_CHANNEL`. */
+  get needsAnnouncement(): boolean {
+    const { channel, shard, pattern } = this.#subscribers;
+    return channel.size + shard.size + pattern.size > (channel.has(TRACKING_CHANNEL) ? 1 : 0);
   }
 
   /** The channels or patterns that have subscribers. */

@@ -2,7 +2,11 @@
 
 import { MAX_KEY_BYTES } from '../../api/limits.js';
 import { bulk } from '../../api/reply.js';
-import { nameChunks, type SubscriptionKind } from '../../cluster/pubsub/subscriptions.js';
+import {
+  isTrackingChannel,
+  nameChunks,
+  type SubscriptionKind,
+} from '../../cluster/pubsub/subscriptions.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { Steps } from '../../common/steps.js';
 import { CHANNEL_TOO_LONG } from '../../kv/commands/publish.js';
@@ -51,6 +55,22 @@ function* subscribe(call: LocalCall, kind: SubscriptionKind): Steps {
   );
 }
 
+/**
+ * Confirms a subscription only once the other nodes send their messages to this one. It takes effect
+ * before that, because clients such as redis-py do not wait for the confirmation.
+ */
+function announceAndSubscribe(call: LocalCall, kind: SubscriptionKind): Promise<void> {
+  const { args, client, context } = call;
+  const run = () => context.scheduler.runSteps(subscribe(call, kind));
+  const isLocal = client.mode === 'sentinel' || args.every((name) => isTrackingChannel(kind, name));
+  const announced = isLocal ? null : context.pubsub.presence.announceSubscriber();
+  if (announced === null) return run();
+  // The reply of EXEC is assembled separately, so messages would overtake it during the wait.
+  if (call.isInTransaction) return announced.then(run);
+  const released = client.control.holdOutput(announced);
+  return run().finally(() => released);
+}
+
 function* unsubscribe(call: LocalCall, kind: SubscriptionKind): Steps {
   const { args, client } = call;
   const names = args.length > 0 ? args : [...(client.subscriber?.names[kind] ?? [])];
@@ -77,7 +97,7 @@ function subscriptionSpecs(kind: SubscriptionKind, since: string, subject: strin
       ...common,
       since,
       summary: `Subscribes to ${subject}.`,
-      handle: (call) => call.context.scheduler.runSteps(subscribe(call, kind)),
+      handle: (call) => announceAndSubscribe(call, kind),
     },
     [`${PREFIXES[kind]}unsubscribe [<name> ...]`]: {
       ...common,

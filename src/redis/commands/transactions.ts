@@ -307,7 +307,7 @@ async function runLocal(call: LocalCall, entry: RegisteredCommand): Promise<numb
     const denial = authorize(client.caller, entry, call.args, null);
     audit(context, client, entry, call.args, null, denial);
     if (denial !== null) throw denial;
-    await runHandler(spec, { ...call, out: writer });
+    await runHandler(spec, { ...call, out: writer, isInTransaction: true });
     const bytes = writer.pendingBytes;
     for (const chunk of writer.take()) out.raw(chunk);
     return bytes;

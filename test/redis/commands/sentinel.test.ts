@@ -61,7 +61,10 @@ it('lists only the nodes with a Sentinel port as sentinels', async () => {
 
 it('shares no channels, clients or pause with the data ports', async () => {
   const { data, sentinel, pubsub } = await setup();
+  const announce = vi.spyOn(pubsub.presence, 'announceSubscriber');
   await sentinel.call('PSUBSCRIBE', '*');
+  expect(announce).not.toHaveBeenCalled();
+  expect(pubsub.subscriptions.needsAnnouncement).toBe(false);
   expect(await pubsub.publish(['channel', bulk('+switch-master'), bulk('forged')])).toBe(0);
   expect(await data.call('CLIENT', 'KILL', 'TYPE', 'pubsub')).toBe(0);
   expect(await data.call('CLIENT', 'PAUSE', '1000')).toBe('+OK');

@@ -8,7 +8,6 @@ import { type Reply, replyBytes } from '../../../src/api/reply.js';
 import type { ReadMode } from '../../../src/api/request.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
-import { PubSub } from '../../../src/cluster/pubsub/pubsub.js';
 import type { RoutedResponse, Router } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { LiveOptions } from '../../../src/config/live-options.js';
@@ -30,6 +29,7 @@ import { WriteFence } from '../../../src/server/write-fence.js';
 import type { NodeId } from '../../../src/shard/ids.js';
 import { longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../server/auth/support.js';
+import { isolatedPubSub } from './isolated-pubsub.js';
 
 const MAX_PREFIX_BYTES = 1024 * 1024;
 
@@ -188,7 +188,7 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
     newSession: randomUUID,
   };
   return {
-    pubsub: new PubSub(messenger, () => [], new RequestScheduler(systemClock), new MemoryBudget()),
+    pubsub: isolatedPubSub(messenger, new RequestScheduler(systemClock)),
     blocking: new BlockingService({
       clock: systemClock,
       messenger,

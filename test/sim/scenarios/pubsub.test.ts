@@ -1,0 +1,236 @@
+/** Publishers wait only for nodes that may have subscribers, and a confirmed subscriber misses nothing. */
+import { describe, expect, it, vi } from 'vitest';
+import type { Mode } from '../../../src/redis/client.js';
+import { encodeCommand } from '../../redis/support/encode-command.js';
+import { type Plain, plain } from '../../redis/support/resp-client.js';
+import { openRedisPort } from '../node/redis-port.js';
+import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+const SLOW_LINK_MS = 100;
+/** A few syncs and round trips between healthy nodes. */
+const FAST_MS = 50;
+/** Long enough for the nodes to learn that a new peer has no subscribers. */
+const SETTLE_MS = 3000;
+/** The same for a peer whose last subscriber has left. */
+const LINGER_MS = 12_000;
+
+/** Node 1 leads both shards. */
+async function open(config: ScenarioOptions = {}): Promise<Scenario> {
+  const options = { shards: 2, balanceMs: 0, notifyKeyspaceEvents: 'KEA' };
+  const scenario = await Scenario.open({ spreadLeaders: false, options, ...config });
+  await scenario.makeLeader(1);
+  await scenario.advance(SETTLE_MS);
+  return scenario;
+}
+
+function connect(scenario: Scenario, node: number, mode: Mode = 'standalone') {
+  const { process, resp } = scenario.node(node).running!;
+  const { timeline } = scenario.cluster;
+  const received: Plain[] = [];
+  const connection = openRedisPort(resp!)((reply) => received.push(plain(reply)), undefined, mode);
+  const send = (...lines: string[]): void => {
+    const bytes = Buffer.concat(lines.map((line) => encodeCommand(line.split(' '))));
+    process.receive('request', () => connection.onData(bytes));
+  };
+  const next = async (): Promise<Plain> => {
+    await scenario.until('a reply or message arrives', () => received.length > 0);
+    return received.shift()!;
+  };
+  const call = async (line: string, maxMs = Infinity): Promise<Plain> => {
+    const start = timeline.now;
+    send(line);
+    const reply = await next();
+    expect(timeline.now - start, `latency of ${line}`).toBeLessThan(maxMs);
+    return reply;
+  };
+  return { received, send, next, call };
+}
+
+const wire = (scenario: Scenario, from: number, to: number) =>
+  scenario.cluster.network.wire(scenario.node(from).id, scenario.node(to).id);
+
+function slowNode3(scenario: Scenario): void {
+  for (const other of [1, 2])
+    for (const each of [wire(scenario, other, 3), wire(scenario, 3, other)])
+      each.minLatencyMs = each.maxLatencyMs = SLOW_LINK_MS;
+}
+
+const freezeNode3 = (scenario: Scenario): void => scenario.node(3).running!.process.pause();
+
+describe.each([
+  ['slow', slowNode3],
+  ['frozen', freezeNode3],
+])('a %s node without subscribers', (_name, injectFault) => {
+  it('delays no publisher, although it has a tracking client', async () => {
+    const scenario = await open();
+    const subscriber = connect(scenario, 2);
+    await subscriber.call('SUBSCRIBE news');
+    await subscriber.call('SSUBSCRIBE news');
+    await connect(scenario, 3).call('SUBSCRIBE __redis__:invalidate');
+    injectFault(scenario);
+    for (const node of [1, 2]) {
+      const { call } = connect(scenario, node);
+      expect(await call('PUBLISH news 1', FAST_MS)).toBe(1);
+      expect(await call('SPUBLISH news 2', FAST_MS)).toBe(1);
+      expect(await call("EVAL return(redis.call('publish','news',3)) 0", FAST_MS)).toBe(1);
+      const numsub = "EVAL return(redis.call('pubsub','numsub','news')) 0";
+      expect(await call(numsub, FAST_MS)).toEqual(['news', 1]);
+      expect(await call('PUBSUB NUMSUB news', FAST_MS)).toEqual(['news', 1]);
+      expect(await call('PUBSUB SHARDCHANNELS', FAST_MS)).toEqual(['news']);
+      expect(await call('SET a 1', FAST_MS)).toBe('+OK');
+      expect(await call('MSET a 1 b 1', FAST_MS)).toBe('+OK');
+      expect(await connect(scenario, node, 'cluster').call('PUBLISH news 4', FAST_MS)).toBe(1);
+    }
+    await scenario.until('all messages arrive', () => subscriber.received.length === 8, FAST_MS);
+  });
+
+  it('delays no expiry event', async () => {
+    const scenario = await open();
+    const { call, received } = connect(scenario, 2);
+    await call('SUBSCRIBE __keyevent@0__:expired');
+    // Their events need several batches.
+    const keys = 600;
+    const script = `for\ti=1,${keys}\tdo\tredis.call('set','{a}'..i,1,'px',100)end`;
+    await connect(scenario, 1).call(`EVAL ${script} 1 a`);
+    injectFault(scenario);
+    await scenario.until('the first key expires', () => received.length > 0);
+    await scenario.until('all keys expire', () => received.length === keys, 2 * SLOW_LINK_MS);
+  });
+
+  it('delays only the first SUBSCRIBE of another node, for a bounded time', async () => {
+    const scenario = await open();
+    injectFault(scenario);
+    const subscriber = connect(scenario, 2);
+    subscriber.send('SUBSCRIBE news');
+    await scenario.advance(10);
+    // Some applications publish without waiting for the confirmation.
+    for (const node of [1, 2])
+      expect(await connect(scenario, node).call(`PUBLISH news ${node}`, FAST_MS)).toBe(1);
+    await connect(scenario, 2).call('SUBSCRIBE __redis__:invalidate', FAST_MS);
+    await scenario.until('all is received', () => subscriber.received.length === 3, 1300);
+    expect(subscriber.received.splice(0)).toEqual([
+      ['subscribe', 'news', 1],
+      ['message', 'news', '1'],
+      ['message', 'news', '2'],
+    ]);
+    await subscriber.call('UNSUBSCRIBE', FAST_MS);
+    await scenario.advance(1000);
+    await subscriber.call('SUBSCRIBE news', FAST_MS);
+  });
+});
+
+it('a node receives messages from its first confirmation until its last subscriber has left', async () => {
+  const scenario = await open();
+  slowNode3(scenario);
+  const publisher = connect(scenario, 1);
+  for (const prefix of ['', 'P', 'S']) {
+    const publish = `${prefix === 'S' ? 'S' : ''}PUBLISH news 1`;
+    const [first, second] = [connect(scenario, 3), connect(scenario, 3)];
+    first.send(`${prefix}SUBSCRIBE news`);
+    await second.call(`${prefix}SUBSCRIBE news`);
+    expect(await publisher.call(publish)).toBe(2);
+    first.send(`${prefix}UNSUBSCRIBE`);
+    await scenario.advance(LINGER_MS);
+    expect(await publisher.call(publish)).toBe(1);
+    second.send(`${prefix}UNSUBSCRIBE`);
+    await scenario.advance(LINGER_MS);
+    expect(await publisher.call(publish, FAST_MS)).toBe(0);
+  }
+});
+
+it('the tracking channel still works as an ordinary channel', async () => {
+  const scenario = await open();
+  const channel = '__redis__:invalidate';
+  await connect(scenario, 3).call(`SUBSCRIBE ${channel}`);
+  const { call } = connect(scenario, 1);
+  expect(await call(`PUBLISH ${channel} 1`)).toBe(1);
+  expect(await call(`EVAL return(redis.call('publish','${channel}',1)) 0`)).toBe(1);
+  expect(await call(`PUBSUB NUMSUB ${channel}`)).toEqual([channel, 1]);
+  expect(await call('PUBSUB CHANNELS')).toEqual([channel]);
+});
+
+it('a node that was frozen during a SUBSCRIBE delivers what its clients published meanwhile', async () => {
+  const scenario = await open();
+  const publisher = connect(scenario, 3);
+  slowNode3(scenario);
+  freezeNode3(scenario);
+  await scenario.advance(1500);
+  await connect(scenario, 2).call('SUBSCRIBE news', FAST_MS);
+  publisher.send('PUBLISH news 1');
+  scenario.node(3).running!.process.resume(true);
+  expect(await publisher.next()).toBe(1);
+});
+
+it('a lost announcement is repeated', async () => {
+  const scenario = await open();
+  const subscriber = connect(scenario, 3);
+  wire(scenario, 3, 1).loss = 1000;
+  subscriber.send('SUBSCRIBE news');
+  await scenario.advance(FAST_MS);
+  wire(scenario, 3, 1).loss = 0;
+  await subscriber.next();
+  expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
+});
+
+it('SUBSCRIBE gives up on a live peer that answers no calls', async () => {
+  const scenario = await open();
+  Object.assign(scenario.node(3).running!.transport!.options.handler, { onCall: () => undefined });
+  await connect(scenario, 2).call('SUBSCRIBE news', 3000 + FAST_MS);
+  await connect(scenario, 2).call('SUBSCRIBE news', FAST_MS);
+});
+
+it('a waiting SUBSCRIBE holds up the commands behind it, but not the replies before it', async () => {
+  const scenario = await open();
+  slowNode3(scenario);
+  const { send, received } = connect(scenario, 2);
+  send('HELLO 3', 'SUBSCRIBE news', 'SET a 1');
+  await scenario.advance(FAST_MS);
+  expect(received).toHaveLength(1);
+  expect(await scenario.get('a')).toBeNull();
+  await scenario.until('all replies arrive', () => received.length === 3);
+});
+
+it('no message overtakes the reply of a transaction that subscribes', async () => {
+  const scenario = await open();
+  slowNode3(scenario);
+  const { send, call, next } = connect(scenario, 2);
+  await call('MULTI');
+  await call('SUBSCRIBE news');
+  send('EXEC');
+  await scenario.advance(FAST_MS);
+  await connect(scenario, 1).call('PUBLISH news 1', FAST_MS);
+  expect(await next()).toEqual([['subscribe', 'news', 1]]);
+  expect(await connect(scenario, 3).call('PUBLISH news 2')).toBe(1);
+});
+
+it('a node that subscribed while disconnected receives messages afterwards', async () => {
+  const scenario = await open();
+  scenario.isolate(3);
+  await scenario.advance(10_000);
+  await connect(scenario, 3).call('SUBSCRIBE news', FAST_MS);
+  scenario.reconnect(3);
+  const { heartbeats } = scenario.node(1).running!.raftStore!;
+  await scenario.until('node 3 is back', () => heartbeats.isAlive(scenario.node(3).id));
+  expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
+});
+
+it('a restarted node learns which peers have subscribers', async () => {
+  const scenario = await open();
+  await connect(scenario, 1).call('SUBSCRIBE news');
+  scenario.kill(2);
+  await scenario.start(2);
+  await scenario.advance(SETTLE_MS);
+  freezeNode3(scenario);
+  expect(await connect(scenario, 2).call('PUBLISH news 1', FAST_MS)).toBe(1);
+});
+
+it('every node counts as having subscribers while the cluster version is held', async () => {
+  const scenario = await open({
+    before: (created) => Object.assign(created.node(1).deps.options, { holdClusterVersion: true }),
+  });
+  slowNode3(scenario);
+  await connect(scenario, 3).call('SUBSCRIBE news', FAST_MS);
+  expect(await connect(scenario, 1).call('PUBLISH news 1')).toBe(1);
+});
