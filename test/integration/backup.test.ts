@@ -5,13 +5,14 @@ import { Redis } from 'ioredis';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { ALL_GRANTS } from '../../src/api/users.js';
 import { connect } from '../../src/client/connect.js';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../src/tools/backup/backup.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { spreadLeaders } from './writers.js';
 
 const ACCOUNTS = Array.from({ length: 48 }, (_, i) => `account:${i}`);
 const DUMPED_KEYS = ['string', 'hash', 'set', 'zset', 'stream'];
-const OPTIONS = { timeoutMs: 30_000, bumpRevision: 0, clusterVersion: 10 };
+const OPTIONS = { timeoutMs: 30_000, bumpRevision: 0, clusterVersion: SUPPORTED_VERSIONS.max };
 
 const sandbox = useSandbox('all');
 let source: LocalCluster;

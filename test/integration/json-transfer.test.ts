@@ -1,6 +1,7 @@
 /** JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { type Client, connect } from '../../src/index.js';
 import { RespClient } from '../redis/support/resp-client.js';
 import { type LocalCluster, useSandbox } from './support.js';
@@ -97,9 +98,10 @@ it('writes nothing to a cluster below version 10', async () => {
   for (const args of [
     ['import', 'one.ndjson'],
     ['import', '--from', `redis://${source.nodes[0]!.addresses.redis}`],
-    ['backup', 'restore', 'all.rkvb', '--existing', 'keep'],
   ])
     expect((await held.rkv(...args)).stderr).toContain('needs cluster version 10');
+  const restore = await held.rkv('backup', 'restore', 'all.rkvb', '--existing', 'keep');
+  expect(restore.stderr).toContain(`needs cluster version ${SUPPORTED_VERSIONS.max}`);
   expect(`${await held.client.call('GET', ['exact'])}`).toBe('kept');
   expect(await held.client.call('DBSIZE')).toBe(1);
 });

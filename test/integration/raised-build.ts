@@ -5,6 +5,7 @@
  */
 import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { PROJECT } from './support.js';
 
 /**
@@ -18,7 +19,11 @@ const PATCHES: readonly (readonly [from: string, occurrences: number, to: string
     1,
     '.byte(process.env.RKV_RAISED_ENTRIES ? ENTRY_VERSION + 1 : entryVersion(payload))',
   ],
-  ['clusterVersion(), ENTRY_VERSION)', 1, 'clusterVersion(), ENTRY_VERSION + 1)'],
+  [
+    'clusterVersion(), ENTRY_VERSION)',
+    1,
+    `clusterVersion() > ${SUPPORTED_VERSIONS.max} ? ENTRY_VERSION + 1 : ENTRY_VERSION)`,
+  ],
   [' > ENTRY_VERSION', 1, ' > ENTRY_VERSION + 1'],
 ];
 

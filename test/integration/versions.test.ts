@@ -193,7 +193,7 @@ it('allows large members at once in a new cluster, and in a held one only after 
   await expect(client.admin.users.add('json', jsonUser)).rejects.toThrow(refusal);
   expect(await backup(first, 'restore', 'new.rkvb')).toMatchObject({
     code: 7,
-    stderr: expect.stringContaining(refusal),
+    stderr: expect.stringContaining(`needs cluster version ${CURRENT}, but the cluster is at 9`),
   });
   await backup(first, 'create', 'held.rkvb');
   // 1.0.0-rc.2 reads only format 3.

@@ -3,14 +3,17 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { PROJECT, type RunResult, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
 import { type Build, MixedCluster } from './release-upgrade/cluster.js';
-import { expectFeaturesOf, REFUSAL, usesShortLeases } from './release-upgrade/features.js';
+import { expectFeaturesOf, usesShortLeases } from './release-upgrade/features.js';
 import { underLoad } from './release-upgrade/load.js';
 
 const OLD_COMMIT = 'db4af999';
 const OLD_NODES = ['old', 'old', 'old'] as const;
+const LATEST = SUPPORTED_VERSIONS.max;
+const BACKUP_REFUSAL = `needs cluster version ${LATEST}, but the cluster is at 9`;
 
 const setup = { sandbox: useSandbox('each'), certificates: useCertificates(), oldRoot: '' };
 
@@ -32,8 +35,11 @@ async function isRefused(run: Promise<RunResult>, reason: string, code = 7): Pro
   expect(await run).toMatchObject({ code, stderr: expect.stringContaining(reason) });
 }
 
-const waitForVersion10 = (cluster: MixedCluster) =>
-  waitFor('the cluster version to rise', async () => String(await cluster.versions()) === '10');
+const waitForLatestVersion = (cluster: MixedCluster) =>
+  waitFor(
+    'the cluster version to rise',
+    async () => String(await cluster.versions()) === `${LATEST}`,
+  );
 
 it.each([{ leaseReads: false }, { leaseReads: true }])(
   'upgrades, rolls back and upgrades again under load (leaseReads: $leaseReads)',
@@ -100,16 +106,19 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
 
         // Release the hold.
         await cluster.restart(1, 'new');
-        await waitForVersion10(cluster);
+        await waitForLatestVersion(cluster);
         await exercise(1);
-        await expectFeaturesOf(10, cluster);
+        await expectFeaturesOf(LATEST, cluster);
         expect(await usesShortLeases(cluster)).toBe(leaseReads);
         await admin.changeSettings({ leaderLeases: 'on' });
         expect(await usesShortLeases(cluster)).toBe(true);
 
         await cluster.kill(1);
         await expect(cluster.start(1, 'old')).rejects.toThrow(
-          /^serve ended with 7: .* at version 10, but this rkv supports versions up to 9/s,
+          new RegExp(
+            `^serve ended with 7: .* at version ${LATEST}, but this rkv supports versions up to 9`,
+            's',
+          ),
         );
         await crash(1, 'new');
       }),
@@ -162,7 +171,7 @@ it('restores backups across releases, and refuses what a release cannot do', asy
     await expectRestored(cluster);
 
     await cluster.restart(1, 'new');
-    await waitForVersion10(cluster);
+    await waitForLatestVersion(cluster);
     await succeeds(restore(cluster, 'new', 'old.rkvb'));
     await client.call('JSON.SET', ['json', '$', '[1]']);
     await succeeds(create('new', 'new.rkvb'));
@@ -171,14 +180,14 @@ it('restores backups across releases, and refuses what a release cannot do', asy
 
   await MixedCluster.run(setup, ['old'], async (cluster) => {
     await isRefused(restore(cluster, 'old', 'new.rkvb'), 'has backup format 4');
-    await isRefused(restore(cluster, 'new', 'new.rkvb'), REFUSAL);
+    await isRefused(restore(cluster, 'new', 'new.rkvb'), BACKUP_REFUSAL);
     await succeeds(restore(cluster, 'old', 'held.rkvb'));
     await expectRestored(cluster);
 
     await cluster.restart(1, 'held');
-    await isRefused(restore(cluster, 'new', 'new.rkvb'), REFUSAL);
+    await isRefused(restore(cluster, 'new', 'new.rkvb'), BACKUP_REFUSAL);
     await cluster.restart(1, 'new');
-    await waitForVersion10(cluster);
+    await waitForLatestVersion(cluster);
     await succeeds(restore(cluster, 'new', 'new.rkvb'));
     expect(String(await cluster.client.call('JSON.GET', ['json']))).toBe('[1]');
     await expectRestored(cluster);
@@ -211,7 +220,7 @@ it('serves the CLI of the other release', () =>
     }
   }));
 
-it('moves replicas between releases, and drains by host only at version 10', () => {
+it('moves replicas between releases, and drains by host only from version 10', () => {
   // Node 4 shares a host with node 1, but has a lower ID than node 5.
   const flags = (id: number) => [
     ...['--label', `host=h${id === 4 ? 1 : id}`],
@@ -239,7 +248,7 @@ it('moves replicas between releases, and drains by host only at version 10', () 
     await cluster.expectEqualReplicas();
 
     for (const id of [2, 3, 5]) await cluster.restart(id, 'new');
-    await waitForVersion10(cluster);
+    await waitForLatestVersion(cluster);
     expect(await drainNode3()).toEqual([1, 2, 5]);
     expect(await cluster.client.call('SCARD', ['set'])).toBe(5000);
   });

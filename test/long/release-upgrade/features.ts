@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import type { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import { decodeEntry } from '../../../src/kv/entry/codec.js';
-import type { EntryPayload } from '../../../src/kv/entry/types.js';
+import { ENTRY_VERSION, type EntryPayload } from '../../../src/kv/entry/types.js';
 import { segmentName } from '../../../src/storage/wal/format.js';
 import { nodeLogFs } from '../../../src/storage/wal/fs.js';
 import { decodePayload } from '../../../src/storage/wal/records.js';
@@ -15,7 +15,7 @@ import { listSegments, scanLog } from '../../../src/storage/wal/scan.js';
 import { waitFor } from '../../integration/support.js';
 import { type MixedCluster, PASSWORD } from './cluster.js';
 
-export const REFUSAL = 'needs cluster version 10, but the cluster is at 9';
+const REFUSAL = 'needs cluster version 10, but the cluster is at 9';
 const LARGE = 'x'.repeat(40_000);
 /** A leader of the old release refuses in its own words. */
 const OLD_REFUSAL = /Unknown Redis command called from script|32768|32 KiB/;
@@ -100,7 +100,7 @@ async function expectLogFormats(dataDir: string, isOn: boolean): Promise<void> {
     .filter((change) => change.kind === 'intent');
   expect(intents.length).toBeGreaterThan(0);
   expect({
-    newEntries: writes.some(({ applyVersion }) => applyVersion === 10),
+    newEntries: writes.some(({ applyVersion }) => applyVersion === ENTRY_VERSION),
     sharedLocks: intents.some(({ intent }) => intent.sharedKeys.length > 0),
   }).toEqual({ newEntries: isOn, sharedLocks: isOn });
 }
@@ -118,10 +118,10 @@ export async function usesShortLeases(cluster: MixedCluster): Promise<boolean> {
   return false;
 }
 
-/** Checks through every upgraded node that the features are all off at version 9, and on at 10. */
-export async function expectFeaturesOf(version: 9 | 10, cluster: MixedCluster): Promise<void> {
+/** Checks through every upgraded node that the features are all off at version 9, and on from 10. */
+export async function expectFeaturesOf(version: number, cluster: MixedCluster): Promise<void> {
   const { ids, upgradedIds } = cluster;
-  const isOn = version === 10;
+  const isOn = version >= 10;
   for (const id of upgradedIds) {
     await cluster.withRedis(id, async (redis) => {
       await expectWrites(redis, isOn, upgradedIds.length < ids.length);

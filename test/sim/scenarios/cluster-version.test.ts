@@ -106,7 +106,9 @@ describe('a bootstrap whose shards depend on the version', () => {
       expect(identities(scenario).every((identity) => identity?.bootstrapped)).toBe(false);
       restart(scenario, []);
       await scenario.advance(SETTLE_MS);
-      expect(identities(scenario).map((identity) => identity?.bootstrapVersion)).not.toContain(10);
+      expect(identities(scenario).map((identity) => identity?.bootstrapVersion)).not.toContain(
+        SUPPORTED_VERSIONS.max,
+      );
       restart(scenario, ALL);
       await scenario.advance(SETTLE_MS);
       for (const { running } of scenario.cluster.nodes)
