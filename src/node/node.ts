@@ -220,7 +220,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     options,
     environment.startCommandWorker,
     memory,
-    defineLockCheck(messenger, memory, livePeers),
+    defineLockCheck(messenger, memory, meta, livePeers),
   );
   closers.push(async () => longCommands.close());
   const { runCommand } = raftStore.scheduler;

@@ -1,8 +1,10 @@
-/** Checks that every node has the memory for a long command's locks. */
+/** Checks that every node with replicas has the memory for a long command's locks. */
 
 import { type ErrorCode, RkvError } from '../../../api/errors.js';
 import type { MemoryBudget } from '../../../memory/budget.js';
 import type { NodeId } from '../../../shard/ids.js';
+import type { ClusterContext } from '../../context.js';
+import { shardsOnOrMovingTo } from '../../metadata/shards.js';
 import type { Messenger } from '../../peers/messenger.js';
 
 /** About 15,000 short keys, so most commands need no check. */
@@ -22,6 +24,7 @@ export type LockCheck = (bytes: number) => Promise<RkvError | null>;
 export function defineLockCheck(
   messenger: Messenger,
   memory: MemoryBudget,
+  meta: Pick<ClusterContext['meta'], 'metadata'>,
   livePeers: () => NodeId[],
 ): LockCheck {
   const ask = messenger.define('checkLockMemory', (bytes: number): [ErrorCode, string] | null => {
@@ -34,7 +37,8 @@ export function defineLockCheck(
     return [code, message];
   });
   return async (bytes) => {
-    const nodes = [messenger.node, ...livePeers()];
+    const hasReplicas = (node: NodeId) => shardsOnOrMovingTo(meta.metadata, node).length > 0;
+    const nodes = [messenger.node, ...livePeers().filter(hasReplicas)];
     const answers = await Promise.all(nodes.map((node) => ask(node, bytes, LOCK_CHECK_TIMEOUT_MS)));
     const refusal = answers.find((answer) => answer);
     return refusal ? new RkvError(...refusal) : null;
