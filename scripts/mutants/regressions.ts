@@ -96,8 +96,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raftstore/cluster-clock.ts',
-        find: 'offsets.length * 2 <= votingNodes &&',
-        replace: '!this.#trusted && offsets.length * 2 <= votingNodes &&',
+        find: 'if (!hasEnoughClocks)',
+        replace: 'if (!this.#trusted && !hasEnoughClocks)',
       },
     ],
     caughtBy: [

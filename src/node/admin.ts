@@ -90,7 +90,7 @@ function buildTopology(cluster: ClusterContext, version: number): Topology {
   const { metadata } = cluster.meta;
   return {
     clusterId: cluster.clusterId,
-    version: cluster.raftStore.heartbeats.majorityAlive ? version : 0,
+    version: cluster.raftStore.heartbeats.quorumAlive ? version : 0,
     nodes: metadata.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
     shards: metadata.shards.map((shard) => ({
       id: shard.id,

@@ -259,7 +259,7 @@ function createNodeView(
     hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     longCommands: admin.longCommands,
     memoryStatus,
-    isIsolated: () => !raftStore.heartbeats.majoritySeenRecently,
+    isIsolated: () => !raftStore.heartbeats.quorumSeenRecently,
     async peerReplicas(nodes) {
       // An older node ignores the call, so every INFO would wait for the timeout.
       if (meta.clusterVersion < PEER_CALL_CLUSTER_VERSION) return [];

@@ -90,7 +90,10 @@ export class MetadataWatcher {
     this.#transport.setPeers(peers);
     this.#savePeerAddresses(metadata);
     const nonQuorum = new Set(nonQuorumNodes(metadata).map(nodeId));
-    raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum);
+    const shardVoters = metadata.shards.map(({ members }) =>
+      members.flatMap(({ node, role }) => (role === 'voter' ? nodeId(node) : [])),
+    );
+    raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum, shardVoters);
     raftStore.setDesiredState(desiredState(raftStore, metadata));
   }
 }

@@ -38,7 +38,8 @@ export class Readiness {
   get #canServe(): boolean {
     return (
       this.#auth.isReady &&
-      this.#cluster.raftStore.heartbeats.majorityAlive &&
+      this.#cluster.raftStore.heartbeats.quorumAlive &&
+      this.#cluster.raftStore.clusterClock.trusted &&
       this.#admin.topology().shards.every(({ leader }) => leader !== null)
     );
   }

@@ -107,27 +107,31 @@ export class ClusterClock {
    *
    * @param nonVoting - Peers whose clocks are ignored.
    * @param isNonVoting - Whether this node's own clock is ignored too.
+   * @param isQuorum - Whether this node and the given peers may proceed without a majority.
    */
   adjust(
     votingNodes: number,
     nonVoting: ReadonlySet<NodeId> = NO_NODES,
     isNonVoting = false,
+    isQuorum = (_peers: readonly NodeId[]): boolean => false,
   ): void {
     const now = this.#elapsed();
     const elapsed = Math.max(0, now - this.#adjustedAt);
     this.#adjustedAt = now;
     this.#proposedWallOffsetMs = null;
-    const samples: ClockSample[] = [];
-    for (const [node, sample] of this.#samples) {
-      if (now - sample.at <= SAMPLE_TTL_MS && !nonVoting.has(node)) samples.push(sample);
-    }
+    const recent = [...this.#samples].filter(([, { at }]) => now - at <= SAMPLE_TTL_MS);
+    const samples = recent.flatMap(([node, sample]) => (nonVoting.has(node) ? [] : sample));
     const offsets = samples.map(({ offset }) => offset);
     if (!isNonVoting) offsets.unshift(this.referenceTime() - now);
     if (offsets.length === 0) return;
-    // Require a majority, or an isolated node would follow its own wrong clock. Two-node clusters
-    // are exempt: neither node can outvote the other, and the survivor must keep serving its
-    // shards.
-    if (offsets.length * 2 <= votingNodes && votingNodes !== 2) return;
+    // A node must not follow its own wrong clock, even if it is a quorum by itself. A second clock
+    // prevents that (see `skewToMedian`). Two-node clusters are exempt: neither node can outvote
+    // the other, and the survivor must keep serving its shards.
+    const hasEnoughClocks =
+      offsets.length * 2 > votingNodes ||
+      votingNodes === 2 ||
+      (offsets.length > 1 && isQuorum(recent.map(([node]) => node)));
+    if (!hasEnoughClocks) return;
     // After a restart, adopt the time of peers that kept running. Expiry times are based on it,
     // whereas the local applied time stopped while this node was down.
     const peerOffsets = this.#trusted

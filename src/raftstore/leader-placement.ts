@@ -136,7 +136,7 @@ export class PreferredLeaders {
 
 interface Campaign {
   readonly until: MonoMs;
-  readonly requireAllNodes: boolean;
+  readonly requireAllVoters: boolean;
 }
 
 /**
@@ -144,7 +144,7 @@ interface Campaign {
  * leader's node and, at startup, for groups that prefer this node. This is harmless if the group
  * has a leader, because the pre-vote is rejected.
  *
- * Startup campaigns require all nodes to be alive. Otherwise the normal timeout applies, which
+ * Startup campaigns require the group's voters to be alive. Otherwise the normal timeout applies, which
  * gives the nodes time to agree on the cluster clock.
  */
 export class EagerCampaigns {
@@ -156,26 +156,31 @@ export class EagerCampaigns {
   }
 
   /** Keeps campaigning for one election timeout, after which normal elections take over. */
-  start(group: GroupId, requireAllNodes: boolean): void {
+  start(group: GroupId, requireAllVoters: boolean): void {
     const { clock, limits } = this.#context;
     const until = (clock.monotonic() + limits.electionMs) as MonoMs;
-    this.#groups.set(group, { until, requireAllNodes });
-    this.#campaign(group, requireAllNodes);
+    this.#groups.set(group, { until, requireAllVoters });
+    this.#campaign(group, requireAllVoters);
   }
 
   onTick(): void {
     const now = this.#context.clock.monotonic();
-    for (const [group, { until, requireAllNodes }] of this.#groups) {
+    for (const [group, { until, requireAllVoters }] of this.#groups) {
       const view = this.#context.replicas.get(group)?.view();
       if (view === undefined || view.leader !== null || now >= until) this.#groups.delete(group);
       // Retry, since vote requests to replicas that were not open yet are lost.
-      else if (view.role !== 'candidate') this.#campaign(group, requireAllNodes);
+      else if (view.role !== 'candidate') this.#campaign(group, requireAllVoters);
     }
   }
 
-  #campaign(group: GroupId, requireAllNodes: boolean): void {
-    if (requireAllNodes && !this.#context.heartbeats.allAlive) return;
-    this.#context.replicas.get(group)?.raft.campaign();
+  #campaign(group: GroupId, requireAllVoters: boolean): void {
+    const { replicas, heartbeats } = this.#context;
+    const replica = replicas.get(group);
+    const isVoterDown = replica?.descriptor.members.some(
+      ({ node, role }) => role === 'voter' && !heartbeats.isAlive(node),
+    );
+    if (requireAllVoters && isVoterDown) return;
+    replica?.raft.campaign();
     this.#context.scheduler.wake(group);
   }
 }

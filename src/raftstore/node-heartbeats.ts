@@ -12,6 +12,7 @@ import type { Timer } from '../common/clock.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { LeaderCache } from './leader-cache.js';
+import { NodeQuorums } from './node-quorums.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
 
@@ -29,22 +30,22 @@ export class NodeHeartbeats {
   readonly #context: ReplicaContext;
   readonly #replicas: ReadonlyMap<GroupId, Replica>;
   readonly #leaders: LeaderCache;
-  /** Peer timestamps, like `#startedAt` and `#majorityAliveAt`, are in listening time. */
+  /** Peer timestamps, like `#startedAt` and `#quorumAliveAt`, are in listening time. */
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   readonly #slow = new Set<NodeId>();
   /** For nodes that are down, the time at which they were last seen. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #startedAt: number;
-  #majorityAliveAt: number;
+  #quorumAliveAt: number;
   /** The monotonic time from which the timer is so late that this node counts as stalled. */
   #stallStartsAt = Infinity;
   /** The total length of earlier stalls. */
   #stalledMs = 0;
   #peers: readonly NodeId[] = [];
-  #nonVoting = NO_NODES;
-  /** Nodes that count toward a majority, which may include this one. */
-  #votingNodes: readonly NodeId[];
+  #quorums: NodeQuorums;
+  /** When each peer's last connection closed, in monotonic time. */
+  readonly #disconnectedAt = new Map<NodeId, number>();
   /** Connected peers. A node that just joined needs heartbeats before it appears in `#peers`. */
   readonly #connected = new Set<NodeId>();
   #timer: Timer | null = null;
@@ -62,8 +63,8 @@ export class NodeHeartbeats {
     this.#replicas = replicas;
     this.#leaders = leaders;
     this.#startedAt = context.clock.monotonic();
-    this.#majorityAliveAt = this.#startedAt;
-    this.#votingNodes = [context.node];
+    this.#quorumAliveAt = this.#startedAt;
+    this.#quorums = new NodeQuorums([context.node], NO_NODES, [], replicas);
   }
 
   #listeningTime(): number {
@@ -96,13 +97,17 @@ export class NodeHeartbeats {
   /**
    * @param nonVoting - Nodes excluded from majorities (read-only and drained nodes). The others
    *   must be able to restart and agree on the time even if these never return.
+   * @param shardVoters - For each shard, the nodes of its voters.
    */
-  setPeers(peers: readonly NodeId[], nonVoting: ReadonlySet<NodeId> = NO_NODES): void {
+  setPeers(
+    peers: readonly NodeId[],
+    nonVoting: ReadonlySet<NodeId> = NO_NODES,
+    shardVoters: readonly (readonly NodeId[])[] = [],
+  ): void {
     const changed = peers.join() !== this.#peers.join();
     this.#peers = peers;
-    const voting = [this.#context.node, ...peers].filter((node) => !nonVoting.has(node));
-    this.#nonVoting = voting.length === 0 ? NO_NODES : nonVoting;
-    this.#votingNodes = voting.length === 0 ? [this.#context.node, ...peers] : voting;
+    const nodes = [this.#context.node, ...peers];
+    this.#quorums = new NodeQuorums(nodes, nonVoting, shardVoters, this.#replicas);
     if (changed) this.onLeadershipChanged();
   }
 
@@ -142,6 +147,13 @@ export class NodeHeartbeats {
     return this.#listeningTime() - since;
   }
 
+  /** For how long this process has had no connection to the node, and thus no message of any kind. */
+  disconnectedMs(node: NodeId): number {
+    const { clock, transport } = this.#context;
+    if (node === this.#context.node || transport.connected(node)) return 0;
+    return clock.monotonic() - (this.#disconnectedAt.get(node) ?? this.#startedAt);
+  }
+
   /** Whether the node has been silent long enough to be replaced. */
   isDead(node: NodeId): boolean {
     return this.silentMs(node) > DEAD_AFTER_MS;
@@ -164,9 +176,9 @@ export class NodeHeartbeats {
     return this.isAlive(node) && !this.#ineligible.has(node);
   }
 
-  /** A node cut off from the majority cannot win an election and would only disrupt the group. */
+  /** A node that is cut off cannot win an election and would only disrupt the group. */
   get #isEligible(): boolean {
-    return this.#context.health.isEligible && this.majorityAlive;
+    return this.#context.health.isEligible && this.quorumAlive;
   }
 
   get allQuiesced(): boolean {
@@ -174,29 +186,23 @@ export class NodeHeartbeats {
     return true;
   }
 
-  get allAlive(): boolean {
-    return this.#votingNodes.every((node) => this.isAlive(node));
-  }
-
-  get majorityAlive(): boolean {
-    return (
-      2 * this.#votingNodes.filter((node) => this.isAlive(node)).length > this.#votingNodes.length
-    );
+  /** Whether this node reaches enough nodes to serve clients, as `NodeQuorums.canServe` defines. */
+  get quorumAlive(): boolean {
+    return this.#quorums.canServe((node) => this.isAlive(node));
   }
 
   /**
-   * Whether a majority was seen within the last election timeout. Unlike `majorityAlive`, it gives
+   * Whether a quorum was seen within the last election timeout. Unlike `quorumAlive`, it gives
    * a broken connection, a starting node and a new peer that long to connect.
    */
-  get majoritySeenRecently(): boolean {
+  get quorumSeenRecently(): boolean {
     const { electionMs } = this.#context.limits;
-    const seen = this.#votingNodes.filter((node) => this.silentMs(node) <= electionMs);
-    return 2 * seen.length > this.#votingNodes.length;
+    return this.#quorums.canServe((node) => this.silentMs(node) <= electionMs);
   }
 
-  /** For how long this node has been without a majority, to within one heartbeat. 0 if it has one. */
+  /** For how long this node has been without a quorum, to within one heartbeat. 0 if it has one. */
   get isolatedMs(): number {
-    return this.majorityAlive ? 0 : this.#listeningTime() - this.#majorityAliveAt;
+    return this.quorumAlive ? 0 : this.#listeningTime() - this.#quorumAliveAt;
   }
 
   onPeerUp(peer: NodeId): void {
@@ -232,6 +238,7 @@ export class NodeHeartbeats {
     }
     this.#leaders.invalidateNode(peer);
     this.#connected.delete(peer);
+    this.#disconnectedAt.set(peer, this.#context.clock.monotonic());
     this.#markDown(peer);
     this.#context.clusterClock.onPeerDown(peer);
   }
@@ -267,7 +274,10 @@ export class NodeHeartbeats {
   #adjustClock(): void {
     const { clusterClock, node } = this.#context;
     const wasTrusted = clusterClock.trusted;
-    clusterClock.adjust(this.#votingNodes.length, this.#nonVoting, this.#nonVoting.has(node));
+    const { voting, nonVoting } = this.#quorums;
+    clusterClock.adjust(voting.length, nonVoting, nonVoting.has(node), (peers) =>
+      this.#quorums.canCommit((other) => other === node || peers.includes(other)),
+    );
     if (wasTrusted || !clusterClock.trusted) return;
     // Resume proposals that were waiting for a trusted clock.
     this.#context.scheduler.wakeAll();
@@ -278,7 +288,7 @@ export class NodeHeartbeats {
     if (this.#timer === null) return;
     this.#adjustClock();
     this.#expireSilentPeers();
-    if (this.majorityAlive) this.#majorityAliveAt = this.#listeningTime();
+    if (this.quorumAlive) this.#quorumAliveAt = this.#listeningTime();
     this.#broadcast();
     this.#arm();
   }

@@ -92,7 +92,10 @@ export interface RaftStoreOptions {
   readonly clock: Clock;
   readonly wal: Log;
   readonly store: NodeState;
-  readonly transport: Pick<Transport, 'send' | 'heartbeat' | 'flush' | 'sendSnapshot'>;
+  readonly transport: Pick<
+    Transport,
+    'send' | 'heartbeat' | 'flush' | 'sendSnapshot' | 'connected'
+  >;
   readonly peers: PeerRpc;
   readonly limits: RaftStoreLimits;
   /** Per group, the highest replica ID this node may have had on a lost disk. Acts as a tombstone. */

@@ -102,7 +102,7 @@ export class Sentinel {
 
   get #hasQuorum(): boolean {
     const { heartbeats } = this.#cluster.raftStore;
-    return heartbeats.majorityAlive && this.#failedProbes < MAX_FAILED_PROBES;
+    return heartbeats.quorumAlive && this.#failedProbes < MAX_FAILED_PROBES;
   }
 
   #view(master: SentinelMaster | undefined): SentinelView | null {

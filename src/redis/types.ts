@@ -98,7 +98,7 @@ export interface RespNodeView extends Topology {
   readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
   readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;
   readonly longCommands: Pick<LongCommandService, 'killScripts' | 'list'>;
-  /** Whether this node has not heard from a majority of the nodes for an election timeout. */
+  /** Whether this node has not heard from a quorum for an election timeout. */
   isIsolated(): boolean;
   localStats(): LocalStats;
   /** The replicas of other nodes, leaving out the nodes that are down or do not respond. */

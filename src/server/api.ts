@@ -27,7 +27,7 @@ export interface ApiDeps {
   readonly clientMemory: ClientMemory;
   readonly logger: Logger;
   readonly metrics: ApiMetrics;
-  /** Whether this node reaches a majority of the nodes and knows a leader for every shard. */
+  /** Whether this node reaches a quorum, and knows the cluster time and a leader for every shard. */
   readonly isReady: () => boolean;
 }
 

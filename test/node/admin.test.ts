@@ -13,7 +13,7 @@ const adminOf = (cluster: object, router: object = {}) =>
 
 it('an isolated node reports topology version 0 until it reconnects', () => {
   const clock = manualClock();
-  const heartbeats = { majorityAlive: true, onClockTrusted: () => undefined };
+  const heartbeats = { quorumAlive: true, onClockTrusted: () => undefined };
   const admin = adminOf({
     clusterId: 'c',
     clock,
@@ -22,9 +22,9 @@ it('an isolated node reports topology version 0 until it reconnects', () => {
   });
   const before = admin.topology().version;
   expect(before).toBeGreaterThan(0);
-  heartbeats.majorityAlive = false;
+  heartbeats.quorumAlive = false;
   expect(admin.topology().version).toBe(0);
-  heartbeats.majorityAlive = true;
+  heartbeats.quorumAlive = true;
   expect(admin.topology().version).toBe(before);
 });
 

@@ -10,7 +10,8 @@ import { manualClock } from '../support/manual-clock.js';
 it('is ready once a restarted node keeps up with the writes, and until it stops', async () => {
   const clock = manualClock();
   let progress = { state: 'snapshot', applied: 0, commit: 100 };
-  const heartbeats = { majorityAlive: true };
+  const heartbeats = { quorumAlive: true };
+  const clusterClock = { trusted: true };
   const meta = { metadata: { jobs: [] as unknown[] } };
   const status = async () => {
     const members = [
@@ -21,7 +22,7 @@ it('is ready once a restarted node keeps up with the writes, and until it stops'
     return { meta: group, shards: [] } as unknown as ClusterStatus;
   };
   const readiness = new Readiness(
-    { node: 1, clock, meta, raftStore: { heartbeats } } as unknown as ClusterContext,
+    { node: 1, clock, meta, raftStore: { heartbeats, clusterClock } } as unknown as ClusterContext,
     { isReady: true } as AccessControl,
     { status, topology: () => ({ shards: [{ leader: 2 }] }) } as unknown as Admin,
     false,
@@ -42,9 +43,12 @@ it('is ready once a restarted node keeps up with the writes, and until it stops'
   expect(await isReadyAt(150, 300)).toBe(false);
   expect(await isReadyAt(395, 400)).toBe(true);
   expect(clock.pendingTimers).toBe(0);
-  heartbeats.majorityAlive = false;
+  heartbeats.quorumAlive = false;
   expect(readiness.isReady).toBe(false);
-  heartbeats.majorityAlive = true;
+  heartbeats.quorumAlive = true;
+  clusterClock.trusted = false;
+  expect(readiness.isReady).toBe(false);
+  clusterClock.trusted = true;
   readiness.stop();
   expect(readiness.isReady).toBe(false);
 });

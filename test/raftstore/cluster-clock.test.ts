@@ -37,6 +37,19 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(5 * HOUR);
   });
 
+  it('needs a second clock even if this node is a quorum by itself', () => {
+    const clock = manualClock(9 * HOUR);
+    const cluster = new ClusterClock(clock, at(0));
+    const adjust = (isQuorum: boolean) => cluster.adjust(4, new Set(), false, () => isQuorum);
+    adjust(true);
+    expect(cluster.trusted).toBe(false);
+    cluster.onHeartbeat(nodeId(2), 5 * HOUR);
+    adjust(false);
+    expect(cluster.trusted).toBe(false);
+    adjust(true);
+    expect(cluster.now()).toBe(5 * HOUR);
+  });
+
   it('ignores the clocks of non-voting nodes', () => {
     const clock = manualClock(5 * HOUR);
     const readers = new Set([4, 5, 6].map(nodeId));

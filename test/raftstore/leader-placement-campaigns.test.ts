@@ -10,16 +10,18 @@ const ELECTION_MS = 1_000;
 function setup() {
   const clock = manualClock();
   const view = { role: 'follower', leader: null as number | null };
-  const heartbeats = { allAlive: false };
+  const alive = new Set([1, 2]);
+  const heartbeats = { isAlive: (node: number) => alive.has(node) };
+  const members = [1, 2, 3, 4].map((node) => ({ node, role: node < 4 ? 'voter' : 'learner' }));
   let campaignCount = 0;
   const raft = { campaign: () => void campaignCount++ };
-  const replicas = new Map([[GROUP, { raft, view: () => view }]]);
+  const replicas = new Map([[GROUP, { raft, descriptor: { members }, view: () => view }]]);
   const components = { replicas, heartbeats, scheduler: { wake: () => undefined } };
   const deps = { clock, limits: { electionMs: ELECTION_MS } };
   return {
     clock,
     view,
-    heartbeats,
+    alive,
     campaigns: new EagerCampaigns({ ...components, ...deps } as unknown as RaftStoreContext),
     campaignCount: () => campaignCount,
   };
@@ -37,12 +39,12 @@ it('a split child campaigns immediately and retries until there is a leader', ()
   expect(fixture.campaignCount()).toBe(2);
 });
 
-it('a starting node campaigns only once all nodes are alive, for one election timeout', () => {
+it('a starting node campaigns only once all voters are alive, for one election timeout', () => {
   const fixture = setup();
   fixture.campaigns.start(GROUP, true);
   fixture.campaigns.onTick();
   expect(fixture.campaignCount()).toBe(0);
-  fixture.heartbeats.allAlive = true;
+  fixture.alive.add(3);
   fixture.campaigns.onTick();
   expect(fixture.campaignCount()).toBe(1);
   fixture.clock.advance(ELECTION_MS);

@@ -101,15 +101,12 @@ describe('a node accepts leadership', () => {
     const readers = new Set([4, 5, 6].map(nodeId));
     heartbeats.setPeers([2, 3, 4, 5, 6].map(nodeId), readers);
     receiveFrom(4, 5, 6);
-    expect(heartbeats.majorityAlive).toBe(false);
+    expect(heartbeats.quorumAlive).toBe(false);
     receiveFrom(2);
-    expect(heartbeats.majorityAlive).toBe(true);
-    expect(heartbeats.allAlive).toBe(false);
-    receiveFrom(3);
-    expect(heartbeats.allAlive).toBe(true);
+    expect(heartbeats.quorumAlive).toBe(true);
     // If every node is non-voting, all of them count.
     heartbeats.setPeers([nodeId(2)], new Set([1, 2].map(nodeId)));
-    expect(heartbeats.majorityAlive).toBe(true);
+    expect(heartbeats.quorumAlive).toBe(true);
   });
 
   it('when it is alone in its cluster', () => {
@@ -151,31 +148,31 @@ it('does not count its own stall as the silence of its peers', () => {
   const { heartbeats, clock, receiveFrom } = setup(3);
   receiveFrom(2, 3);
   const seenByEarlierTimer: boolean[] = [];
-  clock.after(1, () => seenByEarlierTimer.push(heartbeats.allAlive));
+  clock.after(1, () => seenByEarlierTimer.push(heartbeats.quorumAlive));
   clock.stall(5 * ELECTION_MS);
-  expect([...seenByEarlierTimer, heartbeats.allAlive]).toEqual([true, true]);
+  expect([...seenByEarlierTimer, heartbeats.quorumAlive]).toEqual([true, true]);
   clock.advance(ELECTION_MS);
-  expect(heartbeats.majorityAlive).toBe(false);
+  expect(heartbeats.quorumAlive).toBe(false);
 });
 
 it('detects silent peers even if it stalls in every iteration', () => {
   const { heartbeats, clock, receiveFrom } = setup(3);
   receiveFrom(2, 3);
   for (let i = 0; i < 6; i++) clock.stall(ELECTION_MS);
-  expect(heartbeats.majorityAlive).toBe(false);
+  expect(heartbeats.quorumAlive).toBe(false);
 });
 
-describe('majoritySeenRecently', () => {
+describe('quorumSeenRecently', () => {
   it.each([1, 2, 3, 50])('needs more than half of %i idle nodes without shards', (nodes) => {
     const { heartbeats, clock, receiveFrom } = setup(nodes);
     vi.spyOn(heartbeats, 'allQuiesced', 'get').mockReturnValue(true);
     const needed = Array.from({ length: nodes >> 1 }, (_, i) => i + 2);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
     clock.advance(ELECTION_MS + 1);
     receiveFrom(...needed.slice(1));
-    expect(heartbeats.majoritySeenRecently).toBe(nodes === 1);
+    expect(heartbeats.quorumSeenRecently).toBe(nodes === 1);
     receiveFrom(...needed);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
   });
 
   it('outlasts a broken connection by an election timeout', () => {
@@ -184,16 +181,16 @@ describe('majoritySeenRecently', () => {
     receiveFrom(2);
     heartbeats.onPeerDown(nodeId(2));
     clock.advance(ELECTION_MS);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
     clock.advance(1);
-    expect(heartbeats.majoritySeenRecently).toBe(false);
+    expect(heartbeats.quorumSeenRecently).toBe(false);
   });
 
   it('survives a stall of this node', () => {
     const { heartbeats, clock, receiveFrom } = setup(3);
     receiveFrom(2);
     clock.stall(5 * ELECTION_MS);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
   });
 
   it('waits for a joining node, and forgets a removed one', () => {
@@ -201,11 +198,11 @@ describe('majoritySeenRecently', () => {
     clock.advance(5 * ELECTION_MS);
     heartbeats.expectNode(nodeId(2));
     heartbeats.setPeers([nodeId(2)]);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
     clock.advance(ELECTION_MS + 1);
-    expect(heartbeats.majoritySeenRecently).toBe(false);
+    expect(heartbeats.quorumSeenRecently).toBe(false);
     heartbeats.setPeers([]);
-    expect(heartbeats.majoritySeenRecently).toBe(true);
+    expect(heartbeats.quorumSeenRecently).toBe(true);
   });
 });
 

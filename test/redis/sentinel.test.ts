@@ -33,7 +33,7 @@ function setup(initial = newMetadata()) {
     replicas: { get: replica },
     leaders: { get: (group: number) => (group === META_GROUP ? 1 : world.leader) },
     heartbeats: {
-      majorityAlive: true,
+      quorumAlive: true,
       isolatedMs: 0,
       isAlive: (id: number) => !world.down.includes(id),
       acceptsLeadership: (id: number) => !world.impaired.includes(id),
@@ -114,10 +114,10 @@ it.each(['partition', 'stall'])('keeps the master after its own %s', async (outa
     // The master reported this while it had no quorum.
     world.impaired = [2];
   } else {
-    raftStore.heartbeats.majorityAlive = false;
+    raftStore.heartbeats.quorumAlive = false;
     world.down = [2, 3];
     await run(3000);
-    raftStore.heartbeats.majorityAlive = true;
+    raftStore.heartbeats.quorumAlive = true;
     world.down = [2];
   }
   await run();

@@ -106,8 +106,8 @@ export function createRouting(
     alive: (peer: NodeId) => raftStore.heartbeats.isAlive(peer),
     /** Whether a node, which may be this one, is much slower than its peers. */
     isSlow: (id: NodeId) => raftStore.heartbeats.isSlow(id),
-    /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
-    isIsolated: () => !raftStore.heartbeats.majorityAlive,
+    /** Whether this node cannot reach a quorum. Other nodes may still be able to serve requests. */
+    isIsolated: () => !raftStore.heartbeats.quorumAlive,
     /** For how long `isIsolated` has been true, in milliseconds. */
     isolatedMs: () => raftStore.heartbeats.isolatedMs,
     local: (group: GroupId): LocalShard | null => raftStore.replicas.get(group) ?? null,
