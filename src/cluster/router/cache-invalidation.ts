@@ -1,6 +1,10 @@
 /**
  * Invalidates the script cache or the function cache of every node. If a node does not confirm, the
  * invalidation waits until that node's lease on its copy has expired.
+ *
+ * The wait is unnecessary if every node that confirms has been disconnected from all the others for
+ * longer than a lease. A lease begins with a linearizable read, so the others could only have one if
+ * they included a quorum of the shard. But then this node could not have committed its change.
  */
 
 import { sleep } from '../../common/clock.js';
@@ -12,6 +16,12 @@ import type { Messenger } from '../peers/messenger.js';
 export const LEASE_MS = 1000;
 /** Allows for clocks that run at different rates. */
 const LEASE_WAIT_MS = 1.1 * LEASE_MS;
+/** Covers a lease, the leader lease behind its read, and the time that an invalidation takes. */
+const DISCONNECTED_MS = 3 * LEASE_MS;
+const DISCONNECTED_NODES_CLUSTER_VERSION = 11;
+
+/** The nodes that have been disconnected for `DISCONNECTED_MS`, or `true` at an older cluster version. */
+type Confirmation = readonly number[] | true;
 
 export type CacheName = 'scripts' | 'functions';
 
@@ -20,14 +30,17 @@ export type DefineInvalidation = (
   invalidate: (cache: CacheName) => void,
 ) => (cache: CacheName) => Promise<void>;
 
-/** The invalidation takes `LEASE_WAIT_MS` if a node does not confirm it. */
+/** The invalidation takes `LEASE_WAIT_MS` if a node that may have a lease does not confirm it. */
 export const clusterInvalidation =
   (cluster: ClusterContext, messenger: Messenger): DefineInvalidation =>
   (invalidate) => {
-    const { clock, node, meta } = cluster;
-    const call = messenger.define('invalidateScripts', (cache: CacheName) => {
+    const { clock, node, meta, raftStore } = cluster;
+    const isDisconnected = (id: number) =>
+      raftStore.heartbeats.disconnectedMs(nodeId(id)) >= DISCONNECTED_MS;
+    const call = messenger.define('invalidateScripts', (cache: CacheName): Confirmation => {
       invalidate(cache);
-      return true;
+      if (meta.clusterVersion < DISCONNECTED_NODES_CLUSTER_VERSION) return true;
+      return meta.metadata.nodes.map(({ id }) => id).filter(isDisconnected);
     });
     return async (cache) => {
       const leasesEndAt = clock.monotonic() + LEASE_WAIT_MS;
@@ -38,7 +51,11 @@ export const clusterInvalidation =
       const confirmed = await Promise.all(
         peers.map(({ id }) => call(nodeId(id), cache, LEASE_MS / 2)),
       );
-      if (latest === null || confirmed.includes(undefined))
+      const hasNoLease = (id: number) =>
+        isDisconnected(id) &&
+        confirmed.every((nodes) => nodes === undefined || (nodes !== true && nodes.includes(id)));
+      const isComplete = peers.every(({ id }, i) => confirmed[i] !== undefined || hasNoLease(id));
+      if (latest === null || !isComplete)
         await sleep(clock, Math.max(0, leasesEndAt - clock.monotonic()));
     };
   };

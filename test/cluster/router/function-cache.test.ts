@@ -40,7 +40,11 @@ function startNode(node: number) {
     node,
     clock,
     meta: { metadata: { nodes: [{ id: 1 }, { id: 2 }] } },
-    raftStore: { node, replicas: new Map([[META_GROUP, metaReplica]]) },
+    raftStore: {
+      node,
+      heartbeats: { disconnectedMs: () => 0 },
+      replicas: new Map([[META_GROUP, metaReplica]]),
+    },
   } as unknown as ClusterContext;
   const messenger = {
     define(_name: string, handler: (request: unknown) => unknown) {
