@@ -36,7 +36,7 @@ class SlidingWindow {
 interface Peer {
   readonly delays: Delays;
   readonly roundTripsMs: SlidingWindow;
-  /** The distance to the peer, which is not a fault. */
+  /** The shortest round trip since this node started. It counts as distance, not as delay. */
   readonly bestRoundTripMs: number;
 }
 
@@ -56,6 +56,7 @@ function readCounters({ clock, environment, metrics }: NodeContext) {
   };
 }
 
+/** Inactive below cluster version 11, except that it answers its peers. */
 export class DelayMonitor {
   readonly #context: NodeContext;
   readonly #raftStore: RaftStore;
@@ -107,7 +108,7 @@ export class DelayMonitor {
       .flatMap((node) => this.#peers.get(node)?.delays ?? []);
     const usage = { idleShare: this.#idleShare.median, usedCores: this.#usedCores.median };
     health.setSlowness(this.#detector.update(this.#delays, usage, successors, this.#counters.at));
-    // An idle node repeats its last sync time, so both sides of a suspicion need new syncs.
+    // An idle node repeats its last sync time. After a long sync, this node and its peers measure again.
     const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
     if (probeDisk) this.#probeDisk();
     for (const node of voters) void this.#poll(node, probeDisk);
@@ -135,11 +136,14 @@ export class DelayMonitor {
     const syncs = now.syncs - before.syncs;
     const meanSyncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : this.#syncMs.latest;
     this.#syncMs.add(Math.max(meanSyncMs, this.#local.storage.log.frameAgeMs()));
-    this.#linkDelayMs = lowerMedian(peers.map(linkDelayMs));
+
+    const linkMs = lowerMedian(peers.map(linkDelayMs));
+    // A single link does not show which end is at fault, so it can only lower the delay.
+    this.#linkDelayMs = peers.length > 1 ? linkMs : Math.min(linkMs, this.#linkDelayMs);
 
     const waitMs = now.thread.waitMs - before.thread.waitMs;
     const runnableMs = now.thread.cpuMs - before.thread.cpuMs + waitMs;
-    // Only the event loop counts blocking reads, and only the kernel counts a late wake-up.
+    // The kernel's times omit blocking reads, and the event loop's omit the wait for a core on waking.
     const busyMs = Math.max(runnableMs, now.activeMs - before.activeMs);
     this.#cpuWaitMs.add((1000 * waitMs) / elapsedMs);
     this.#idleShare.add(Math.max(0, 1 - busyMs / elapsedMs));

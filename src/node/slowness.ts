@@ -24,6 +24,7 @@ export interface Delays {
 export interface Usage {
   /** The share of the time in which the event loop had nothing to do, from 0 to 1. */
   readonly idleShare: number;
+  /** The CPU time of the whole process, in seconds per second. */
   readonly usedCores: number;
 }
 
@@ -33,11 +34,14 @@ const CAUSES = ['cpu', 'disk', 'link'] as const;
 const FLOOR_MS = { disk: 20, link: 40, cpu: 300 } as const;
 /** A slow node's delay is over this many times that of its peers. */
 const SLOW_FACTOR = 4;
-/** Both thresholds are divided by this while the node is slow. */
+/** While the node is slow, `FLOOR_MS` and `SLOW_FACTOR` are divided by this. */
 const HYSTERESIS = 2;
-/** Peers need this long to report a delay that affects them too. */
+/** How long a delay must last, so that peers have time to report that it affects them too. */
 const CONFIRM_MS = 4_000;
-/** Doubles with each relapse, because a throttled disk or CPU may look healthy until it leads again. */
+/**
+ * How long a slow node must look healthy to recover. It doubles with each relapse, because a throttled
+ * disk or CPU may look healthy until its node leads again.
+ */
 const RECOVERY_TIME = new Backoff(10_000, 320_000);
 const RELAPSE_WINDOW_MS = 10 * 60_000;
 
@@ -56,6 +60,7 @@ const thresholdMs = (peers: readonly Delays[], cause: Slowness['cause']): number
 export const isSuspectSync = (syncMs: number, peers: readonly Delays[]): boolean =>
   syncMs > thresholdMs(peers, 'disk') / HYSTERESIS;
 
+/** Turns periodic measurements into a verdict that does not flap. */
 export class SlownessDetector {
   #slowness: Slowness | null = null;
   /** When the measurements began to contradict `#slowness`, or null if they agree with it. */

@@ -133,6 +133,24 @@ it('a node that has always been far away keeps leading', async () => {
   });
 });
 
+it('the only remaining link does not change which node is slow', async () => {
+  const scenario = await open();
+  const slowNodes = async () =>
+    (await status(scenario)).nodes.filter(({ slow }) => slow).map(({ id }) => id);
+  await scenario.advance(3_000);
+  setLinkLatency(scenario, 1, 100);
+  await scenario.advance(REACTION_MS);
+  scenario.kill(2);
+  await scenario.advance(REACTION_MS);
+  expect(await slowNodes()).toEqual([1]);
+
+  // After a restart, node 1 counts the delay as distance, but node 3 remembers the faster link.
+  scenario.kill(1);
+  await scenario.start(1);
+  await scenario.advance(REACTION_MS);
+  expect(await slowNodes()).toEqual([]);
+});
+
 it('a slow node is elected if it has the longest log', async () => {
   const scenario = await open();
   setDiskLatency(scenario, 3, 100);
