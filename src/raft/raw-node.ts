@@ -92,6 +92,9 @@ export function createRaft(
     setCatchUpWindow(bytes) {
       core.catchUpWindowBytes = bytes;
     },
+    setAvoidedSuccessors(replicas) {
+      core.avoidedSuccessors = replicas;
+    },
     setLeaseAllowed(allowed) {
       core.leaseAllowed = allowed;
     },
@@ -184,6 +187,7 @@ function createCore(config: RaftConfig, initial: InitialState, random: Prng, tra
     mayLead: true,
     leaseAllowed: true,
     catchUpWindowBytes: Infinity,
+    avoidedSuccessors: [],
     quiesced: false,
     readCounter: random.below(2 ** 31) * 2 ** 20,
     out: { immediate: [], afterPersist: [], reads: [] },

@@ -126,6 +126,8 @@ export interface Core {
   leaseAllowed: boolean;
   /** See `Raft.setCatchUpWindow`. */
   catchUpWindowBytes: number;
+  /** See `Raft.setAvoidedSuccessors`. */
+  avoidedSuccessors: readonly ReplicaId[];
   quiesced: boolean;
   /**
    * Generates contexts for forwarded reads. Starts at a random value, so that a late reply to a

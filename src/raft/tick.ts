@@ -41,6 +41,7 @@ function tickLeader(core: Core, leader: Leader): void {
       return;
     }
     for (const progress of leader.progress.values()) {
+      progress.wasActive = progress.recentActive;
       progress.recentActive = progress.replica === core.self;
     }
   }

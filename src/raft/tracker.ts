@@ -29,6 +29,8 @@ export interface Progress {
   state: ProgressState;
   /** Whether the follower has responded since the last quorum check. */
   recentActive: boolean;
+  /** `recentActive` before the last quorum check cleared it. */
+  wasActive: boolean;
   /** Appends are paused while the application loads entry payloads for this follower. */
   paused: boolean;
   /** Highest commit index sent to the follower. */
@@ -54,6 +56,7 @@ export function newProgress(replica: ReplicaId, last: LogIndex): Progress {
     match: zero,
     state: { kind: 'probe', next: after(last), probeSent: false, uninitialized: false },
     recentActive: false,
+    wasActive: false,
     paused: false,
     sentCommit: zero,
     forceAppend: false,

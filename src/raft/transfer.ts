@@ -45,20 +45,30 @@ export function abortTransfer(core: Core, leader: Leader, reason: string): void 
   leader.transfer = null;
 }
 
-/** The most up-to-date active voter, or null if there is none. */
+/** The most up-to-date active voter, if possible one that is not avoided. Null if there is none. */
 export function bestSuccessor(core: Core, leader: Leader): ReplicaId | null {
+  // Right after a quorum check, even healthy followers have not responded yet.
+  const isCheckRecent = leader.quorumElapsed < core.config.electionTicks / 2;
   let best: Progress | null = null;
   for (const progress of leader.progress.values()) {
-    const { replica, recentActive, state } = progress;
+    const { replica, recentActive, wasActive, state } = progress;
     if (replica === core.self || !core.members.voters.includes(replica)) continue;
-    if (!recentActive || state.kind === 'snapshot') continue;
-    if (best === null || isBetterSuccessor(progress, best)) best = progress;
+    const isActive = recentActive || (isCheckRecent && wasActive && state.kind === 'replicate');
+    if (!isActive || state.kind === 'snapshot') continue;
+    if (best === null || isBetterSuccessor(core, progress, best)) best = progress;
   }
   return best?.replica ?? null;
 }
 
 /** On equal match indexes prefer the replicating follower; one being probed may be unreachable. */
-function isBetterSuccessor(candidate: Progress, other: Progress): boolean {
+function isBetterSuccessor(core: Core, candidate: Progress, other: Progress): boolean {
+  const isAvoided = ({ replica }: Progress): boolean => core.avoidedSuccessors.includes(replica);
+  const isPreferred = (a: Progress, b: Progress): boolean =>
+    a.state.kind === 'replicate' && !isAvoided(a) && isAvoided(b);
+  if (isPreferred(candidate, other)) return true;
+  if (isPreferred(other, candidate)) return false;
   if (candidate.match !== other.match) return candidate.match > other.match;
+  if (candidate.state.kind === other.state.kind)
+    return candidate.recentActive && !other.recentActive;
   return candidate.state.kind === 'replicate' && other.state.kind === 'probe';
 }

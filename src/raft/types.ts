@@ -528,6 +528,8 @@ export interface Raft {
   compact(index: LogIndex): void;
   /** Narrows `maxInflightBytes` for followers that are being sent entries that are already committed. */
   setCatchUpWindow(bytes: number): void;
+  /** Names the replicas that a leader picks last as its successor, when it is removed or may not lead. */
+  setAvoidedSuccessors(replicas: readonly ReplicaId[]): void;
   /** Payload bytes of the entries in (`after`, `to`] that are in the log. */
   logBytes(after: LogIndex, to: LogIndex): number;
   /** Whether `ready()` may have work to return. */

@@ -171,6 +171,15 @@ describe('a replica with leadership disabled', () => {
     expect(net.status(1).role).toBe('follower');
   });
 
+  it('transfers leadership at any tick, also right after a quorum check', () => {
+    for (let ticks = 1; ticks <= 20; ticks++) {
+      const net = electedGroup().tickAll(ticks);
+      net.raft(1).tick();
+      net.raft(1).setMayLead(false);
+      expect(net.stabilize().leaders()).toEqual([2]);
+    }
+  });
+
   it('steps down if the transfer fails or has no target', () => {
     const net = electedGroup();
     net.shouldDrop = ({ kind }) => kind === 'timeout-now';
