@@ -28,6 +28,8 @@ export const SLICE_MS = {
   keyReads: 50,
   /** Building a LevelDB batch, for a flush or a received snapshot. */
   storeWrites: 1,
+  /** Verifying and encoding the records of one outgoing snapshot. */
+  snapshot: 5,
   /** Applying entries to an application's own state machine (`rkv/runtime`). */
   runtimeApply: 10,
 } as const;

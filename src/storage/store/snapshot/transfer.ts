@@ -3,7 +3,7 @@
 import { RkvError } from '../../../api/errors.js';
 import { yieldToEventLoop } from '../../../common/clock.js';
 import { putUint32 } from '../../../common/integers.js';
-import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
+import { forEachYielding, SLICE_MS, TimeSlice } from '../../../common/steps.js';
 import { contains, type Descriptor } from '../../../shard/descriptor.js';
 import type { GroupId, ReplicaId, StoragePrefix } from '../../../shard/ids.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
@@ -67,11 +67,15 @@ export async function openOutgoing(
       const spans = [...descriptor.spans].sort((a, b) => a.range.first - b.range.first);
       for (const span of spans) {
         for await (const page of spanPages(snapshot, span)) {
+          const slice = new TimeSlice(context.clock, SLICE_MS.snapshot);
           for (const [key, value] of page) {
             const problem = verifier.add(key, value);
             if (problem !== null) throw reportCorruption(context, group, problem);
             // `yield*` would await a promise for each record, even if it completes no chunk.
             for (const chunk of writer.add(key.subarray(STORAGE_PREFIX_BYTES), value)) yield chunk;
+            if (!slice.isSpent) continue;
+            await yieldToEventLoop(context.clock);
+            slice.restart();
           }
           await yieldToEventLoop(context.clock);
         }

@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { crc32 } from '../../../../src/common/checksum.js';
+import { SLICE_MS } from '../../../../src/common/steps.js';
+import type { MonoMs } from '../../../../src/common/time.js';
 import type { Descriptor } from '../../../../src/shard/descriptor.js';
 import type { StoragePrefix } from '../../../../src/shard/ids.js';
 import { replicaId } from '../../../../src/shard/ids.js';
@@ -16,6 +18,7 @@ import {
 } from '../../../../src/storage/store/encoding/keys.js';
 import type { NodeState } from '../../../../src/storage/store/node-state.js';
 import type { OutgoingSnapshot } from '../../../../src/storage/store/snapshot/transfer.js';
+import { RecordVerifier } from '../../../../src/storage/store/verifier.js';
 import {
   countByPrefix,
   damage,
@@ -26,6 +29,7 @@ import {
   openState,
   put,
   scanAll,
+  testClock,
 } from '../helpers.js';
 
 async function sender(values = 50, size = 30) {
@@ -47,6 +51,22 @@ async function flushAndCount(state: NodeState, store: OrderedStore): Promise<Map
 }
 
 describe('snapshots', () => {
+  it('are read in time slices, however few bytes their records have', async () => {
+    const clock = testClock();
+    const { state, shard } = await openShard({ clock });
+    for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'v');
+    const snapshot = await state.snapshot(GROUP);
+    // Each record takes a millisecond.
+    const verify = vi.spyOn(RecordVerifier.prototype, 'add');
+    onTestFinished(() => verify.mockRestore());
+    vi.spyOn(clock, 'monotonic').mockImplementation(() => verify.mock.calls.length as MonoMs);
+    const defer = vi.spyOn(clock, 'defer');
+    await readChunks(snapshot);
+    expect(defer.mock.calls.length).toBeGreaterThanOrEqual(50 / SLICE_MS.snapshot);
+    await snapshot.close();
+    await state.close();
+  });
+
   it('reserve no storage prefix if their descriptor is rejected', async () => {
     const { state, shard, store } = await openShard();
     const storagePrefix = (state.allocatePrefix() + 1) as StoragePrefix;
