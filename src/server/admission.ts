@@ -18,7 +18,13 @@
 
 import { RkvError } from '../api/errors.js';
 import type { Routing } from '../cluster/router/routing-table.js';
-import type { Requester, Routed, RoutedResponse, Router } from '../cluster/router/types.js';
+import {
+  isPatient,
+  type Requester,
+  type Routed,
+  type RoutedResponse,
+  type Router,
+} from '../cluster/router/types.js';
 import { EVENT_LOOP_LIMITS } from '../cluster/txn/limits.js';
 import type { Timer } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
@@ -110,10 +116,6 @@ interface AdmissionDeps {
 const isTimeout = (response: RoutedResponse): boolean =>
   response instanceof RkvError &&
   (response.code === 'TIMEOUT' || response.code === 'OUTCOME_UNKNOWN');
-
-/** Whether the client is connected and set no deadline, so that queueing must not time it out. */
-const isPatient = (requester: Requester | undefined): boolean =>
-  requester?.isPatient === true && !requester.hasLeft;
 
 /** A disconnected client gets no extension: later writes to its keys are waiting. */
 function extendDeadline(routed: Routed, waitedMs: number): void {

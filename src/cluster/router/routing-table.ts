@@ -9,6 +9,7 @@ import type { ClusterContext } from '../context.js';
 import type { ClusterMetadata, ShardReport } from '../metadata/cluster-metadata.js';
 import { toShardReport } from '../metadata/shards.js';
 import { forwardToLeaders } from '../peers/forwarding.js';
+import { RebalanceGrace } from './rebalance-grace.js';
 
 export interface ShardRoute {
   readonly group: GroupId;
@@ -54,6 +55,7 @@ export function createRouting(
   randomBytes: (count: number) => Buffer,
 ) {
   let table: RoutingTable = { routes: [], firstBuckets: [] };
+  const grace = new RebalanceGrace(clock, options, (bucket) => table.routes[bucket]?.group);
   const listeners: (() => void)[] = [];
   const notify = (): void => {
     for (const listener of listeners) listener();
@@ -67,7 +69,14 @@ export function createRouting(
     localChanges = localChanges.filter(
       ({ id, rangeEpoch }) => rangeEpoch > knownEpoch(id) && !isMerged(id),
     );
+    const previous = table.routes;
     table = buildTable([...shards, ...localChanges]);
+    for (const bucket of table.firstBuckets) {
+      const route = table.routes[bucket];
+      if (route && route.rangeEpoch !== previous[bucket]?.rangeEpoch)
+        grace.onReassigned(route.group);
+    }
+    grace.setMoving(shards.filter(({ desired }) => desired !== null).map(({ id }) => id));
     notify();
   };
   meta.watch(rebuild);
@@ -79,11 +88,15 @@ export function createRouting(
     localChanges = [...localChanges, toShardReport(target)];
     rebuild(meta.metadata);
   });
-  raftStore.leaders.onChange(notify);
+  raftStore.leaders.onChange((group) => {
+    if (raftStore.leaders.get(group) !== null) grace.onReassigned(group);
+    notify();
+  });
   return {
     node,
     metrics,
     clock,
+    grace,
     pageBytes: options.pageBytes,
     /** The execution budget of a handler that runs on the event loop. */
     budget: shortBudget(options.shortCommandSteps),

@@ -81,8 +81,9 @@ function sendToAll(context: RoutingContext, routed: Routed<RangeWork>, done: Don
     remaining += parts.length - 1;
     let unfinished = parts.length;
     const shared = handover && { ...handover, end: () => void (--unfinished || handover.end()) };
+    const { deadline } = handover ?? routed;
     for (const buckets of parts) {
-      const part = { ...routed, work: { ...work, buckets } };
+      const part = { ...routed, deadline, work: { ...work, buckets } };
       new ShardRequest(context, part, buckets.first, [], shared, (response) => {
         if (!(response instanceof RkvError)) {
           if (response.kind === 'handover') return send(buckets, response);

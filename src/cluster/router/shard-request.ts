@@ -25,7 +25,7 @@ import type { GroupId, NodeId } from '../../shard/ids.js';
 import { NodeSession } from './node-session.js';
 import { Relays } from './relays.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
-import type { Routed } from './types.js';
+import { isPatient, type Routed } from './types.js';
 import { createWriteWindows, type WriteWindow } from './write-window.js';
 
 /** Retry delay when the routing has not changed. */
@@ -107,7 +107,7 @@ export interface Handover {
   /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
   readonly requestId: RequestId | null;
   readonly mayBeApplied: boolean;
-  /** Later than the request's, if it has waited for a long command. */
+  /** Later than the request's, if it has waited for a long command or a rebalance. */
   readonly deadline: MonoMs;
   /** See `ForwardRequest.waitingSince`. */
   readonly waitingSince?: EpochMs | undefined;
@@ -122,6 +122,8 @@ const isLeading = (local: LocalShard): boolean =>
 
 export class ShardRequest {
   readonly #context: RoutingContext;
+  readonly #original: Routed<ShardWork>;
+  /** `#original`, with any extension of its deadline. */
   #routed: Routed<ShardWork>;
   readonly #bucket: number;
   readonly #otherBuckets: readonly number[];
@@ -161,6 +163,7 @@ export class ShardRequest {
     done: (response: ShardResponse) => void,
   ) {
     this.#context = context;
+    this.#original = routed;
     this.#routed = routed;
     this.#bucket = bucket;
     this.#otherBuckets = otherBuckets;
@@ -179,6 +182,7 @@ export class ShardRequest {
 
   run(): void {
     const { routing } = this.#context;
+    if (this.#tries > 0) this.#extendDeadline();
     const { deadline, authority } = this.#routed;
     const revoked = authority?.recheck();
     if (revoked) {
@@ -208,6 +212,15 @@ export class ShardRequest {
     }
   }
 
+  /** Returns whether `RebalanceGrace` has given the request more time. */
+  #extendDeadline(): boolean {
+    const targets = [{ bucket: this.#bucket }];
+    const deadline = this.#context.routing.grace.deadline(this.#original, targets);
+    if (deadline <= this.#routed.deadline) return false;
+    this.#routed = { ...this.#routed, deadline };
+    return true;
+  }
+
   /** Returns true if this write is large, or follows a large one, and will run again in its turn. */
   #queueInWindow({ group }: ShardRoute): boolean {
     const { work, deadline, requestId, requester } = this.#routed;
@@ -226,15 +239,14 @@ export class ShardRequest {
     if (window === null || routing.leader(group) === null) return false;
     const laterWrites = new Map<ShardRequest, Timer>();
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
-    // A disconnected client's write gets no extra time: later writes to its keys are waiting.
-    const isPatient = (): boolean => requester?.isPatient === true && !requester.hasLeft;
     const queuedAt = routing.clock.monotonic();
+    // A disconnected client's write gets no extra time: later writes to its keys are waiting.
     window.acquire(
       work.bytes,
       this.#bucket,
       deadline,
       (release) => {
-        const waitedMs = isPatient() ? routing.clock.monotonic() - queuedAt : 0;
+        const waitedMs = isPatient(requester) ? routing.clock.monotonic() - queuedAt : 0;
         this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
         this.#releaseWindow = release;
         if (requestId !== null) heldWrites.delete(requestId.session);
@@ -247,7 +259,7 @@ export class ShardRequest {
           else write.run();
         }
       },
-      isPatient,
+      () => isPatient(requester),
     );
     return true;
   }
@@ -397,11 +409,13 @@ export class ShardRequest {
   readonly #onResponse = (response: RouteResult): void => {
     switch (response.kind) {
       case 'reply':
+        this.#recordProgress();
         if (this.#access === 'write') this.#context.routing.metrics.commits.singleShard++;
         // A read that waited in the shard may have seen values written after a revocation.
         this.#finish((this.#access === 'read' && this.#routed.authority?.recheck()) || response);
         return;
       case 'completed':
+        this.#recordProgress();
         this.#finish(response);
         return;
       case 'needs-coordinator': {
@@ -429,7 +443,8 @@ export class ShardRequest {
         return;
       case 'late':
         this.#mayBeApplied = true;
-        this.#finish(this.#deadlineError());
+        if (this.#extendDeadline()) this.#retry();
+        else this.#finish(this.#deadlineError());
         return;
       case 'not-leader':
       case 'moved':
@@ -440,6 +455,11 @@ export class ShardRequest {
         unreachable(response);
     }
   };
+
+  #recordProgress(): void {
+    if (this.#access !== 'read' || this.#routed.read.kind !== 'stale')
+      this.#context.routing.grace.onReply(this.#bucket);
+  }
 
   /** Waiting for a long command does not count against a request's timeout. */
   #onBusy(): void {
@@ -481,6 +501,8 @@ export class ShardRequest {
       this.#releaseRequestId();
       this.#retry();
     } else if (code === 'QUARANTINED' || (code === 'TIMEOUT' && this.#access === 'read')) {
+      this.#retry();
+    } else if ((code === 'TIMEOUT' || code === 'NOT_READY') && this.#extendDeadline()) {
       this.#retry();
     } else if (code === 'RESTORING' && this.#routed.read === UNCONFIRMED && !this.#readsAtLeader) {
       // A follower may not have applied the end of the restore, and a refusal is never validated.

@@ -29,6 +29,10 @@ export interface Requester {
   readonly isPatient?: boolean;
 }
 
+/** Whether the client is connected and set no deadline, so that queueing must not time it out. */
+export const isPatient = (requester: Requester | undefined): boolean =>
+  requester?.isPatient === true && !requester.hasLeft;
+
 /** The writes that a client sent before it left, and that its connection has yet to finish. */
 export interface Backlog {
   /** As in `Routed.user`. */
@@ -58,7 +62,7 @@ export interface Routed<Work extends ShardWork = Request> {
   /** If null, the node allocates an ID so that its own retries are still deduplicated. */
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
-  /** On the node's monotonic clock. Queueing extends it if `Requester.isPatient` is set. */
+  /** On the node's monotonic clock. Queueing and rebalancing extend it if `Requester.isPatient` is set. */
   deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */
   readonly user?: string | undefined;

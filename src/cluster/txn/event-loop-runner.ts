@@ -39,8 +39,8 @@ export class EventLoopRunner {
   readonly #txn: Transaction;
   readonly #attempt: Attempt;
   readonly #source: RemoteSource;
-  /** Applies to every operation before the prepare. */
-  readonly #deadline: MonoMs;
+  /** Null if the attempt takes no locks. */
+  readonly #leaseEnd: MonoMs | null;
   #fetchedBytes = 0;
   #reservedBytes = 0;
   #listedKeys = 0;
@@ -52,7 +52,11 @@ export class EventLoopRunner {
       id,
       logsIntent: txn.request.work.isWrite,
       stagingHorizonMs: LONG_LEASE_MS,
-      deadline: () => this.#deadline,
+      deadline: () => {
+        // A read in several rounds would otherwise time out halfway, and start over.
+        if (this.#leaseEnd === null) txn.extendDeadline();
+        return this.#deadline;
+      },
       onListed: (keys) => {
         this.#listedKeys += keys.length;
         for (const { length } of keys) this.#fetchedBytes += length;
@@ -69,8 +73,13 @@ export class EventLoopRunner {
     });
     const now = deps.routing.clock.monotonic();
     const leaseEnd = Math.min(now + txn.leaseMs, txn.prepareBy) as MonoMs;
-    this.#deadline = this.#attempt.lockMode === null ? txn.deadline : leaseEnd;
+    this.#leaseEnd = this.#attempt.lockMode === null ? null : leaseEnd;
     if (now >= txn.prepareBy) this.#attempt.fail({ kind: 'failed', error: timedOut() });
+  }
+
+  /** Applies to every operation before the prepare. */
+  get #deadline(): MonoMs {
+    return this.#leaseEnd ?? this.#txn.deadline;
   }
 
   async run(): Promise<Outcome> {

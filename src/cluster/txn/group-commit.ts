@@ -35,6 +35,7 @@ import {
   type Request,
 } from '../../kv/request.js';
 import type { Routing } from '../router/routing-table.js';
+import { isPatient } from '../router/types.js';
 import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
 import {
   type Environment,
@@ -372,7 +373,10 @@ export class TransactionQueue {
       for (const { txn } of members) txn.request.onLong?.();
     };
     const work = groupRequest(requests);
-    const request = { ...first.request, work, deadline: first.deadline, onLong };
+    // The group's deadline may be extended only if that of every member may.
+    const impatient = members.find(({ txn }) => !isPatient(txn.request.requester));
+    const { requester } = (impatient?.txn ?? first).request;
+    const request = { ...first.request, work, deadline: first.deadline, requester, onLong };
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);

@@ -81,7 +81,7 @@ export type Transition =
 export type TransactionRequest = Omit<Routed, 'requestId'>;
 export type Environment = Pick<
   Routing,
-  'clock' | 'clusterNow' | 'clusterVersion' | 'maxBusyMs' | 'metrics'
+  'clock' | 'clusterNow' | 'clusterVersion' | 'maxBusyMs' | 'metrics' | 'grace'
 >;
 
 /** Any result without `memberResults` makes a group's members run alone. No client sees it. */
@@ -175,8 +175,10 @@ export class Transaction {
         return done(
           (!this.request.work.isWrite && this.request.authority?.recheck()) || outcome.result,
         );
-      case 'failed':
-        return this.#fail(outcome.error);
+      case 'failed': {
+        const hasTimedOut = outcome.error.retryable && this.#now >= this.prepareBy;
+        return hasTimedOut && this.extendDeadline() ? RETRY_NOW : this.#fail(outcome.error);
+      }
       case 'conflict':
         return this.#retryConflict();
       case 'key-expired':
@@ -230,7 +232,18 @@ export class Transaction {
     this.prepareBy = (from + timeoutMs * PREPARE_BY_FRACTION) as MonoMs;
   }
 
+  /** Returns whether `RebalanceGrace` has given the request more time. */
+  extendDeadline(): boolean {
+    if (this.mode.kind === 'worker') return false;
+    const deadline = this.#environment.grace.deadline(this.request, this.footprint.keys);
+    if (deadline <= this.deadline) return false;
+    this.prepareBy = (this.prepareBy + deadline - this.deadline) as MonoMs;
+    this.deadline = deadline;
+    return true;
+  }
+
   #retryConflict(): Transition {
+    this.extendDeadline();
     if (this.mode.kind === 'local-read') {
       this.mode = { kind: 'read' };
       return RETRY_NOW;

@@ -6,9 +6,10 @@ import {
   type ReadMode,
   type RequestId,
 } from '../../../src/api/request.js';
+import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import { ShardRouter } from '../../../src/cluster/router/router.js';
 import type { Routing } from '../../../src/cluster/router/routing-table.js';
-import type { RoutedResponse } from '../../../src/cluster/router/types.js';
+import type { Routed, RoutedResponse } from '../../../src/cluster/router/types.js';
 import { LongCommands } from '../../../src/cluster/txn/long/long-commands.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { CommitMetrics } from '../../../src/common/metrics.js';
@@ -83,6 +84,7 @@ export function setup() {
     clock,
     clusterNow: () => (5 + clock.monotonic()) as EpochMs,
     metrics: new CommitMetrics(),
+    grace: new RebalanceGrace(clock, { requestTimeoutMs: 1000 }, (bucket) => route(bucket).group),
     pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
@@ -148,7 +150,11 @@ export function setup() {
     args: readonly (string | Uint8Array)[],
     read: ReadMode = LINEARIZABLE,
     timeoutMs = 1000,
-    { buckets, user }: Pick<Command, 'buckets'> & { user?: string } = {},
+    {
+      buckets,
+      user,
+      requester,
+    }: Pick<Command, 'buckets'> & Pick<Routed, 'user' | 'requester'> = {},
   ) =>
     router.execute(
       {
@@ -157,8 +163,9 @@ export function setup() {
         read,
         deadline: (clock.monotonic() + timeoutMs) as MonoMs,
         user,
+        requester,
       },
       (response) => responses.push(response),
     );
-  return { clock, state, router, run, responses };
+  return { clock, state, router, run, responses, grace: deps.grace };
 }

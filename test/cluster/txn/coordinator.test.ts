@@ -51,6 +51,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     resolver: null as never,
     pubsub: { publish: async () => 0, countReceivers: async () => [] },
     routing: {
+      grace: { deadline: () => 0 },
       clock: systemClock,
       clusterNow: () => at(leader.time),
       pageBytes: DEFAULT_PAGE_BYTES,

@@ -285,3 +285,14 @@ describe('lock modes', () => {
     },
   );
 });
+
+it.each([true, false])(
+  'makes a group patient only if its last member is too: %s',
+  async (isPatient) => {
+    const members = [true, isPatient].map((each) => ({
+      requester: { hasLeft: false, isPatient: each },
+    }));
+    const { groups } = await runQueued(members, TWO_REPLIES);
+    expect(groups).toMatchObject([{ request: { requester: { isPatient } } }]);
+  },
+);

@@ -1,5 +1,6 @@
 import { LINEARIZABLE, type RequestId } from '../../../src/api/request.js';
 import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import {
   type Identity,
   type InDoubt,
@@ -46,6 +47,7 @@ export const environment = (clock: ReturnType<typeof manualClock>) => ({
   clock,
   clusterNow: () => (5000 + clock.monotonic()) as EpochMs,
   clusterVersion: () => SUPPORTED_VERSIONS.max,
+  grace: new RebalanceGrace(clock, { requestTimeoutMs: TIMEOUT_MS }, () => undefined),
   maxBusyMs: () => MAX_BUSY_MS,
   metrics: new CommitMetrics(),
   route: () => null,

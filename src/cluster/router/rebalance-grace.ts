@@ -1,0 +1,96 @@
+/**
+ * Gives requests more time while their shard is being rebalanced and keeps making progress.
+ *
+ * When a shard splits or changes its leader, a request waits in the old leader's queue, then for an
+ * election, and then behind everything that has piled up at a leader whose code and caches are cold.
+ * On saturated nodes, each of these waits takes seconds. A shard that is down neither elects a leader
+ * nor replies, so its requests still fail after one timeout.
+ *
+ * @see docs/internals/sharding.md, "Rebalancing under load"
+ */
+
+import type { Clock } from '../../common/clock.js';
+import type { MonoMs } from '../../common/time.js';
+import type { Options } from '../../config/options.js';
+import type { GroupId } from '../../shard/ids.js';
+import { isPatient, type Routed } from './types.js';
+
+/** How long a shard counts as being rebalanced after it was reassigned. */
+const SETTLE_MS = 30_000;
+/** Bounds the wait of a request that is stuck while others succeed, or while leaders keep changing. */
+const MAX_EXTRA_TIMEOUTS = 3;
+
+interface ShardActivity {
+  readonly group: GroupId;
+  readonly reassignedAt: MonoMs;
+  /** The last reassignment or reply. */
+  progressAt: MonoMs;
+}
+
+export class RebalanceGrace {
+  readonly #clock: Clock;
+  readonly #options: Pick<Options, 'requestTimeoutMs'>;
+  readonly #groupOf: (bucket: number) => GroupId | undefined;
+  readonly #shards = new Map<GroupId, ShardActivity>();
+  #moving: ReadonlySet<number> = new Set();
+
+  constructor(
+    clock: Clock,
+    options: Pick<Options, 'requestTimeoutMs'>,
+    groupOf: (bucket: number) => GroupId | undefined,
+  ) {
+    this.#clock = clock;
+    this.#options = options;
+    this.#groupOf = groupOf;
+  }
+
+  /** Call when a shard has a new leader or a new range. */
+  onReassigned(group: GroupId): void {
+    const now = this.#clock.monotonic();
+    this.#shards.set(group, { group, reassignedAt: now, progressAt: now });
+  }
+
+  /** Sets the IDs of the shards whose replicas are being moved. */
+  setMoving(shards: readonly number[]): void {
+    this.#moving = new Set(shards);
+  }
+
+  /** Call when the bucket's shard has answered a request that needs a leader. */
+  onReply(bucket: number): void {
+    const shard = this.#shardOf(bucket);
+    if (shard !== undefined) shard.progressAt = this.#clock.monotonic();
+  }
+
+  /**
+   * Returns the request's current deadline. While any of its shards is being rebalanced, the timeout
+   * counts from the last progress of the one that has been silent longest. A deadline that the client
+   * has set is never extended.
+   *
+   * @param original - The request before any such extension.
+   */
+  deadline(
+    original: Pick<Routed, 'deadline' | 'requester'>,
+    targets: readonly { readonly bucket: number }[],
+  ): MonoMs {
+    const { deadline, requester } = original;
+    if (!isPatient(requester)) return deadline;
+    const now = this.#clock.monotonic();
+    let isRebalancing = false;
+    let progressAt = Infinity;
+    for (const { bucket } of targets) {
+      const shard = this.#shardOf(bucket);
+      if (shard === undefined) return deadline;
+      isRebalancing ||= now < shard.reassignedAt + SETTLE_MS || this.#moving.has(shard.group);
+      progressAt = Math.min(progressAt, shard.progressAt);
+    }
+    if (!isRebalancing) return deadline;
+    const timeoutMs = this.#options.requestTimeoutMs;
+    const latest = deadline + MAX_EXTRA_TIMEOUTS * timeoutMs;
+    return Math.max(deadline, Math.min(progressAt + timeoutMs, latest)) as MonoMs;
+  }
+
+  #shardOf(bucket: number): ShardActivity | undefined {
+    const group = this.#groupOf(bucket);
+    return group === undefined ? undefined : this.#shards.get(group);
+  }
+}
