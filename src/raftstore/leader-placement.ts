@@ -92,12 +92,16 @@ export class PreferredLeaders {
     this.#wasImpaired = isImpaired;
     for (const [group, replica] of this.#context.replicas) {
       if (!replica.isLeader || replica.stateMachine === null) continue;
+      const isReady = (node: NodeId): boolean =>
+        this.#canTakeOver(replica, node) && !this.#context.heartbeats.isBehind(node, group);
+      const unready = replica.descriptor.members.filter(({ node }) => !isReady(node));
+      replica.raft.setAvoidedSuccessors(unready.map((member) => member.replica));
       const to = this.#policy.pickTransferee(
         replica.descriptor,
         replica.view(),
         this.#context.node,
         isImpaired ? this.#pickOtherVoter(replica) : this.#context.desired.leader(group),
-        (node) => this.#canTakeOver(replica, node),
+        isImpaired ? (node) => this.#canTakeOver(replica, node) : isReady,
         now,
       );
       if (to === null) continue;
@@ -127,6 +131,7 @@ export class PreferredLeaders {
     // The lowest ID keeps the leaders together, and with the next Sentinel master.
     const rank = (node: NodeId) => [
       Number(heartbeats.isSlow(node)),
+      Number(heartbeats.isBehind(node, replica.group)),
       Number(node !== preferred),
       node,
     ];

@@ -13,6 +13,7 @@ import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { LeaderCache } from './leader-cache.js';
 import { NodeQuorums } from './node-quorums.js';
+import { APPLY_LAG_CLUSTER_VERSION } from './replica/apply-lag.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
 
@@ -34,6 +35,7 @@ export class NodeHeartbeats {
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   readonly #slow = new Set<NodeId>();
+  readonly #behindGroups = new Map<NodeId, NodeHeartbeat['behindGroups']>();
   /** For nodes that are down, the time at which they were last seen. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #startedAt: number;
@@ -181,6 +183,11 @@ export class NodeHeartbeats {
     return this.#context.health.isEligible && this.quorumAlive;
   }
 
+  /** `Replica.isBehind` of a peer's replica, as of that peer's last heartbeat. */
+  isBehind(peer: NodeId, group: GroupId): boolean {
+    return this.#behindGroups.get(peer)?.includes(group) ?? false;
+  }
+
   get allQuiesced(): boolean {
     for (const replica of this.#replicas.values()) if (!replica.view().quiesced) return false;
     return true;
@@ -265,6 +272,7 @@ export class NodeHeartbeats {
     else this.#ineligible.delete(from);
     if (heartbeat.slow) this.#slow.add(from);
     else this.#slow.delete(from);
+    this.#behindGroups.set(from, heartbeat.behindGroups);
     const { clusterClock } = this.#context;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
     if (!clusterClock.trusted) this.#adjustClock();
@@ -343,12 +351,20 @@ export class NodeHeartbeats {
       node: this.#context.node,
       wallMs: clusterClock.referenceTime(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
+      ...this.#reportApplyLag(),
       ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
       ...(this.isSlow(this.#context.node) ? { slow: true as const } : {}),
     };
     for (const peer of peers) this.#context.transport.heartbeat(peer, heartbeat);
     this.#context.transport.flush();
+  }
+
+  #reportApplyLag(): Pick<NodeHeartbeat, 'behindGroups'> {
+    const behindGroups: GroupId[] = [];
+    for (const [group, replica] of this.#replicas) if (replica.isBehind) behindGroups.push(group);
+    if (behindGroups.length === 0) return {};
+    return this.#context.clusterVersion() >= APPLY_LAG_CLUSTER_VERSION ? { behindGroups } : {};
   }
 
   #ledGroups(): NodeHeartbeat['ledGroups'] {

@@ -239,11 +239,15 @@ export class RaftStore {
     }
   }
 
-  /** Starts a leadership transfer to node `to`. Does nothing unless this node leads the group. */
+  /**
+   * Starts a leadership transfer to node `to`. Does nothing unless this node leads the group, and the
+   * replica on `to` has nearly applied its log.
+   */
   transferLeader(group: GroupId, to: NodeId): void {
     const replica = this.replicas.get(group);
     const member = replica?.replicaOnNode(to) ?? null;
     if (replica === undefined || member === null || !replica.isLeader) return;
+    if (this.heartbeats.isBehind(to, group)) return;
     replica.raft.transferLeader(member);
     this.scheduler.wake(group);
   }

@@ -50,6 +50,10 @@ export class Applier {
     return this.#applied;
   }
 
+  get committed(): LogIndex {
+    return this.#committed;
+  }
+
   get hasWork(): boolean {
     return !this.#paused && !this.#loading && this.#applied < this.#committed;
   }

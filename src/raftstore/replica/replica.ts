@@ -42,6 +42,7 @@ import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import { Applier } from './applier.js';
+import { ApplyLag } from './apply-lag.js';
 import { proposeConfChange } from './conf-change.js';
 import { EntryCache } from './entry-cache.js';
 import { MessageSender } from './message-sender.js';
@@ -76,6 +77,7 @@ export class Replica implements ReplicaHandle {
   readonly #context: ReplicaContext;
   readonly #entryCache: EntryCache;
   readonly #applier: Applier;
+  readonly #applyLag: ApplyLag;
   readonly #sender: MessageSender;
   readonly #readyQueue: ReadyQueue;
   /** The node that each replica's last message came from. */
@@ -120,6 +122,7 @@ export class Replica implements ReplicaHandle {
     this.#readyQueue = new ReadyQueue(raft, (message) => this.#sendPersisted(message));
     this.requests = new PendingRequests(context, this);
     this.#applier = new Applier(context, this, this.#entryCache, this.requests);
+    this.#applyLag = new ApplyLag(context.limits.electionMs / context.limits.tickMs / 2);
   }
 
   get isLeader(): boolean {
@@ -145,6 +148,11 @@ export class Replica implements ReplicaHandle {
   /** Whether the replica is stopped, quarantined or has no state machine. */
   get unavailable(): boolean {
     return this.#stopped || this.#quarantined || this.#stateMachine === null;
+  }
+
+  /** Whether the replica has no usable state, or takes over half an election timeout to apply an entry. */
+  get isBehind(): boolean {
+    return this.unavailable || this.#applyLag.isBehind;
   }
 
   view(): RaftStatus {
@@ -285,6 +293,7 @@ export class Replica implements ReplicaHandle {
   tick(isMissed = false): void {
     if (this.#stopped) return;
     this.raft.tick(isMissed);
+    if (!isMissed) this.#applyLag.onTick(this.applied, this.#applier.committed);
     if (this.raft.hasReady() || this.#delayedAcks.size > 0) this.wake();
   }
 

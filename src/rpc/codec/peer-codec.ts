@@ -153,6 +153,7 @@ function heartbeatFrom(wire: rkv.peer.NodeHeartbeat): NodeHeartbeat {
     clusterMs,
     ...(wire.ineligible ? { ineligible: true as const } : {}),
     ...(wire.slow ? { slow: true as const } : {}),
+    ...(wire.behindGroups.length > 0 ? { behindGroups: wire.behindGroups.map(groupId) } : {}),
     ledGroups:
       leads?.map((lead) => ({
         group: groupId(lead.group),

@@ -145,6 +145,13 @@ describe('validation', () => {
     expect(() => decodeControl(bytes)).toThrow(WireError);
   });
 
+  test('preserves the groups that are behind', () => {
+    const behindGroups = [groupId(0), groupId(7)];
+    const sent = { node: nodeId(2), wallMs: 1, clusterMs: 2, ledGroups: null, behindGroups };
+    const frame = { messages: [], heartbeat: sent, offers: [] };
+    expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });
+  });
+
   test('preserves the leadership eligibility flag', () => {
     const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, ledGroups: null };
     for (const sent of [
