@@ -11,6 +11,7 @@ import { patchBytes } from './entry/edits.js';
 import type { Mutation, TxnSource } from './handler/source.js';
 import { isRequest, type ShardWork } from './operation.js';
 import { commandsOf, type Request } from './request.js';
+import { isScriptStore } from './scripting/script-store.js';
 import { treeBytes } from './tree-write.js';
 
 /** From this version on, every leader reports low disk space when it grants a lock. */
@@ -20,6 +21,8 @@ export const DISK_REPORT_CLUSTER_VERSION = 11;
 const RECORD_OVERHEAD_BYTES = 32;
 /** Replaced data stays on disk until a compaction, so writing more than this to a key counts as growth. */
 const FREE_REWRITE_BYTES = 1024;
+/** The script store may grow to this size, because clients such as redis-py load a script to run it. */
+const FREE_SCRIPT_STORE_BYTES = 4 * 1024 * 1024;
 
 /** The change in stored bytes of each written bucket. Negative if space is freed. */
 export type Growth = readonly (readonly [bucket: number, bytes: number])[];
@@ -42,7 +45,12 @@ export function needsDiskSpace(work: ShardWork): boolean {
   return work.kind === 'restore-start' || work.kind === 'restore-load';
 }
 
-/** @param source - The state on which one request has just produced `mutations`. */
+/**
+ * Compares the sizes of the written keys before and after one request.
+ *
+ * @param source - The state on which the request has just produced `mutations`.
+ * @returns An entry for every written bucket, even if its size is unchanged.
+ */
 export function measureGrowth(source: TxnSource, mutations: readonly Mutation[] = []): Growth {
   const growth = new Map<number, number>();
   for (const mutation of mutations) {
@@ -51,7 +59,8 @@ export function measureGrowth(source: TxnSource, mutations: readonly Mutation[] 
     const old = source.meta(ref);
     const before = old === null ? 0 : keyBytes + (old.tree?.bytes ?? old.size);
     const after = mutation.kind === 'delete' ? 0 : keyBytes + chargedBytes(mutation);
-    growth.set(ref.bucket, (growth.get(ref.bucket) ?? 0) + after - before);
+    const isExempt = isScriptStore(ref) && after <= FREE_SCRIPT_STORE_BYTES;
+    growth.set(ref.bucket, (growth.get(ref.bucket) ?? 0) + (isExempt ? 0 : after - before));
   }
   return [...growth];
 }

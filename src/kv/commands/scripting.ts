@@ -116,7 +116,7 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     summary: 'Stores a script and returns its SHA-1 digest.',
     usage: 'script',
     differs:
-      'Durable and cluster-wide, so a full disk rejects a new script. A user that may not run SET keeps only its latest 10,000 scripts or 12 MiB.',
+      'Durable and cluster-wide, so a nearly full disk rejects it once about 4 MiB of scripts are stored. A user that may not run SET keeps only its latest 10,000 scripts or 12 MiB.',
     handler(txn, args) {
       const user = scriptUser(txn);
       const body = arg(args, 0);

@@ -4,6 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
+import { sha1Hex } from '../../../src/kv/scripting/source.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
@@ -88,20 +89,50 @@ it('counts only the writes to shards that are low on space', async () => {
   expect(await outcome(scenario, script(calls(`get b, append c ${value}`)))).toBe('ran');
 });
 
-it('runs allow-oom scripts, retries and repeated loads, but no plain write beside a script', async () => {
+it('runs allow-oom scripts and retries, but no plain write beside a script', async () => {
   const scenario = await Scenario.open({ options });
   const node = scenario.node(1);
   const push = script("return redis.call('rpush', 'a', 'x')");
   const requestId = scenario.nextRequestId();
   await scenario.execute(push, node, requestId);
-  await scenario.execute(command('script|load', UNLOCK));
   await fillDisks(scenario);
   expect(await scenario.awaitReply(scenario.send(push, node, requestId))).toBe('1');
   for (const [request, expected] of [
     [script(`#!lua flags=allow-oom\n${calls('set b 1')}`), 'ran'],
-    [command('script|load', UNLOCK), 'ran'],
-    [command('script|load', 'return 1'), 'FULL'],
     [buildExec([script(calls('del a')), command('set', 'b', '2')]), 'FULL'],
   ] as const)
     expect(await outcome(scenario, request)).toBe(expected);
+});
+
+it('loads new scripts while the script store is small', async () => {
+  const scenario = await Scenario.open({ options });
+  await scenario.set('a', 'token');
+  await fillDisks(scenario);
+  const load = (source: string) => outcome(scenario, command('script|load', source));
+  // Like redis-py's `Lock.release()`, which never sends EVAL.
+  const unlock = command('evalsha', sha1Hex(Buffer.from(UNLOCK)), '1', 'a');
+  expect(await outcome(scenario, unlock)).toBe('NO_SCRIPT');
+  expect(await load(UNLOCK)).toBe('ran');
+  expect(await outcome(scenario, unlock, 2)).toBe('ran');
+  expect(await scenario.execute(command('exists', 'a'))).toBe('0');
+
+  const loadAndAdd = buildExec([command('script|load', 'return 1'), script(calls('set a 1'))]);
+  expect(await outcome(scenario, loadAndAdd)).toBe('FULL');
+  for (const [i, expected] of ['ran', 'ran', 'ran', 'FULL'].entries())
+    expect(await load(`return ${i} --${'x'.repeat(900_000)}`)).toBe(expected);
+});
+
+it.each([1, 4])('judges concurrent scripts separately, with %i shards', async (shards) => {
+  const scenario = await Scenario.open({ options: { ...options, shards } });
+  await scenario.execute(command('rpush', 'b', ...'123456'));
+  await fillDisks(scenario);
+  const attempts = Array.from({ length: 12 }, (_, i) => {
+    const code = calls(i % 2 === 0 ? 'get a, lpop b' : 'set a 1, llen b');
+    return scenario.send(command('eval', code, '2', 'a', 'b'), scenario.node(2));
+  });
+  await scenario.until('all reply', () => attempts.every(({ reply }) => reply !== undefined));
+  expect(attempts.map(({ reply }) => (reply instanceof RkvError ? reply.code : 'ran'))).toEqual(
+    attempts.map((_, i) => (i % 2 === 0 ? 'ran' : 'FULL')),
+  );
+  expect(await scenario.execute(command('exists', 'a', 'b'))).toBe('0');
 });
