@@ -20,9 +20,9 @@ export class NodeQuorums {
   readonly #replicas: ReadonlyMap<GroupId, Replica>;
 
   /**
-   * @param nonVoting - Ignored if it contains all of `nodes`.
+   * @param nonVoting - Read-only and drained nodes. Ignored if it contains all of `nodes`.
    * @param shardVoters - For each shard, the nodes of its voters.
-   * @param replicas - The local replicas. That of the metadata group knows the group's voters.
+   * @param replicas - The local replicas, from which the metadata group's voters are read.
    */
   constructor(
     nodes: readonly NodeId[],
@@ -50,7 +50,8 @@ export class NodeQuorums {
 
   /**
    * Whether these nodes can commit to the metadata group or to every shard, for which they need the
-   * cluster time. The former must suffice, since it is how outdated `shardVoters` are corrected.
+   * cluster time. The metadata group alone must suffice: `shardVoters` may be outdated after a
+   * restart, and only that group can correct them.
    */
   canCommit(has: NodeFilter): boolean {
     return this.#hasMetaQuorum(has) || this.#hasAllShardQuorums(has);

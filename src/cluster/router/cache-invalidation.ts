@@ -2,9 +2,10 @@
  * Invalidates the script cache or the function cache of every node. If a node does not confirm, the
  * invalidation waits until that node's lease on its copy has expired.
  *
- * The wait is unnecessary if every node that confirms has been disconnected from all the others for
- * longer than a lease. A lease begins with a linearizable read, so the others could only have one if
- * they included a quorum of the shard. But then this node could not have committed its change.
+ * The wait is skipped if every silent node has been disconnected from every confirming node, and from
+ * this one, for longer than a lease. A lease begins with a linearizable read of the shard that stores
+ * the code, so a silent node could only hold one if the silent nodes included a quorum of that shard.
+ * But then this node could not have committed its change.
  */
 
 import { sleep } from '../../common/clock.js';

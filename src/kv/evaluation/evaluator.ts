@@ -98,7 +98,7 @@ export type Evaluation =
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
-/** Reported at once, since the log may have no room for the entry that other outcomes wait for. */
+/** Unlike `refused()`, does not wait for a log entry to commit, since the log may have no room. */
 const DISK_FULL = { kind: 'refused', code: 'FULL' } as const;
 const PAUSED: Blocked = { kind: 'blocked', lock: null, wants: NO_LOCKS };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
