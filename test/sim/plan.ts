@@ -7,10 +7,16 @@ import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
 import { Rng } from './world/rng.js';
 
 /** Where the seeds of each kind start. Transaction and swarm seeds are short. */
-export const FIRST_SEED = { ordinary: 0, transactions: 1_000_000_000, swarm: 2_000_000_000 };
+export const FIRST_SEED = {
+  ordinary: 0,
+  transactions: 1_000_000_000,
+  swarm: 2_000_000_000,
+  latency: 3_000_000_000,
+};
 export type SeedKind = keyof typeof FIRST_SEED;
 
 export function seedKind(seed: number): SeedKind {
+  if (seed >= FIRST_SEED.latency) return 'latency';
   if (seed >= FIRST_SEED.swarm) return 'swarm';
   return seed >= FIRST_SEED.transactions ? 'transactions' : 'ordinary';
 }
@@ -55,10 +61,20 @@ const FOCUS_AREAS = [
 ] as const;
 const FOCUSES = [...FOCUS_AREAS, null, null, null, null, null, null] as const;
 
+/** Latency seeds take these in turn. `role` is that of the faulty node. */
+export const LASTING_FAULTS = (['leader', 'follower', 'spare'] as const).flatMap((role) =>
+  (['slow disk', 'slow link', 'pause', 'lost with the spare', 'departing clients'] as const).map(
+    (kind) => ({ kind, role }),
+  ),
+);
+export type LastingFault = (typeof LASTING_FAULTS)[number];
+
 export interface Plan {
   readonly focus: Focus | null;
   /** The features of a swarm seed, or null for another kind. */
   readonly swarm: ReadonlySet<Feature> | null;
+  /** The only fault of a latency seed, or null for another kind. */
+  readonly lastingFault: LastingFault | null;
   readonly nodes: number;
   readonly replicas: number;
   readonly clients: number;
@@ -116,6 +132,7 @@ export function randomPlan(rng: Rng): Plan {
   return {
     focus,
     swarm: null,
+    lastingFault: null,
     nodes,
     replicas: nodes === 5 && rng.below(2) === 0 && focus !== 'moves' ? 5 : 3,
     clients: 8,
@@ -243,6 +260,43 @@ function swarmPlan(rng: Rng): Plan {
   };
 }
 
+/** A light load and mostly default options, since tiny buffers would cause waits of their own. */
+function latencyPlan(seed: number, rng: Rng): Plan {
+  const lastingFault = LASTING_FAULTS.at(
+    ((seed - FIRST_SEED.latency) % LASTING_FAULTS.length) - 1,
+  )!;
+  // Five nodes all vote in the metadata group, which would not survive the loss of three.
+  const losesSpare = lastingFault.kind === 'lost with the spare';
+  const needsSpare = losesSpare || lastingFault.role === 'spare';
+  const balanced = rng.below(4) > 0;
+  return {
+    ...randomPlan(rng),
+    focus: null,
+    lastingFault,
+    nodes: losesSpare ? 4 : rng.pick([4, 4, 5]),
+    replicas: 3,
+    clients: 4,
+    maxBatch: 1,
+    thinkMs: 800,
+    idle: null,
+    faultPhase: { from: 15_000, to: 75_000 },
+    minActivity: { operations: 100, faults: 0, kinds: 0 },
+    balanced,
+    spreadLeaders: false,
+    options: {
+      shards: needsSpare ? 1 : rng.pick([1, 3]),
+      leaderLeases: rng.pick(['auto', 'auto', 'auto', 'off']),
+      notifyKeyspaceEvents: rng.pick(['KEA', 'KEA', null]),
+      ...(balanced ? {} : { balanceMs: 0 }),
+      segmentBytes: 64 * KIB,
+      keyCacheBytes: 1024 * KIB,
+      diskReserveBytes: 256 * KIB,
+      ballastBytes: 32 * KIB,
+      digestEveryMs: 5_000,
+    },
+  };
+}
+
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected. Leaders start together in those seeds and in another quarter. Another eighth has
@@ -287,8 +341,9 @@ function shardedPlan(seed: number, rng: Rng): Plan {
 export const ONE_SHARD_OFFSET = 500_000_000;
 
 export function planForSeed(seed: number, rng: Rng): Plan {
-  const plan = shardedPlan(seed, rng);
   const kind = seedKind(seed);
+  if (kind === 'latency') return latencyPlan(seed, rng);
+  const plan = shardedPlan(seed, rng);
   if (kind === 'transactions' || seed - FIRST_SEED[kind] < ONE_SHARD_OFFSET) return plan;
   return { ...plan, options: { ...plan.options, shards: 1 } };
 }

@@ -8,7 +8,8 @@ import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
 import { RECOVERY_STEPS, STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
 import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
-import { FEATURES, type SeedKind } from './plan.js';
+import { FEATURES, LASTING_FAULTS, type SeedKind } from './plan.js';
+import { DEPARTURES } from './workload/departures.js';
 
 const MESSAGES = [
   'pre-vote',
@@ -301,8 +302,17 @@ const ORDINARY_COVERAGE: readonly string[] = [
   'watch: WATCH_TOKEN_EXPIRED',
 ];
 
+const LATENCY_COVERAGE = [
+  ...[...INVARIANTS, 'normal latency'].map((name) => `checked: ${name}`),
+  ...LASTING_FAULTS.map(({ kind, role }) => `lasting fault: ${kind}, ${role}`),
+  ...DEPARTURES.map(({ kind }) => `departure: ${kind}`),
+  'subscriber: message',
+  'subscriber: pmessage',
+];
+
 export const REQUIRED_COVERAGE: Record<SeedKind, readonly string[]> = {
   ordinary: ORDINARY_COVERAGE,
   transactions: TRANSACTION_COVERAGE,
   swarm: SWARM_COVERAGE,
+  latency: LATENCY_COVERAGE,
 };

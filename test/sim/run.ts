@@ -9,6 +9,7 @@ import type { BucketRange } from '../../src/shard/descriptor.js';
 import { Cluster } from './cluster.js';
 import { buggify } from './faults/buggify.js';
 import { trackClockLag } from './faults/clocks.js';
+import { runLastingFault } from './faults/lasting.js';
 import { rollBackAndReplaceDisk } from './faults/lost-disk.js';
 import { Nemesis } from './faults/nemesis.js';
 import { TriggerWatcher } from './faults/trigger-watcher.js';
@@ -30,6 +31,7 @@ import { Linearizability } from './invariants/linearizability.js';
 import { LogMatching } from './invariants/log-matching.js';
 import { LongCommands } from './invariants/long-commands.js';
 import { Monotonicity } from './invariants/monotonicity.js';
+import { NormalLatency } from './invariants/normal-latency.js';
 import {
   assertConverged,
   convergenceProblem,
@@ -96,6 +98,7 @@ export class Run {
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
   readonly expectedErrors = new ExpectedErrors();
+  readonly normalLatency = new NormalLatency();
   readonly acknowledged: AcknowledgedIsDurable;
   readonly invariants: readonly Invariant[];
   readonly triggerWatchers = {
@@ -140,6 +143,7 @@ export class Run {
       this.watches,
       this.cleanStores,
       this.expectedErrors,
+      this.normalLatency,
     ];
     this.cluster = new Cluster({
       seed,
@@ -198,12 +202,13 @@ export class Run {
 
   async runFaultPhase(): Promise<void> {
     const { cluster, nemesis } = this;
-    const { swarm } = cluster.plan;
+    const { swarm, lastingFault } = cluster.plan;
     cluster.start();
     if (swarm?.has('watcher') ?? true) this.watchers.start();
     if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
     if (swarm?.has('queues')) this.queues.start();
     trackClockLag(cluster);
+    if (lastingFault !== null) return runLastingFault(cluster, lastingFault, this.normalLatency);
     await cluster.run(cluster.plan.faultPhase.from);
     nemesis.start();
     const { diskLostAt, victim } = cluster.plan;
@@ -406,7 +411,7 @@ export class Run {
       events: trace.events,
       simulatedMs: timeline.now,
       operations: this.operations,
-      faults: nemesis.total,
+      faults: cluster.plan.lastingFault === null ? nemesis.total : 1,
       faultKinds: nemesis.counts.size,
       nodes: cluster.plan.nodes,
       coverage: [...coverage.counts].filter(([, count]) => count > 0),

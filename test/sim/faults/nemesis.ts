@@ -74,8 +74,10 @@ export class Nemesis {
   constructor(cluster: Cluster, rng: Rng, context: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
     this.#rng = rng;
-    const { focus, swarm } = cluster.plan;
-    if (swarm !== null) this.#faults = swarm.has('nemesis') ? rng.subset(COMMIT_FAULTS, 200) : [];
+    const { focus, swarm, lastingFault } = cluster.plan;
+    if (lastingFault !== null) this.#faults = [];
+    else if (swarm !== null)
+      this.#faults = swarm.has('nemesis') ? rng.subset(COMMIT_FAULTS, 200) : [];
     else this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
     this.#meanMs = focus === 'commits' ? rng.between(80, 200) : rng.between(500, 2_500);
     this.operator = new Operator(cluster, rng.fork());

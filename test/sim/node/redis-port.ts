@@ -22,6 +22,7 @@ export function openRedisPort(options: RespServerOptions) {
     onReply: (reply: RespValue) => void,
     defer?: (written: () => void) => void,
     mode: Mode = 'standalone',
+    socketOverrides: object = {},
   ): Connection => {
     const parser = new ReplyParser();
     const socket = {
@@ -43,6 +44,7 @@ export function openRedisPort(options: RespServerOptions) {
         parser.push(Buffer.from(chunk));
         for (let reply = parser.next(); reply !== undefined; reply = parser.next()) onReply(reply);
       },
+      ...socketOverrides,
     };
     const connection = new Connection(context, socket as unknown as Socket, mode);
     context.clients.add(connection.client);
