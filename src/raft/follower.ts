@@ -59,7 +59,8 @@ export function handleAppendEntries(core: Core, message: MessageOf<'append'>): v
   );
   if (first >= 0) appendEntries(core, entries, first);
   if (last > follower.matched) follower.matched = last;
-  const commitAdvanced = commitTo(core, Math.min(message.commit, last) as LogIndex);
+  const leaderCommit = Math.max(message.commit, follower.readIndex);
+  const commitAdvanced = commitTo(core, Math.min(leaderCommit, last) as LogIndex);
   // The append only advanced the commit index; a reply would tell the leader nothing new.
   const alreadyAcked = last <= follower.acked && round <= follower.round;
   if (entries.length === 0 && commitAdvanced && alreadyAcked) return;

@@ -150,6 +150,7 @@ export function onReadIndexReply(
   message: MessageOf<'read-index-reply'>,
 ): void {
   const reads = follower.forwarded.get(message.context);
+  if (message.index > follower.readIndex) follower.readIndex = message.index;
   // Adopt the leader's commit index, but only as far as this log is known to match.
   commitTo(core, Math.min(message.index, follower.matched) as LogIndex);
   if (reads === undefined) return;

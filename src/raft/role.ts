@@ -29,6 +29,7 @@ export function newFollower(leader: ReplicaId | null): Role {
     name: 'follower',
     leader,
     matched: zero,
+    readIndex: zero,
     acked: zero,
     round: 0,
     queuedReads: [],

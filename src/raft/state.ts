@@ -20,6 +20,11 @@ export interface Follower {
   readonly leader: ReplicaId | null;
   /** Highest index known to match the current leader's log. */
   matched: LogIndex;
+  /**
+   * Highest read index from this leader, which is committed. The reply can overtake the entries, and
+   * the read would then wait for the next heartbeat to learn of their commit.
+   */
+  readIndex: LogIndex;
   /** Highest index acknowledged to this leader. Used to skip redundant replies. */
   acked: LogIndex;
   /** Latest heartbeat round acknowledged to this leader. */

@@ -1,6 +1,7 @@
 /** Linearizable reads (§6.4): rounds, forwarding, leases. */
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeRead } from '../../src/raft/describe.js';
+import type { Message } from '../../src/raft/types.js';
 import { at, id, members, TestReplica } from './support/build.js';
 import { Network } from './support/network.js';
 
@@ -54,6 +55,24 @@ describe('read index', () => {
     expect(ready.messages.map(describeMessage)).toContain('heartbeat 1>2 t1 commit=1 round=1');
     node.step('heartbeat-reply', 3, 1, { round: 1 });
     expect(node.raft.ready().reads).toEqual([{ context: 1, outcome: 'ok', index: 1 }]);
+  });
+
+  it('a follower commits up to a read index that overtook its entries, and no further', () => {
+    const net = electedGroup();
+    const delayed: Message[] = [];
+    net.shouldDrop = (message) =>
+      message.kind === 'append' && message.to === 3 && delayed.push(message) > 0;
+    net.propose(1);
+    net.raft(3).readIndex(5, 'confirmed');
+    net.stabilize();
+    expect(reads(net, 3)).toEqual(['ctx=5 index=3']);
+    net.propose(1);
+    const appends = delayed.filter((each) => each.kind === 'append' && each.entries.length > 0);
+    const commits = appends.map((append) => {
+      net.raft(3).step(append);
+      return net.status(3).commit;
+    });
+    expect(commits).toEqual([3, 3]);
   });
 
   it('a follower adopts the commit index only as far as its log matches', () => {
