@@ -56,6 +56,7 @@ jobs:
           - --seeds 1000
           - --seeds 2000 --focus transactions
           - --seeds 2000 --focus swarm
+          - --seeds 300 --focus latency
     steps:
       - uses: actions/checkout@v4
         with:

@@ -15,6 +15,7 @@ export const CHECKS: readonly Check[] = [
   { name: 'seeds-ordinary', command: 'npm run sim -- --seeds 1000' },
   { name: 'seeds-transactions', command: 'npm run sim -- --seeds 2000 --focus transactions' },
   { name: 'seeds-swarm', command: 'npm run sim -- --seeds 2000 --focus swarm' },
+  { name: 'seeds-latency', command: 'npm run sim -- --seeds 300 --focus latency' },
   { name: 'faults', command: 'npm run faults' },
   { name: 'kubernetes', command: `npm run test:long -- ${DEPLOYMENT}/kubernetes` },
   { name: 'compose', command: `npm run test:long -- ${DEPLOYMENT}/compose` },

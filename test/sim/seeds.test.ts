@@ -32,6 +32,8 @@ const REGRESSION_SEEDS = [
   1_246_609_701, // A new leader copied its lock table before it had applied its log.
   2_000_091_276, // The final operations began while a long command waited for a dropped call.
 ];
+/** Each kind of lasting fault and each role, counted from the first latency seed. */
+const LATENCY_SEEDS = [1, 2, 8, 9, 15];
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
 /** How many transaction seeds, and how many swarm seeds, follow each other seed. */
@@ -108,10 +110,16 @@ describe('the simulator', () => {
     expect(ordinarySeeds).toBeGreaterThanOrEqual(MIN_SEEDS);
   }, 900_000);
 
-  it('finds no violation in clusters that start with one shard', async () => {
-    const oneShard = (first: number, length: number) =>
-      Array.from({ length }, (_, i) => first + ONE_SHARD_OFFSET + 1 + i);
-    const seeds = [...oneShard(FIRST_SEED.ordinary, 8), ...oneShard(FIRST_SEED.swarm, 40)];
+  const oneShard = (first: number, length: number) =>
+    Array.from({ length }, (_, i) => first + ONE_SHARD_OFFSET + 1 + i);
+
+  it.each([
+    [
+      'in clusters that start with one shard',
+      [...oneShard(FIRST_SEED.ordinary, 8), ...oneShard(FIRST_SEED.swarm, 40)],
+    ],
+    ['under faults that last a minute', LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
+  ])('finds no violation %s', async (_, seeds) => {
     const outcomes: string[] = [];
     const crash = await runSeeds(file, {
       seeds,
