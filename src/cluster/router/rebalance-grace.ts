@@ -25,6 +25,8 @@ interface ShardActivity {
   readonly reassignedAt: MonoMs;
   /** The last reassignment or reply. */
   progressAt: MonoMs;
+  /** Whether a try has failed since then. Otherwise the shard may just be idle. */
+  isFailing: boolean;
 }
 
 export class RebalanceGrace {
@@ -47,7 +49,7 @@ export class RebalanceGrace {
   /** Call when a shard has a new leader or a new range. */
   onReassigned(group: GroupId): void {
     const now = this.#clock.monotonic();
-    this.#shards.set(group, { group, reassignedAt: now, progressAt: now });
+    this.#shards.set(group, { group, reassignedAt: now, progressAt: now, isFailing: false });
   }
 
   /** Sets the IDs of the shards whose replicas are being moved. */
@@ -58,12 +60,20 @@ export class RebalanceGrace {
   /** Call when the bucket's shard has answered a request that needs a leader. */
   onReply(bucket: number): void {
     const shard = this.#shardOf(bucket);
-    if (shard !== undefined) shard.progressAt = this.#clock.monotonic();
+    if (shard === undefined) return;
+    shard.progressAt = this.#clock.monotonic();
+    shard.isFailing = false;
+  }
+
+  /** Call when a try at the bucket's shard has timed out or must be repeated. */
+  onFailedTry(bucket: number): void {
+    const shard = this.#shardOf(bucket);
+    if (shard !== undefined) shard.isFailing = true;
   }
 
   /**
    * Returns the request's current deadline. While any of its shards is being rebalanced, the timeout
-   * counts from the last progress of the one that has been silent longest. A deadline that the client
+   * counts from their last progress, but no later than that of a failing one. A deadline that the client
    * has set is never extended.
    *
    * @param original - The request before any such extension.
@@ -76,17 +86,20 @@ export class RebalanceGrace {
     if (!isPatient(requester)) return deadline;
     const now = this.#clock.monotonic();
     let isRebalancing = false;
-    let progressAt = Infinity;
+    let progressAt = -Infinity;
+    let failingSince = Infinity;
     for (const { bucket } of targets) {
       const shard = this.#shardOf(bucket);
       if (shard === undefined) return deadline;
       isRebalancing ||= now < shard.reassignedAt + SETTLE_MS || this.#moving.has(shard.group);
-      progressAt = Math.min(progressAt, shard.progressAt);
+      progressAt = Math.max(progressAt, shard.progressAt);
+      if (shard.isFailing) failingSince = Math.min(failingSince, shard.progressAt);
     }
     if (!isRebalancing) return deadline;
     const timeoutMs = this.#options.requestTimeoutMs;
     const latest = deadline + MAX_EXTRA_TIMEOUTS * timeoutMs;
-    return Math.max(deadline, Math.min(progressAt + timeoutMs, latest)) as MonoMs;
+    const restarted = Math.min(progressAt, failingSince) + timeoutMs;
+    return Math.max(deadline, Math.min(restarted, latest)) as MonoMs;
   }
 
   #shardOf(bucket: number): ShardActivity | undefined {

@@ -212,10 +212,11 @@ export class ShardRequest {
     }
   }
 
-  /** Returns whether `RebalanceGrace` has given the request more time. */
+  /** Call after a failed try. Returns whether `RebalanceGrace` has given the request more time. */
   #extendDeadline(): boolean {
-    const targets = [{ bucket: this.#bucket }];
-    const deadline = this.#context.routing.grace.deadline(this.#original, targets);
+    const { grace } = this.#context.routing;
+    grace.onFailedTry(this.#bucket);
+    const deadline = grace.deadline(this.#original, [{ bucket: this.#bucket }]);
     if (deadline <= this.#routed.deadline) return false;
     this.#routed = { ...this.#routed, deadline };
     return true;

@@ -117,6 +117,8 @@ export class Transaction {
   readonly #environment: Environment;
   readonly #timeoutMs: number;
   #identity: Identity;
+  /** `prepareBy` without the extensions since the last timeout, which a running attempt may have missed. */
+  #attemptPrepareBy = 0 as MonoMs;
   #conflicts = 0;
   #busy: { polls: number; readonly deadline: number } | null = null;
 
@@ -176,8 +178,12 @@ export class Transaction {
           (!this.request.work.isWrite && this.request.authority?.recheck()) || outcome.result,
         );
       case 'failed': {
-        const hasTimedOut = outcome.error.retryable && this.#now >= this.prepareBy;
-        return hasTimedOut && this.extendDeadline() ? RETRY_NOW : this.#fail(outcome.error);
+        const hasTimedOut =
+          outcome.error.retryable && this.#now >= Math.min(this.#attemptPrepareBy, this.prepareBy);
+        this.extendDeadline();
+        if (!hasTimedOut || this.#now >= this.prepareBy) return this.#fail(outcome.error);
+        this.#attemptPrepareBy = this.prepareBy;
+        return RETRY_NOW;
       }
       case 'conflict':
         return this.#retryConflict();
@@ -230,16 +236,16 @@ export class Transaction {
   #startTimeout(from: number, timeoutMs: number): void {
     this.deadline = (from + timeoutMs) as MonoMs;
     this.prepareBy = (from + timeoutMs * PREPARE_BY_FRACTION) as MonoMs;
+    this.#attemptPrepareBy = this.prepareBy;
   }
 
-  /** Returns whether `RebalanceGrace` has given the request more time. */
-  extendDeadline(): boolean {
-    if (this.mode.kind === 'worker') return false;
+  /** Takes any extra time that `RebalanceGrace` gives the request. */
+  extendDeadline(): void {
+    if (this.mode.kind === 'worker') return;
     const deadline = this.#environment.grace.deadline(this.request, this.footprint.keys);
-    if (deadline <= this.deadline) return false;
+    if (deadline <= this.deadline) return;
     this.prepareBy = (this.prepareBy + deadline - this.deadline) as MonoMs;
     this.deadline = deadline;
-    return true;
   }
 
   #retryConflict(): Transition {

@@ -30,6 +30,7 @@ it.each([
   grace.onReassigned(groupId(example.reassigned));
   grace.setMoving(example.moving);
   clock.advance(example.afterMs);
+  for (const bucket of example.uses) grace.onFailedTry(bucket);
   for (const bucket of example.replies) grace.onReply(bucket);
 
   const request = { deadline: (startedAt + TIMEOUT_MS) as MonoMs, requester: example.requester };

@@ -52,7 +52,16 @@ async function open() {
     return attempt;
   }
 
-  return { scenario, store, runOn, delayApply, fallBehind, sendPatiently };
+  /** Makes node 2 lead the first shard, however far behind it is. */
+  function forceTransfer(): void {
+    const leader = store(1).replicas.get(SHARD)!;
+    runOn(1, () => {
+      leader.raft.transferLeader(leader.replicaOnNode(nodeId(2))!);
+      leader.wake();
+    });
+  }
+
+  return { scenario, store, runOn, forceTransfer, delayApply, fallBehind, sendPatiently };
 }
 
 describe('a follower that is behind in applying', () => {
@@ -91,17 +100,11 @@ describe.each([
   { request: command('msetnx', 'b', '1', 'a', '1'), reply: '1' },
 ])('$request.name without a deadline', ({ request, reply }) => {
   it('runs once, although the old and the new leader together take over a timeout', async () => {
-    const { scenario, store, runOn, delayApply, sendPatiently } = await open();
+    const { scenario, forceTransfer, delayApply, sendPatiently } = await open();
     for (const id of [1, 2]) delayApply(id, 7_000);
     const attempt = sendPatiently(request);
     await scenario.advance(3_500);
-    const leader = store(1).replicas.get(SHARD)!;
-    runOn(1, () => {
-      leader.raft.transferLeader(leader.replicaOnNode(nodeId(2))!);
-      leader.wake();
-    });
-    // The second shard is healthy.
-    await scenario.set('{a}other', '1', [], scenario.node(3));
+    forceTransfer();
     expect(await scenario.awaitReply(attempt)).toBe(reply);
     expect(await scenario.get('b')).toBe('1');
   });
@@ -113,4 +116,15 @@ describe.each([
     await scenario.advance(TIMEOUT_MS + 500);
     expect(attempt.reply).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   });
+});
+
+it('answers an MGET of an idle shard and of one whose leader changes slowly', async () => {
+  const { scenario, forceTransfer, delayApply, sendPatiently } = await open();
+  for (const id of [1, 2, 3]) delayApply(id, 7_000);
+  sendPatiently(command('set', 'b', '1'));
+  await scenario.advance(100);
+  const attempt = sendPatiently(command('mget', '{b}first', '{a}first'));
+  await scenario.advance(3_500);
+  forceTransfer();
+  expect(await scenario.awaitReply(attempt)).toBe('1,1');
 });
