@@ -25,7 +25,7 @@ interface ShardActivity {
   readonly reassignedAt: MonoMs;
   /** The last reassignment or reply. */
   progressAt: MonoMs;
-  /** Whether a try has failed since then. Otherwise the shard may just be idle. */
+  /** Whether a try has failed since `progressAt`. This tells an unresponsive shard from an idle one. */
   isFailing: boolean;
 }
 
@@ -73,8 +73,9 @@ export class RebalanceGrace {
 
   /**
    * Returns the request's current deadline. While any of its shards is being rebalanced, the timeout
-   * counts from their last progress, but no later than that of a failing one. A deadline that the client
-   * has set is never extended.
+   * counts from the latest progress of any of them. If some are failing, it counts from the progress of
+   * the one that has been silent longest, so that a healthy shard cannot hide an outage. A client that
+   * has set a deadline or has left gets no extension.
    *
    * @param original - The request before any such extension.
    */

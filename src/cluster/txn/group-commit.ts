@@ -35,7 +35,7 @@ import {
   type Request,
 } from '../../kv/request.js';
 import type { Routing } from '../router/routing-table.js';
-import { isPatient } from '../router/types.js';
+import type { Requester } from '../router/types.js';
 import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
 import {
   type Environment,
@@ -227,6 +227,19 @@ class OpenGroup {
   }
 }
 
+/**
+ * A group gets extra time only while every member would. Once a member's client has left, later writes
+ * to its keys wait at the write fence until the group ends.
+ */
+function groupRequester(members: readonly (Requester | undefined)[]): Requester {
+  return {
+    isPatient: members.every((member) => member?.isPatient),
+    get hasLeft() {
+      return members.some((member) => member?.hasLeft);
+    },
+  };
+}
+
 /** Extracts the outcome of the request whose results start at `offset` in the group's response. */
 function memberOutcome(response: Result | RkvError, work: Request, offset: number): MemberOutcome {
   if (response instanceof RkvError)
@@ -373,13 +386,12 @@ export class TransactionQueue {
       for (const { txn } of members) txn.request.onLong?.();
     };
     const work = groupRequest(requests);
-    // The group's deadline may be extended only if that of every member may.
-    const impatient = members.find(({ txn }) => !isPatient(txn.request.requester));
-    const { requester } = (impatient?.txn ?? first).request;
+    const requester = groupRequester(members.map(({ txn }) => txn.request.requester));
     const request = { ...first.request, work, deadline: first.deadline, requester, onLong };
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);
+    group.originalDeadline = first.originalDeadline;
     group.prepareBy = first.prepareBy;
     // A group queues again after its first conflict, which marks it as contended. If it then joins
     // another group, that inherits the mark, or its members could be queued again forever.

@@ -103,6 +103,8 @@ export class Transaction {
   /** What the next attempt on the event loop locks first. It grows with each attempt. */
   footprint: Footprint = { keys: [], queries: [] };
   deadline = 0 as MonoMs;
+  /** The deadline from which `RebalanceGrace` counts its limit. A group inherits its first member's. */
+  originalDeadline: MonoMs;
   /** No attempt on the event loop prepares after this time. */
   prepareBy = 0 as MonoMs;
   leaseMs: number;
@@ -117,7 +119,10 @@ export class Transaction {
   readonly #environment: Environment;
   readonly #timeoutMs: number;
   #identity: Identity;
-  /** `prepareBy` without the extensions since the last timeout, which a running attempt may have missed. */
+  /**
+   * `prepareBy` when the timeout started or last expired. An operation in flight keeps the deadline that it
+   * was sent with, so it can time out from then on, even if `prepareBy` has been extended since.
+   */
   #attemptPrepareBy = 0 as MonoMs;
   #conflicts = 0;
   #busy: { polls: number; readonly deadline: number } | null = null;
@@ -131,6 +136,7 @@ export class Transaction {
   ) {
     this.#environment = environment;
     this.request = request;
+    this.originalDeadline = request.deadline;
     this.#identity = identity;
     this.seed = seed;
     this.memberIds = memberIds;
@@ -242,7 +248,8 @@ export class Transaction {
   /** Takes any extra time that `RebalanceGrace` gives the request. */
   extendDeadline(): void {
     if (this.mode.kind === 'worker') return;
-    const deadline = this.#environment.grace.deadline(this.request, this.footprint.keys);
+    const original = { deadline: this.originalDeadline, requester: this.request.requester };
+    const deadline = this.#environment.grace.deadline(original, this.footprint.keys);
     if (deadline <= this.deadline) return;
     this.prepareBy = (this.prepareBy + deadline - this.deadline) as MonoMs;
     this.deadline = deadline;

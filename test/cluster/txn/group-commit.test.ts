@@ -1,10 +1,13 @@
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { errorReply, type Result } from '../../../src/api/reply.js';
+import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import type { Routing } from '../../../src/cluster/router/routing-table.js';
+import type { Requester } from '../../../src/cluster/router/types.js';
 import { TransactionQueue, type Turn } from '../../../src/cluster/txn/group-commit.js';
 import type { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
+import { groupId } from '../../../src/shard/ids.js';
 import { bucketOf } from '../../kv/driver.js';
 import { command } from '../../kv/support/memory-keyspace.js';
 import { manualClock } from '../../support/manual-clock.js';
@@ -13,6 +16,7 @@ import {
   inDoubt,
   MSET,
   newTransaction,
+  TIMEOUT_MS,
   type TransactionOptions,
   withClientId,
 } from './support.js';
@@ -286,13 +290,60 @@ describe('lock modes', () => {
   );
 });
 
-it.each([true, false])(
-  'makes a group patient only if its last member is too: %s',
-  async (isPatient) => {
-    const members = [true, isPatient].map((each) => ({
-      requester: { hasLeft: false, isPatient: each },
-    }));
-    const { groups } = await runQueued(members, TWO_REPLIES);
-    expect(groups).toMatchObject([{ request: { requester: { isPatient } } }]);
-  },
-);
+describe('a group on a shard that keeps changing its leader', () => {
+  const patient = () => ({ hasLeft: false, isPatient: true });
+
+  /** Forms a group of two members, which have been retrying for `ageMs`. */
+  async function formGroup(lastRequester: Requester, ageMs = 0) {
+    const clock = manualClock();
+    const startedAt = clock.monotonic();
+    const grace = new RebalanceGrace(clock, { requestTimeoutMs: TIMEOUT_MS }, () => groupId(1));
+    const deps = { ...environment(clock), grace };
+    /** Returns the transaction's total timeout after another `ms`. */
+    const timeoutAfter = (txn: Transaction, ms: number): number => {
+      clock.advance(ms);
+      grace.onReassigned(groupId(1));
+      txn.extendDeadline();
+      return txn.deadline - startedAt;
+    };
+    const members = [patient(), lastRequester].map((requester) =>
+      newTransaction({ requester }, clock, deps),
+    );
+    clock.advance(ageMs);
+    for (const txn of members) timeoutAfter(txn, 0);
+    const runGroup = vi.fn(async (_: Transaction) => TWO_REPLIES);
+    const queue = new TransactionQueue(deps, runGroup);
+    const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+    const outcomes = members.map((txn) => queue.wait(txn));
+    running.end();
+    await Promise.all(outcomes);
+    return { group: runGroup.mock.calls[0]![0], members, timeoutAfter };
+  }
+
+  it('gets no extra time if a member has set a deadline', async () => {
+    const { group, timeoutAfter } = await formGroup({ hasLeft: false });
+    expect(timeoutAfter(group, 500)).toBe(TIMEOUT_MS);
+  });
+
+  it('gets extra time until a member leaves', async () => {
+    const requester = patient();
+    const { group, timeoutAfter } = await formGroup(requester);
+    expect(timeoutAfter(group, 500)).toBe(TIMEOUT_MS + 500);
+    requester.hasLeft = true;
+    expect(timeoutAfter(group, 500)).toBe(TIMEOUT_MS + 500);
+  });
+
+  it('counts the extra time that its first member has had', async () => {
+    const { group, timeoutAfter } = await formGroup(patient(), 2 * TIMEOUT_MS);
+    expect(timeoutAfter(group, 9 * TIMEOUT_MS)).toBe(4 * TIMEOUT_MS);
+  });
+
+  it.each([
+    ['TIMEOUT', 'retry'],
+    ['OUTCOME_UNKNOWN', 'done'],
+  ] as const)('lets a member retry only if it has written nothing: %s', async (code, kind) => {
+    const { group, members, timeoutAfter } = await formGroup(patient());
+    timeoutAfter(group, TIMEOUT_MS);
+    expect(members[0]!.next({ kind: 'failed', error: new RkvError(code, 'late') }).kind).toBe(kind);
+  });
+});

@@ -54,11 +54,15 @@ export const environment = (clock: ReturnType<typeof manualClock>) => ({
 });
 
 /** A transaction that has made no attempt yet. By default, it is a write without an ID. */
-export function newTransaction(options: TransactionOptions = {}, clock = manualClock()) {
+export function newTransaction(
+  options: TransactionOptions = {},
+  clock = manualClock(),
+  deps = environment(clock),
+) {
   const { identity = NO_ID, memberIds, isContended = false, ...overrides } = options;
   const deadline = (clock.monotonic() + TIMEOUT_MS) as MonoMs;
   const request = { work: MSET, read: LINEARIZABLE, deadline, ...overrides };
-  const txn = new Transaction(environment(clock), request, identity, 1, memberIds);
+  const txn = new Transaction(deps, request, identity, 1, memberIds);
   txn.footprint = { keys: [...declaredLocks(request.work)], queries: [] };
   txn.isContended = isContended;
   return txn;

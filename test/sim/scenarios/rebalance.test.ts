@@ -128,3 +128,29 @@ it('answers an MGET of an idle shard and of one whose leader changes slowly', as
   forceTransfer();
   expect(await scenario.awaitReply(attempt)).toBe('1,1');
 });
+
+it('fails commands after one timeout if a new leader loses its quorum', async () => {
+  const { scenario, sendPatiently } = await open();
+  await scenario.makeLeader(3);
+  for (const id of [1, 2]) scenario.isolate(id);
+  const attempts = [command('incr', '{b}n'), command('mset', 'b', '1', 'a', '1')].map(
+    sendPatiently,
+  );
+  await scenario.advance(TIMEOUT_MS + 500);
+  for (const { reply } of attempts) expect(reply).toBeInstanceOf(Error);
+});
+
+it('fails commands after one timeout if one shard is stuck, while the other replies', async () => {
+  const { scenario, delayApply, sendPatiently } = await open();
+  for (const id of [1, 2, 3]) delayApply(id, 30_000);
+  sendPatiently(command('set', 'b', '1'));
+  await scenario.advance(100);
+  const attempts = [command('mget', 'b', 'a'), command('mset', '{b}x', '1', '{a}x', '1')].map(
+    sendPatiently,
+  );
+  for (let ms = 0; ms <= TIMEOUT_MS; ms += 500) {
+    sendPatiently(command('incr', '{a}n'));
+    await scenario.advance(500);
+  }
+  for (const { reply } of attempts) expect(reply).toBeInstanceOf(Error);
+});
