@@ -157,7 +157,7 @@ scrubBytesPerSecond: 5 MiB/s
 # an integer from 1 to 1000000 · dynamic · --max-connections · RKV_MAX_CONNECTIONS
 maxConnections: 10000
 
-# Timeout for requests that do not specify one.
+# Timeout for requests that do not specify one. Redis commands get more time during a rebalance.
 # a duration from 10ms to 3600000ms · dynamic · --request-timeout-ms · RKV_REQUEST_TIMEOUT_MS
 requestTimeoutMs: 5000ms
 

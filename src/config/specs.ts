@@ -215,7 +215,7 @@ export const OPTION_SPECS = {
   requestTimeoutMs: {
     ...duration(5000, { min: 10, max: HOUR }),
     dynamic: true,
-    help: 'Timeout for requests that do not specify one.',
+    help: 'Timeout for requests that do not specify one. Redis commands get more time during a rebalance.',
   },
   scriptTimeoutMs: {
     ...duration(30_000, { min: 100, max: 300_000 }),
