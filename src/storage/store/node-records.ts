@@ -1,6 +1,7 @@
 /**
  * The node-level records: replica descriptors and counters, the storage prefix counter, and recent
  * batch sequence numbers. If any is damaged or missing at startup, the entire store is unusable.
+ * The scrubber's position is an exception: without it, the scrubber starts over.
  */
 
 import { RkvError } from '../../api/errors.js';
@@ -35,6 +36,7 @@ interface StoredReplica {
 export interface OpenedStore {
   readonly replicas: readonly StoredReplica[];
   readonly nextPrefix: number;
+  readonly scrubPosition: number;
   readonly numbers: BatchHistory;
   /** Describes the first damaged or missing record, or null if there is none. */
   readonly damage: string | null;
@@ -74,7 +76,8 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
   // An aborted snapshot may have left records under a prefix beyond the persisted counter.
   const [last] = await readFirstPage(store, { ...ALL_PREFIXES, reverse: true }, 1);
   const free = last === undefined ? 1 : storagePrefixOf(last[0]) + 1;
-  return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), numbers, damage };
+  const scrubPosition = byKind.get(NODE_RECORDS.scrubPosition)?.[0]?.payload?.[0] ?? 0;
+  return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), scrubPosition, numbers, damage };
 }
 
 function readNextPrefix(record: NodeRecord | undefined): number | null {

@@ -18,6 +18,7 @@ import {
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../shard/ids.js';
+import { BUCKETS } from '../../shard/slot.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
 import { BatchWriter, type PrefixCounter, putNodeRecord } from './batch-writer.js';
@@ -127,6 +128,7 @@ export class NodeState {
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
   #filterLoads = 0;
+  #scrubPosition: number;
   /** Resolves once the changes held by `holdWrites` are committed or discarded. */
   #hold: Promise<void> | null = null;
 
@@ -136,6 +138,7 @@ export class NodeState {
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
     this.damage = opened.damage;
+    this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
     const caches = createKeyCaches(options, opened.nextPrefix);
@@ -219,6 +222,11 @@ export class NodeState {
   /** Back-pressure: true if the overlay is full while a flush is still running. Apply must wait. */
   get saturated(): boolean {
     return this.#flusher.saturated;
+  }
+
+  /** Unlike `descriptors`, omits replicas that are abandoned or switching to a snapshot. */
+  get shards(): readonly ShardState[] {
+    return [...this.#replicas.shards.values()];
   }
 
   shard(group: GroupId): ShardState {
@@ -396,6 +404,25 @@ export class NodeState {
     // A rate-limited scrub of a large bucket would delay a pending compaction for minutes.
     const isUrgent = () => this.#reclaimer.isWaitingForReaders;
     return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
+  }
+
+  /** The next bucket to scrub. It survives a restart. */
+  get scrubPosition(): number {
+    return this.#scrubPosition;
+  }
+
+  /** Moves on to the next bucket, or from the last to the first. */
+  advanceScrubPosition(): void {
+    // A write that finds the disk full is fatal.
+    if (this.#tasks.stopped || this.#reclaimer.diskLow) return;
+    this.#scrubPosition = (this.#scrubPosition + 1) % BUCKETS;
+    const position = Uint8Array.of(this.#scrubPosition);
+    // Not synced, since losing this write only repeats some work.
+    this.#tasks.run(() =>
+      this.#writer.write((batch) => putNodeRecord(batch, NODE_RECORDS.scrubPosition, 0, position), {
+        sync: false,
+      }),
+    );
   }
 
   get recordCache(): ResizableCache {

@@ -22,7 +22,13 @@ const RECORD_COST_BYTES = 1024;
 /** How often a throttled scrub checks whether it should stop. */
 const STOP_POLL_INTERVAL_MS = 100;
 
+/** The bytes that records of this number and total size count toward the rate limit. */
+export const scrubCost = (records: number, bytes: number): number =>
+  bytes + records * RECORD_COST_BYTES;
+
 export interface ScrubOptions {
+  /** Restricts the scrub to those of the replica's buckets that are in this range. */
+  readonly buckets?: BucketRange | undefined;
   /** Approximate read rate limit. */
   readonly bytesPerSecond: number;
   /** Polled after every page. Return true to end the scrub early. */
@@ -52,7 +58,8 @@ export async function scrubReplica(
 ): Promise<ScrubResult> {
   const throttle = createThrottle(context.clock, options);
   const result = { group, buckets: 0, records: 0, bytes: 0, problem: null as string | null };
-  for (let next = 0; next < BUCKETS && result.problem === null && !options.stopped?.(); ) {
+  const { first, last } = options.buckets ?? { first: 0, last: BUCKETS - 1 };
+  for (let next = first; next <= last && result.problem === null && !options.stopped?.(); ) {
     const snapshot = context.store.snapshot();
     const verifier = new RecordVerifier();
     let range: BucketRange = { first: next, last: next };
@@ -63,13 +70,13 @@ export async function scrubReplica(
       const { descriptor, counts } = await readReplica(context, snapshot, group);
       // The counters exclude keys awaiting GC after FLUSHDB, so leave this to the next scrub.
       if (counts.cleared.size === 0) {
-        const span = nextSpan(descriptor, counts, next);
+        const span = nextSpan(descriptor, counts, next, last);
         if (span === null) return result;
         range = span.range;
         for await (const page of spanPages(snapshot, span)) {
           const before = verifier.bytes;
           for (const [key, value] of page) check(verifier.add(key, value));
-          await throttle(verifier.bytes - before + page.length * RECORD_COST_BYTES);
+          await throttle(scrubCost(page.length, verifier.bytes - before));
           if (options.stopped?.()) return result;
         }
         check(verifier.findMismatch(counts, range));
@@ -89,9 +96,14 @@ export async function scrubReplica(
 }
 
 /** Selects up to `STEP_BYTES` of consecutive buckets within one span, and at least one bucket. */
-function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Span | null {
+function nextSpan(
+  descriptor: Descriptor,
+  counts: BucketCounters,
+  from: number,
+  to: number,
+): Span | null {
   const [span] = descriptor.spans
-    .filter(({ range }) => range.last >= from)
+    .filter(({ range }) => range.last >= from && range.first <= to)
     .sort((a, b) => a.range.first - b.range.first);
   if (span === undefined) return null;
   const sizes = new Float64Array(BUCKETS);
@@ -102,7 +114,7 @@ function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number):
   const first = Math.max(from, span.range.first);
   let last = first;
   let bytes = sizes[first] as number;
-  while (last < span.range.last) {
+  while (last < Math.min(to, span.range.last)) {
     bytes += sizes[last + 1] as number;
     if (bytes > STEP_BYTES) break;
     last++;
