@@ -4,8 +4,8 @@
  *
  * Absolute results on a shared machine vary several-fold, so compare ratios from a single run.
  * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
- * scenarios that have reference systems (etcd, Redis, Kvrocks) alternate with those. `--chart FILE` always
- * runs the reference systems, and draws the throughput of one scenario as SVG.
+ * scenarios that have reference systems (etcd, Redis, Kvrocks) alternate with those. `--references` runs
+ * them also with `--against`. So does `--chart FILE`, which draws the throughput of one scenario as SVG.
  */
 
 import { existsSync, writeFileSync } from 'node:fs';
@@ -16,6 +16,7 @@ import { APPLICATION_SCENARIO } from './bench/applications.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
+import { COLD_SCENARIO } from './bench/cold/scenario.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
 import { interleave, Results } from './bench/compare.js';
@@ -52,6 +53,7 @@ const SCENARIOS = [
   ...BULLMQ_SCENARIOS,
   JSON_SCENARIO,
   ...GROWTH_SCENARIOS,
+  COLD_SCENARIO,
   TRANSACTION_SCENARIO,
   COMMAND_SCENARIO,
   LONG_COMMAND_SCENARIO,
@@ -67,16 +69,20 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--cases REGEX] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
   except: { type: 'string' },
   against: { type: 'string' },
+  references: { type: 'boolean' },
   chart: { type: 'string' },
   rounds: { type: 'string' },
   repeats: { type: 'string', default: '1' },
   keys: { type: 'string' },
+  nodes: { type: 'string' },
+  'memory-mib': { type: 'string' },
+  seconds: { type: 'string' },
   cases: { type: 'string' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
@@ -84,15 +90,21 @@ const flags = parseOptions(USAGE, {
 const included = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
 const excluded = flags.except === undefined ? [] : selectByName(USAGE, SCENARIOS, flags.except);
 const selected = included.filter((scenario) => !excluded.includes(scenario));
-const givenRounds =
-  flags.rounds === undefined ? undefined : parseInteger(USAGE, 'rounds', flags.rounds, 1);
+const optionalInteger = (flag: 'rounds' | 'keys' | 'nodes' | 'memory-mib' | 'seconds', min = 1) =>
+  flags[flag] === undefined ? undefined : parseInteger(USAGE, flag, flags[flag], min);
+const givenRounds = optionalInteger('rounds');
 const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
   givenRounds ?? (flags.quick ? 1 : defaultRounds);
 const referencesOf = ({ references = [] }: Scenario) =>
-  flags.against !== undefined && flags.chart === undefined ? [] : references;
+  flags.against !== undefined && flags.chart === undefined && !flags.references ? [] : references;
 const repeats = parseInteger(USAGE, 'repeats', flags.repeats, 1);
 const cases = new RegExp(flags.cases ?? '');
-const keys = flags.keys === undefined ? undefined : parseInteger(USAGE, 'keys', flags.keys, 1000);
+const memoryMib = optionalInteger('memory-mib', 356);
+const seconds = optionalInteger('seconds');
+const nodeCount = optionalInteger('nodes');
+if (nodeCount !== undefined && nodeCount !== 1 && nodeCount !== 3)
+  exitWithUsage(USAGE, '--nodes must be 1 or 3.');
+const keys = optionalInteger('keys', 1000);
 if (keys !== undefined && keys % 1000 !== 0)
   exitWithUsage(USAGE, '--keys must be a multiple of 1000.');
 if (flags.chart !== undefined && selected.length !== 1)
@@ -133,7 +145,17 @@ async function runScenario(
       const runs = new Map(
         systems.map(({ name, root, run }) => [
           name,
-          run({ scope, root, keys, cases, repeats, quick: flags.quick }),
+          run({
+            scope,
+            root,
+            keys,
+            nodeCount,
+            memoryMib,
+            seconds,
+            cases,
+            repeats,
+            quick: flags.quick,
+          }),
         ]),
       );
       for await (const [system, sample] of interleave(runs)) {

@@ -78,10 +78,11 @@ export class Results {
     return median(this.#values(workload, metric, system));
   }
 
-  /** The median, or the maximum for errors: a median would hide those that occur in only one round. */
+  /** The median, or the maximum for failures: a median would hide those that occur in only one round. */
   summary(workload: string, metric: string, system: string): number {
     const values = this.#values(workload, metric, system);
-    return metric.endsWith('errors') && values.length > 0 ? Math.max(...values) : median(values);
+    const countsFailures = /(errors|elections|OOM kills)$/.test(metric);
+    return countsFailures && values.length > 0 ? Math.max(...values) : median(values);
   }
 
   /** Returns the medians of one metric for the given systems, grouped by workload. */

@@ -12,8 +12,12 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `ten-million`, `soak`, `import` and `commands` scenarios. */
+  /** Overrides the number of keys in the `ten-million`, `cold`, `soak`, `import` and `commands` scenarios. */
   readonly keys?: number | undefined;
+  /** These three override the cluster size, container size and time per measurement in `cold`. */
+  readonly nodeCount?: number | undefined;
+  readonly memoryMib?: number | undefined;
+  readonly seconds?: number | undefined;
   /** Selects workloads by name. docs/benchmarks.md lists the scenarios that support this and `repeats`. */
   readonly cases: RegExp;
   /** Measurements of each workload within a round, which share its servers, data and warm-up. */
@@ -27,7 +31,7 @@ type Round = (context: BenchContext) => AsyncGenerator<Sample>;
 
 interface Reference {
   readonly name: string;
-  /** Must be on the PATH if this system runs, which it does not with `--against`. */
+  /** Must be on the PATH if this system runs, which with `--against` needs `--references`. */
   readonly program?: string;
   readonly run: Round;
 }

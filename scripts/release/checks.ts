@@ -24,6 +24,6 @@ export const CHECKS: readonly Check[] = [
     name: 'long',
     command: `npm run test:long -- --exclude '${DEPLOYMENT}/{kubernetes,compose,ssh,upgrade}*'`,
   },
-  { name: 'benchmarks', command: 'npm run bench -- --all --except soak --rounds 1' },
+  { name: 'benchmarks', command: 'npm run bench -- --all --except soak,cold --rounds 1' },
   { name: 'soak', command: 'npm run bench -- --only soak --rounds 1' },
 ];
