@@ -1,13 +1,15 @@
 # docker build -t rkv .
-# Any Debian-based image with Node.js 20.19 or later and npm will do. CI tests the version below.
+# Any Debian-based image with Node.js 20.19 or later, its headers and npm will do.
+# CI tests the version below.
 ARG BASE_IMAGE=docker.io/library/node:24-bookworm-slim
 FROM $BASE_IMAGE AS build
+RUN apt-get update && apt-get install -y --no-install-recommends g++ patch
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 # The image gets the files of the npm package and the locked production dependencies.
-RUN npm run build \
+RUN npm run build -- --require-patch \
   && npm pack --silent \
   && tar -xzf rkv-*.tgz --exclude=package/node_modules \
   && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \

@@ -1,7 +1,7 @@
 /**
  * `npm run build`: generates the protobuf code, compiles src/ and commands/ into dist/, bundles the
- * CLI and writes the oclif manifest. Build tools are imported lazily because `npm test` runs this
- * script, with `--if-stale`, every time.
+ * CLI, builds the patched LevelDB and writes the oclif manifest. Build tools are imported lazily
+ * because `npm test` runs this script, with `--if-stale`, every time.
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,9 +14,10 @@ const DIST = join(ROOT, 'dist');
 /** Generated JavaScript, which the compiler does not copy. */
 const GENERATED = 'src/rpc/codec/generated';
 
-const flags = parseOptions('npm run build -- [--if-stale] [--skip-type-check]', {
+const flags = parseOptions('npm run build -- [--if-stale] [--skip-type-check] [--require-patch]', {
   'if-stale': { type: 'boolean' },
   'skip-type-check': { type: 'boolean' },
+  'require-patch': { type: 'boolean' },
 });
 
 function compile(): void {
@@ -49,7 +50,9 @@ async function writeManifest(): Promise<void> {
   writeFileSync(join(ROOT, 'oclif.manifest.json'), JSON.stringify(plugin.manifest));
 }
 
-if (!flags['if-stale'] || !isFresh(ROOT)) {
+const requiresPatch = flags['require-patch'] === true;
+const lacksPatch = requiresPatch && !existsSync(join(DIST, 'classic-level'));
+if (!flags['if-stale'] || lacksPatch || !isFresh(ROOT)) {
   removeStamp(ROOT);
   await import('./gen-proto.js');
   compile();
@@ -59,6 +62,8 @@ if (!flags['if-stale'] || !isFresh(ROOT)) {
   await bundleCli();
   const { bundleDashboard } = await import('./build/dashboard.js');
   await bundleDashboard();
+  const { buildClassicLevel } = await import('./build/classic-level.js');
+  await buildClassicLevel(requiresPatch);
   await writeManifest();
   writeStamp(ROOT);
 }

@@ -44,6 +44,11 @@ async function loadExports(cwd: string): Promise<void> {
   }
 }
 
+async function loadPatchedLevelDb(root: string): Promise<void> {
+  await execa({ cwd: root })`${process.execPath} --eval ${"require('./dist/classic-level')"}`;
+  console.log('Loaded the patched LevelDB');
+}
+
 async function expectKeys(cluster: TempCluster): Promise<void> {
   const client = await cluster.connect();
   assert.equal(String(await client.call('MGET', KEYS)), String(KEYS));
@@ -73,6 +78,7 @@ await runMain(async (scope) => {
   await install(flags.package === undefined ? await pack(scope) : resolve(flags.package), prefix);
   await loadExports(join(prefix, 'lib'));
   const root = join(prefix, 'lib/node_modules', manifest.name);
+  await loadPatchedLevelDb(root);
   await scope.nested((clusters) => useCluster(clusters, root), 'tarball');
   return 0;
 });

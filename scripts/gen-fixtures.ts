@@ -4,12 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { RELEASE } from '../src/config/release.js';
 import type { Client } from '../src/index.js';
+import { openLevelStore } from '../src/storage/engine/level-store.js';
+import { readPages } from '../src/storage/engine/ordered-store.js';
 import {
   ADMIN,
   type Expected,
@@ -186,6 +188,18 @@ async function useDiscovery({ node, redis }: Session): Promise<void> {
 const filesWith = (dir: string, text: string): string[] =>
   listFiles(dir).filter((file) => readFileSync(file).includes(text));
 
+/** Returns the store's decompressed records as text. Reads a copy, since opening changes the files. */
+async function readStore(): Promise<string> {
+  const copy = join(temp, 'db-copy');
+  cpSync(join(dataDir, 'db'), copy, { recursive: true });
+  const store = await openLevelStore(copy);
+  const everything = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
+  let text = '';
+  for await (const page of readPages(store, everything, 1000)) text += page.join();
+  await store.close();
+  return text;
+}
+
 try {
   writeFileSync(passwordFile, ADMIN.password);
   const watchToken = await withNode('SIGTERM', async (session) => {
@@ -213,9 +227,10 @@ try {
   for (const name of ['LOCK', 'ballast', 'ballast.first', 'db/LOG', 'db/LOG.old'])
     rmSync(join(dataDir, name), { force: true });
   assert.deepEqual(filesWith(dataDir, temp), [], 'the data directory contains its own path');
-  assert.notDeepEqual(filesWith(join(dataDir, 'db'), 'stored-value'), []);
+  const stored = await readStore();
+  assert(stored.includes('stored-value'), 'the store was not flushed');
   assert.notDeepEqual(filesWith(join(dataDir, 'wal'), 'logged-value'), []);
-  assert.deepEqual(filesWith(join(dataDir, 'db'), 'logged-value'), [], 'the WAL was flushed');
+  assert(!stored.includes('logged-value'), 'the WAL was flushed');
 
   const out = join(FIXTURES, RELEASE);
   mkdirSync(out, { recursive: true });

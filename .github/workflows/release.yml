@@ -15,6 +15,8 @@ jobs:
 
   pack:
     runs-on: ubuntu-latest
+    # The patched LevelDB may not load on a glibc older than the one it was built with, here 2.31.
+    container: buildpack-deps:bullseye
     steps:
       - uses: actions/checkout@v4
         with:
@@ -27,7 +29,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - name: Name this repository in the package, as npm's trusted publishing requires
         run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
-      - run: npm ci && npm pack
+      - run: npm ci && npm run build -- --if-stale --require-patch && npm pack
       - uses: actions/upload-artifact@v4
         with:
           name: package

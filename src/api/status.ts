@@ -173,6 +173,7 @@ export interface Finding {
     | 'slow-disk'
     | 'slow-link'
     | 'slow-cpu'
+    | 'stock-leveldb'
     | 'hot-key'
     | 'clients-on-one-node'
     | 'cross-shard-requests'

@@ -34,6 +34,9 @@ const RECORD_CACHE_SHARE = 0.4;
 /** Cached pages, and the index of the record cache, count toward V8's heap limit. */
 const MAX_PAGE_CACHE_BYTES = 512 * MIB;
 const MAX_RECORD_CACHE_BYTES = 2048 * MIB;
+/** Limits the indexes and filters of open tables, which take about 1% of the data's size. */
+const TABLE_INDEX_SHARE = 0.25;
+const MAX_TABLE_INDEX_BYTES = 2048 * MIB;
 
 /** All sizes are in bytes. `reserved` and `sharedBytes` add up to `limitBytes`. */
 export interface MemoryPlan {
@@ -56,6 +59,8 @@ export interface MemoryPlan {
   /** The largest sizes of the caches that borrow from `sharedBytes`. */
   readonly recordCacheBytes: number;
   readonly pageCacheBytes: number;
+  /** The most that the store's open tables take from `sharedBytes`. */
+  readonly tableIndexBytes: number;
 }
 
 /** The memory that is available to the process, in bytes. */
@@ -131,6 +136,7 @@ export function planMemory(options: Options, host: HostMemory): MemoryPlan {
     reserved,
     sharedBytes,
     pageCacheBytes: Math.floor(pageCacheBytes),
+    tableIndexBytes: Math.floor(Math.min(TABLE_INDEX_SHARE * sharedBytes, MAX_TABLE_INDEX_BYTES)),
     // The memory engine would only hold each record twice.
     recordCacheBytes: options.engine === 'memory' ? 0 : Math.floor(recordCacheBytes),
   };

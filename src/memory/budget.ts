@@ -28,6 +28,8 @@ const emptyUsage = () => ({
   watches: 0,
   /** Deduplication tables. */
   sessions: 0,
+  /** Indexes and filters of the store's open tables. */
+  tableIndexes: 0,
   /** What the process was measured to hold beyond its reserve and the other components. */
   other: 0,
 });

@@ -123,8 +123,10 @@ const hostMemory = { containerBytes: process.constrainedMemory(), machineBytes: 
 
 function openStore(dir: string, options: Options): Promise<OrderedStore> {
   if (options.engine === 'memory') return openMemoryStore();
+  const { reserved, tableIndexBytes } = systemEnvironment.planMemory(options);
   return openLevelStore(join(dir, 'db'), {
-    blockCacheBytes: systemEnvironment.planMemory(options).reserved.blockCache,
+    blockCacheBytes: reserved.blockCache,
+    tableIndexBytes,
     writeBufferBytes: options.levelWriteBufferBytes,
     // Half of libuv's eight threads, so that reads cannot starve WAL syncs and store flushes.
     readSlots: 4,

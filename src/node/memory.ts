@@ -23,7 +23,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { pageCache, recordCache }: NodeState,
+  { pageCache, recordCache, tables }: NodeState,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
   logger.info(
@@ -37,6 +37,7 @@ export function startMemoryAccounting(
   meterReplicas('watches', ({ stateMachine }) => stateMachine?.watches.bytes ?? 0);
   meterReplicas('sessions', ({ stateMachine }) => stateMachine?.sessions.memoryBytes ?? 0);
   meterReplicas('longCommands', ({ lockBytes }) => lockBytes);
+  if (tables) memory.meter('tableIndexes', tables.indexBytes);
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);
   // Each of the two caches may borrow half of what requests leave free.

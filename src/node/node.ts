@@ -67,7 +67,7 @@ import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
-import { startScrubber } from './scrubber.js';
+import { startScrubber, watchTableDamage } from './scrubber.js';
 import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
@@ -325,6 +325,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
   const scrubber = startScrubber(context, raftStore, storage.state);
+  const damageChecks = watchTableDamage(context, raftStore, storage.state);
   const delayChecks = delayMonitor.start();
   const txnRecovery = shardRouter.resolver.startRecovery(raftStore);
   context.liveOptions.watch(['balanceMs'], () => balancer.start());
@@ -342,6 +343,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         txnRecovery,
         balancer,
         scrubber,
+        ...(damageChecks ? [damageChecks] : []),
         delayChecks,
         poller,
         local.diskSpace,
@@ -425,6 +427,7 @@ function localReport(
   const rates = new Rates(clock);
   const started = clock.monotonic();
   const { tornTail } = storage.log.restored;
+  const { tables } = storage.state;
   return () => ({
     node: {
       id: self,
@@ -445,6 +448,13 @@ function localReport(
     groups: groupReports(raftStore, rates),
     load: load(),
     availableBytes: diskSpace.availableBytes(),
+    ...(tables && {
+      tables: {
+        isPatched: tables.isPatched,
+        isCompressed: tables.isCompressed,
+        compressionRatio: storage.state.compressionRatio,
+      },
+    }),
   });
 }
 

@@ -111,3 +111,23 @@ const isDispensable = ({ replicas, heartbeats, node: self }: RaftStore): boolean
     const others = voters.filter(({ node }) => node !== self && heartbeats.isAlive(node));
     return 2 * others.length > voters.length;
   });
+
+const DAMAGE_CHECK_MS = 1000;
+
+/**
+ * Restarts the node to rebuild its store after any read finds a damaged table, unless that costs a
+ * quorum. Otherwise scans, backups and snapshots would fail until the scrubber reached the table.
+ */
+export function watchTableDamage(
+  { clock, failure }: NodeContext,
+  raftStore: RaftStore,
+  { tables }: NodeState,
+): PeriodicTask | null {
+  if (tables === undefined) return null;
+  const check = async (): Promise<number> => {
+    const damage = tables.damage();
+    if (damage !== null && isDispensable(raftStore)) failure.report(damage);
+    return DAMAGE_CHECK_MS;
+  };
+  return repeat(clock, check, DAMAGE_CHECK_MS);
+}

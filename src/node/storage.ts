@@ -5,7 +5,12 @@ import type { Identity } from '../cluster/membership/identity-file.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { LatencyHistogram } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
-import { type OrderedStore, storeErrorCode } from '../storage/engine/ordered-store.js';
+import { levelBinary } from '../storage/engine/level-binary.js';
+import {
+  type OrderedStore,
+  type StoreTables,
+  storeErrorCode,
+} from '../storage/engine/ordered-store.js';
 import { decodeDescriptor } from '../storage/store/encoding/descriptor.js';
 import { type NodeState, openNodeState } from '../storage/store/node-state.js';
 import type { NodeStateHooks } from '../storage/store/types.js';
@@ -52,6 +57,7 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   // Open the store first. Opening the WAL can truncate it, and only the store's kernel lock
   // excludes processes in other containers.
   const store = await openStore(request);
+  if (store.tables) logBinary(store.tables, request.logger);
   const { options, environment, hooks } = request;
   const { files, clock } = environment;
   const monitor =
@@ -86,6 +92,13 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
       return closeAll(log, state, store);
     },
   };
+}
+
+function logBinary({ isPatched, isCompressed }: StoreTables, logger: Logger): void {
+  const fields = isPatched ? {} : { reason: levelBinary().loadError };
+  logger.info(fields, `the store uses the ${isPatched ? 'patched' : 'stock'} LevelDB`);
+  if (isCompressed && !isPatched)
+    logger.warn({}, 'the store has compressed tables, in which the stock LevelDB can miss damage');
 }
 
 /** Closes all components in order, even if some fail. Rejects with the first error. */

@@ -125,6 +125,7 @@ export class SnapshotManager {
         formatVersion: descriptor.formatVersion,
         descriptor: encodeDescriptor(descriptor),
         dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
+        ...(store.tables?.isPatched && { compressionRatio: store.compressionRatio }),
       };
       const chunks = this.#meterChunks(group, to, node, outgoing.chunks);
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());
@@ -143,7 +144,13 @@ export class SnapshotManager {
     this.#context.logEvent('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#context.store.receive(group, header.to, header.descriptor);
     const replacedBytes = replica.stateMachine?.state.counts().bytes ?? 0;
-    const spaceGuard = new SnapshotSpaceGuard(this.#context, header.dataBytes, replacedBytes);
+    const ratio = this.#context.store.tables?.isPatched ? header.compressionRatio : 1;
+    const spaceGuard = new SnapshotSpaceGuard(
+      this.#context,
+      header.dataBytes,
+      replacedBytes,
+      ratio,
+    );
     // Once `finish` starts, an abort must not delete the data: its WAL record may already be
     // durable.
     let finishing = false;
@@ -241,6 +248,7 @@ const REJECT_DELAY_MS = 1_000;
 export class SnapshotSpaceGuard {
   readonly #context: RaftStoreContext;
   readonly #replacedBytes: number;
+  readonly #compressionRatio: number;
   #remainingBytes: number;
   #receivedBytes = 0;
   #bytesUntilCheck = 0;
@@ -248,8 +256,15 @@ export class SnapshotSpaceGuard {
   /**
    * @param dataBytes - Estimated size of the snapshot. 0 if empty or unknown.
    * @param replacedBytes - Size of the local data that the snapshot replaces.
+   * @param compressionRatio - Expected bytes on disk per byte of the snapshot.
    */
-  constructor(context: RaftStoreContext, dataBytes: number, replacedBytes: number) {
+  constructor(
+    context: RaftStoreContext,
+    dataBytes: number,
+    replacedBytes: number,
+    compressionRatio = 1,
+  ) {
+    this.#compressionRatio = compressionRatio;
     this.#context = context;
     this.#remainingBytes = dataBytes;
     this.#replacedBytes = replacedBytes;
@@ -260,7 +275,7 @@ export class SnapshotSpaceGuard {
     if (this.#bytesUntilCheck <= 0) {
       const shrinks = 2 * (this.#receivedBytes + this.#remainingBytes) < this.#replacedBytes;
       const spareBytes = await this.#context.spareBytes(shrinks);
-      if (spareBytes < this.#remainingBytes) {
+      if (spareBytes < this.#remainingBytes * this.#compressionRatio) {
         await sleep(this.#context.clock, REJECT_DELAY_MS);
         throw new RkvError(
           'FULL',

@@ -82,7 +82,18 @@ export const flipBit =
     return bytes;
   };
 
-/** Finds the LevelDB files that contain the bytes, and the offset in each. */
+const FRAGMENT_BYTES = 16;
+
+/** Compression may replace a few bytes even of a random value, so this accepts any fragment. */
+function findInTable(table: Buffer, wanted: Buffer): number {
+  for (let end = FRAGMENT_BYTES; end <= wanted.length; end += FRAGMENT_BYTES) {
+    const at = table.indexOf(wanted.subarray(end - FRAGMENT_BYTES, end));
+    if (at >= 0) return at;
+  }
+  return -1;
+}
+
+/** Finds the LevelDB files that contain a random value, and where 16 of its bytes start in each. */
 export async function storeFilesWith(
   dataDir: string,
   wanted: Buffer,
@@ -92,7 +103,8 @@ export async function storeFilesWith(
   for (const name of await readdir(db)) {
     if (!/\.(ldb|log)$/.test(name)) continue;
     const path = join(db, name);
-    const at = (await readFile(path)).indexOf(wanted);
+    const bytes = await readFile(path);
+    const at = name.endsWith('.ldb') ? findInTable(bytes, wanted) : bytes.indexOf(wanted);
     if (at >= 0) found.push({ path, at });
   }
   return found;

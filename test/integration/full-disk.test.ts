@@ -98,7 +98,7 @@ it('accepts writes again after keys are deleted', async (test) => {
   const ballastMib = reserveMib / 4;
   const node = await serve(reserveMib);
   const keys = Array.from({ length: 80 }, (_, i) => `{one}:${i}`);
-  for (const [i, key] of keys.entries()) await node.client.set(key, Buffer.alloc(MIB, i));
+  for (const key of keys) await node.client.set(key, randomBytes(MIB));
   await waitFor('growth to be refused', async () => {
     // Refill on each attempt, because WAL compaction frees space. The ballast counts as free.
     await fillUntil((reserveMib - ballastMib - 4) * MIB);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
+import { HAS_PATCH } from '../storage/engine/binaries.js';
 import {
   corruptFile,
   damagePage,
@@ -143,7 +144,7 @@ describe("a stopped node's log", () => {
 describe("a stopped node's store", () => {
   it('never serves a corrupt value, and rebuilds the replica', async () => {
     const node = victim(2);
-    // A restart converts LevelDB's log to a table, whose checksums LevelDB does not verify.
+    // A restart converts LevelDB's log to a table.
     await node.kill();
     await node.start();
     await waitUntilCaughtUp();
@@ -158,11 +159,14 @@ describe("a stopped node's store", () => {
     await waitFor('the replica to be healthy again', async () => {
       const reply = await localRead(2, key);
       replies.add(reply);
+      // A bad block checksum rebuilds the whole store, and a bad record checksum only the replica.
+      if (HAS_PATCH && !(await node.logs()).includes('set the damaged store aside')) return false;
       return reply === value && isCaughtUp(await client.admin.status());
     });
     expect([...replies]).toEqual([value]);
     expect((await client.get(key))?.value.toString()).toBe(value);
     expect(await node.logs()).toMatch(/quarantined|checksum mismatch/);
+    expect(await node.logs()).toContain(`uses the ${HAS_PATCH ? 'patched' : 'stock'} LevelDB`);
   });
 
   it('detects a modified record with a valid checksum, and rebuilds the replica', async () => {

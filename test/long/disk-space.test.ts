@@ -1,4 +1,5 @@
 /** Disk space reclamation. */
+import { randomBytes } from 'node:crypto';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -27,7 +28,7 @@ it('reclaims disk space after a move and after FLUSHALL', async () => {
   const cluster = await sandbox.up(['-n', '4']);
   const client = await connectToCluster(cluster);
   try {
-    for (let i = 0; i < VALUES; i++) await client.set(`{one}:${i}`, Buffer.alloc(MIB, i + 1));
+    for (let i = 0; i < VALUES; i++) await client.set(`{one}:${i}`, randomBytes(MIB));
   } finally {
     await client.close();
   }

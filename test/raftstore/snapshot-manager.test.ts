@@ -17,12 +17,13 @@ const HEADER: SnapshotHeader = {
   formatVersion: 1,
   descriptor: new Uint8Array(0),
   dataBytes: 100,
+  compressionRatio: 0.5,
 };
 const TOTALS = { chunks: 1, records: 1, digest: 1 };
 const WAIT = { interval: 1, timeout: 20_000 };
 
 /** Starts receiving a snapshot with the given free disk space and records what happens to it. */
-function receiver(spareBytes = HEADER.dataBytes) {
+function receiver(spareBytes = HEADER.dataBytes, isPatched = false) {
   const events: string[] = [];
   const offered: ReceivedSnapshot[] = [];
   let finished = (): void => undefined;
@@ -46,7 +47,7 @@ function receiver(spareBytes = HEADER.dataBytes) {
     clock: systemClock,
     limits: { jobBytesPerSecond: 1 },
     spareBytes: async () => spareBytes,
-    store: { receive: () => incoming },
+    store: { receive: () => incoming, tables: { isPatched } },
     replicas: { get: () => replica },
     logEvent: () => undefined,
   } as unknown as RaftStoreContext;
@@ -69,6 +70,11 @@ describe('an incoming snapshot', () => {
     const { sink, events } = receiver(HEADER.dataBytes - 1);
     await expect(sink.chunk(new Uint8Array(1))).rejects.toMatchObject({ code: 'FULL' });
     expect(events).toEqual(['deleted']);
+  });
+
+  it('needs only its compressed size on a node that compresses', async () => {
+    const { sink } = receiver(HEADER.dataBytes / 2, true);
+    await expect(sink.chunk(new Uint8Array(1))).resolves.toBeUndefined();
   });
 
   it('is deleted exactly once on a digest mismatch, before the sender sees the error', async () => {

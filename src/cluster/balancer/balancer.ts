@@ -17,7 +17,7 @@ import type { MetaCommand } from '../metadata/commands.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { currentPlacement, replaceNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
-import type { NodeReport } from '../status/reports.js';
+import { availableDataBytes, type NodeReport } from '../status/reports.js';
 import {
   balancerRequestId,
   type ClusterView,
@@ -181,7 +181,8 @@ export class Balancer {
   #nodeView(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
     if (report !== undefined) {
-      const { availableBytes, load } = report;
+      const { load } = report;
+      const availableBytes = availableDataBytes(report, reports.values());
       return { state: 'up', availableBytes, load, isSlow: report.node.slow !== undefined };
     }
     const lost = this.#cluster.raftStore.heartbeats.isDead(node);

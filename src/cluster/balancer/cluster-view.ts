@@ -18,7 +18,7 @@ import type { NodeLoadReport } from '../status/reports.js';
 export interface NodeView {
   /** `unreachable`: not responding but expected back. `lost`: down too long to wait for. */
   readonly state: 'up' | 'unreachable' | 'lost';
-  /** Remaining disk capacity, or null if unknown or unlimited. */
+  /** Remaining disk capacity in bytes of uncompressed shard data, or null if unknown or unlimited. */
   readonly availableBytes: number | null;
   /** Absent if the node did not report. */
   readonly load?: NodeLoadReport;

@@ -16,12 +16,12 @@ import {
 import { mayVote } from '../metadata/cluster-metadata.js';
 import { sharesHost } from '../metadata/failure-domains.js';
 import { includesNode } from '../metadata/shards.js';
-import type { NodeLoadReport, NodeReport } from './reports.js';
+import { dataBytesOf, type NodeLoadReport, type NodeReport } from './reports.js';
 
 export interface Observations {
   readonly status: Pick<ClusterStatus, 'nodes' | 'shards'>;
   /** By node ID, for the nodes that responded. */
-  readonly reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'load'>>;
+  readonly reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'load' | 'tables'>>;
   readonly options: Pick<Options, 'balanceMs' | 'leaderZone' | 'redisOrder' | 'splitLoad'>;
   /** Whether an operator has paused the balancer. */
   readonly isPaused: boolean;
@@ -56,9 +56,10 @@ function atCpuLimit(nodes: readonly MeasuredNode[]): string {
   return `${subject(nodes, 'is at its', 'are at their')} CPU limit${quota}`;
 }
 
-/** Returns slow nodes and bottlenecks in the order in which to address them, and then findings about placement. */
+/** Returns node problems and bottlenecks in the order in which to address them, and then findings about placement. */
 export const diagnose = (observed: Observations): Finding[] => [
   ...observed.status.nodes.flatMap(slowNode),
+  ...observed.status.nodes.flatMap((node) => stockLevelDb(node, observed)),
   ...bottlenecks(observed),
   ...sharedHosts(observed),
   ...nodesWithoutReplicas(observed),
@@ -89,6 +90,26 @@ function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remed
         remedy: 'Raise its CPU quota, or move other programs off its machine.',
       };
   }
+}
+
+/** Beyond half of the memory limit, data outgrows the record cache, and reads reach LevelDB. */
+function stockLevelDb({ id, memory }: NodeStatus, { reports }: Observations): Finding[] {
+  const report = reports.get(id);
+  if (report?.tables === undefined || report.tables.isPatched) return [];
+  const { isCompressed } = report.tables;
+  if (!isCompressed && dataBytesOf(report) <= (memory?.limitBytes ?? Infinity) / 2) return [];
+  const problem = isCompressed
+    ? 'can miss damage in its compressed tables, and rewrites them uncompressed'
+    : 'is slow with this much data';
+  return [
+    {
+      kind: 'stock-leveldb',
+      nodes: [id],
+      summary: `Node ${id} uses the stock LevelDB, which ${problem}.`,
+      remedy:
+        'Use the container image, or build rkv for this system with `npm run build -- --require-patch`.',
+    },
+  ];
 }
 
 function bottlenecks(observed: Observations): Finding[] {

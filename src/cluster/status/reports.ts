@@ -92,6 +92,35 @@ export interface NodeReport {
   readonly load: NodeLoadReport;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
+  /** See `StoreTables` and `NodeState.compressionRatio`. 1.0.0-rc.3 and the memory engine omit it. */
+  readonly tables?: {
+    readonly isPatched: boolean;
+    readonly isCompressed: boolean;
+    readonly compressionRatio: number;
+  };
+}
+
+/** The uncompressed size of a node's replicas. */
+export const dataBytesOf = ({ groups }: Pick<NodeReport, 'groups'>): number =>
+  groups.reduce((sum, { bytes }) => sum + bytes, 0);
+
+/**
+ * Estimates how many more bytes of shard data fit on a node's disk, or null without a disk. Uses the
+ * compression ratio of all nodes that compress, because an empty node has none of its own.
+ */
+export function availableDataBytes(
+  { availableBytes, tables }: NodeReport,
+  cluster: Iterable<NodeReport>,
+): number | null {
+  if (availableBytes === null || !tables?.isPatched) return availableBytes;
+  let [dataBytes, diskBytes] = [0, 0];
+  for (const report of cluster) {
+    if (!report.tables?.isPatched) continue;
+    const bytes = dataBytesOf(report);
+    dataBytes += bytes;
+    diskBytes += bytes * report.tables.compressionRatio;
+  }
+  return diskBytes === 0 ? availableBytes : availableBytes * (dataBytes / diskBytes);
 }
 
 interface Sample {

@@ -294,6 +294,7 @@ const headerFrom = (wire: rkv.peer.SnapshotHeader): SnapshotHeader => ({
   formatVersion: wire.formatVersion,
   descriptor: Buffer.from(wire.descriptorBytes),
   dataBytes: wire.dataBytes,
+  ...(wire.compressionRatio > 0 && { compressionRatio: wire.compressionRatio }),
 });
 
 export function encodeSnapshotSenderMessage(message: SnapshotSenderMessage): Buffer {

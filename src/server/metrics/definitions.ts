@@ -420,7 +420,7 @@ const METRICS_BY_NAME = {
     })),
   ),
   rkv_memory_used_bytes: gauge(
-    'Memory held by each component, excluding the runtime and LevelDB.',
+    'Memory held by each component, excluding the runtime, memtables and block cache.',
     perProperty('component', ({ memory, memoryPlan, storeStats, wal }) => {
       const { activeBytes, flushingBytes, pageCacheBytes, recordCacheBytes } = storeStats();
       return {

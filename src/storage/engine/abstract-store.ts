@@ -21,7 +21,7 @@ export interface LevelDatabase {
   getSync(key: Uint8Array): Uint8Array | undefined;
   getMany(
     keys: readonly Uint8Array[],
-    options?: Pick<LevelIteratorOptions, 'snapshot'>,
+    options?: Pick<LevelIteratorOptions, 'snapshot'> & { readonly implicitSnapshot?: boolean },
   ): Promise<(Uint8Array | undefined)[]>;
   batch(): LevelBatch;
   iterator(options: LevelIteratorOptions): LevelIterator;
@@ -60,10 +60,11 @@ const READ_AHEAD_BYTES = 16 * 1024;
 
 export type Maintenance = Pick<
   OrderedStore,
-  'makeDurable' | 'size' | 'compact' | 'tableBytesWritten'
+  'makeDurable' | 'size' | 'compact' | 'tableBytesWritten' | 'tables'
 > & {
   /** Reports native bytes that only a GC frees: a closed iterator's last page, or a written batch. */
   readonly onGarbage?: (bytes: number) => void;
+  readonly onReadError?: (error: StoreFailed) => void;
 };
 
 /** What classic-level allocates for a pair, besides its bytes. */
@@ -82,6 +83,19 @@ export function wrapLevelDatabase(
   slots: ReadSlots,
   maintenance: Maintenance,
 ): OrderedStore {
+  const throwReadError = (operation: string, cause: unknown): never => {
+    const error = new StoreFailed(operation, cause);
+    maintenance.onReadError?.(error);
+    throw error;
+  };
+  const readInPool = <T>(operation: string, read: () => Promise<T>): Promise<T> =>
+    slots.run(async () => {
+      try {
+        return await read();
+      } catch (error) {
+        return throwReadError(operation, error);
+      }
+    });
   const iterate = (range: StoreRange, snapshot?: LevelSnapshot): StoreIterator => {
     const iterator = db.iterator({
       gte: range.gte,
@@ -98,7 +112,7 @@ export function wrapLevelDatabase(
       return page;
     };
     return {
-      next: (count) => slots.run(() => wrapErrors('iterate', () => read(count))),
+      next: (count) => readInPool('iterate', () => read(count)),
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)
@@ -113,18 +127,17 @@ export function wrapLevelDatabase(
       try {
         return db.getSync(key);
       } catch (error) {
-        throw new StoreFailed('read', error);
+        return throwReadError('read', error);
       }
     },
-    getMany: (keys) => slots.run(() => wrapErrors('read', () => db.getMany(keys))),
+    getMany: (keys) => readInPool('read', () => db.getMany(keys)),
     batch: () => new LevelStoreBatch(db.batch(), maintenance),
     iterate: (range) => iterate(range),
     snapshot(): StoreSnapshot {
       const snapshot = db.snapshot();
       return {
         iterate: (range) => iterate(range, snapshot),
-        getMany: (keys) =>
-          slots.run(() => wrapErrors('read', () => db.getMany(keys, { snapshot }))),
+        getMany: (keys) => readInPool('read', () => db.getMany(keys, { snapshot })),
         close: () => snapshot.close(),
       };
     },
@@ -132,6 +145,7 @@ export function wrapLevelDatabase(
     size: (range) =>
       slots.run(() => wrapErrors('estimate a range size', () => maintenance.size(range))),
     compact: (range) => wrapErrors('compact', () => maintenance.compact(range)),
+    tables: maintenance.tables,
     tableBytesWritten: maintenance.tableBytesWritten,
     close: () => wrapErrors('close', () => db.close()),
   };

@@ -23,17 +23,21 @@ import type {
 const FULL_RANGE = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
 const ROOT_READ_AHEAD_BYTES = 256 * 1024;
 const NEXT_KEY = Buffer.alloc(1);
+/** The stock binary holds a native snapshot during `getMany`, so each call must be brief. */
+const STOCK_KEYS_PER_READ = 64;
 
 const noop = (): void => undefined;
 /** Bypasses abstract-level's check, on every read, that the iterator's snapshot is still open. */
 const NO_REF_COUNTING = { ref: { value: noop }, unref: { value: noop } };
 
 /** Wraps a database so that neither iterators nor snapshots keep a native snapshot registered. */
-export function withIteratorSnapshots(db: LevelDatabase): LevelDatabase {
+export function withIteratorSnapshots(db: LevelDatabase, isPatched: boolean): LevelDatabase {
+  const getLatest = (keys: readonly Uint8Array[]) =>
+    isPatched ? db.getMany(keys, { implicitSnapshot: false }) : getInSlices(db, keys);
   return {
     getSync: (key) => db.getSync(key),
     getMany: (keys, { snapshot } = {}) =>
-      snapshot === undefined ? db.getMany(keys) : (snapshot as IteratorSnapshot).getMany(keys),
+      snapshot === undefined ? getLatest(keys) : (snapshot as IteratorSnapshot).getMany(keys),
     batch: () => db.batch(),
     iterator(options) {
       if (options.snapshot !== undefined)
@@ -46,6 +50,13 @@ export function withIteratorSnapshots(db: LevelDatabase): LevelDatabase {
     snapshot: () => new IteratorSnapshot(db),
     close: () => db.close(),
   };
+}
+
+async function getInSlices(db: LevelDatabase, keys: readonly Uint8Array[]) {
+  const values: (Uint8Array | undefined)[] = [];
+  for (let at = 0; at < keys.length; at += STOCK_KEYS_PER_READ)
+    values.push(...(await db.getMany(keys.slice(at, at + STOCK_KEYS_PER_READ))));
+  return values;
 }
 
 /** An iterator that outlives its snapshot. */

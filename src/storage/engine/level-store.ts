@@ -1,15 +1,23 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
-import { readdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
-import { Level } from 'level';
 import { requestCollection } from '../../memory/gc.js';
 import { nodeDiskSpaceFs } from '../disk-space.js';
 import { isDiskFull } from '../wal/log.js';
 import { createReadSlots, type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
+import { type LevelBinary, levelBinary } from './level-binary.js';
 import { deleteOrphanTables } from './manifest.js';
-import { type OrderedStore, StoreOpenFailed, storeErrorCode } from './ordered-store.js';
+import {
+  isStoreCorruption,
+  type OrderedStore,
+  type StoreFailed,
+  StoreOpenFailed,
+  storeErrorCode,
+} from './ordered-store.js';
 
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */
@@ -21,27 +29,42 @@ export interface LevelStoreOptions {
    * memtable flush each need one more thread.
    */
   readonly readSlots: number;
-  readonly maxOpenFiles: number;
+  /**
+   * Limits the indexes and filters of open tables on the patched binary; the stock one opens up to
+   * 990 tables. Beyond a fifth of the process's file descriptors, a table is opened for each read.
+   */
+  readonly tableIndexBytes: number;
+  readonly binary: LevelBinary;
   /** Returns the free space on a directory's disk, which limits the SSTable size. */
   readonly freeBytes: (dir: string) => Promise<number>;
 }
 
-const DEFAULTS: LevelStoreOptions = {
+const DEFAULTS: Omit<LevelStoreOptions, 'binary'> = {
   blockCacheBytes: 32 * 1024 * 1024,
   writeBufferBytes: 8 * 1024 * 1024,
   readSlots: 2,
-  maxOpenFiles: 1000,
+  tableIndexBytes: 64 * 1024 * 1024,
   // Assume unlimited space if the directory does not exist yet.
   freeBytes: (dir) => nodeDiskSpaceFs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY),
 };
 
 const MIB = 1024 * 1024;
-/** Each block is written with its own system call. LevelDB's default is 4 KiB. */
-const BLOCK_BYTES = 32 * 1024;
+/** A point read fetches, verifies and decompresses one whole block. */
+const PATCHED_OPTIONS = {
+  mmap: false,
+  compactOnGet: false,
+  verifyChecksums: true,
+  compression: true,
+  blockSize: 8 * 1024,
+};
 /**
- * LevelDB memory-maps only the first 1,000 SSTables and reads whole blocks from the rest. Tables of
- * 8 MiB (the default is 2 MiB) move that limit to 8 GB.
+ * The stock binary silently skips a compressed block that is damaged. It reads mapped blocks in
+ * place, so large ones cost little, and save system calls when they are written.
  */
+const STOCK_OPTIONS = { compression: false, blockSize: 32 * 1024 };
+/** An empty file that tells the stock binary that the patched one has written to this store. */
+const COMPRESSED_MARKER = 'COMPRESSED';
+/** Each open table takes a file descriptor or one of 1,000 mappings. The default is 2 MiB. */
 const TABLE_BYTES = 8 * MIB;
 /**
  * A compaction may read this many tables (`ExpandedCompactionByteSizeLimit`) and needs as much
@@ -66,7 +89,8 @@ export async function openLevelStore(
   dir: string,
   options: Partial<LevelStoreOptions> = {},
 ): Promise<OrderedStore> {
-  const config = { ...DEFAULTS, ...options };
+  const config = { ...DEFAULTS, binary: levelBinary(), ...options };
+  const { isPatched } = config.binary;
   const db = await openDatabase(dir, config)
     .catch((error: unknown) => {
       // LevelDB locks before writing, so a disk-full error implies that no other process has it
@@ -77,19 +101,38 @@ export async function openLevelStore(
     .catch((error: unknown) => {
       throw new StoreOpenFailed(dir, error);
     });
+  const marker = join(dir, COMPRESSED_MARKER);
+  // The marker only causes a warning, so a full disk may postpone it to the next start.
+  if (isPatched) await writeFile(marker, '', { mode: 0o600 }).catch(() => undefined);
+  const property = (name: string): string =>
+    db.status === 'open' ? db.getProperty(`leveldb.${name}`) : '';
+  /** Sums a column of a report whose rows are: level, files, MiB, seconds, MiB read, MiB written. */
+  const sumLevelBytes = (column: RegExp): number =>
+    [...property('stats').matchAll(column)].reduce((sum, [, mib]) => sum + Number(mib) * MIB, 0);
+  let damage: StoreFailed | null = null;
   // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
-  return wrapLevelDatabase(withIteratorSnapshots(db), createReadSlots(config.readSlots), {
-    size: ({ gte, lt }) => db.approximateSize(gte, lt),
-    compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
-    makeDurable: createMemtableFlusher(dir, db),
-    onGarbage: createGarbageCounter(),
-    tableBytesWritten() {
-      // The report has a row for each level, which ends with the MiB written to it.
-      const rows = db.status === 'open' ? db.getProperty('leveldb.stats').match(/\d+$/gm) : null;
-      return (rows ?? []).reduce((sum, written) => sum + Number(written) * MIB, 0);
+  return wrapLevelDatabase(
+    withIteratorSnapshots(db, isPatched),
+    createReadSlots(config.readSlots),
+    {
+      size: ({ gte, lt }) => db.approximateSize(gte, lt),
+      compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
+      makeDurable: createMemtableFlusher(dir, db),
+      onGarbage: createGarbageCounter(),
+      onReadError(error) {
+        if (isStoreCorruption(error)) damage ??= error;
+      },
+      tableBytesWritten: () => sumLevelBytes(/(\d+)$/gm),
+      tables: {
+        isPatched,
+        isCompressed: isPatched || existsSync(marker),
+        diskBytes: () => sumLevelBytes(/^ *\d+ +\d+ +(\d+)/gm) + 2 * config.writeBufferBytes,
+        indexBytes: () => Number(property('table-cache-usage')),
+        damage: () => damage,
+      },
     },
-  });
+  );
 }
 
 /** Native garbage that may accumulate between full collections, unless the heap is large. */
@@ -113,6 +156,7 @@ function createGarbageCounter(): (bytes: number) => void {
 async function openDatabase(dir: string, config: LevelStoreOptions) {
   const tableBytes = chooseTableBytes(await config.freeBytes(dir));
   const names = await readdir(dir).catch((): string[] => []);
+  const { Level, isPatched } = config.binary;
   const db = new Level<Buffer, Buffer>(dir, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
@@ -124,10 +168,7 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
       config.writeBufferBytes,
       tableBytes < TABLE_BYTES ? tableBytes : Infinity,
     ),
-    maxOpenFiles: config.maxOpenFiles,
-    // With compression, every block cache miss would decompress on the main thread.
-    compression: false,
-    blockSize: BLOCK_BYTES,
+    ...(isPatched ? { ...PATCHED_OPTIONS, tableCacheSize: config.tableIndexBytes } : STOCK_OPTIONS),
     maxFileSize: tableBytes,
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,

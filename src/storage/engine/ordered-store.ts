@@ -47,9 +47,26 @@ export interface StoreBatch extends BatchBuilder {
   abandon(): Promise<void>;
 }
 
+/** The SSTables of an on-disk engine, and the binary that reads them (ADR 53). */
+export interface StoreTables {
+  /** Whether the binary compresses blocks and verifies their checksums. */
+  readonly isPatched: boolean;
+  /** Whether some tables may be compressed. */
+  readonly isCompressed: boolean;
+  /** The size of all tables, to about a MiB, plus the capacity of the memtables. */
+  diskBytes(): number;
+  /** Memory held by the indexes and filters of open tables. 0 on the stock binary. */
+  indexBytes(): number;
+  /** The first corruption that any read has met, or null. */
+  damage(): StoreFailed | null;
+}
+
 export interface OrderedStore {
+  /** Absent for engines without tables. */
+  readonly tables?: StoreTables | undefined;
   /** Blocks the event loop, so callers must limit how often they use it. */
   getSync(key: Uint8Array): Uint8Array | undefined;
+  /** Not atomic: a concurrent batch may be visible for only some of the keys. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /** Bytes written to SSTables since the store was opened, to about a MiB. Absent without tables. */
   readonly tableBytesWritten?: (() => number) | undefined;

@@ -6,10 +6,10 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { Level } from 'level';
 import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
 import { isDiskFull } from '../wal/log.js';
+import { levelBinary } from './level-binary.js';
 import { StoreOpenFailed, storeErrorCode } from './ordered-store.js';
 
 export interface StoreLock {
@@ -30,7 +30,10 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
   };
   // Fall back to opening the store itself. LevelDB takes the lock before it writes.
-  const db = new Level(proxyDir ?? dir);
+  const { Level } = levelBinary();
+  // Opening can start a compaction, which must not give a damaged block a new checksum.
+  const options = { compression: false, verifyChecksums: true };
+  const db = new Level(proxyDir ?? dir, options);
   try {
     await db.open();
     return { release: () => db.close().finally(remove) };
@@ -70,7 +73,7 @@ export interface DamagedStore extends StoreLock {
  * LevelDB refuses to open while CURRENT names a missing manifest. With this order, a crash cannot
  * leave a subset of the files that passes for a database.
  */
-const MOVE_ORDER = [/^MANIFEST-/, /\.(ldb|log)$|^LOG/, /^CURRENT$/];
+const MOVE_ORDER = [/^MANIFEST-/, /\.(ldb|log)$|^LOG|^COMPRESSED$/, /^CURRENT$/];
 
 /** @throws {RkvError} `IN_USE` if another process has the store open. */
 export async function lockDamagedStore(dir: string): Promise<DamagedStore> {

@@ -433,6 +433,22 @@ export class NodeState {
     return this.#context.pages;
   }
 
+  get tables(): OrderedStore['tables'] {
+    return this.#context.store.tables;
+  }
+
+  /**
+   * Bytes on disk per byte of the shards' data, at most 1. Garbage counts, and data that is not in
+   * a table yet counts as uncompressed. 1 if the engine does not compress.
+   */
+  get compressionRatio(): number {
+    if (!this.tables?.isPatched) return 1;
+    let dataBytes = 0;
+    for (const shard of this.#replicas.shards.values()) dataBytes += shard.counts().bytes;
+    const { activeBytes, flushingBytes } = this.stats();
+    return Math.min(1, (this.tables.diskBytes() + activeBytes + flushingBytes) / dataBytes);
+  }
+
   /** Lets metrics and tests observe writes, caching and garbage collection. */
   stats() {
     const { store, overlay, pages, records, metaCache } = this.#context;

@@ -152,3 +152,20 @@ describe('placement', () => {
     expect(onHosts('abca')).toMatchObject([{ kind: 'no-replicas' }]);
   });
 });
+
+it.each([
+  [{ isPatched: true, isCompressed: true }, 900, []],
+  [{ isPatched: false, isCompressed: false }, 500, []],
+  [{ isPatched: false, isCompressed: false }, 501, [/stock LevelDB.*slow/]],
+  [{ isPatched: false, isCompressed: true }, 0, [/stock LevelDB.*miss damage/]],
+])('checks for the stock LevelDB with %o and %d bytes of data', (tables, bytes, summaries) => {
+  const { nodes, shards } = clusterStatus('c', newMetadata(1, 1), new Map());
+  const groups = [{ bytes } as GroupReport];
+  const found = diagnose({
+    status: { nodes: [{ ...nodes[0], memory: { limitBytes: 1000 } } as NodeStatus], shards },
+    reports: new Map([[1, { ...report({}), groups, tables: { ...tables, compressionRatio: 1 } }]]),
+    options: defaultOptions(),
+    isPaused: false,
+  });
+  expect(found).toMatchObject(summaries.map((text) => ({ summary: expect.stringMatching(text) })));
+});

@@ -1,6 +1,12 @@
 /** Node reports and the aggregated cluster status. */
 import { expect, it } from 'vitest';
-import { clusterStatus, groupReports, Rates } from '../../../src/cluster/status/reports.js';
+import {
+  availableDataBytes,
+  clusterStatus,
+  groupReports,
+  type NodeReport,
+  Rates,
+} from '../../../src/cluster/status/reports.js';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { newMetadata } from '../metadata/support.js';
@@ -55,4 +61,17 @@ it('a nearly full node makes the cluster degraded', () => {
   };
   expect(healthWith({})).toBe('ok');
   expect(healthWith({ nearlyFull: { freeBytes: 1, reserveBytes: 2 } })).toBe('degraded');
+});
+
+it("applies the cluster's compression ratio to the free space of nodes that compress", () => {
+  const reports = [
+    { groups: [{ bytes: 800 }], tables: { isPatched: true, compressionRatio: 0.25 } },
+    { groups: [], tables: { isPatched: true, compressionRatio: 1 } },
+    { groups: [{ bytes: 800 }], tables: { isPatched: false, compressionRatio: 1 } },
+    { groups: [{ bytes: 800 }] },
+  ].map((report) => ({ ...report, availableBytes: 100 }) as unknown as NodeReport);
+  expect(reports.map((report) => availableDataBytes(report, reports))).toEqual([
+    400, 400, 100, 100,
+  ]);
+  expect(availableDataBytes(reports[1]!, [reports[1]!])).toBe(100);
 });

@@ -11,7 +11,7 @@ const PACKAGES =
 export const canBuildDebian = (): boolean => canRun('debootstrap', ['--version']);
 
 /**
- * Copies the running Node.js into `tree`, with the shared libraries of its own installation, which
+ * Copies the running Node.js into `tree`, with its headers and the shared libraries that
  * conda-forge's build has. It gets a separate prefix, so that other programs do not load them.
  */
 async function copyNode(tree: string): Promise<void> {
@@ -20,6 +20,8 @@ async function copyNode(tree: string): Promise<void> {
   const libraries = stdout.split(/\s+/).filter((word) => word.startsWith(`${prefix}/`));
   await execa`install -D -t ${tree}/opt/node/bin ${process.execPath}`;
   for (const library of libraries) await execa`install -D -t ${tree}/opt/node/lib ${library}`;
+  await execa`mkdir ${tree}/opt/node/include`;
+  await execa`cp -r ${prefix}/include/node ${tree}/opt/node/include`;
   await execa`ln -s /opt/node/bin/node ${tree}/usr/local/bin/node`;
 }
 
@@ -28,7 +30,7 @@ async function copyNode(tree: string): Promise<void> {
  * minutes, so it is cached with the dependencies. Callers must not change it.
  */
 export async function debianTree(): Promise<string> {
-  const tree = join(PROJECT, 'node_modules/.cache', `debian-node-${process.version}`);
+  const tree = join(PROJECT, 'node_modules/.cache', `debian-node-dev-${process.version}`);
   if (existsSync(tree)) return tree;
   const partial = `${tree}.partial`;
   rmSync(partial, { recursive: true, force: true });

@@ -60,6 +60,7 @@ const anyDown: fc.Arbitrary<SnapshotSenderMessage> = fc.oneof(
       formatVersion: uint32,
       descriptor: bytes,
       dataBytes: safe,
+      compressionRatio: fc.constantFrom(0.3, 1),
     }),
   }),
   fc.record({ kind: literal('chunk'), data: bytes, crc: uint32 }),

@@ -1,4 +1,5 @@
 /** Regression tests for the LevelDB snapshot workaround (ADR 19). */
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +42,8 @@ it('never resurrects an old value when compacting with open snapshots', async ()
         records.delete(i);
         batch.del(keyAt(i));
       } else {
-        const value = `${written + n}:`.padEnd(800 + below(2500), 'x');
+        // Incompressible, so that the values span several tables.
+        const value = `${written + n}:${randomBytes(600 + below(1875)).toString('base64')}`;
         records.set(i, value);
         batch.put(keyAt(i), Buffer.from(value));
       }
@@ -56,8 +58,8 @@ it('never resurrects an old value when compacting with open snapshots', async ()
     if (written % 1000 !== 0) continue;
     for (let i = 0; i < KEYS; i++) {
       const found = store.getSync(keyAt(i));
-      expect(found && Buffer.from(found).toString().replace(/x+$/, '')).toBe(
-        records.get(i)?.replace(/x+$/, ''),
+      expect(found && Buffer.from(found).toString().replace(/:.*/, '')).toBe(
+        records.get(i)?.replace(/:.*/, ''),
       );
     }
   }

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +40,7 @@ describe('LevelDB store', () => {
       await batch.write();
       await store.makeDurable();
     };
-    await write((batch) => batch.put(Buffer.from('k'), Buffer.alloc(1_000_000, 1)));
+    await write((batch) => batch.put(Buffer.from('k'), randomBytes(1_000_000)));
     await write((batch) => batch.del(Buffer.from('k')));
     expect(await store.size(all)).toBeGreaterThan(1_000_000);
     expect(await store.size({ ...all, lt: Buffer.from('b') })).toBe(0);
@@ -76,7 +77,7 @@ describe('LevelDB store', () => {
 
   it('counts the bytes written to tables', async () => {
     const store = await openLevelStore(dir);
-    await writeTable(store, { y: Buffer.alloc(3 * 2 ** 20) });
+    await writeTable(store, { y: randomBytes(3 * 2 ** 20) });
     expect(store.tableBytesWritten!()).toBe(3 * 2 ** 20);
     await store.close();
   });

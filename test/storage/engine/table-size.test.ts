@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,9 +16,9 @@ it.each([
 ])('makes %s', async (_, free, tables) => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-table-size-'));
   const store = await openLevelStore(dir, { freeBytes: async () => free });
-  for (const round of [1, 2]) {
+  for (let round = 0; round < 2; round++) {
     const batch = store.batch();
-    for (let i = 0; i < 50; i++) batch.put(Buffer.from(`k${i}`), Buffer.alloc(100_000, round));
+    for (let i = 0; i < 50; i++) batch.put(Buffer.from(`k${i}`), randomBytes(100_000));
     await batch.write();
     await store.makeDurable();
     await store.compact({ gte: Buffer.from('k'), lt: Buffer.from('l') });

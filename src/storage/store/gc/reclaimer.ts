@@ -274,6 +274,7 @@ export class ReaderTracker {
   constructor(store: OrderedStore, onIdle: () => void) {
     this.store = {
       getSync: (key) => store.getSync(key),
+      tables: store.tables,
       tableBytesWritten: store.tableBytesWritten,
       getMany: (keys) => store.getMany(keys),
       batch: () => store.batch(),

@@ -51,6 +51,13 @@ export function orderedStoreConformance(
       ]);
     });
 
+    it('keeps the order of hundreds of keys in getMany', async () => {
+      const names = Array.from({ length: 200 }, (_, i) => String(i));
+      await fill(store, Object.fromEntries(names.map((name) => [name, name])));
+      const keys = names.map((name) => bytes(name));
+      expect(await store.getMany(keys)).toEqual(keys);
+    });
+
     it('does not expose an unwritten or abandoned batch', async () => {
       const batch = store.batch();
       batch.put(bytes('k'), bytes('v'));

@@ -1,0 +1,29 @@
+/** Chooses between the patched build of classic-level and the stock one (ADR 53). */
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { Level } from 'level';
+import { PACKAGE_ROOT } from '../../config/release.js';
+
+export interface LevelBinary {
+  readonly Level: typeof Level;
+  readonly isPatched: boolean;
+  /** Why the patched binary could not be loaded. */
+  readonly loadError?: string;
+}
+
+/** Loads the patched binary from `dir`, or returns the stock one, which reads the same files. */
+export function loadLevelBinary(dir: string): LevelBinary {
+  try {
+    return { Level: createRequire(import.meta.url)(dir).ClassicLevel, isPatched: true };
+  } catch (error) {
+    return { Level, isPatched: false, loadError: String(error).replace(/\n.*/s, '') };
+  }
+}
+
+let chosen: LevelBinary | undefined;
+
+/** The binary of this process. Two binaries in one process would not see each other's file locks. */
+export function levelBinary(): LevelBinary {
+  chosen ??= loadLevelBinary(fileURLToPath(new URL('dist/classic-level', PACKAGE_ROOT)));
+  return chosen;
+}

@@ -1,0 +1,192 @@
+/** What the patch changes in LevelDB (ADR 53). Where it can, the stock binary is the control. */
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { loadLevelBinary } from '../../../src/storage/engine/level-binary.js';
+import { type LevelStoreOptions, openLevelStore } from '../../../src/storage/engine/level-store.js';
+import {
+  isStoreCorruption,
+  type OrderedStore,
+  readPages,
+  type StoreSnapshot,
+} from '../../../src/storage/engine/ordered-store.js';
+import { openShard, put } from '../store/helpers.js';
+import { HAS_PATCH, STOCK } from './binaries.js';
+
+const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
+const KEYS = Array.from({ length: 100 }, (_, i) => Buffer.from(`k${1000 + i}`));
+const valueFor = (key: Uint8Array, version = 'new') => `${key} ${version} `.repeat(30);
+
+let dir: string;
+let store: OrderedStore;
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-level-binary-'));
+  store = await openLevelStore(dir);
+});
+afterEach(async () => {
+  await store.close();
+  await rm(dir, { recursive: true });
+});
+
+async function reopen(options: Partial<LevelStoreOptions> = {}): Promise<void> {
+  await store.close();
+  store = await openLevelStore(dir, options);
+}
+
+const listTables = async () => (await readdir(dir)).filter((name) => name.endsWith('.ldb')).sort();
+
+/** Returns the table's path. A null version deletes the keys. */
+async function writeTable(version: string | null, keys = KEYS): Promise<string> {
+  const batch = store.batch();
+  for (const key of keys) {
+    if (version === null) batch.del(key);
+    else batch.put(key, Buffer.from(valueFor(key, version)));
+  }
+  await batch.write();
+  await store.makeDurable();
+  return join(dir, (await listTables()).at(-1)!);
+}
+
+/** Checks each page as it arrives, because a caller may never read to the end. */
+async function expectScan(source: OrderedStore | StoreSnapshot, reverse = false): Promise<void> {
+  const expected = KEYS.map((key) => `${key},${valueFor(key)}`);
+  if (reverse) expected.reverse();
+  for await (const page of readPages(source, { ...ALL, reverse }, 20))
+    expect(page.map(String)).toEqual(expected.splice(0, page.length));
+  expect(expected).toEqual([]);
+}
+
+const expectValues = (values: readonly unknown[]) =>
+  expect(values.map(String)).toEqual(KEYS.map((key) => valueFor(key)));
+
+it('falls back to the stock binary if the patched one does not load', async () => {
+  await writeFile(join(dir, 'index.node'), 'built for another system');
+  expect(loadLevelBinary(dir)).toEqual({
+    ...STOCK,
+    loadError: expect.stringContaining('index.node'),
+  });
+});
+
+describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
+  it('compresses tables, which the stock binary notices and reads', async () => {
+    const compressed = await stat(await writeTable('new'));
+    await reopen({ binary: STOCK });
+    expect(store.tables).toMatchObject({ isPatched: false, isCompressed: true });
+    await expectScan(store);
+    expect((await stat(await writeTable('new'))).size).toBeGreaterThan(4 * compressed.size);
+    await reopen();
+    await expectScan(store);
+  });
+
+  it('measures the compression ratio of the shards', async () => {
+    await reopen({ writeBufferBytes: 2 ** 20 });
+    const { state, shard } = await openShard({ store });
+    expect(state.compressionRatio).toBe(1);
+    for (let i = 0; i < 20; i++) await put(shard, `k${i}`, Buffer.alloc(2 ** 20));
+    await state.flush();
+    await store.makeDurable();
+    // One MiB of tables, and two memtables.
+    expect(state.compressionRatio).toBeCloseTo(3 / 20);
+    await state.close();
+  });
+
+  it.runIf(process.platform === 'linux')('does not map tables', async () => {
+    const table = await writeTable('new');
+    await expectScan(store);
+    expect(await readFile('/proc/self/maps', 'utf8')).not.toContain(table);
+    await reopen({ binary: STOCK });
+    await expectScan(store);
+    expect(await readFile('/proc/self/maps', 'utf8')).toContain(table);
+  });
+
+  it('does not compact because of point reads', async () => {
+    await writeTable('old');
+    await writeTable('new', [KEYS[0]!, KEYS[99]!]);
+    const tablesAfterReads = async () => {
+      for (let i = 0; i < 1000; i++) store.getSync(KEYS[50]!);
+      // A compaction of an empty range waits for the background thread.
+      await store.compact({ gte: ALL.lt, lt: ALL.lt });
+      return listTables();
+    };
+    for (let i = 0; i < 5; i++) expect(await tablesAfterReads()).toHaveLength(2);
+    await reopen({ binary: STOCK });
+    await expect.poll(tablesAfterReads).toHaveLength(1);
+  });
+
+  it('compacts the tombstones that scans keep crossing', async () => {
+    await writeTable('old'.repeat(1000));
+    await writeTable(null);
+    const tablesAfterScan = async () => {
+      for await (const page of readPages(store, ALL, 1)) expect.fail(`found ${page[0]?.[0]}`);
+      return listTables();
+    };
+    await expect.poll(tablesAfterScan, { interval: 1 }).toEqual([]);
+  });
+
+  it('limits the memory of open tables', async () => {
+    for (const key of KEYS) await writeTable('new', [key]);
+    const tableIndexBytes = Math.floor(store.tables!.indexBytes() / 4);
+    await reopen({ tableIndexBytes });
+    expectValues(await store.getMany(KEYS));
+    expect(store.tables!.indexBytes()).toBeGreaterThan(0);
+    expect(store.tables!.indexBytes()).toBeLessThanOrEqual(tableIndexBytes);
+  });
+
+  it('never returns missing or older data after a bit flip', async () => {
+    await writeTable('old');
+    const table = await writeTable('new');
+    const intact = await readFile(table);
+    const throughView = async (read: (view: StoreSnapshot) => Promise<void>) => {
+      const view = store.snapshot();
+      // From the next microtask, the view reads through its root iterator.
+      await Promise.resolve(view).then(read).finally(view.close);
+    };
+    const reads = [
+      async () => expectValues(KEYS.map(store.getSync)),
+      async () => expectValues(await store.getMany(KEYS)),
+      () => expectScan(store),
+      () => expectScan(store, true),
+      () => throughView(expectScan),
+      () => throughView(async (view) => expectValues(await view.getMany(KEYS))),
+    ];
+    let detected = 0;
+    // The filter, the index and the footer are at the end.
+    for (let at = 0; at < intact.length; at += at < intact.length - 350 ? 151 : 5) {
+      await writeFile(table, intact.with(at, intact[at]! ^ (1 << (at % 8))));
+      await reopen();
+      for (const read of reads) {
+        await read().catch((error) => {
+          if (!isStoreCorruption(error)) throw error;
+        });
+      }
+      if (store.tables!.damage() !== null) detected++;
+    }
+    expect(detected).toBeGreaterThan(30);
+  });
+
+  it('keeps failing after an error, even if no block is readable', async () => {
+    const table = await writeTable('new');
+    const bytes = await readFile(table);
+    // Makes the footer's handles claim terabytes.
+    await writeFile(table, bytes.fill('ffffffffff7f', bytes.length - 48, bytes.length - 24, 'hex'));
+    await reopen();
+    const iterator = store.iterate(ALL);
+    for (let i = 0; i < 2; i++) await expect(iterator.next(1)).rejects.toSatisfy(isStoreCorruption);
+    iterator.seek(ALL.lt);
+    await expect(iterator.next(1)).rejects.toSatisfy(isStoreCorruption);
+    await iterator.close();
+  });
+
+  it('does not give a damaged block a new checksum in a compaction', async () => {
+    await writeTable('old');
+    const table = await writeTable('new');
+    const bytes = await readFile(table);
+    bytes.write('o', bytes.indexOf('new'));
+    await writeFile(table, bytes);
+    await reopen();
+    await store.compact(ALL);
+    expect(() => store.getSync(KEYS[0]!)).toThrow('block checksum mismatch');
+    await expect(writeTable('newer')).rejects.toSatisfy(isStoreCorruption);
+  });
+});
