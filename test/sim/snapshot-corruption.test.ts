@@ -48,9 +48,10 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
   await until(() => laggingReplica() !== undefined);
 
   let corrupted = 0;
-  const all = [...(lagging?.running?.raftStore?.replicas.values() ?? [])];
+  // The kill may have left part of an earlier snapshot, which will never be installed.
+  const storedKeys = [...(lagging?.store.keys() ?? [])];
   const maxPrefix = Math.max(
-    ...all.flatMap(({ descriptor }) => descriptor.spans.map((p) => p.storagePrefix)),
+    ...storedKeys.map((key) => storagePrefixOf(Buffer.from(key, 'latin1'))),
   );
   const corrupt = (): void => {
     const key = lagging?.store.corruptRandom((candidate) => {
