@@ -22,6 +22,7 @@ import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { ReadState } from '../../raft/types.js';
 import type { LogIndex } from '../../shard/ids.js';
+import { isStoreCorruption, lacksDescriptors } from '../../storage/engine/ordered-store.js';
 import type { InternalProposals } from './internal-proposals.js';
 import { LeaderLease, type LeaseStart } from './leader-lease.js';
 import type { PendingRead, ReplicaContext, ReplicaHandle } from './types.js';
@@ -357,8 +358,13 @@ export class ReadQueue {
       read.done(code === 'NOT_READY' ? { kind: 'not-leader' } : { kind: 'refused', code });
       return;
     }
+    if (lacksDescriptors(error)) {
+      read.done({ kind: 'refused', code: 'OVERLOADED' });
+      return;
+    }
     read.done({ kind: 'refused', code: 'QUARANTINED' });
-    this.#replica.fail(error);
+    // After a scan has found a damaged table, the replica can still serve its other keys.
+    if (!isStoreCorruption(error)) this.#replica.fail(error);
   }
 
   /** Fails all reads with `not-leader`, so that they are retried on another replica. */

@@ -57,7 +57,7 @@ export interface StoreTables {
   diskBytes(): number;
   /** Memory held by the indexes and filters of open tables. 0 on the stock binary. */
   indexBytes(): number;
-  /** The first corruption that any read has met, or null. */
+  /** The first corruption that any read has found, or null. */
   damage(): StoreFailed | null;
 }
 
@@ -128,6 +128,7 @@ const SYSTEM_CODES: readonly (readonly [phrase: string, code: string])[] = [
   ['Input/output error', 'EIO'],
   ['Read-only file system', 'EROFS'],
   ['Too many open files', 'EMFILE'],
+  ['No file descriptors available', 'EMFILE'], // musl
   ['Permission denied', 'EACCES'],
 ];
 
@@ -181,6 +182,10 @@ export class StoreFailed extends Error {
     this.code = storeErrorCode(cause);
   }
 }
+
+/** Whether the process or the system ran out of file descriptors. Both have the code `EMFILE` here. */
+export const lacksDescriptors = (error: unknown): error is StoreFailed =>
+  error instanceof StoreFailed && error.code === 'EMFILE';
 
 /** Whether LevelDB found its files corrupt or incomplete, as opposed to being unable to use the disk. */
 export function isStoreCorruption(error: unknown): boolean {

@@ -3,7 +3,7 @@
 import { RkvError } from '../../api/errors.js';
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, StoragePrefix } from '../../shard/ids.js';
-import type { OrderedStore } from '../engine/ordered-store.js';
+import { lacksDescriptors, type OrderedStore } from '../engine/ordered-store.js';
 import type { BucketCounters } from './counters.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { PageStore } from './pages/page-store.js';
@@ -80,8 +80,8 @@ export function reportCorruption(context: StoreContext, group: GroupId, reason: 
   return new RkvError('CORRUPT', reason, { shard: group });
 }
 
-/** Treats a read error from the storage engine as corruption of the replica. */
-export function toCorruptionError({ context, descriptor }: ShardAccess, error: unknown): RkvError {
-  if (error instanceof RkvError) return error;
+/** Treats a read error from the engine as corruption of the replica, unless it lacked a file descriptor. */
+export function toCorruptionError({ context, descriptor }: ShardAccess, error: unknown): Error {
+  if (error instanceof RkvError || lacksDescriptors(error)) return error;
   return reportCorruption(context, descriptor.shard, `the store cannot be read: ${error}`);
 }
