@@ -20,6 +20,8 @@ import type { RaftStoreContext } from './context.js';
 import type { Quarantine } from './quarantine.js';
 import type { ReceivedSnapshot, Replica } from './replica/replica.js';
 
+/** From this cluster version on, a snapshot's header has the sender's compression ratio. */
+const COMPRESSION_RATIO_CLUSTER_VERSION = 11;
 const NOT_LEADER = 'this replica is no longer the leader';
 
 export class SnapshotManager {
@@ -115,6 +117,9 @@ export class SnapshotManager {
       // The term may have changed during the flush, and the receiver treats the sender as the
       // leader.
       if (replica.view().term !== term) throw new Error(NOT_LEADER);
+      const hasRatio =
+        store.tables?.isPatched &&
+        this.#context.clusterVersion() >= COMPRESSION_RATIO_CLUSTER_VERSION;
       const header: SnapshotHeader = {
         group,
         from: replica.self,
@@ -125,7 +130,7 @@ export class SnapshotManager {
         formatVersion: descriptor.formatVersion,
         descriptor: encodeDescriptor(descriptor),
         dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
-        ...(store.tables?.isPatched && { compressionRatio: store.compressionRatio }),
+        ...(hasRatio && { compressionRatio: store.compressionRatio }),
       };
       const chunks = this.#meterChunks(group, to, node, outgoing.chunks);
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());

@@ -192,3 +192,27 @@ describe('an outgoing snapshot', () => {
     expect(events).toEqual(['closed', 'failed to send snapshot']);
   });
 });
+
+it.each([
+  [10, undefined],
+  [11, 0.5],
+])('at cluster version %i, a snapshot has the compression ratio %s', async (version, ratio) => {
+  const sendSnapshot = vi.fn();
+  const replica = { stopped: true, nodeForReplica: () => 2, view: () => ({ role: 'leader' }) };
+  const snapshot = async () => ({ descriptor: descriptorWith({}), close: vi.fn() });
+  const context = {
+    clock: systemClock,
+    limits: { jobBytesPerSecond: 1 },
+    clusterVersion: () => version,
+    store: { snapshot, tables: { isPatched: true }, compressionRatio: 0.5 },
+    replicas: { get: () => replica },
+    transport: { sendSnapshot },
+  };
+  const catchUp = { onSnapshot: vi.fn() };
+  new SnapshotManager(context as never, {} as never, catchUp as never).send(
+    HEADER.group,
+    HEADER.to,
+  );
+  await vi.waitFor(() => expect(sendSnapshot).toHaveBeenCalled(), WAIT);
+  expect(sendSnapshot.mock.lastCall![1].compressionRatio).toBe(ratio);
+});
