@@ -19,6 +19,8 @@ const BINARY = `${process.platform}-${process.arch}.node`;
 const COMPILER = process.env.CXX || 'c++';
 /** The binding uses only Node-API, so the binary also loads in other versions of Node.js. */
 const NODE_HEADERS = join(dirname(process.execPath), '../include/node');
+/** Finds the dependencies of classic-level even if the package manager does not hoist them. */
+const STOCK_REQUIRE = "require('node:module').createRequire(require.resolve('classic-level'))";
 
 const PLATFORM_FLAGS: Partial<Record<NodeJS.Platform, { compile: string[]; link: string[] }>> = {
   // With `-z now`, a symbol that the system lacks fails the load instead of a later call.
@@ -59,8 +61,11 @@ export async function buildClassicLevel(isRequired: boolean): Promise<void> {
     }
   }
   const licenses = ['LICENSE', `${LEVELDB}/LICENSE`, `${SNAPPY}/COPYING`];
-  for (const file of ['index.js', 'iterator.js', 'chained-batch.js', ...licenses])
-    await cp(join(STOCK, file), join(OUTPUT, file));
+  for (const file of licenses) await cp(join(STOCK, file), join(OUTPUT, file));
+  for (const file of ['index.js', 'iterator.js', 'chained-batch.js']) {
+    const source = await readFile(join(STOCK, file), 'utf8');
+    await writeFile(join(OUTPUT, file), source.replace(/\brequire(?=\('\w)/g, STOCK_REQUIRE));
+  }
   await cp(cached, join(OUTPUT, BINARY));
   await writeFile(join(OUTPUT, 'package.json'), '{ "type": "commonjs" }\n');
   await writeFile(
