@@ -142,7 +142,7 @@ describe("a stopped node's log", () => {
 });
 
 describe("a stopped node's store", () => {
-  it('never serves a corrupt value, and rebuilds the replica', async () => {
+  it('never serves a corrupt value, and repairs it from the peers', async () => {
     const node = victim(2);
     // A restart converts LevelDB's log to a table.
     await node.kill();

@@ -56,7 +56,7 @@ function atCpuLimit(nodes: readonly MeasuredNode[]): string {
   return `${subject(nodes, 'is at its', 'are at their')} CPU limit${quota}`;
 }
 
-/** Returns node problems and bottlenecks in the order in which to address them, and then findings about placement. */
+/** Returns findings in the order in which to address them: node problems, bottlenecks, placement. */
 export const diagnose = (observed: Observations): Finding[] => [
   ...observed.status.nodes.flatMap(slowNode),
   ...observed.status.nodes.flatMap((node) => stockLevelDb(node, observed)),

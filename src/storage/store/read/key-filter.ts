@@ -137,8 +137,8 @@ export class KeyFilter {
           readAheadBytes: LOAD_PAGE_BYTES,
         };
         try {
-          // LevelDB skips an unreadable table and reports it only at the end of the range, so each
-          // bucket needs its own iterator.
+          // The stock LevelDB reports an unreadable table only at the end of the range, and the patched
+          // one fails every later read, so each bucket needs its own iterator.
           for await (const page of readPages(store, keys, LOAD_PAGE_KEYS)) {
             for (const [key] of page) this.#readEntries += this.add(key);
             if (this.#loadCredit > 0) this.#loadCredit -= page.length;
@@ -147,7 +147,7 @@ export class KeyFilter {
           }
           scanned[bucket] = 1;
         } catch (error) {
-          // A lookup or the scrubber will meet the same error and quarantine the replica.
+          // A lookup or the scrubber will report the same error.
           if (!(error instanceof StoreFailed)) throw error;
         }
       }
