@@ -67,8 +67,13 @@ import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
-import { startScrubber, watchTableDamage } from './scrubber.js';
-import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
+import { startScrubber } from './scrubber.js';
+import {
+  scheduleRebuild,
+  shouldRebuildStore,
+  watchTableDamage,
+  withSalvageAdvice,
+} from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
@@ -164,7 +169,8 @@ async function boot(
     liveOptions.stop();
     for (const close of context.closers.reverse()) await close().catch(() => undefined);
     const error = toNodeError(thrown);
-    if (context.storeDamage !== null || !shouldRebuildStore(context, error)) throw error;
+    if (context.storeDamage !== null || !shouldRebuildStore(context, error))
+      throw withSalvageAdvice(error);
     return boot(requested, logger, baseEnvironment, error.message);
   }
 }
@@ -325,7 +331,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
   const scrubber = startScrubber(context, raftStore, storage.state);
-  const damageChecks = watchTableDamage(context, raftStore, storage.state);
+  const damageChecks = watchTableDamage(context, cluster, storage.state);
   const delayChecks = delayMonitor.start();
   const txnRecovery = shardRouter.resolver.startRecovery(raftStore);
   context.liveOptions.watch(['balanceMs'], () => balancer.start());

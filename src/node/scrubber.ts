@@ -29,7 +29,7 @@ export function startScrubber(
   raftStore: RaftStore,
   state: NodeState,
 ): PeriodicTask {
-  const { clock, logger, failure, nodeOptions } = context;
+  const { clock, logger, nodeOptions } = context;
 
   function round(task: PeriodicTask): Promise<number> {
     let cost = 0;
@@ -87,8 +87,6 @@ export function startScrubber(
     } catch (error) {
       if (isStoreCorruption(error)) {
         logger.error({ group, error: String(error) }, 'the scrubber found a damaged table');
-        // Only a new store repairs this, which takes a restart. That must not cost a quorum.
-        if (isDispensable(raftStore)) failure.report(error);
         return 'failed';
       }
       if (error instanceof StoreFailed && !task.isStopped) {
@@ -102,32 +100,4 @@ export function startScrubber(
   }
 
   return repeat(clock, round, INITIAL_DELAY_MS);
-}
-
-/** Whether every local group has a quorum of live voters on other nodes. */
-const isDispensable = ({ replicas, heartbeats, node: self }: RaftStore): boolean =>
-  [...replicas.values()].every(({ descriptor }) => {
-    const voters = descriptor.members.filter(({ role }) => role === 'voter');
-    const others = voters.filter(({ node }) => node !== self && heartbeats.isAlive(node));
-    return 2 * others.length > voters.length;
-  });
-
-const DAMAGE_CHECK_MS = 1000;
-
-/**
- * Restarts the node to rebuild its store after any read finds a damaged table, unless that costs a
- * quorum. Otherwise scans, backups and snapshots would fail until the scrubber reached the table.
- */
-export function watchTableDamage(
-  { clock, failure }: NodeContext,
-  raftStore: RaftStore,
-  { tables }: NodeState,
-): PeriodicTask | null {
-  if (tables === undefined) return null;
-  const check = async (): Promise<number> => {
-    const damage = tables.damage();
-    if (damage !== null && isDispensable(raftStore)) failure.report(damage);
-    return DAMAGE_CHECK_MS;
-  };
-  return repeat(clock, check, DAMAGE_CHECK_MS);
 }

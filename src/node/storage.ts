@@ -94,9 +94,10 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   };
 }
 
-function logBinary({ isPatched, isCompressed }: StoreTables, logger: Logger): void {
+function logBinary({ isPatched, isCompressed, isSalvaging }: StoreTables, logger: Logger): void {
   const fields = isPatched ? {} : { reason: levelBinary().loadError };
   logger.info(fields, `the store uses the ${isPatched ? 'patched' : 'stock'} LevelDB`);
+  if (isSalvaging) logger.warn({}, 'compactions are off; use this node only to copy its data');
   if (isCompressed && !isPatched)
     logger.warn({}, 'the store has compressed tables, in which the stock LevelDB can miss damage');
 }

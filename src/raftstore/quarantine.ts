@@ -10,6 +10,7 @@ import { describeApplyFailure } from '../api/status.js';
 import type { StateMachine } from '../kv/state-machine.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
+import { isStoreCorruption } from '../storage/engine/ordered-store.js';
 import type { RaftStoreContext } from './context.js';
 import type { Replica } from './replica/replica.js';
 
@@ -105,8 +106,8 @@ export class Quarantine {
 
   /** Corruption quarantines the replica. Any other error is fatal to the node. */
   onReplicaFatal(group: GroupId, error: unknown): void {
-    if (error instanceof RkvError && error.code === 'CORRUPT') {
-      this.add(group, error.message);
+    if ((error instanceof RkvError && error.code === 'CORRUPT') || isStoreCorruption(error)) {
+      this.add(group, (error as Error).message);
       return;
     }
     this.#context.logError('replica failed', { group, error: String(error) });

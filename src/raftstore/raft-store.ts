@@ -160,7 +160,11 @@ export class RaftStore {
   async #openReplicas(isBootstrap: boolean): Promise<void> {
     const { store, wal, factory } = this.#context;
     for (const group of store.descriptors.keys()) {
-      this.replicas.set(group, await factory.fromStore(group, isBootstrap));
+      try {
+        this.replicas.set(group, await factory.fromStore(group, isBootstrap));
+      } catch (error) {
+        store.skipDamagedShard(group, error);
+      }
     }
     for (const [group, restored] of wal.restored.groups) {
       if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));

@@ -64,6 +64,8 @@ const PATCHED_OPTIONS = {
 const STOCK_OPTIONS = { compression: false, blockSize: 32 * 1024 };
 /** An empty file that tells the stock binary that the patched one has written to this store. */
 const COMPRESSED_MARKER = 'COMPRESSED';
+/** An operator creates this file to keep a store with a damaged table running on the patched binary. */
+export const NO_COMPACTION_MARKER = 'NO_COMPACTION';
 /** Each open table takes a file descriptor or one of 1,000 mappings. The default is 2 MiB. */
 const TABLE_BYTES = 8 * MIB;
 /**
@@ -127,6 +129,7 @@ export async function openLevelStore(
       tables: {
         isPatched,
         isCompressed: isPatched || existsSync(marker),
+        isSalvaging: isPatched && existsSync(join(dir, NO_COMPACTION_MARKER)),
         diskBytes: () => sumLevelBytes(/^ *\d+ +\d+ +(\d+)/gm) + 2 * config.writeBufferBytes,
         indexBytes: () => Number(property('table-cache-usage')),
         damage: () => damage,
@@ -169,6 +172,7 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
       tableBytes < TABLE_BYTES ? tableBytes : Infinity,
     ),
     ...(isPatched ? { ...PATCHED_OPTIONS, tableCacheSize: config.tableIndexBytes } : STOCK_OPTIONS),
+    ...(names.includes(NO_COMPACTION_MARKER) && { compactTables: false }),
     maxFileSize: tableBytes,
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,

@@ -53,6 +53,8 @@ export interface StoreTables {
   readonly isPatched: boolean;
   /** Whether some tables may be compressed. */
   readonly isCompressed: boolean;
+  /** Whether an operator has turned compactions off, to read what is intact in a damaged store. */
+  readonly isSalvaging: boolean;
   /** The size of all tables, to about a MiB, plus the capacity of the memtables. */
   diskBytes(): number;
   /** Memory held by the indexes and filters of open tables. 0 on the stock binary. */

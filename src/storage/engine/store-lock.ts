@@ -73,7 +73,7 @@ export interface DamagedStore extends StoreLock {
  * LevelDB refuses to open while CURRENT names a missing manifest. With this order, a crash cannot
  * leave a subset of the files that passes for a database.
  */
-const MOVE_ORDER = [/^MANIFEST-/, /\.(ldb|log)$|^LOG|^COMPRESSED$/, /^CURRENT$/];
+const MOVE_ORDER = [/^MANIFEST-/, /\.(ldb|log)$|^LOG|^(COMPRESSED|NO_COMPACTION)$/, /^CURRENT$/];
 
 /** @throws {RkvError} `IN_USE` if another process has the store open. */
 export async function lockDamagedStore(dir: string): Promise<DamagedStore> {

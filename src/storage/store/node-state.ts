@@ -19,7 +19,7 @@ import {
   ZERO_TERM,
 } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import type { OrderedStore } from '../engine/ordered-store.js';
+import { isStoreCorruption, type OrderedStore } from '../engine/ordered-store.js';
 import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
 import { BatchWriter, type PrefixCounter, putNodeRecord } from './batch-writer.js';
 import { type Overlay, reportCorruption } from './context.js';
@@ -200,6 +200,16 @@ export class NodeState {
     this.#spanGc = new SpanGc(this.#gc, this.#reclaimer);
   }
 
+  /**
+   * Lists a shard that failed to open in `corrupt`, so that the other shards can be salvaged.
+   *
+   * @throws `error`, unless it is a damaged table of a data shard in a store that is being salvaged.
+   */
+  skipDamagedShard(group: GroupId, error: unknown): void {
+    if (!this.tables?.isSalvaging || group === META_GROUP || !isStoreCorruption(error)) throw error;
+    this.#context.hooks.onCorrupt(group, String(error));
+  }
+
   async openShards(opened: OpenedStore): Promise<void> {
     for (const { descriptor, counts } of opened.replicas) {
       const shard = new ShardStore(this.#context, descriptor, counts, false);
@@ -207,7 +217,8 @@ export class NodeState {
       try {
         await this.#openShard(shard);
       } catch (error) {
-        if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;
+        const isReported = error instanceof RkvError && error.code === 'CORRUPT';
+        if (!isReported) this.skipDamagedShard(descriptor.shard, error);
         // Register the replica anyway so that it can be quarantined. It is listed in `corrupt`.
         this.#replicas.register(shard);
       }
@@ -391,7 +402,13 @@ export class NodeState {
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
     await Promise.all([
-      this.#spanGc.sweep().then(() => this.#reclaimer.scheduleBloatCheck(end)),
+      this.#spanGc
+        .sweep()
+        .then(() => this.#reclaimer.scheduleBloatCheck(end))
+        .catch((error: unknown) => {
+          // As in `BackgroundTasks`, reading a damaged table is not fatal.
+          if (!isStoreCorruption(error)) throw error;
+        }),
       this.#loadKeyFilter(),
     ]);
   }

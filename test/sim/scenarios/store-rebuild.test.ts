@@ -1,7 +1,6 @@
 /** A node with a damaged store keeps its WAL and rebuilds from its peers, if that is safe. */
 import { expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/shard/ids.js';
-import { StoreFailed } from '../../../src/storage/engine/ordered-store.js';
 import { requestMerge } from '../jobs.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -67,9 +66,11 @@ it('rebuilds once, on the next start, if a running node finds the damage', async
   const node = scenario.node(3);
   const wipe = vi.spyOn(node.store, 'wipe');
   node.expectedFatalErrors.add('NOT_READY');
-  const error = new StoreFailed('read', new Error('Corruption: bad entry in block'));
-  node.running?.raftStore?.quarantine.onReplicaFatal(groupId(1), error);
+  // After a compaction has read a damaged block, LevelDB fails every write.
+  node.store.failWrites('Corruption: bad entry in block');
+  await scenario.set('flushed', 'soon');
   await scenario.until('the node exits', () => !node.up);
+  node.store.failWrites(null);
   await scenario.start(3);
   await scenario.converge();
   scenario.kill(3);

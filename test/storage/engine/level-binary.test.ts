@@ -1,7 +1,18 @@
 /** What the patch changes in LevelDB (ADR 53). Where it can, the stock binary is the control. */
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  cp,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { execa } from 'execa';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadLevelBinary } from '../../../src/storage/engine/level-binary.js';
 import { type LevelStoreOptions, openLevelStore } from '../../../src/storage/engine/level-store.js';
@@ -176,6 +187,26 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     iterator.seek(ALL.lt);
     await expect(iterator.next(1)).rejects.toSatisfy(isStoreCorruption);
     await iterator.close();
+  });
+
+  it('stays writable and keeps reporting the damage if compactions are off', async () => {
+    await writeTable('old');
+    const table = await writeTable('new');
+    await writeFile(table, (await readFile(table)).fill(0, 20, 30));
+    await writeFile(join(dir, 'NO_COMPACTION'), '');
+    await reopen();
+    await store.compact(ALL);
+    // LevelDB normally stops writes at 12 tables in level 0.
+    for (let i = 0; i < 15; i++) await writeTable('newer', [KEYS[1]!]);
+    expect(() => store.getSync(KEYS[0]!)).toThrow('block checksum mismatch');
+    expect(String(store.getSync(KEYS[99]!))).toBe(valueFor(KEYS[99]!));
+  });
+
+  it('loads if the dependencies of classic-level are not hoisted', async () => {
+    await cp('dist/classic-level', join(dir, 'patched'), { recursive: true });
+    await mkdir(join(dir, 'node_modules'));
+    await symlink(resolve('node_modules/classic-level'), join(dir, 'node_modules/classic-level'));
+    await execa({ cwd: dir, env: { NODE_PATH: '' } })`${process.execPath} patched`;
   });
 
   it('does not give a damaged block a new checksum in a compaction', async () => {

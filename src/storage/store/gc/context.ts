@@ -1,6 +1,6 @@
 /** What the garbage collectors share. */
 import { RkvError } from '../../../api/errors.js';
-import type { OrderedStore } from '../../engine/ordered-store.js';
+import { isStoreCorruption, type OrderedStore } from '../../engine/ordered-store.js';
 import type { BatchWriter } from '../batch-writer.js';
 import type { Flusher } from '../overlay/flusher.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
@@ -26,11 +26,14 @@ export class BackgroundTasks {
     this.#onFatal = onFatal;
   }
 
-  /** An `RkvError`, such as corruption that quarantines one replica, is not fatal to the node. */
+  /**
+   * An `RkvError`, such as corruption that quarantines one replica, is not fatal to the node. Nor is
+   * reading a damaged table, which the node learns of from `StoreTables.damage`.
+   */
   run(work: () => Promise<void>): void {
     const running = work()
       .catch((error: unknown) => {
-        if (!(error instanceof RkvError)) this.#onFatal(error);
+        if (!(error instanceof RkvError || isStoreCorruption(error))) this.#onFatal(error);
       })
       .finally(() => this.#running.delete(running));
     this.#running.add(running);
