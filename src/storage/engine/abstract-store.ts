@@ -34,7 +34,6 @@ export interface LevelIteratorOptions {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
   readonly reverse: boolean;
-  readonly values?: boolean;
   readonly highWaterMarkBytes: number;
 }
 
@@ -101,7 +100,6 @@ export function wrapLevelDatabase(
       gte: range.gte,
       lt: range.lt,
       reverse: range.reverse === true,
-      values: range.keysOnly !== true,
       highWaterMarkBytes: range.readAheadBytes ?? READ_AHEAD_BYTES,
       snapshot,
     });
@@ -116,7 +114,7 @@ export function wrapLevelDatabase(
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)
-          maintenance.onGarbage?.(key.length + (value?.length ?? 0) + PAIR_OVERHEAD_BYTES);
+          maintenance.onGarbage?.(key.length + value.length + PAIR_OVERHEAD_BYTES);
         return iterator.close();
       },
     };

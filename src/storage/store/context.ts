@@ -7,7 +7,6 @@ import { lacksDescriptors, type OrderedStore } from '../engine/ordered-store.js'
 import type { BucketCounters } from './counters.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { PageStore } from './pages/page-store.js';
-import type { KeyFilter } from './read/key-filter.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { ReadValidator } from './read/read-validator.js';
 import type { RecordCache } from './read/record-cache.js';
@@ -30,8 +29,6 @@ export interface StoreContext {
   readonly hooks: NodeStateHooks;
   /** Metadata of clean keys that have been evicted from their shard's key map. */
   readonly metaCache: KeyMetaCache;
-  /** Avoids store reads for most absent keys. */
-  readonly keyFilter: KeyFilter;
   readonly records: RecordCache;
   readonly pages: PageStore;
   /** See `ShardState.syncReadBudgetMs`. */

@@ -40,7 +40,7 @@ import {
 } from './node-records.js';
 import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
 import { PageStore } from './pages/page-store.js';
-import { createKeyCaches } from './read/key-filter.js';
+import { KeyMetaCache } from './read/key-meta-cache.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
@@ -57,6 +57,7 @@ import { spansOverlap } from './spans.js';
 import { Tombstones } from './tombstones.js';
 import type { NodeStateHooks, ShardState } from './types.js';
 
+const DEFAULT_KEY_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_TOMBSTONE_BYTES = 1024 * 1024;
 
@@ -64,7 +65,7 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
-  /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
+  /** Size of the key metadata cache. Default: 16 MiB. */
   readonly keyCacheBytes?: number;
   /** The largest size of the cache of key records. Default: none. */
   readonly recordCacheBytes?: number;
@@ -127,7 +128,6 @@ export class NodeState {
   readonly #expectedChildren = new Set<GroupId>();
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
-  #filterLoads = 0;
   #scrubPosition: number;
   /** Resolves once the changes held by `holdWrites` are committed or discarded. */
   #hold: Promise<void> | null = null;
@@ -141,14 +141,13 @@ export class NodeState {
     this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
-    const caches = createKeyCaches(options, opened.nextPrefix);
+    const { keyCacheBytes = DEFAULT_KEY_CACHE_BYTES } = options;
     const pages = new PageStore(store.getSync, options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
     this.#writer = new BatchWriter({
       clock,
       records,
       store,
-      keyFilter: caches.keyFilter,
       numbers: opened.numbers,
       prefixes: this.#prefixes,
       onFatal: hooks.onFatal,
@@ -166,7 +165,8 @@ export class NodeState {
       clock,
       hooks,
       overlay,
-      ...caches,
+      metaCache: new KeyMetaCache(keyCacheBytes, options.hashSeed),
+      cleanKeyBytes: Math.min(keyCacheBytes, DEFAULT_KEY_CACHE_BYTES) / 16,
       records,
       pages,
       tombstones: new Tombstones(
@@ -337,8 +337,6 @@ export class NodeState {
       this.#replicas.incoming.delete(storagePrefix);
       if (previous) this.#tasks.run(() => this.#spanGc.remove(previous.descriptor.spans));
     }
-    // The key filter may have been reset while the snapshot arrived.
-    this.#tasks.run(() => this.#loadKeyFilter(descriptor.spans));
     return shard;
   }
 
@@ -396,21 +394,18 @@ export class NodeState {
   }
 
   /**
-   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
-   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart.
+   * Call once at startup, after installing the pending snapshots recorded in the WAL.
    */
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
-    await Promise.all([
-      this.#spanGc
-        .sweep()
-        .then(() => this.#reclaimer.scheduleBloatCheck(end))
-        .catch((error: unknown) => {
-          // As in `BackgroundTasks`, reading a damaged table is not fatal.
-          if (!isStoreCorruption(error)) throw error;
-        }),
-      this.#loadKeyFilter(),
-    ]);
+    try {
+      await this.#spanGc.sweep();
+      this.#reclaimer.scheduleBloatCheck(end);
+    } catch (error) {
+      // As in `BackgroundTasks`, reading a damaged table is not fatal.
+      if (!isStoreCorruption(error)) throw error;
+    }
   }
 
   async scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult> {
@@ -510,29 +505,6 @@ export class NodeState {
       this.#replicas.flushedPositions.set(group, position);
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
     this.#reclaimer.maybeCompact();
-    this.#reloadKeyFilterIfStale();
-  }
-
-  #reloadKeyFilterIfStale(): void {
-    let keys = 0;
-    for (const shard of this.#replicas.shards.values()) keys += shard.counts().keys;
-    if (this.#filterLoads === 0 && !this.#tasks.stopped && this.#context.keyFilter.isStale(keys))
-      this.#tasks.run(() => this.#loadKeyFilter(undefined, { reset: true }));
-  }
-
-  /** @param spans - The spans whose keys to add. Default: all live spans. */
-  async #loadKeyFilter(spans?: readonly Span[], { reset = false } = {}): Promise<void> {
-    const { keyFilter } = this.#context;
-    this.#filterLoads++;
-    try {
-      // Reset between two batches, or the filter would miss the keys of a batch in progress.
-      if (reset) await this.#writer.write(() => keyFilter.reset(this.#prefixes.next));
-      const stopped = () => this.#tasks.stopped;
-      await keyFilter.load(this.#context, spans ?? this.#replicas.liveSpans, stopped);
-    } finally {
-      this.#filterLoads--;
-    }
-    this.#reloadKeyFilterIfStale();
   }
 
   /** Loads the state needed before the first write, then registers the replica. */

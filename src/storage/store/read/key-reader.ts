@@ -112,7 +112,6 @@ export class KeyReader {
     const reads: { request: PrefetchRequest; key: Buffer }[] = [];
     for (const request of requests) {
       const key = this.#storeKey(request);
-      if (!context.keyFilter.mayContain(key)) continue;
       const cached = context.records.get(key);
       if (cached === undefined) reads.push({ request, key });
       else if (this.#needsRead(request)) this.#cache(request, this.#decode(request, key, cached));
@@ -143,9 +142,8 @@ export class KeyReader {
 
   /** Returns the stored record, even if FLUSHDB has removed the key. */
   #read(ref: KeyRef): KeyRecord | null {
-    const { store, keyFilter, records } = this.#shard.context;
+    const { store, records } = this.#shard.context;
     const key = this.#storeKey(ref);
-    if (!keyFilter.mayContain(key)) return null;
     const cached = records.get(key);
     if (cached !== undefined) return this.#decode(ref, key, cached);
     try {
@@ -165,8 +163,7 @@ export class KeyReader {
   }
 
   #cache(request: PrefetchRequest, stored: KeyRecord | null): CachedKey {
-    const { keys, counters, context } = this.#shard;
-    if (stored === null) context.keyFilter.onMiss();
+    const { keys, counters } = this.#shard;
     const isCleared =
       stored !== null && counters.isCleared(request.bucket, request.database, stored.revision);
     let cachedKey = keys.lookup(request);

@@ -26,7 +26,6 @@ import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../enco
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import { type PageView, readElements } from '../pages/page-store.js';
-import { commonIndexedPrefix } from '../read/key-filter.js';
 import { iterateShard, prefixesByBucket, withShardIterator } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
@@ -97,20 +96,14 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   });
 }
 
-/** The buckets that may have stored keys in the range, according to the counters and the key filter. */
+/** The buckets that may have stored keys in the range, according to the counters. */
 function candidateBuckets(shard: ShardAccess, range: ScanRange): number[] {
   const { database } = range;
   const { first, last } = range.buckets ?? shard.descriptor.range;
-  const indexedPrefix = commonIndexedPrefix(range.from, range.to);
-  const keyPrefix = indexedPrefix === null ? null : toByteKey(indexedPrefix);
   const buckets: number[] = [];
   for (let bucket = first; bucket <= last; bucket++) {
-    const storagePrefix = shard.prefixForBucket(bucket);
-    if (storagePrefix === 0 || shard.counters.keyCount(bucket, database) === 0) continue;
-    const mayHavePrefix =
-      keyPrefix === null ||
-      shard.context.keyFilter.mayContain(dataKey(storagePrefix, bucket, database, keyPrefix));
-    if (mayHavePrefix) buckets.push(bucket);
+    if (shard.prefixForBucket(bucket) !== 0 && shard.counters.keyCount(bucket, database) > 0)
+      buckets.push(bucket);
   }
   return buckets;
 }

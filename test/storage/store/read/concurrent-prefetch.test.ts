@@ -285,10 +285,7 @@ describe('a long load', () => {
   async function openBusyNode(duringRead: (mine: ShardState, other: ShardState) => void) {
     let reads = 0;
     let during = async (): Promise<void> => undefined;
-    const store = withReadDelay(await openMemoryStore(), async () => {
-      if (++reads > 50) throw new Error('the load does not end');
-      await during();
-    });
+    const store = withReadDelay(await openMemoryStore(), () => during());
     const { state } = await openState({ store, syncReadBudgetMs: 0, keyCacheBytes: 0 });
     const mine = state.create(descriptorAt(state.allocatePrefix()));
     const space = state.allocatePrefix();
@@ -296,10 +293,10 @@ describe('a long load', () => {
     for (const name of NAMES) await put(mine, name, name);
     await state.flush();
     during = async () => {
+      if (++reads > 50) throw new Error('the load does not end');
       duringRead(mine, other);
       await state.flush();
     };
-    reads = 0;
     return { state, mine, reads: () => reads };
   }
 

@@ -7,7 +7,6 @@ import { manualClock } from '../../../support/manual-clock.js';
 import { openShard, put, refFor } from '../helpers.js';
 
 const SIZE = 1000;
-const LARGE = Buffer.alloc(SIZE, 'x');
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const requestsFor = (keys: readonly string[], need: 'meta' | 'value'): PrefetchRequest[] =>
   keys.map((key) => ({ ...refFor(key), need }));
@@ -62,20 +61,6 @@ describe('a load', () => {
     await state.close();
   });
 
-  it('yields to the event loop for many keys, even if none is stored', async () => {
-    let turns = 0;
-    const defer = (run: () => void): void => {
-      turns++;
-      systemClock.defer(run);
-    };
-    const clock = { ...systemClock, defer };
-    const { state, shard } = await openShard({ clock, syncReadBudgetMs: 0 });
-    const keys = Array.from({ length: 10_000 }, (_, i) => `k${i}`);
-    await shard.load(requestsFor(keys, 'value'));
-    expect(turns).toBeGreaterThanOrEqual(10);
-    await state.close();
-  });
-
   it('uses smaller slices for large records', async () => {
     for (const [size, expected] of [
       [10, [64, 256, 20]],
@@ -92,18 +77,5 @@ describe('a load', () => {
       expect(slices).toEqual(expected);
       await state.close();
     }
-  });
-
-  it('skips store reads for new keys during a background load', async () => {
-    const { store, slices } = await counting();
-    const { state, shard } = await openShard({ store, syncReadBudgetMs: 0 });
-    await put(shard, 'old', LARGE);
-    await state.flush();
-    slices.length = 0;
-    const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
-    await shard.load(requestsFor(keys, 'value'));
-    expect(slices.reduce((sum, records) => sum + records, 0)).toBeLessThan(10);
-    expect(shard.cachedValue(refFor('old'))).toEqual(LARGE);
-    await state.close();
   });
 });
