@@ -90,7 +90,11 @@ export class Dispatcher implements ConnectionOwner {
     this.#endpoints = [...new Set(options.endpoints)];
     this.#clockOffset = this.clock.wall() - this.clock.monotonic();
     this.#retries = new RetryQueue(this.clock, (pending) => this.#route(pending));
-    this.#deadlines = new DeadlineTimer(this.clock, (now) => this.#onDeadline(now));
+    // This timer outlives completed requests. A pending one keeps the process alive through its
+    // connection, the dial timer or the retry queue.
+    this.#deadlines = new DeadlineTimer(this.clock, (now) => this.#onDeadline(now), {
+      unref: true,
+    });
     this.#pool = new ConnectionPool(this.#endpoints, this.routingTable, this);
     this.#reconnector = new Reconnector(this.clock, this.#pool, this.routingTable, options);
     validateTimeout(this.timeoutMs);

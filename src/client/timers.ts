@@ -31,10 +31,13 @@ export class DeadlineTimer {
   readonly #clock: Clock;
   /** Handles the deadlines that have passed and returns the next one, or Infinity. */
   readonly #expire: (now: number) => number;
+  readonly #options: { readonly unref: boolean };
   #next = Number.POSITIVE_INFINITY;
   #timer: Timer | null = null;
 
-  constructor(clock: Clock, expire: (now: number) => number) {
+  /** @param options - With `unref`, the timer does not keep the process alive. */
+  constructor(clock: Clock, expire: (now: number) => number, options = { unref: false }) {
+    this.#options = options;
     this.#clock = clock;
     this.#expire = expire;
   }
@@ -45,11 +48,12 @@ export class DeadlineTimer {
     this.#next = deadline;
     this.#timer?.cancel();
     const delayMs = Math.max(1, Math.ceil(deadline - this.#clock.monotonic()));
-    this.#timer = this.#clock.after(delayMs, () => {
+    const fire = (): void => {
       this.#timer = null;
       this.#next = Number.POSITIVE_INFINITY;
       this.schedule(this.#expire(this.#clock.monotonic()));
-    });
+    };
+    this.#timer = this.#clock.after(delayMs, fire, this.#options);
   }
 
   close(): void {

@@ -47,7 +47,7 @@ it('exits after data calls, admin calls and a cancelled call', async () => {
   }
 });
 
-it('does not stay alive only to redial', async () => {
+it('does not stay alive only to redial, or for the deadline of a completed call', async () => {
   const node = await startFakeNode();
   node.setHandler((_, respond) => {
     respond(1);
@@ -55,7 +55,22 @@ it('does not stay alive only to redial', async () => {
   });
   const done = await runScript(`
     import { connect } from './src/index.ts';
-    const client = await connect({ endpoints: ['${node.address}'] });
+    const client = await connect({ endpoints: ['${node.address}'], timeoutMs: 20000 });
     console.log(await client.call('INCR', ['k']));`);
   expect(done).toEqual({ code: 0, output: '1\n' });
+});
+
+it('stays alive until a call to a lost node has failed', async () => {
+  const node = await startFakeNode();
+  node.setHandler((_, respond) => {
+    respond(1);
+    node.setHandler(() => undefined);
+    void node.close();
+  });
+  const done = await runScript(`
+    import { connect } from './src/index.ts';
+    const client = await connect({ endpoints: ['${node.address}'], onUnreachable() {} });
+    await client.call('INCR', ['k']);
+    await client.get('k', { timeoutMs: 1000 }).catch(() => console.log('failed'));`);
+  expect(done).toEqual({ code: 0, output: 'failed\n' });
 });
