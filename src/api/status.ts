@@ -174,6 +174,7 @@ export interface Finding {
     | 'slow-link'
     | 'slow-cpu'
     | 'stock-leveldb'
+    | 'disk-bound-reads'
     | 'hot-key'
     | 'clients-on-one-node'
     | 'cross-shard-requests'

@@ -1,16 +1,18 @@
-/** Measures a node's request rates and CPU usage, for the balancer and the cluster status. */
+/** Measures a node's request rates, CPU usage and disk waits, for the balancer and the cluster status. */
 import type { CommandSpans } from '../cluster/router/span-sampler.js';
 import { type NodeLoadReport, Rates } from '../cluster/status/reports.js';
-import type { NodeMetrics } from '../common/metrics.js';
+import type { LatencyHistogram, NodeMetrics } from '../common/metrics.js';
+import type { ReadMeter } from '../storage/engine/read-meter.js';
 import type { Environment } from './environment.js';
 
 const toPercent = (msPerSecond: number): number => Math.min(100, Math.round(msPerSecond / 10));
 
 /** Returns a function that reports the load since an earlier call; see `Rates`. */
 export function createLoadMeter(
-  environment: Pick<Environment, 'clock' | 'mainThreadTime' | 'processCpu'>,
+  environment: Pick<Environment, 'clock' | 'mainThreadTime' | 'processCpu' | 'eventLoopActiveMs'>,
   { api }: NodeMetrics,
   commandCounts: () => CommandSpans,
+  reads?: ReadMeter,
 ): () => NodeLoadReport {
   const rates = new Rates(environment.clock);
 
@@ -40,5 +42,28 @@ export function createLoadMeter(
     return { cpuPercent, waitPercent, cpuCores: cores };
   }
 
-  return () => ({ ...requestRates(), ...cpuUsage(), commands: commandRates() });
+  function storeReads(meter: ReadMeter) {
+    const { cpuMs, waitMs } = environment.mainThreadTime();
+    const counters = [meter.backlogIdleMs, environment.eventLoopActiveMs?.() ?? 0, cpuMs + waitMs];
+    const [idleMs = 0, activeMs = 0, runnableMs = 0] = rates.sample(meter, counters);
+    const sync = readRates(meter.latency.sync);
+    const pool = readRates(meter.latency.pool);
+    // Synchronous reads of cached files take time too, but the thread stays runnable.
+    const blockedMs = Math.min(sync.totalMs, Math.max(0, activeMs - runnableMs));
+    const { perSecond, totalMs } = blockedMs > idleMs ? sync : pool;
+    const meanMs = totalMs / Math.max(1, perSecond);
+    return { diskWaitPercent: toPercent(blockedMs + idleMs), perSecond, meanMs };
+  }
+
+  function readRates(latency: LatencyHistogram) {
+    const [perSecond = 0, totalMs = 0] = rates.sample(latency, [latency.count, latency.sumMs]);
+    return { perSecond, totalMs };
+  }
+
+  return () => ({
+    ...requestRates(),
+    ...cpuUsage(),
+    commands: commandRates(),
+    ...(reads && { storeReads: storeReads(reads) }),
+  });
 }

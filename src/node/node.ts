@@ -194,7 +194,12 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   context.raftStore = raftStore;
   const memoryStatus = startMemoryAccounting(context, raftStore, storage.state);
   const { clusterId } = context.dataDir.identity;
-  const load = createLoadMeter(environment, context.metrics, () => shardRouter.spans.counts);
+  const load = createLoadMeter(
+    environment,
+    context.metrics,
+    () => shardRouter.spans.counts,
+    storage.state.tables?.reads,
+  );
   const cluster: ClusterContext = {
     node: self,
     clusterId,

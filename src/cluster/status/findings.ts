@@ -37,6 +37,8 @@ const HOT_KEY_SHARE = 1 / 3;
 const ONE_NODE_SHARE = 2 / 3;
 /** Shorter waits for a core also occur when a node is throttled just below its own CPU quota. */
 const CONTENDED_WAIT_PERCENT = 30;
+/** With shorter waits for its disk, a node would gain little from a faster one. */
+const DISK_WAIT_PERCENT = 25;
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const percent = (share: number): string => `${Math.min(100, Math.round(100 * share))}%`;
@@ -118,6 +120,29 @@ function bottlenecks(observed: Observations): Finding[] {
     return report === undefined ? [] : [{ ...node, groups: report.groups, load: report.load }];
   });
   if (sum(nodes.map(({ load }) => requestRate(load))) < MIN_REQUESTS_PER_SECOND) return [];
+  return [...nodes.flatMap(diskBoundReads), ...cpuBottlenecks(nodes, observed)];
+}
+
+/** Reports a node that has CPU to spare, but spends nearly all of that time waiting for reads. */
+function diskBoundReads({ id, load }: MeasuredNode): Finding[] {
+  if (load.storeReads === undefined || isSaturated(load)) return [];
+  const { diskWaitPercent, perSecond, meanMs } = load.storeReads;
+  // If the main thread waits for a core, so do the threads that read.
+  if (diskWaitPercent < Math.max(DISK_WAIT_PERCENT, load.waitPercent)) return [];
+  const occupiedPercent = load.cpuPercent + load.waitPercent + diskWaitPercent;
+  if (!isSaturated({ ...load, cpuPercent: occupiedPercent })) return [];
+  return [
+    {
+      kind: 'disk-bound-reads',
+      nodes: [id],
+      summary: `Node ${id} waits for its disk ${diskWaitPercent}% of the time, with ${perSecond} reads per second that take ${meanMs.toFixed(1)} ms on average.`,
+      remedy:
+        'Give it more memory or a disk with more IOPS, or add nodes and spread the reads with `rkv shard split N`.',
+    },
+  ];
+}
+
+function cpuBottlenecks(nodes: readonly MeasuredNode[], observed: Observations): Finding[] {
   const saturated = nodes.filter(({ load }) => isSaturated(load));
   if (saturated.length === 0) return cpuContention(nodes, observed);
   const causes = [

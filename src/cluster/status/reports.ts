@@ -84,6 +84,14 @@ export interface NodeLoadReport {
   readonly cpuCores?: number;
   /** Commands per second that this node has routed. 1.0.0-rc.2 omits it. */
   readonly commands?: Readonly<CommandSpans>;
+  /** The store's point reads. 1.0.0-rc.3 and the memory engine omit it. */
+  readonly storeReads?: {
+    /** Percentage of the time that the main thread was blocked in a read, or idle behind a backlog. */
+    readonly diskWaitPercent: number;
+    /** The rate and latency of the synchronous or the pooled reads, whichever caused more of that. */
+    readonly perSecond: number;
+    readonly meanMs: number;
+  };
 }
 
 export interface NodeReport {

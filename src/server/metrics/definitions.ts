@@ -329,6 +329,22 @@ const METRICS_BY_NAME = {
     ({ raftStore }) => Number(raftStore.health.slowness !== null),
   ),
   rkv_wal_bytes: gauge('Size of the WAL.', ({ wal }) => wal.stats().bytes),
+  rkv_store_read_duration_seconds: histogram(
+    'Point reads of the store: `sync` on the event loop, or `pool` in a thread, including the wait for it. Absent with the memory engine.',
+    {
+      labels: ['mode'],
+      collect: ({ storeStats }) =>
+        Object.entries(storeStats().readLatency ?? {}).map(([mode, latency]) => [latency, mode]),
+    },
+  ),
+  rkv_store_write_stall_seconds_total: counter(
+    'Time for which apply was paused, because the write buffer filled up during a flush.',
+    ({ storeStats }) => seconds(storeStats().writeStallMs),
+  ),
+  rkv_store_level0_tables: gauge(
+    'Tables in level 0. LevelDB delays flushes from 8, and stops them at 12. Absent with the memory engine.',
+    ({ storeStats }) => storeStats().level0Tables,
+  ),
   rkv_store_flushed_bytes_total: counter(
     'Keys and values written to the store.',
     ({ storeStats }) => storeStats().batchBytes,

@@ -18,6 +18,7 @@ import {
   StoreOpenFailed,
   storeErrorCode,
 } from './ordered-store.js';
+import { ReadMeter } from './read-meter.js';
 
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */
@@ -114,7 +115,8 @@ export async function openLevelStore(
   let damage: StoreFailed | null = null;
   // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
-  return wrapLevelDatabase(
+  const reads = new ReadMeter();
+  const store = wrapLevelDatabase(
     withIteratorSnapshots(db, isPatched),
     createReadSlots(config.readSlots),
     {
@@ -130,12 +132,19 @@ export async function openLevelStore(
         isPatched,
         isCompressed: isPatched || existsSync(marker),
         isSalvaging: isPatched && existsSync(join(dir, NO_COMPACTION_MARKER)),
+        reads,
+        level0Count: () => Number(property('num-files-at-level0')),
         diskBytes: () => sumLevelBytes(/^ *\d+ +\d+ +(\d+)/gm) + 2 * config.writeBufferBytes,
         indexBytes: () => Number(property('table-cache-usage')),
         damage: () => damage,
       },
     },
   );
+  return {
+    ...store,
+    getSync: reads.wrapSync(store.getSync),
+    getMany: reads.wrapPool(store.getMany),
+  };
 }
 
 /** Native garbage that may accumulate between full collections, unless the heap is large. */

@@ -3,6 +3,8 @@
  * Implementations must pass test/storage/engine/conformance.
  */
 
+import type { ReadMeter } from './read-meter.js';
+
 export interface StoreRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
@@ -53,6 +55,10 @@ export interface StoreTables {
   readonly isCompressed: boolean;
   /** Whether an operator has turned compactions off, to read what is intact in a damaged store. */
   readonly isSalvaging: boolean;
+  /** Measures the store's `getSync` and `getMany`. */
+  readonly reads: ReadMeter;
+  /** LevelDB delays writes from 8 tables in level 0, and stops them at 12. */
+  level0Count(): number;
   /** The size of all tables, to about a MiB, plus the capacity of the memtables. */
   diskBytes(): number;
   /** Memory held by the indexes and filters of open tables. 0 on the stock binary. */

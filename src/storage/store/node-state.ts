@@ -471,6 +471,9 @@ export class NodeState {
       batchBytes: this.#writer.writtenBytes,
       /** Bytes that memtable flushes and compactions have written, or null for the memory engine. */
       tableBytes: store.tableBytesWritten?.() ?? null,
+      level0Tables: store.tables?.level0Count() ?? null,
+      readLatency: store.tables?.reads.latency ?? null,
+      writeStallMs: this.#flusher.stallMs,
       activeBytes: overlay.activeBytes + pages.dirtyBytes,
       /** Number of keys in the shards' key maps. */
       recordsInMemory: shards.reduce((sum, { keys }) => sum + keys.size, 0),

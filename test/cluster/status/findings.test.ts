@@ -17,6 +17,9 @@ interface NodeSpec extends Partial<NodeLoadReport> {
 }
 
 const SATURATED = { cpuPercent: 97 };
+const diskWait = (diskWaitPercent: number) => ({
+  storeReads: { diskWaitPercent, perSecond: 3000, meanMs: 15 },
+});
 const spanning = (multiBucket: number, crossShard = 0) => ({
   commands: { total: 1000, multiBucket, crossShard },
 });
@@ -69,6 +72,15 @@ describe('bottlenecks', () => {
     ['a busy node without clients', withClients({ requests: 1 }), []],
     ['a saturated leader', [SATURATED, {}, {}], ['saturated-leader 1']],
     ['a saturated follower', [{}, SATURATED, {}], ['saturated-node 2']],
+    ['a saturated disk', [diskWait(65), {}, {}], ['disk-bound-reads 1']],
+    ['bursts of cold reads', [diskWait(30), {}, {}], []],
+    ['a busy disk without clients', [{ ...diskWait(65), requests: 1 }], []],
+    [
+      'reads under an exhausted CPU quota',
+      [{ ...SATURATED, ...diskWait(40) }],
+      ['saturated-leader 1'],
+    ],
+    ['reads that wait for a core', [{ waitPercent: 40, ...diskWait(30) }], []],
     ['a single node', [{ ...SATURATED, ...spanning(900) }], ['saturated-leader 1']],
     ['a hot key', [{ ...SATURATED, hotKeyRate: 2000 }, {}, {}], ['hot-key 1']],
     ['a popular key', [{ ...SATURATED, hotKeyRate: 150 }, {}, {}], ['saturated-leader 1']],

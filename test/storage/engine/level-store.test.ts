@@ -28,6 +28,9 @@ describe('LevelDB store', () => {
     await first.close();
     const second = await openLevelStore(join(dir, 'db'));
     expect(second.getSync(Buffer.from('k'))).toEqual(Buffer.from('v'));
+    await second.getMany([Buffer.from('k')]);
+    expect(second.tables?.reads.latency).toMatchObject({ sync: { count: 1 }, pool: { count: 1 } });
+    expect(second.tables?.level0Count()).toBe(1);
     await second.close();
   });
 

@@ -116,6 +116,25 @@ groups:
           summary: "Fsync on {{ $labels.instance }} is slow"
           runbook: docs/guide/runbook.md#rkvslowfsync
 
+      - alert: RkvSlowStoreReads
+        # The rate of the sum is the mean number of reads in progress.
+        expr: |
+          rate(rkv_store_read_duration_seconds_sum{mode="pool"}[5m]) > 16
+          or rate(rkv_store_read_duration_seconds_sum{mode="sync"}[5m]) > 0.6
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Requests on {{ $labels.instance }} queue for reads of the store"
+          runbook: docs/guide/runbook.md#rkvslowstorereads
+
+      - alert: RkvWriteStalls
+        expr: rate(rkv_store_write_stall_seconds_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store of {{ $labels.instance }} cannot keep up with writes"
+          runbook: docs/guide/runbook.md#rkvwritestalls
+
       - alert: RkvNodeSlow
         expr: rkv_node_slow == 1
         for: 2m

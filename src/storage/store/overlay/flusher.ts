@@ -64,8 +64,9 @@ export class Flusher {
   #queuedFlush: Promise<void> | null = null;
   #ageTimer: Timer | null = null;
   #isFlushDeferred = false;
-  /** Whether `saturated` has told a caller to wait, so that `onDrained` is due after this flush. */
-  #wasSaturated = false;
+  /** When `saturated` first told a caller to wait. If set, `onDrained` is due after this flush. */
+  #saturatedAt: number | null = null;
+  #pastStallMs = 0;
   #closed = false;
 
   constructor(
@@ -91,8 +92,14 @@ export class Flusher {
   get saturated(): boolean {
     const pending = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
     const full = this.#running !== null && pending >= this.#options.writeStallBytes;
-    if (full) this.#wasSaturated = true;
+    if (full) this.#saturatedAt ??= this.#context.clock.monotonic();
     return full;
+  }
+
+  /** Cumulative milliseconds that apply has waited for flushes, including a wait in progress. */
+  get stallMs(): number {
+    const now = this.#context.clock.monotonic();
+    return this.#pastStallMs + (now - (this.#saturatedAt ?? now));
   }
 
   /** Schedules a flush. Called on every change, so it must be cheap. */
@@ -219,8 +226,9 @@ export class Flusher {
   #finishRun(): void {
     this.#running = null;
     if (this.#queuedFlush === null && this.#isDirty()) this.onDirty();
-    if (this.#wasSaturated) {
-      this.#wasSaturated = false;
+    if (this.#saturatedAt !== null) {
+      this.#pastStallMs = this.stallMs;
+      this.#saturatedAt = null;
       this.#context.hooks.onDrained();
     }
   }

@@ -168,13 +168,18 @@ describe('overlay', () => {
     await new Promise((resolve) => setImmediate(resolve));
     expect(state.saturated).toBe(false);
     await put(shard, 'b', Buffer.alloc(20_000));
+    expect(state.stats().writeStallMs).toBe(0);
     expect(state.saturated).toBe(true);
+    await waitFor(() => state.stats().writeStallMs > 0);
     expect(hooks.drained).toBe(0);
     open();
     await flush;
     await waitFor(() => hooks.drained === 1);
     expect(state.saturated).toBe(false);
+    const { writeStallMs } = state.stats();
+    expect(writeStallMs).toBeGreaterThan(0);
     expect(await get(shard, 'b')).toBe('\0'.repeat(20_000));
+    expect(state.stats().writeStallMs).toBe(writeStallMs);
     await state.close();
   });
 });
