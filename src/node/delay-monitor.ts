@@ -45,11 +45,14 @@ const linkDelayMs = ({ roundTripsMs, bestRoundTripMs }: Peer): number =>
   Math.min(...roundTripsMs.samples) - bestRoundTripMs;
 
 /** All times are cumulative milliseconds. */
-function readCounters({ clock, environment, metrics }: NodeContext) {
+function readCounters({ clock, environment, metrics }: NodeContext, { storage }: LocalState) {
+  const reads = storage.state.tables?.reads.latency.pool;
   return {
     at: clock.monotonic(),
     syncs: metrics.walSync.count,
     syncMs: metrics.walSync.sumMs,
+    reads: reads?.count ?? 0,
+    readMs: reads?.sumMs ?? 0,
     thread: environment.mainThreadTime(),
     process: environment.processCpu(),
     activeMs: environment.eventLoopActiveMs?.() ?? 0,
@@ -68,6 +71,8 @@ export class DelayMonitor {
   readonly #cpuWaitMs = new SlidingWindow();
   readonly #idleShare = new SlidingWindow();
   readonly #usedCores = new SlidingWindow();
+  readonly #readsPerSecond = new SlidingWindow();
+  readonly #readMs = new SlidingWindow();
   #counters: ReturnType<typeof readCounters>;
   #linkDelayMs = 0;
 
@@ -75,7 +80,7 @@ export class DelayMonitor {
     this.#context = context;
     this.#raftStore = raftStore;
     this.#local = local;
-    this.#counters = readCounters(context);
+    this.#counters = readCounters(context, local);
     this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk }) => {
       if (probeDisk) this.#probeDisk();
       return this.#delays;
@@ -106,7 +111,11 @@ export class DelayMonitor {
     const successors = voters
       .filter((node) => heartbeats.acceptsLeadership(node))
       .flatMap((node) => this.#peers.get(node)?.delays ?? []);
-    const usage = { idleShare: this.#idleShare.median, usedCores: this.#usedCores.median };
+    const usage = {
+      idleShare: this.#idleShare.median,
+      usedCores: this.#usedCores.median,
+      reads: { perSecond: this.#readsPerSecond.median, meanMs: this.#readMs.median },
+    };
     health.setSlowness(this.#detector.update(this.#delays, usage, successors, this.#counters.at));
     // An idle node repeats its last sync time. After a long sync, this node and its peers measure again.
     const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
@@ -129,13 +138,17 @@ export class DelayMonitor {
 
   #sample(peers: readonly Peer[]): void {
     const before = this.#counters;
-    const now = readCounters(this.#context);
+    const now = readCounters(this.#context, this.#local);
     this.#counters = now;
     const elapsedMs = now.at - before.at;
 
     const syncs = now.syncs - before.syncs;
     const meanSyncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : this.#syncMs.latest;
     this.#syncMs.add(Math.max(meanSyncMs, this.#local.storage.log.frameAgeMs()));
+
+    const reads = now.reads - before.reads;
+    this.#readsPerSecond.add((1000 * reads) / elapsedMs);
+    this.#readMs.add((now.readMs - before.readMs) / Math.max(1, reads));
 
     const linkMs = lowerMedian(peers.map(linkDelayMs));
     // A single link does not show which end is at fault, so it can only lower the delay.

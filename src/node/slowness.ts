@@ -26,6 +26,8 @@ export interface Usage {
   readonly idleShare: number;
   /** The CPU time of the whole process, in seconds per second. */
   readonly usedCores: number;
+  /** The store's reads in the thread pool: their rate, and their mean latency in milliseconds. */
+  readonly reads: { readonly perSecond: number; readonly meanMs: number };
 }
 
 /** A lack of CPU comes first, because it also lengthens syncs and round trips. */
@@ -44,6 +46,14 @@ const CONFIRM_MS = 4_000;
  */
 const RECOVERY_TIME = new Backoff(10_000, 320_000);
 const RELAPSE_WINDOW_MS = 10 * 60_000;
+/** The smallest cloud volumes allow this rate. A disk that is slow with fewer reads is at fault. */
+const BUSY_READS_PER_SECOND = 100;
+/** A sync writes data, journal and commit record, and flushes. Each step may queue like a read. */
+const OPERATIONS_PER_SYNC = 4;
+
+/** How much of a sync's duration the node's own reads explain, since they share the disk's IOPS. */
+const queuedBehindReadsMs = ({ reads }: Usage): number =>
+  reads.perSecond >= BUSY_READS_PER_SECOND ? OPERATIONS_PER_SYNC * reads.meanMs : 0;
 
 /** The lower of the two middle values if their number is even, and 0 if there are none. */
 export const lowerMedian = (values: readonly number[]): number =>
@@ -92,7 +102,7 @@ export class SlownessDetector {
     const peerCores = Math.min(1, typical(peers, 'cores'));
     const unexplainedMs = {
       // A busy event loop is late to notice that a sync or a round trip has completed.
-      disk: own.disk * usage.idleShare,
+      disk: (own.disk - queuedBehindReadsMs(usage)) * usage.idleShare,
       link: own.link * usage.idleShare,
       // A node that uses up the same quota as its peers have is saturated, not starved.
       cpu: usage.usedCores * SLOW_FACTOR < peerCores ? own.cpu : 0,

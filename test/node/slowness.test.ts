@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { type Delays, SlownessDetector, type Usage } from '../../src/node/slowness.js';
 
 const HEALTHY: Delays = { disk: 1, link: 0, cpu: 10, cores: 4 };
-const LIGHT_LOAD: Usage = { idleShare: 0.9, usedCores: 0.1 };
+const LIGHT_LOAD: Usage = { idleShare: 0.9, usedCores: 0.1, reads: { perSecond: 0, meanMs: 0 } };
 
 interface Conditions {
   readonly own?: Partial<Delays>;
-  readonly usage?: Usage;
+  readonly usage?: Partial<Usage>;
   readonly peers?: readonly Partial<Delays>[];
 }
 
@@ -14,21 +14,30 @@ interface Conditions {
 function createNode() {
   const detector = new SlownessDetector();
   let now = 0;
-  return (seconds: number, { own, usage = LIGHT_LOAD, peers = [{}, {}] }: Conditions = {}) => {
+  return (seconds: number, { own, usage, peers = [{}, {}] }: Conditions = {}) => {
     const others = peers.map((peer) => ({ ...HEALTHY, ...peer }));
     let cause: string | null = null;
     for (let i = 0; i < seconds; i++, now += 1_000)
-      cause = detector.update({ ...HEALTHY, ...own }, usage, others, now)?.cause ?? null;
+      cause =
+        detector.update({ ...HEALTHY, ...own }, { ...LIGHT_LOAD, ...usage }, others, now)?.cause ??
+        null;
     return cause;
   };
 }
 
 describe('the cause after a minute', () => {
   const throttled = { own: { cpu: 800, disk: 80 }, usage: { idleShare: 0.05, usedCores: 0.15 } };
+  const reading = (disk: number, perSecond: number, meanMs: number) => ({
+    own: { disk },
+    usage: { reads: { perSecond, meanMs } },
+  });
 
   it.each<[string, string | null, Conditions]>([
     ['a slow disk', 'disk', { own: { disk: 200 } }],
     ['two slow disks of three', 'disk', { own: { disk: 200 }, peers: [{ disk: 200 }, {}] }],
+    ['syncs that queue behind cold reads', null, reading(60, 3000, 15)],
+    ['syncs far slower than cold reads', 'disk', reading(200, 3000, 15)],
+    ['a disk that is slow with few reads', 'disk', reading(200, 40, 200)],
     ['a slow link', 'link', { own: { link: 100 } }],
     ['a far smaller CPU quota', 'cpu', throttled],
     ['the same CPU quota', null, { ...throttled, peers: [{ cores: 0.15 }, { cores: 0.15 }] }],
