@@ -38,7 +38,7 @@ const ONE_NODE_SHARE = 2 / 3;
 /** Shorter waits for a core also occur when a node is throttled just below its own CPU quota. */
 const CONTENDED_WAIT_PERCENT = 30;
 /** With shorter waits for its disk, a node would gain little from a faster one. */
-const DISK_WAIT_PERCENT = 25;
+const DISK_WAIT_PERCENT = 15;
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const percent = (share: number): string => `${Math.min(100, Math.round(100 * share))}%`;
@@ -128,7 +128,7 @@ function diskBoundReads({ id, load }: MeasuredNode): Finding[] {
   if (load.storeReads === undefined || isSaturated(load)) return [];
   const { diskWaitPercent, perSecond, meanMs } = load.storeReads;
   // If the main thread waits for a core, so do the threads that read.
-  if (diskWaitPercent < Math.max(DISK_WAIT_PERCENT, load.waitPercent)) return [];
+  if (diskWaitPercent < Math.max(DISK_WAIT_PERCENT, load.waitPercent / 2)) return [];
   const occupiedPercent = load.cpuPercent + load.waitPercent + diskWaitPercent;
   if (!isSaturated({ ...load, cpuPercent: occupiedPercent })) return [];
   return [

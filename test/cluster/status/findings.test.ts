@@ -80,7 +80,12 @@ describe('bottlenecks', () => {
       [{ ...SATURATED, ...diskWait(40) }],
       ['saturated-leader 1'],
     ],
-    ['reads that wait for a core', [{ waitPercent: 40, ...diskWait(30) }], []],
+    ['reads that wait for a core', [{ waitPercent: 50, ...diskWait(20) }], []],
+    [
+      'a saturated disk on a busy machine',
+      [{ cpuPercent: 50, waitPercent: 30, ...diskWait(20) }],
+      ['disk-bound-reads 1'],
+    ],
     ['a single node', [{ ...SATURATED, ...spanning(900) }], ['saturated-leader 1']],
     ['a hot key', [{ ...SATURATED, hotKeyRate: 2000 }, {}, {}], ['hot-key 1']],
     ['a popular key', [{ ...SATURATED, hotKeyRate: 150 }, {}, {}], ['saturated-leader 1']],
