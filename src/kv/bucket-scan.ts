@@ -8,6 +8,7 @@ import { LRUCache } from 'lru-cache';
 import { replyOf, type WalkReply } from '../api/reply.js';
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import type { Prng } from '../common/prng.js';
+import { TimeSlice } from '../common/steps.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { BUCKETS, keyBucket, keySlot } from '../shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
@@ -30,6 +31,8 @@ const SEARCH_PAGE_KEYS = 1000;
 const FIRST_PAGE_KEYS = 4;
 /** An expired key counts this much toward a page's size, so that a backlog takes few round trips. */
 const EXPIRED_KEY_WEIGHT = 1 / 16;
+/** A page ends after this long. On cold data, looking for a rare prefix in every bucket could time out. */
+const MAX_PAGE_MS = 1000;
 /** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
@@ -101,7 +104,8 @@ export async function scanBuckets(
   let remaining = count;
   // Each bucket's read has the same limit, so a page stays below twice that.
   let remainingBytes = SCAN_LIMITS.maxBytes;
-  while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS) {
+  const slice = new TimeSlice(state.clock, MAX_PAGE_MS);
+  while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS && !slice.isSpent) {
     const { bucket } = cursor;
     if (!owns(state, bucket)) {
       // The bucket belongs to another shard. Return the keys found so far.

@@ -82,7 +82,7 @@ export class ExpiryScheduler {
 
   /** Runs rounds for as long as there is a backlog, and purges succeed. */
   async #expire(replica: Replica): Promise<void> {
-    const { clock, clusterClock } = this.#context;
+    const { clock, clusterClock, store } = this.#context;
     this.#busy.add(replica.group);
     try {
       let baseSize = MIN_ROUND_SIZE;
@@ -94,10 +94,14 @@ export class ExpiryScheduler {
         const size = Math.ceil(Math.max(MIN_ROUND_SIZE, Math.min(wanted, MAX_ROUND_SIZE / shards)));
         writesBefore = expiringWrites;
         const refs = (await state.findExpired(clusterClock.now(), size)).map(({ ref }) => ref);
-        const startedAt = clock.monotonic();
-        if (!(await this.#runRound(replica, refs, size))) return;
-        const affordable = (size * ROUND_MS) / (clock.monotonic() - startedAt);
-        baseSize = Math.min(affordable, 2 * size, MAX_BASE_SIZE / shards);
+        const hasBacklog = await store.pacer.run(async () => {
+          const startedAt = clock.monotonic();
+          if (!(await this.#runRound(replica, refs, size))) return false;
+          const affordable = (size * ROUND_MS) / (clock.monotonic() - startedAt);
+          baseSize = Math.min(affordable, 2 * size, MAX_BASE_SIZE / shards);
+          return true;
+        });
+        if (!hasBacklog) return;
       }
     } catch (error) {
       // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.

@@ -7,9 +7,10 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { replyOf, type WalkReply } from '../../src/api/reply.js';
 import { fromByteKey } from '../../src/common/bytes.js';
+import { scanBuckets } from '../../src/kv/bucket-scan.js';
 import { parseWalk } from '../../src/kv/commands/keyspace.js';
 import { toRequest } from '../../src/kv/request.js';
-import { SCAN_LIMITS } from '../../src/kv/scan.js';
+import { SCAN_LIMITS, toScanTime } from '../../src/kv/scan.js';
 import {
   decodeCursor,
   decodePosition,
@@ -21,6 +22,7 @@ import {
 import { createStateMachine, type StateMachine } from '../../src/kv/state-machine.js';
 import { keyBucket, keySlot } from '../../src/shard/slot.js';
 import { descriptorAt, openState, put, refFor } from '../storage/store/helpers.js';
+import { manualClock } from '../support/manual-clock.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 
 interface Page {
@@ -315,4 +317,22 @@ describe('dbsize and randomkey', () => {
     for (const key of keys) await driver.write('del', key);
     expect(await driver.read('randomkey')).toContain('[1, null,');
   });
+});
+
+it('ends a page early if a slow disk has no keys with the prefix', async () => {
+  const clock = manualClock(undefined, setImmediate);
+  const { state } = await openState({ clock });
+  const shard = state.create(descriptorAt(state.allocatePrefix()));
+  for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
+  const scan = shard.scan.bind(shard);
+  vi.spyOn(shard, 'scan').mockImplementation((range) => {
+    clock.advance(100);
+    return scan(range);
+  });
+  const request = { ...parseWalk([position(0), bytes('PREFIX'), bytes('x')]), database: 0 };
+  const time = { now: at(0), wallOffsetMs: 0, logTimeSynced: true, deadline: undefined };
+  const result = await scanBuckets(shard, request, toScanTime(shard, time));
+  expect(result).toEqual({ kind: 'reply', reply: [expect.any(Uint8Array), [], 0] });
+  expect(clock.monotonic()).toBe(1000);
+  await state.close();
 });

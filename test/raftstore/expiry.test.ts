@@ -35,6 +35,7 @@ function leaderWith(findExpired: (now: number, limit: number) => Promise<Expired
   const clock = { now: 0, monotonic: () => clock.now };
   const deps = {
     clock,
+    store: { pacer: { run: (step: () => Promise<unknown>) => step() } },
     replicas: new Map([[GROUP, replica]]),
     clusterClock: { now: () => 2 },
   } as unknown as RaftStoreContext;

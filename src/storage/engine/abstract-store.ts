@@ -87,14 +87,13 @@ export function wrapLevelDatabase(
     maintenance.onReadError?.(error);
     throw error;
   };
-  const readInPool = <T>(operation: string, read: () => Promise<T>): Promise<T> =>
-    slots.run(async () => {
-      try {
-        return await read();
-      } catch (error) {
-        return throwReadError(operation, error);
-      }
-    });
+  // Iterators and snapshots leave most slots to point reads. In return they skip the queue, in which
+  // a scan or a backup would wait once for each of its thousands of reads.
+  const rangeSlots = createReadSlots(Math.ceil(slots.size / 3));
+  const readRange = <T>(operation: string, read: () => Promise<T>): Promise<T> =>
+    rangeSlots
+      .run(() => slots.run(read, 'front'))
+      .catch((error: unknown) => throwReadError(operation, error));
   const iterate = (range: StoreRange, snapshot?: LevelSnapshot): StoreIterator => {
     const iterator = db.iterator({
       gte: range.gte,
@@ -110,7 +109,7 @@ export function wrapLevelDatabase(
       return page;
     };
     return {
-      next: (count) => readInPool('iterate', () => read(count)),
+      next: (count) => readRange('iterate', () => read(count)),
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)
@@ -128,14 +127,15 @@ export function wrapLevelDatabase(
         return throwReadError('read', error);
       }
     },
-    getMany: (keys) => readInPool('read', () => db.getMany(keys)),
+    getMany: (keys) =>
+      slots.run(() => db.getMany(keys)).catch((error: unknown) => throwReadError('read', error)),
     batch: () => new LevelStoreBatch(db.batch(), maintenance),
     iterate: (range) => iterate(range),
     snapshot(): StoreSnapshot {
       const snapshot = db.snapshot();
       return {
         iterate: (range) => iterate(range, snapshot),
-        getMany: (keys) => readInPool('read', () => db.getMany(keys, { snapshot })),
+        getMany: (keys) => readRange('read', () => db.getMany(keys, { snapshot })),
         close: () => snapshot.close(),
       };
     },
@@ -188,7 +188,7 @@ type ReadSlots = ReturnType<typeof createReadSlots>;
 
 /**
  * Limits concurrent store reads, so that scans cannot starve WAL syncs and flushes of thread pool
- * threads. Excess reads wait in FIFO order; callers must bound the queue.
+ * threads. Excess reads wait in a queue, which callers must bound.
  */
 export function createReadSlots(slots: number) {
   if (!(slots >= 1)) throw new RangeError(`read slots must be at least 1, not ${slots}`);
@@ -202,8 +202,10 @@ export function createReadSlots(slots: number) {
   };
 
   return {
-    async run<T>(read: () => Promise<T>): Promise<T> {
+    size: slots,
+    async run<T>(read: () => Promise<T>, queueAt: 'front' | 'back' = 'back'): Promise<T> {
       if (free > 0) free--;
+      else if (queueAt === 'front') await new Promise<void>((resolve) => waiting.unshift(resolve));
       else await new Promise<void>((resolve) => waiting.push(resolve));
       try {
         return await read();

@@ -11,7 +11,7 @@
  * then.
  */
 import { assert } from '../../common/assert.js';
-import { asBuffer } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type {
   LevelDatabase,
   LevelIterator,
@@ -95,13 +95,26 @@ class IteratorSnapshot implements LevelSnapshot {
     return new Cursor(this, options);
   }
 
+  /** The pages of a tree are often adjacent, so this reads ahead for as long as that finds keys. */
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    const found: (Uint8Array | undefined)[] = [];
-    for (const key of keys) {
-      const [pair] = await this.read(null, key, 1);
-      found.push(pair && asBuffer(pair[0]).equals(key) ? pair[1] : undefined);
+    const found = new Map<ByteKey, Uint8Array>();
+    const names = keys.map((key) => toByteKey(key));
+    const missing = new Set(names.toSorted());
+    let count = 1;
+    for (const name of missing) {
+      const before = missing.size;
+      for (const [key, value] of await this.read(
+        null,
+        fromByteKey(name),
+        Math.min(count, before),
+      )) {
+        const stored = toByteKey(key);
+        if (missing.delete(stored)) found.set(stored, value);
+      }
+      missing.delete(name);
+      count = 2 * (before - missing.size);
     }
-    return found;
+    return names.map((name) => found.get(name));
   }
 
   /** Reads up to `count` pairs starting at `from`. Reads are serialized. */

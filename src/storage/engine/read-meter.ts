@@ -28,6 +28,11 @@ export class ReadMeter {
     this.#clock = clock;
   }
 
+  /** The number of unfinished reads in the thread pool. */
+  get pendingReads(): number {
+    return this.#pendingReads;
+  }
+
   /**
    * Cumulative milliseconds that the event loop was idle while reads were backlogged. Unlike the
    * latency of those reads, it does not grow when a busy event loop is late to collect them.

@@ -6,6 +6,7 @@ import type { GroupId, StoragePrefix } from '../../shard/ids.js';
 import { lacksDescriptors, type OrderedStore } from '../engine/ordered-store.js';
 import type { BucketCounters } from './counters.js';
 import type { CachedKey } from './overlay/cached-records.js';
+import type { Pacer } from './pacer.js';
 import type { PageStore } from './pages/page-store.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { ReadValidator } from './read/read-validator.js';
@@ -35,6 +36,7 @@ export interface StoreContext {
   readonly syncReadBudgetMs: number;
   /** Memory for the clean keys in the shards' key maps. */
   readonly cleanKeyBytes: number;
+  readonly pacer: Pacer;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
 }

@@ -39,6 +39,7 @@ import {
   readNodeRecords,
 } from './node-records.js';
 import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
+import { Pacer } from './pacer.js';
 import { PageStore } from './pages/page-store.js';
 import { KeyMetaCache } from './read/key-meta-cache.js';
 import { RecordCache } from './read/record-cache.js';
@@ -115,6 +116,7 @@ export class NodeState {
   readonly damage: string | null;
   /** Groups with corrupt records, including those found at startup. They must be quarantined. */
   readonly corrupt = new Map<GroupId, string>();
+  readonly pacer: Pacer;
   readonly #context: ShardStoreContext;
   readonly #writer: BatchWriter;
   readonly #flusher: Flusher;
@@ -137,6 +139,7 @@ export class NodeState {
     const readers = new ReaderTracker(options.store, () => this.#reclaimer.maybeCompact());
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
+    this.pacer = new Pacer(store, clock);
     this.damage = opened.damage;
     this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
@@ -175,6 +178,7 @@ export class NodeState {
       ),
       pageBytes: options.pageBytes ?? DEFAULT_PAGE_BYTES,
       syncReadBudgetMs: options.syncReadBudgetMs ?? SLICE_MS.keyReads,
+      pacer: this.pacer,
       scans: new ScanLimiter(clock),
       onDirty: () => this.#flusher.onDirty(),
       onSpansChanged: (shard) => this.#pageGc.loadMarkers(shard),
@@ -188,6 +192,8 @@ export class NodeState {
     this.#tasks = new BackgroundTasks(hooks.onFatal);
     this.#gc = {
       store,
+      clock,
+      pacer: this.pacer,
       writer: this.#writer,
       flusher: this.#flusher,
       replicas: this.#replicas,

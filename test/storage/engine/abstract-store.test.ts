@@ -64,3 +64,21 @@ it('requests a sync for each batch and waits for it', async () => {
   completeWrite();
   await writing;
 });
+
+it('lets neither iterators nor point reads wait for a backlog of the other', async () => {
+  const started: string[] = [];
+  const running: (() => void)[] = [];
+  const read = (kind: string) => () => {
+    started.push(kind);
+    return new Promise((resolve) => running.push(() => resolve([])));
+  };
+  const database = { getMany: read('point'), iterator: () => ({ nextv: read('range') }) };
+  const store = wrap(database as unknown as LevelDatabase);
+  for (let i = 0; i < 2; i++) void store.iterate({ gte: Buffer.of(0), lt: Buffer.of(1) }).next(1);
+  for (let i = 0; i < 4; i++) void store.getMany([]);
+  while (running.length > 0) {
+    running.shift()?.();
+    await new Promise(setImmediate);
+  }
+  expect(started).toEqual(['range', 'point', 'point', 'range', 'point', 'point']);
+});

@@ -1,4 +1,5 @@
 /** What the patch changes in LevelDB (ADR 53). Where it can, the stock binary is the control. */
+import { existsSync, readFileSync } from 'node:fs';
 import {
   cp,
   mkdir,
@@ -25,6 +26,7 @@ import {
 import { openShard, put } from '../store/helpers.js';
 import { HAS_PATCH, STOCK } from './binaries.js';
 
+const THREAD_IO = '/proc/thread-self/io';
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 const KEYS = Array.from({ length: 100 }, (_, i) => Buffer.from(`k${1000 + i}`));
 const valueFor = (key: Uint8Array, version = 'new') => `${key} ${version} `.repeat(30);
@@ -71,6 +73,17 @@ async function expectScan(source: OrderedStore | StoreSnapshot, reverse = false)
 const expectValues = (values: readonly unknown[]) =>
   expect(values.map(String)).toEqual(KEYS.map((key) => valueFor(key)));
 
+it('reads unordered, repeated and missing keys from a view', async () => {
+  await writeTable(
+    'new',
+    KEYS.filter((_, i) => i % 7 !== 1),
+  );
+  const keys = [...KEYS.filter((_, i) => i % 5 !== 1).reverse(), KEYS[2]!, ALL.gte, ALL.lt];
+  const view = store.snapshot();
+  expect(await view.getMany(keys)).toEqual(await store.getMany(keys));
+  await view.close();
+});
+
 it('falls back to the stock binary if the patched one does not load', async () => {
   await writeFile(join(dir, 'index.node'), 'built for another system');
   expect(loadLevelBinary(dir)).toEqual({
@@ -109,6 +122,18 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     await reopen({ binary: STOCK });
     await expectScan(store);
     expect(await readFile('/proc/self/maps', 'utf8')).toContain(table);
+  });
+
+  it.runIf(existsSync(THREAD_IO))('seeks without reading on the event loop', async () => {
+    await writeTable('new');
+    const readCalls = () => Number(/syscr: (\d+)/.exec(readFileSync(THREAD_IO, 'utf8'))?.[1]);
+    const iterator = store.iterate(ALL);
+    const before = readCalls();
+    for (let i = 0; i < 100; i++) iterator.seek(KEYS[i % 2 === 0 ? 0 : 99]!);
+    // Reading the counter takes a few calls too.
+    expect(readCalls() - before).toBeLessThan(10);
+    expect((await iterator.next(5)).map(([key]) => key)).toEqual([KEYS[99]]);
+    await iterator.close();
   });
 
   it('does not compact because of point reads', async () => {

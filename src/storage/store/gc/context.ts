@@ -1,12 +1,16 @@
 /** What the garbage collectors share. */
 import { RkvError } from '../../../api/errors.js';
+import type { Clock } from '../../../common/clock.js';
 import { isStoreCorruption, type OrderedStore } from '../../engine/ordered-store.js';
 import type { BatchWriter } from '../batch-writer.js';
 import type { Flusher } from '../overlay/flusher.js';
+import type { Pacer } from '../pacer.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
 
 export interface GcContext {
   readonly store: OrderedStore;
+  readonly clock: Clock;
+  readonly pacer: Pacer;
   readonly writer: BatchWriter;
   readonly flusher: Flusher;
   readonly replicas: ReplicaRegistry;

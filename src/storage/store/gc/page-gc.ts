@@ -7,6 +7,7 @@
  * after a crash. Not replicated: each node collects at its own pace.
  */
 import { type ByteKey, fromByteKey } from '../../../common/bytes.js';
+import { TimeSlice } from '../../../common/steps.js';
 import type { BatchBuilder } from '../../engine/ordered-store.js';
 import { isValueRef, type PageRef, references } from '../../tree/page.js';
 import { reportCorruption } from '../context.js';
@@ -22,6 +23,8 @@ import type { GcContext } from './context.js';
 
 /** Pages deleted per batch. Small, because flushes wait while the batch is filled. */
 const SLICE_RECORDS = 1000;
+/** Ends a batch early if its pages come from a slow disk. */
+const MAX_FILL_MS = 200;
 /** Pages per store read. A read counts as this many records, however few it finds. */
 const PAGES_PER_READ = 32;
 const MARKERS_PER_READ = 64;
@@ -74,10 +77,10 @@ export class PageGc {
   }
 
   async #collect(): Promise<void> {
-    const { writer, tasks } = this.#context;
+    const { writer, tasks, pacer } = this.#context;
     try {
       while (this.#queue.size > 0 && !tasks.stopped)
-        await writer.write((batch) => this.#fillSlice(batch));
+        await pacer.run(() => writer.write((batch) => this.#fillSlice(batch)));
     } finally {
       this.#running = false;
     }
@@ -86,18 +89,20 @@ export class PageGc {
 
   /** Runs inside `BatchWriter.write`, so that no pending batch can change the pages that it reads. */
   async #fillSlice(batch: BatchBuilder): Promise<void> {
-    const { store, sliceRecords = SLICE_RECORDS } = this.#context;
+    const { store, clock, sliceRecords = SLICE_RECORDS } = this.#context;
     const markers: [ByteKey, GcMarker][] = [];
     for (const entry of this.#queue) if (markers.push(entry) === MARKERS_PER_READ) break;
     const stored = await store.getMany(markers.map(([key]) => fromByteKey(key)));
+    const time = new TimeSlice(clock, MAX_FILL_MS);
     let budget = sliceRecords;
     for (const [i, [key, marker]] of markers.entries()) {
       const value = stored[i];
-      const step = value && (await this.#advance(batch, fromByteKey(key), value, marker, budget));
+      const step =
+        value && (await this.#advance(batch, fromByteKey(key), value, marker, budget, time));
       if (step?.hasMore) return;
       this.#queue.delete(key);
       budget -= step?.cost ?? 0;
-      if (budget <= 0) return;
+      if (budget <= 0 || time.isSpent) return;
     }
   }
 
@@ -108,6 +113,7 @@ export class PageGc {
     storedMarker: Uint8Array,
     { storagePrefix, bucket, name }: GcMarker,
     budget: number,
+    time: TimeSlice,
   ): Promise<{ cost: number; hasMore: boolean } | undefined> {
     const { store, replicas } = this.#context;
     const owner = replicas.findOwner(storagePrefix, bucket);
@@ -134,6 +140,7 @@ export class PageGc {
         stack.push(...references(page));
       }
       deleted.push(...refs);
+      if (time.isSpent) break;
     }
     for (const ref of deleted) batch.del(keyOf(ref));
     if (stack.length === 0) batch.del(markerKey);

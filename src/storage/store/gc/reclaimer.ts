@@ -160,7 +160,7 @@ export class Reclaimer {
     for (const { range, bytes } of slices) {
       // The check is repeated when the store is idle again.
       if (!this.#isIdle()) return;
-      await store.compact(range);
+      await this.#compactSlice(range);
       this.#mayHaveObsoleteFiles = true;
       if ((await store.size(range)) > bytes / 2) break;
     }
@@ -175,8 +175,13 @@ export class Reclaimer {
   async #runCompaction({ ranges }: Job): Promise<void> {
     for (const range of ranges) {
       if (this.#context.tasks.stopped) return;
-      await this.#context.store.compact(range);
+      await this.#compactSlice(range);
     }
+  }
+
+  #compactSlice(range: StoreRange): Promise<void> {
+    const { store, pacer } = this.#context;
+    return this.diskLow ? store.compact(range) : pacer.run(() => store.compact(range));
   }
 }
 

@@ -105,11 +105,8 @@ export class SpanGc {
       if (this.#context.tasks.stopped) return removed;
       if (excluded.some(coversBucket) || this.#context.replicas.liveSpans.some(coversBucket))
         return removed;
-      const { bytes, lastKey } = await this.#removeSlice({
-        ...range,
-        gte,
-        readAheadBytes: READ_AHEAD_BYTES,
-      });
+      const slice = { ...range, gte, readAheadBytes: READ_AHEAD_BYTES };
+      const { bytes, lastKey } = await this.#context.pacer.run(() => this.#removeSlice(slice));
       if (lastKey === undefined && gte === range.gte) return removed;
       removed += bytes;
       // Resume at the last key, to skip the tombstones so far. Only the final check rereads the

@@ -26,13 +26,22 @@ import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../enco
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import { type PageView, readElements } from '../pages/page-store.js';
-import { iterateShard, prefixesByBucket, withShardIterator } from '../spans.js';
+import { iterateShard, prefixesByBucket } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_REFILL_KEYS = 2;
 const MAX_REFILL_KEYS = 1000;
 /** A busy node completes one read per event-loop iteration, so a single bucket is read in large pages. */
 const BUCKET_READ_AHEAD_BYTES = 128 * 1024;
+/** A page starts with a seek in every bucket. On cold data, one iterator would take seconds for them. */
+const MAX_ITERATORS = 4;
+
+/** An iterator that some of the cursors share. */
+interface SharedIterator {
+  readonly iterator: StoreIterator;
+  /** The cursor that has read last, and can therefore continue without a seek. */
+  lastReader: BucketCursor | null;
+}
 
 interface OverlayKey {
   readonly bucket: number;
@@ -70,14 +79,18 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
     cursors.length === 1 && !range.reverse
       ? { readAheadBytes: BUCKET_READ_AHEAD_BYTES, lt: (cursors[0] as BucketCursor).endKey() }
       : { reverse: range.reverse };
-  const merge = (iterator: StoreIterator, snapshot: StoreSnapshot | null) =>
-    new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read(cursors);
   const { descriptor } = shard;
-  if (range.keysOnly) {
-    // An iterator is a consistent view by itself. Only values need further reads of the same state.
-    const iterator = iterateShard(descriptor, shard.context.store, options);
-    return merge(iterator, null).finally(() => iterator.close());
-  }
+  const { store } = shard.context;
+  const merge = (snapshot: StoreSnapshot | null) => {
+    const iterators = Array.from({ length: Math.min(cursors.length, MAX_ITERATORS) }, () =>
+      iterateShard(descriptor, snapshot ?? store, options),
+    );
+    return new ScanPageBuilder(shard, range, overlay, snapshot)
+      .read(cursors, iterators)
+      .finally(() => Promise.all(iterators.map((iterator) => iterator.close())));
+  };
+  // Each iterator is consistent with the overlay. Only values need further reads of the same state.
+  if (range.keysOnly) return merge(null);
   // The snapshot lacks only those pages whose keys are in the overlay.
   const needsPages = overlay.some(({ meta }) => chunkedLength(meta) !== null);
   const unflushed = needsPages ? shard.context.pages.unflushed() : undefined;
@@ -85,15 +98,18 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const fail = (reason: string): never => {
     throw reportCorruption(shard.context, descriptor.shard, reason);
   };
-  return withShardIterator(shard, options, async (iterator, snapshot) => {
-    const page = await merge(iterator, snapshot);
+  const snapshot = store.snapshot();
+  try {
+    const page = await merge(snapshot);
     for (const item of page.items) {
       if (item.meta.tree === null || item.value === null) continue;
       const storagePrefix = prefixes[item.bucket] as StoragePrefix;
       item.value = await readChunked({ snapshot, unflushed, fail }, storagePrefix, item);
     }
     return page;
-  });
+  } finally {
+    await snapshot.close();
+  }
 }
 
 /** The buckets that may have stored keys in the range, according to the counters. */
@@ -161,10 +177,8 @@ class ScanPageBuilder {
   readonly #stored: TinyQueue<BucketCursor>;
   /** Null for a keys-only scan. */
   readonly #snapshot: StoreSnapshot | null;
-  readonly #iterator: StoreIterator;
+  readonly #iterators = new Map<BucketCursor, SharedIterator>();
   readonly #items: Item[] = [];
-  /** The cursor that has read last, and can therefore continue without a seek. */
-  #lastReader: BucketCursor | null = null;
   #bytes = 0;
   #bucketCount = 1;
   /** Unflushed deletions that the scan has passed. More are likely to follow. */
@@ -175,12 +189,10 @@ class ScanPageBuilder {
     range: ScanRange,
     overlay: OverlayKey[],
     snapshot: StoreSnapshot | null,
-    iterator: StoreIterator,
   ) {
     this.#shard = shard;
     this.#range = range;
     this.#snapshot = snapshot;
-    this.#iterator = iterator;
     const sign = range.reverse ? -1 : 1;
     const compare = (a: ByteKey, b: ByteKey): number => (a < b ? -sign : a === b ? 0 : sign);
     this.#overlay = new TinyQueue(overlay, (a, b) => compare(a.key, b.key));
@@ -189,14 +201,16 @@ class ScanPageBuilder {
     );
   }
 
-  async read(cursors: readonly BucketCursor[]): Promise<{ items: Item[]; done: boolean }> {
+  async read(
+    cursors: readonly BucketCursor[],
+    iterators: readonly StoreIterator[],
+  ): Promise<{ items: Item[]; done: boolean }> {
     const shard = this.#shard;
     const range = this.#range;
     const { clock } = shard.context;
     const startedAt = clock.monotonic();
     this.#bucketCount = Math.max(1, cursors.length);
-    // The merge needs the first key of every bucket before it can emit anything.
-    for (const cursor of cursors) await this.#refillCursor(cursor);
+    await this.#prime(cursors, iterators);
     // Every page repeats this setup, so amortize it by reading for at least as long again.
     const primedAt = clock.monotonic();
     const end = primedAt + Math.max(range.budgetMs, primedAt - startedAt);
@@ -213,6 +227,24 @@ class ScanPageBuilder {
         await this.#readLarge(blockedOn);
       }
     }
+  }
+
+  /** Reads the first keys of every bucket, without which the merge cannot emit anything. */
+  async #prime(
+    cursors: readonly BucketCursor[],
+    iterators: readonly StoreIterator[],
+  ): Promise<void> {
+    const share = Math.ceil(cursors.length / iterators.length);
+    const reads = iterators.map(async (iterator, i) => {
+      const shared = { iterator, lastReader: null };
+      for (const cursor of cursors.slice(i * share, (i + 1) * share)) {
+        this.#iterators.set(cursor, shared);
+        await this.#refillCursor(cursor);
+      }
+    });
+    // Even after a failure, all reads must end before their iterators are closed.
+    await Promise.allSettled(reads);
+    await Promise.all(reads);
   }
 
   /**
@@ -283,9 +315,10 @@ class ScanPageBuilder {
     // A little over the fair share: keys are spread over the buckets by their hash.
     const share = Math.ceil((remaining / this.#bucketCount) * 1.25) + 1;
     const count = Math.min(Math.max(share, MIN_REFILL_KEYS), MAX_REFILL_KEYS);
-    if (this.#lastReader !== cursor) this.#iterator.seek(cursor.seekTarget());
-    this.#lastReader = cursor;
-    await cursor.refill(this.#iterator, count);
+    const shared = must(this.#iterators.get(cursor), 'the iterator of a cursor');
+    if (shared.lastReader !== cursor) shared.iterator.seek(cursor.seekTarget());
+    shared.lastReader = cursor;
+    await cursor.refill(shared.iterator, count);
     if (this.#shard.detached) throw replicaReplacedError();
     if (cursor.current !== undefined) this.#stored.push(cursor);
   }

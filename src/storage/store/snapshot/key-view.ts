@@ -26,7 +26,7 @@ export class KeyView {
 
   constructor(context: StoreContext) {
     this.#context = context;
-    this.#snapshot = context.store.snapshot();
+    this.#snapshot = context.pacer.snapshot();
   }
 
   async *keys(group: GroupId, bucket: number): AsyncGenerator<StoredKey[]> {

@@ -52,7 +52,7 @@ export async function openOutgoing(
   context: StoreContext,
   group: GroupId,
 ): Promise<OutgoingSnapshot> {
-  const snapshot = context.store.snapshot();
+  const snapshot = context.pacer.snapshot();
   let open = true;
   const close = async (): Promise<void> => {
     if (!open) return;

@@ -1,5 +1,6 @@
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { systemClock } from '../../../../src/common/clock.js';
 import { revision, storagePrefix } from '../../../../src/shard/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../../src/storage/engine/ordered-store.js';
@@ -7,6 +8,7 @@ import { BucketCounters } from '../../../../src/storage/store/counters.js';
 import { bucketOfKey, storagePrefixOf } from '../../../../src/storage/store/encoding/keys.js';
 import { BackgroundTasks } from '../../../../src/storage/store/gc/context.js';
 import { ReaderTracker, Reclaimer } from '../../../../src/storage/store/gc/reclaimer.js';
+import { Pacer } from '../../../../src/storage/store/pacer.js';
 import type { ShardStore } from '../../../../src/storage/store/shard-store.js';
 import { fullSpan } from '../../../../src/storage/store/spans.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
@@ -64,7 +66,8 @@ function createReclaimer(
   flush: () => Promise<void>,
 ): Reclaimer {
   const tasks = new BackgroundTasks(expect.unreachable as never);
-  const context = { store: readers.store, replicas: { shards }, flusher: { flush }, tasks };
+  const pacer = new Pacer(readers.store, systemClock);
+  const context = { store: readers.store, pacer, replicas: { shards }, flusher: { flush }, tasks };
   return new Reclaimer(context as never, readers, { size: 0 } as never);
 }
 
