@@ -20,7 +20,7 @@ COPY --from=build /src/package /opt/rkv
 RUN ln -sf /opt/rkv/bin/run.js /usr/local/bin/rkv \
   && install -d -m 700 -o 1000 -g 1000 /var/lib/rkv /etc/rkv
 # The data directory is below the mount point, which the node may not own.
-ENV UV_THREADPOOL_SIZE=8 \
+ENV UV_THREADPOOL_SIZE=16 \
   MALLOC_ARENA_MAX=2 \
   MALLOC_MMAP_THRESHOLD_=131072 \
   NODE_OPTIONS=--max-semi-space-size=16 \

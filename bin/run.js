@@ -29,7 +29,7 @@ const fastCommand = require('../dist/find-command.cjs').findFastCommand(process.
 if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   const { respawn } = await import('./respawn.js');
   respawn({
-    UV_THREADPOOL_SIZE: '8',
+    UV_THREADPOOL_SIZE: '16',
     MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2',
     MALLOC_MMAP_THRESHOLD_: process.env.MALLOC_MMAP_THRESHOLD_ ?? '131072',
     NODE_OPTIONS: `--max-semi-space-size=16 ${process.env.NODE_OPTIONS ?? ''}`,

@@ -16,6 +16,7 @@ const OUTPUT = join(ROOT, 'dist/classic-level');
 const LEVELDB = 'deps/leveldb/leveldb-1.20';
 const SNAPPY = 'deps/snappy/snappy';
 const BINARY = `${process.platform}-${process.arch}.node`;
+const SCRIPTS = ['index.js', 'iterator.js', 'chained-batch.js'];
 const COMPILER = process.env.CXX || 'c++';
 /** The binding uses only Node-API, so the binary also loads in other versions of Node.js. */
 const NODE_HEADERS = join(dirname(process.execPath), '../include/node');
@@ -62,8 +63,8 @@ export async function buildClassicLevel(isRequired: boolean): Promise<void> {
   }
   const licenses = ['LICENSE', `${LEVELDB}/LICENSE`, `${SNAPPY}/COPYING`];
   for (const file of licenses) await cp(join(STOCK, file), join(OUTPUT, file));
-  for (const file of ['index.js', 'iterator.js', 'chained-batch.js']) {
-    const source = await readFile(join(STOCK, file), 'utf8');
+  for (const file of SCRIPTS) {
+    const source = await readFile(`${cached}.${file}`, 'utf8');
     await writeFile(join(OUTPUT, file), source.replace(/\brequire(?=\('\w)/g, STOCK_REQUIRE));
   }
   await cp(cached, join(OUTPUT, BINARY));
@@ -109,7 +110,7 @@ async function compile(target: string): Promise<void> {
   const cwd = await mkdtemp(join(CACHE, 'build-'));
   const run = execa({ cwd });
   try {
-    for (const part of ['binding.cc', 'deps'])
+    for (const part of ['binding.cc', 'deps', ...SCRIPTS])
       await cp(join(STOCK, part), join(cwd, part), { recursive: true });
     await run`patch -p1 --batch --fuzz=0 --input ${PATCH}`;
     const objects: string[] = [];
@@ -120,6 +121,7 @@ async function compile(target: string): Promise<void> {
     }
     await run`${COMPILER} -pthread ${platform.link} ${objects} -o ${BINARY}`;
     await run`${process.execPath} --eval ${`require('./${BINARY}')`}`;
+    for (const file of SCRIPTS) await rename(join(cwd, file), `${target}.${file}`);
     await rename(join(cwd, BINARY), target);
   } finally {
     await rm(cwd, { recursive: true, force: true });

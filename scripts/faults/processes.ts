@@ -12,7 +12,7 @@ const ENV = {
   // strace cannot intercept io_uring operations.
   UV_USE_IO_URING: '0',
   // Stops `rkv serve` from respawning itself, so that the child's PID is the node's.
-  UV_THREADPOOL_SIZE: '8',
+  UV_THREADPOOL_SIZE: '16',
   NO_COLOR: '1',
 };
 

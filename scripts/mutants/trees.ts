@@ -65,7 +65,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/store/pages/page-store.ts',
-        find: 'return page?.version === version ? page : null;',
+        find: 'return page === undefined || page?.version === version ? page : null;',
         replace: 'return page;',
       },
     ],

@@ -24,8 +24,8 @@ export const SLICE_MS = {
   replica: 2,
   /** Synchronous prefetching of one entry's or command's keys. Asynchronous reads take over. */
   storeReads: 3,
-  /** One command's blocking key reads. Beyond this, it is retried once its declared keys are loaded. */
-  keyReads: 50,
+  /** Synchronous store reads of all commands on a node. Beyond this, their data counts as cold. */
+  pointReads: 20,
   /** Building a LevelDB batch, for a flush or a received snapshot. */
   storeWrites: 1,
   /** Verifying and encoding the records of one outgoing snapshot. */

@@ -4,7 +4,7 @@ import { MAX_WATCH_VALUE_BYTES } from '../api/watch.js';
 import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../shard/ids.js';
-import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
+import type { ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
 import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
@@ -16,23 +16,6 @@ import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
 import { toTreeResult } from './tree-write.js';
 import type { WatchHistory } from './watch/history.js';
-
-/**
- * Lists the keys to load first. The store needs their old metadata to update its counters, and reads
- * it unless `KeyWrite.previous` serves as `PrefetchRequest.previous`.
- */
-export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[] {
-  const requests: PrefetchRequest[] = [];
-  for (const { writes } of batches) {
-    for (const write of writes) {
-      const { patches, tree } = write;
-      requests.push(patches === null ? write : { need: 'value', ...write });
-      if (tree?.base.kind === 'key' && tree.result === undefined)
-        requests.push({ need: 'value', ...tree.base.ref });
-    }
-  }
-  return requests;
-}
 
 /**
  * Returns an upper estimate of the expiry work that clients have caused. It counts every write to a

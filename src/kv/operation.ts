@@ -27,6 +27,9 @@ export interface BucketItem {
 }
 
 /** An item without a key only makes the bucket a participant. */
+/** Adds `isLookup`, and `over-budget` as the answer to a short `lock` or `read-keys` of much cold data. */
+export const COLD_OPERATION_CLUSTER_VERSION = 11;
+
 export type LockItem = ReadItem | BucketItem;
 
 export interface WeightedItem extends BucketItem {
@@ -71,6 +74,8 @@ export interface ReadItem extends BucketItem {
     readonly wanted: readonly PageVersion[];
     /** If set, each page is followed by its descendants, and the response ends at about this size. */
     readonly subtreeBytes?: number | undefined;
+    /** If set, only the first page is loaded from the disk, and the response ends at another cold one. */
+    readonly isLookup?: true | undefined;
   };
 }
 

@@ -32,13 +32,14 @@ import {
   type OperationOf,
   type ShardWork,
 } from './operation.js';
-import { fromKeyId } from './participant/intent.js';
 import { isEmptyScope } from './participant/lock-scope.js';
-import { RemoteReads } from './participant/remote-reads.js';
+import { readItems } from './participant/remote-reads.js';
 import { type CommandRequest, coveredBuckets } from './request.js';
 import { replied } from './routing.js';
 import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './scan.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
+
+const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');
 
 type RangeRead =
   | CommandRequest
@@ -95,10 +96,8 @@ export class Reader {
     );
     if (isUnchanged && this.#shard.locks.isEmpty && !this.#isRestoring(range))
       return completed(read, { logTime, revision, results: [] });
-    source.keysToLoad = read.items.map(({ bucket, key }) => fromKeyId(bucket, key));
-    const reads = new RemoteReads(source);
     const result = source.runOperation(() =>
-      completed(read, { logTime, revision, results: read.items.map((item) => reads.read(item)) }),
+      completed(read, { logTime, revision, results: readItems(source, read.items) }),
     );
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;
   }
@@ -114,12 +113,11 @@ export class Reader {
     const attempt = (): ReadResult | Interruption => {
       if (this.#state.detached)
         throw new RkvError('NOT_READY', 'the replica was replaced during the read');
-      if (this.#state.clock.monotonic() > (time.deadline ?? Infinity))
-        throw new RkvError('TIMEOUT', 'the data could not be read before the deadline');
       return this.#attempt(source, time);
     };
     while (result.kind === 'loading') {
-      await result.loaded;
+      if (this.#state.clock.monotonic() >= (time.deadline ?? Infinity)) throw TIMED_OUT;
+      await result.load();
       result = await (time.runCommand?.(attempt) ?? attempt());
     }
     return result;

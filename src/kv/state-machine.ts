@@ -20,10 +20,11 @@ import {
 } from '../shard/merge.js';
 import { planSplit, type SplitRequest } from '../shard/split.js';
 import type { ShardState } from '../storage/store/types.js';
-import { type AppliedState, applyBatches, countExpiringWrites, keysToPrefetch } from './apply.js';
+import { type AppliedState, applyBatches, countExpiringWrites } from './apply.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
-import type { EntryPayload } from './entry/types.js';
+import type { EntryPayload, WriteBatch } from './entry/types.js';
 import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
+import { prefetchBatches } from './loading/prefetch.js';
 import type { ShardWork } from './operation.js';
 import { LockTable } from './participant/lock-table.js';
 import { Reader } from './reader.js';
@@ -38,6 +39,10 @@ export interface CommittedEntry {
   /** Set on the leader that proposed the entry, to skip decoding. */
   readonly payload?: EntryPayload;
 }
+
+type FindEntry = (index: LogIndex) => CommittedEntry | undefined;
+
+const MAX_LOOK_AHEAD_ENTRIES = 128;
 
 /** The local result of applying a split. */
 export interface AppliedSplit {
@@ -126,14 +131,34 @@ export class StateMachine implements AppliedState {
   /**
    * Loads the records that the entry needs. Returns undefined if it can be applied immediately.
    *
+   * @param findCommitted - Returns a later entry, if it is committed and in memory.
    * @throws If the entry is corrupt or was written by a newer build.
    */
-  prefetch(entry: CommittedEntry): Promise<void> | undefined {
-    const payload = decodePayload(entry);
+  prefetch(entry: CommittedEntry, findCommitted?: FindEntry): Promise<void> | undefined {
+    const payload = this.#decodeAhead(entry);
+    if (payload?.kind !== 'writes') return undefined;
+    return prefetchBatches(this, payload.batches, () =>
+      this.#batchesAfter(entry.index, findCommitted),
+    );
+  }
+
+  #decodeAhead(entry: CommittedEntry): EntryPayload | null {
+    const payload = this.#prefetched.get(entry.index) ?? decodePayload(entry);
     this.#prefetched.set(entry.index, payload);
-    return payload?.kind === 'writes'
-      ? this.state.load(keysToPrefetch(payload.batches))
-      : undefined;
+    return payload;
+  }
+
+  *#batchesAfter(index: LogIndex, findCommitted?: FindEntry): Generator<readonly WriteBatch[]> {
+    try {
+      for (let ahead = 1; ahead <= MAX_LOOK_AHEAD_ENTRIES; ahead++) {
+        const entry = findCommitted?.((index + ahead) as LogIndex);
+        if (entry === undefined) return;
+        const payload = this.#decodeAhead(entry);
+        if (payload?.kind === 'writes') yield payload.batches;
+      }
+    } catch {
+      // An entry that cannot be decoded halts the replica when its own turn comes.
+    }
   }
 
   apply(entry: CommittedEntry): AppliedEntry {

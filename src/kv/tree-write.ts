@@ -38,8 +38,8 @@ export function openTree(
 ): { readonly tree: Tree; readonly header: Uint8Array } {
   const treeRef = { bucket: ref.bucket, id: treeIdOf(source, ref) };
   const { root, header } = decodeTreeValue(source.value(ref));
-  const tree = new Tree(root, (pageRef) => {
-    const page = source.page(treeRef, pageRef);
+  const tree: Tree = new Tree(root, (pageRef) => {
+    const page = source.page(treeRef, pageRef, tree);
     onRead?.(page);
     return page;
   });

@@ -103,7 +103,7 @@ export function childEnvironment(): Record<string, string | undefined> {
     delete env[name];
   env.NODE_OPTIONS = resolveNodeOptions();
   // Without these, bin/run.js would start a second process to set them.
-  env.UV_THREADPOOL_SIZE = '8';
+  env.UV_THREADPOOL_SIZE = '16';
   env.MALLOC_ARENA_MAX ??= '2';
   // Left to itself, glibc raises this threshold once a large buffer is freed. Later ones fragment
   // its heap, which then holds on to about 50 MB more on a busy node. See mallopt(3).

@@ -121,6 +121,12 @@ export interface Environment {
 /** Read once, so that all components and the metrics see the same plan. */
 const hostMemory = { containerBytes: process.constrainedMemory(), machineBytes: totalmem() };
 
+/** The size of libuv's thread pool. */
+const poolThreads = Number(process.env.UV_THREADPOOL_SIZE) || 4;
+/** Reads leave a thread each to the WAL, a batch write, a compaction and a memtable flush. */
+const WRITE_THREADS = 4;
+const MIN_READ_SLOTS = 2;
+
 function openStore(dir: string, options: Options): Promise<OrderedStore> {
   if (options.engine === 'memory') return openMemoryStore();
   const { reserved, tableIndexBytes } = systemEnvironment.planMemory(options);
@@ -128,8 +134,7 @@ function openStore(dir: string, options: Options): Promise<OrderedStore> {
     blockCacheBytes: reserved.blockCache,
     tableIndexBytes,
     writeBufferBytes: options.levelWriteBufferBytes,
-    // Half of libuv's eight threads, so that reads cannot starve WAL syncs and store flushes.
-    readSlots: 4,
+    readSlots: Math.max(poolThreads - WRITE_THREADS, MIN_READ_SLOTS),
   });
 }
 

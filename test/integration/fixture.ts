@@ -36,7 +36,7 @@ export function serveAt(dataDir: string, now: number) {
     env: {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(shiftClock)}`,
       // Avoids the wrapper process, so that signals reach the node itself.
-      UV_THREADPOOL_SIZE: '8',
+      UV_THREADPOOL_SIZE: '16',
       RKV_BALANCE_MS: '0',
       RKV_WATCH_RETENTION_MS: '3600000',
     },

@@ -47,7 +47,7 @@ export class OrdinalNodes {
       ];
       // With the pool size set, the child is the node itself instead of a wrapper.
       const env = {
-        UV_THREADPOOL_SIZE: '8',
+        UV_THREADPOOL_SIZE: '16',
         RKV_SHARDS: '2',
         RKV_BOOTSTRAP: `${list}`,
         ...this.env,

@@ -34,7 +34,7 @@ export const straceCommand = (file: string): readonly string[] => [
 ];
 
 /** Disables io_uring, which strace cannot see, and the respawn wrapper. */
-export const TRACED_ENV = { UV_USE_IO_URING: '0', UV_THREADPOOL_SIZE: '8' };
+export const TRACED_ENV = { UV_USE_IO_URING: '0', UV_THREADPOOL_SIZE: '16' };
 
 /** Returns the PID of the traced node. */
 export async function tracedPid(tracer: number): Promise<number> {

@@ -45,7 +45,7 @@ async function transferAllLeaders(
 /** Returns a function that starts one of three bootstrap nodes with either build. */
 async function threeNodes(raised = '') {
   // Saves the wrapper process of each start.
-  sandbox.env.UV_THREADPOOL_SIZE = '8';
+  sandbox.env.UV_THREADPOOL_SIZE = '16';
   const ports = await freePorts(6);
   const peers = ports.slice(3);
   const bootstrap = peers.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');

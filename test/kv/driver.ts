@@ -118,7 +118,7 @@ export async function evaluateStep(
     });
     if (evaluation.kind === 'loading') {
       loads++;
-      await evaluation.loaded;
+      await evaluation.load();
     } else if (evaluation.kind === 'completed') outcomes.push(outcome(evaluation));
     else if (evaluation.kind !== 'evaluated') outcomes.push(evaluation.kind);
     else {
@@ -246,12 +246,11 @@ export class Driver {
   /** Takes locks that need no log entry. Returns the grant's token, or why there is none. */
   lock(id: string, keys: readonly string[], options: Partial<OperationOf<'lock'>> = {}): string {
     const request = { work: lockOperation(id, keys, options), requestId: null };
-    const evaluation = this.evaluator.evaluate(
-      request,
-      { now: at(this.time), wallOffsetMs: 0, clusterVersion: this.clusterVersion },
-      [],
-      false,
-    );
+    const evaluation = this.evaluator.evaluate(request, {
+      now: at(this.time),
+      wallOffsetMs: 0,
+      clusterVersion: this.clusterVersion,
+    });
     if (evaluation.kind !== 'completed') return evaluation.kind;
     return (evaluation.result as OperationResults['lock']).grant?.token ?? 'denied';
   }

@@ -18,7 +18,7 @@ describe('the environment of a node process', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', undefined);
     vi.stubEnv('MALLOC_MMAP_THRESHOLD_', undefined);
     expect(childEnvironment()).toMatchObject({
-      UV_THREADPOOL_SIZE: '8',
+      UV_THREADPOOL_SIZE: '16',
       MALLOC_ARENA_MAX: '2',
       MALLOC_MMAP_THRESHOLD_: '131072',
     });

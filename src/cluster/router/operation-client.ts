@@ -5,6 +5,7 @@ import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.j
 import { Semaphore } from '../../common/semaphore.js';
 import { forEachInSteps, runSliced, type StepRunner, type Steps } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Operation, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
 import { META_GROUP } from '../../shard/ids.js';
@@ -83,6 +84,7 @@ export class OperationClient {
    * Sends each shard its own items.
    *
    * @throws {RkvError} The first error, but only after every shard has responded or timed out.
+   * @throws `OVER_BUDGET` if so much data is cold that the transaction must become a long command.
    */
   async send<Op extends ItemOperation>(operation: Op, options: SendOptions<Op>): Promise<void> {
     const items: readonly Item[] = operation.items;
@@ -164,6 +166,7 @@ export class OperationClient {
         else if (response.kind === 'handover') {
           // Any other reason means that a read kept finding its keys locked.
           if (response.reason === 'spans-shards') resolve(this.send(work, options));
+          else if (response.reason === 'over-budget') reject(OVER_BUDGET);
           else onResult(null);
         } else if (!isCostly(work.items)) onResult((response as Completed).result);
         else void this.#scheduler.runTimed(() => onResult((response as Completed).result));

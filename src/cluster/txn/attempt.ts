@@ -33,6 +33,7 @@ import {
   isJudgedByWrites,
   isNetGrowth,
 } from '../../kv/growth.js';
+import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
 import type {
@@ -704,6 +705,7 @@ export class Attempt {
 
   #onError(thrown: unknown): null {
     if (thrown === BUSY) return this.fail({ kind: 'busy' });
+    if (thrown === OVER_BUDGET) return this.fail({ kind: 'over-budget' });
     const error = toRkvError(thrown);
     // Only `prepare` can tell whether a lost answer leaves the request in doubt.
     return this.fail({ kind: 'failed', error: error.kind === 'unknown' ? timedOut() : error });

@@ -31,6 +31,7 @@ import {
 } from '../../kv/handler/source.js';
 import { NONE } from '../../kv/handler/txn.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
+import { COLD_OPERATION_CLUSTER_VERSION } from '../../kv/operation.js';
 import type { KeyLock } from '../../kv/participant/declared-locks.js';
 import {
   type KeyId,
@@ -54,6 +55,7 @@ import {
   type PageRef,
   references,
 } from '../../storage/tree/page.js';
+import type { Tree } from '../../storage/tree/tree.js';
 import type { RerunReason } from './attempt-clock.js';
 import { queryId } from './key-query.js';
 
@@ -165,10 +167,14 @@ const toItem = ({ bucket, id }: KeyLock, maxValueBytes: number): ReadItem => ({
   maxValueBytes,
 });
 
-function pagesItem(key: RemoteKey, refs: Iterable<PageRef>, subtreeBytes?: number): ReadItem {
+function pagesItem(
+  key: RemoteKey,
+  refs: Iterable<PageRef>,
+  readAhead?: { subtreeBytes: number; isLookup?: true },
+): ReadItem {
   const { revision } = key.snapshot as KeySnapshot;
   const wanted = Array.from(refs, ({ id, version }) => ({ id, version }));
-  return { ...toItem(key, 0), pages: { revision, wanted, subtreeBytes } };
+  return { ...toItem(key, 0), pages: { revision, wanted, ...readAhead } };
 }
 
 /** What a speculative run has missed. */
@@ -405,12 +411,12 @@ export class RemoteSource implements TxnSource {
     return this.#keys.get(toKeyId(ref))?.snapshot?.absence ?? UNKNOWN_ABSENCE;
   }
 
-  page(treeRef: TreeRef, ref: PageRef): Page {
+  page(treeRef: TreeRef, ref: PageRef, reader: Tree): Page {
     const tree = must(this.#trees.get(`${treeRef.bucket}:${treeRef.id}`), 'an opened tree');
     const page =
       this.#fetchedPage(tree, ref) ??
       this.#host.findLocalPage?.(treeRef, ref) ??
-      this.#fetchPage(tree, ref);
+      this.#fetchPage(tree, ref, reader.readAhead !== null);
     if (page.kind === 'inner') tree.newParents.add(page);
     else if (page.kind === 'leaf') tree.lastLeaf = page;
     return page;
@@ -556,10 +562,10 @@ export class RemoteSource implements TxnSource {
   }
 
   /** Returns the page, or an empty stand-in if the run continues speculatively. */
-  #fetchPage(tree: RemoteTree, ref: PageRef): Page {
+  #fetchPage(tree: RemoteTree, ref: PageRef, isScan: boolean): Page {
     const missed = this.#misses?.trees.get(tree);
     if (missed === undefined) {
-      const first = this.#pageWithSiblings(tree, ref);
+      const first = this.#pageWithSiblings(tree, ref, isScan);
       if (this.#fetchBlocking({ kind: 'reread', items: [first] }))
         return must(this.#fetchedPage(tree, ref), 'a requested page');
       this.#ensureMisses().trees.set(tree, { first, others: new Map() });
@@ -569,7 +575,7 @@ export class RemoteSource implements TxnSource {
   }
 
   /** Asks for a page, then its siblings from nearest to farthest, each with its descendants. */
-  #pageWithSiblings(tree: RemoteTree, ref: PageRef): ReadItem {
+  #pageWithSiblings(tree: RemoteTree, ref: PageRef, isScan: boolean): ReadItem {
     if (tree.siblings === null) {
       tree.siblings = new Map();
       tree.newParents.add(decodeTreeValue(must(tree.key.value, 'a root')).root.page);
@@ -589,6 +595,11 @@ export class RemoteSource implements TxnSource {
     const ahead = siblings.filter(
       (each) => fitsReadAhead(each, readAheadBytes) && !this.#fetchedPage(tree, each),
     );
-    return pagesItem(tree.key, [ref, ...ahead], readAheadBytes);
+    const isLookup =
+      !isScan && growth === 1 && this.clusterVersion >= COLD_OPERATION_CLUSTER_VERSION;
+    return pagesItem(tree.key, [ref, ...ahead], {
+      subtreeBytes: readAheadBytes,
+      ...(isLookup && { isLookup }),
+    });
   }
 }

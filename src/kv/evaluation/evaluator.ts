@@ -160,8 +160,8 @@ export class Evaluator {
   #requestCount = 0;
   /** The last script to exceed its budget, and whether it did so twice in a row. */
   #longScript: { script: Uint8Array; until: number; isRepeated: boolean } | null = null;
-  /** The source of the request that is waiting for a load. */
-  #suspended: ShardSource | null = null;
+  /** The sources of the work that has met cold data. They keep its seed, and know what it has loaded. */
+  readonly #suspended = new WeakMap<ShardWork, ShardSource>();
 
   readonly #tokenPrefix: string;
   #tokenCount = 0;
@@ -192,11 +192,6 @@ export class Evaluator {
         proposed: LockTable.copyOf([applied], this.#state.descriptor.range),
       };
     return this.#lockTables.proposed;
-  }
-
-  /** Whether the last evaluation returned `loading`. */
-  get isSuspended(): boolean {
-    return this.#suspended !== null;
   }
 
   /** Whether every evaluated change has been applied, and no transaction is about to send more. */
@@ -252,46 +247,45 @@ export class Evaluator {
   }
 
   /**
-   * Evaluates a write. After `loading`, call again with the same request.
+   * Evaluates a write. `loading` has changed nothing: call again later with the same `work`, or never.
    *
    * @param time - Not before the timestamp of any earlier entry.
    * @param waiters - The earlier writes that are blocked. A lock request does not overtake them.
-   * @param mayLoad - If false, blocks on reads instead of returning `loading`.
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   evaluate(
     { work, requestId }: WriteRequest,
     time: RunContext,
     waiters: readonly QueuedWaiter[] = NOTHING,
-    mayLoad = true,
   ): Evaluation {
-    const source =
-      (this.#suspended?.work === work ? this.#suspended : null) ??
-      new ShardSource(
-        this.#state,
-        this.#proposed,
-        work,
-        requestSeed(time.now, this.#requestCount++),
-      );
+    const suspended = this.#suspended.get(work);
+    const source = suspended ?? this.#newSource(work, time);
     // A merge can raise the revision.
     this.#revision = Math.max(this.#revision, this.#state.descriptor.revision);
     // Operations check the locks themselves.
     const locks = isRequest(work) ? this.#locks : null;
     source.begin(time, locks, this.#revision + 1);
-    if (!mayLoad) source.blockOnReads();
     const evaluation = this.#evaluate(source, requestId, waiters);
-    this.#suspended = evaluation.kind === 'loading' ? source : null;
+    if (evaluation.kind === 'loading') this.#suspended.set(work, source);
+    else if (suspended !== undefined && evaluation.kind !== 'blocked') this.#suspended.delete(work);
     return evaluation;
+  }
+
+  /** Loads what a request is likely to read, without evaluating it. */
+  loadAhead(work: ShardWork, time: RunContext): Promise<void> {
+    const source = this.#newSource(work, time);
+    source.begin(time, null);
+    return source.loadAhead();
+  }
+
+  #newSource(work: ShardWork, { now }: RunContext): ShardSource {
+    const seed = requestSeed(now, this.#requestCount++);
+    return new ShardSource(this.#state, this.#proposed, work, seed);
   }
 
   /** Must be called for each batch, in order, as soon as it has been applied. */
   onApplied(batch: WriteBatch): void {
     this.#proposed.remove(batch);
-  }
-
-  /** Call if the request that returned `loading` will not be evaluated again. */
-  abandonSuspended(): void {
-    this.#suspended = null;
   }
 
   #evaluate(
@@ -342,8 +336,9 @@ export class Evaluator {
       return blockedOnKey(this.#locks, handled.locks[0], handled.ref, request);
     if (handled.kind !== 'ran') return handled as Evaluation;
     const { result, writes } = handled;
+    // The rest cannot be interrupted. It reads only what the handler has just read.
+    source.blockOnReads();
     if (source.isDiskLow && isJudgedByWrites(request)) {
-      source.blockOnReads();
       if (isNetGrowth(measureGrowth(source, writes[0]))) return DISK_FULL;
     }
     const stored = toStoredResult(request, result);
@@ -431,6 +426,9 @@ export class Evaluator {
       }
       case 'resolve': {
         const planned = participant.resolve(operation);
+        // The coordinator may have read the pages from another replica. A resolve is safe to repeat.
+        if (planned.writes)
+          source.requireEditedPages(planned.writes.flatMap(({ mutations }) => mutations));
         // A repeated commit changes nothing, but its answer must still prove that the first one is
         // durable. An abort that only revokes a grant has nothing to prove.
         const needsLog = operation.isCommit || planned.changes.length > 0;

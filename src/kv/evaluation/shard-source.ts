@@ -1,7 +1,7 @@
 /**
  * Runs one request against a shard. Reads go through the proposed batches (for writes only), the
- * applied overlay and the store. Pages are read synchronously. If reading keys blocks for too long,
- * the run is discarded, and repeated once the request's keys have been loaded in the background.
+ * applied overlay and the store. If a key or page is only on the disk, the run is discarded, and
+ * repeated once that has been loaded in the thread pool.
  *
  * Handlers are synchronous and cannot wait. When one needs something that is not available, the
  * source records an `Interruption` and throws to unwind it. That is safe because its writes are
@@ -11,19 +11,28 @@
 import { toRkvError } from '../../api/errors.js';
 import { replyError } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
-import { yieldToEventLoop } from '../../common/clock.js';
 import type { RunCommand } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
-import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
+import type { Cached, KeyRecord, KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
+import { visitRange } from '../../storage/tree/read-ahead.js';
+import type { Tree } from '../../storage/tree/tree.js';
 import type { KeyWrite } from '../entry/types.js';
-import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../handler/budget.js';
+import {
+  type Budget,
+  OVER_BUDGET,
+  SHORT_BUDGET,
+  SHORT_STEPS,
+  shortBudget,
+} from '../handler/budget.js';
 import { RESTORING } from '../handler/errors.js';
 import { type Execution, execute, failedExecution } from '../handler/execute.js';
-import { type Absence, firstExpiry, type TxnSource } from '../handler/source.js';
+import { type Absence, firstExpiry, type Mutation, type TxnSource } from '../handler/source.js';
 import { NONE } from '../handler/txn.js';
+import { Loader, type PageWalk, type PendingEdits, walkEdits } from '../loading/loader.js';
+import { RequestLoader } from '../loading/request-loader.js';
 import { type FenceRole, isRequest, type ShardWork } from '../operation.js';
 import { type ChunkLock, type IntentWrite, toKeyId } from '../participant/intent.js';
 import {
@@ -32,7 +41,7 @@ import {
   onlyReads,
   readStagedWrites,
 } from '../participant/lock-table.js';
-import { declaredKeys, type Request } from '../request.js';
+import { type CommandRequest, declaredKeys, type Request } from '../request.js';
 import type { Completed, Replied } from '../routing.js';
 import { checkFence, fenceRole } from './fence.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
@@ -49,8 +58,8 @@ export type Interruption =
   | { readonly kind: 'locked'; readonly locks: readonly [Lock]; readonly ref: KeyRef }
   /** A read met an expiry time that has passed on the clock, but not yet in log time. */
   | { readonly kind: 'needs-time' }
-  /** Try again when `loaded` resolves. */
-  | { readonly kind: 'loading'; readonly loaded: Promise<void> };
+  /** Data is cold. Call `load` once, and try again when it has resolved. */
+  | { readonly kind: 'loading'; load(): Promise<void> };
 
 export type HandlerOutcome = Interruption | Execution;
 
@@ -63,6 +72,8 @@ const INTERRUPTED = new Error('the run was interrupted');
 /** A request that reads more than this from the store runs again as a long command. */
 const MAX_READ_BYTES = 16 * 1024 * 1024;
 const UNLIMITED_STEPS = shortBudget(Infinity);
+/** About a millisecond. */
+const DRY_RUN_BUDGET = shortBudget(SHORT_STEPS / 16);
 
 /** The clocks and settings of one run. */
 export interface RunContext {
@@ -104,7 +115,7 @@ export class ShardSource implements TxnSource {
   clusterVersion = 0;
   isDiskLow = false;
   revision = 0 as Revision;
-  /** The keys to load for an operation if blocking reads are too slow. A request declares its own. */
+  /** The keys to load for an operation if one of them is cold. A request declares its own. */
   keysToLoad: readonly KeyRef[] = [];
 
   readonly work: ShardWork;
@@ -119,11 +130,11 @@ export class ShardSource implements TxnSource {
   /** The run's first key, which most commands use repeatedly. */
   #firstRef: KeyRef | null = null;
   #firstVersion: KeyVersion | null = null;
-  /** The time that this run has spent in synchronous store reads. */
-  #blockedMs = 0;
+  /** Null until a run has met cold data. It outlasts the run. */
+  #loader: RequestLoader | null = null;
   /** Limited only while a handler runs. */
   #readBytesLeft = Infinity;
-  /** See `blockOnReads`. It outlasts the run, so that a request loads its keys at most once. */
+  /** See `blockOnReads`. */
   #mustBlock = false;
   /** If set, `#checkWrites` must verify that the run has not also written a locked key. */
   #hasReadLockedKey = false;
@@ -161,7 +172,7 @@ export class ShardSource implements TxnSource {
     this.#budget = time.budget ?? SHORT_BUDGET;
     this.#locks = locks;
     this.#firstRef = null;
-    this.#blockedMs = 0;
+    this.#mustBlock = false;
     this.#hasReadLockedKey = false;
   }
 
@@ -173,7 +184,7 @@ export class ShardSource implements TxnSource {
     this.blockOnReads();
   }
 
-  /** From now on, a key that is not cached is read synchronously, however long that takes. */
+  /** For the rest of the run, data is read synchronously, however long that takes. */
   blockOnReads(): void {
     this.#mustBlock = true;
   }
@@ -209,10 +220,11 @@ export class ShardSource implements TxnSource {
       return evaluate();
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
+      if (thrown === OVER_BUDGET) return { kind: 'over-budget' };
       if (thrown !== RESTORING) throw thrown;
       // An operation has no reply that could carry the error. Callers treat a failed load as a
       // refusal.
-      return { kind: 'loading', loaded: Promise.reject(replyError(RESTORING.reply)) };
+      return { kind: 'loading', load: () => Promise.reject(replyError(RESTORING.reply)) };
     }
   }
 
@@ -243,7 +255,7 @@ export class ShardSource implements TxnSource {
     const value = this.meta(ref)?.value ?? this.#state.cachedValue(ref);
     if (value !== undefined) return value;
     if (this.#readBytesLeft <= 0) throw OVER_BUDGET;
-    const stored = this.#readBlocking(() => this.#state.keyRecord(ref));
+    const stored = this.#keyRecord(ref);
     this.#readBytesLeft -= stored?.value.length ?? 0;
     return must(stored, 'the value of an existing key').value;
   }
@@ -256,16 +268,43 @@ export class ShardSource implements TxnSource {
     };
   }
 
-  page(tree: TreeRef, page: PageVersion): Page {
-    const found = this.#proposed?.pages.get(tree, page.id) ?? this.#state.readPage(tree, page);
+  page(tree: TreeRef, page: PageVersion, reader: Tree): Page {
+    const found = this.#proposed?.pages.get(tree, page.id) ?? this.#appliedPage(tree, page, reader);
     assert(found.version === page.version, 'a proposed page must have the referenced version');
     return found;
   }
 
-  /** For a read on behalf of a coordinator. See `ShardState.findPage`. */
-  findPage(tree: TreeRef, page: PageVersion): Page | null {
-    const proposed = this.#proposed?.pages.get(tree, page.id);
-    return proposed?.version === page.version ? proposed : this.#state.findPage(tree, page);
+  /** For a page that a coordinator may not need. See `ShardState.tryPage`. */
+  tryPage(tree: TreeRef, page: PageVersion): Cached<Page> {
+    return this.#proposedPage(tree, page) ?? this.#state.tryPage(tree, page);
+  }
+
+  /** Runs a walk. If it has asked for cold pages, interrupts the run to load them together. */
+  requirePages(walk: PageWalk): void {
+    const records = this.#loader?.records ?? new Loader(this.#state);
+    const cold = records.findColdPages(this.#withProposedPages(walk));
+    if (cold.length > 0) this.#onMiss((loader) => loader.records.loadPages(cold));
+  }
+
+  /** Interrupts the run if repeating the mutations' edits in this order would read cold data. */
+  requireEditedPages(mutations: readonly Mutation[]): void {
+    const pending: PendingEdits[] = [];
+    for (const mutation of mutations)
+      if (mutation.kind === 'tree' && mutation.base !== null && mutation.change === undefined)
+        pending.push({ base: mutation.base, edits: mutation.edits });
+    if (pending.length === 0) return;
+    this.keysToLoad = pending.map(({ base }) => base);
+    const walk = walkEdits(pending, (base) => {
+      const stats = this.meta(base)?.tree;
+      if (!stats?.hasPages) return null;
+      return { tree: { bucket: base.bucket, id: stats.id }, value: this.value(base) };
+    });
+    this.requirePages(walk);
+  }
+
+  /** Loads what a request is likely to read, while it waits for another reason. Call `begin` first. */
+  loadAhead(): Promise<void> {
+    return this.#ensureLoader().loadAhead((command) => this.#dryRun(command));
   }
 
   stagedWrites(chunk: ChunkLock): readonly IntentWrite[] {
@@ -322,10 +361,10 @@ export class ShardSource implements TxnSource {
       if (proposed !== undefined) return proposed.type === NONE ? null : proposed;
     } else if (this.#firstRef === null && returnsValue(this.work)) {
       // Reading the key with its value, and not caching it, is cheapest for a GET.
-      return state.keyRecord(ref);
+      return this.#keyRecord(ref);
     }
-    const cached = state.cachedMeta(ref);
-    return cached === undefined ? this.#readBlocking(() => state.meta(ref)) : cached;
+    const meta = this.#mayBlockOn(ref) ? state.meta(ref) : state.tryMeta(ref);
+    return meta === undefined ? this.#onColdKey(ref, 'meta') : meta;
   }
 
   #onForeignKey(): never {
@@ -339,23 +378,68 @@ export class ShardSource implements TxnSource {
     return isRequest(this.work) ? declaredKeys(this.work) : this.keysToLoad;
   }
 
-  /** Limits the time that a run spends in store reads. */
-  #readBlocking<T>(read: () => T): T {
-    if (this.#mustBlock) return read();
-    const { clock, syncReadBudgetMs } = this.#state;
-    if (this.#blockedMs >= syncReadBudgetMs) this.#loadKeys();
-    const startedAt = clock.monotonic();
-    const result = read();
-    this.#blockedMs += clock.monotonic() - startedAt;
-    return result;
+  #keyRecord(ref: KeyRef): KeyRecord | null {
+    const state = this.#state;
+    const record = this.#mayBlockOn(ref) ? state.keyRecord(ref) : state.tryKeyRecord(ref);
+    return record === undefined ? this.#onColdKey(ref, 'value') : record;
   }
 
-  /** Loads all declared keys in the background. */
-  #loadKeys(): never {
-    this.#mustBlock = true;
-    const requests = this.#declaredKeys().map((ref) => ({ need: 'value', ...ref }) as const);
-    const loaded = this.#state.load(requests) ?? yieldToEventLoop(this.#state.clock);
-    return this.#interrupt({ kind: 'loading', loaded });
+  #mayBlockOn(ref: KeyRef): boolean {
+    return this.#mustBlock || this.#loader?.records.hasLoadedKey(ref) === true;
+  }
+
+  #onColdKey(ref: KeyRef, need: 'meta' | 'value'): never {
+    return this.#onMiss((loader) => loader.loadKey(ref, need, this.#declaredKeys()));
+  }
+
+  #appliedPage(tree: TreeRef, page: PageVersion, reader: Tree): Page {
+    const mayBlock = this.#mustBlock || this.#loader?.records.hasLoadedPage(tree, page) === true;
+    const found = mayBlock ? null : this.#state.tryPage(tree, page);
+    if (found === undefined) return this.#onColdPage(tree, page, reader);
+    // `readPage` also reports a page that is missing.
+    return found ?? this.#state.readPage(tree, page);
+  }
+
+  #onColdPage(tree: TreeRef, { id }: PageVersion, reader: Tree): never {
+    const range = reader.readAhead;
+    const readAhead = this.#withProposedPages((probe) => {
+      if (range) visitRange(range.root, range.start, range.end, (ref) => probe(tree, ref));
+    });
+    return this.#onMiss((loader) =>
+      loader.loadPage({ tree, id }, readAhead, (command) => this.#dryRun(command)),
+    );
+  }
+
+  #proposedPage(tree: TreeRef, { id, version }: PageVersion): Page | undefined {
+    const page = this.#proposed?.pages.get(tree, id);
+    return page?.version === version ? page : undefined;
+  }
+
+  #withProposedPages(walk: PageWalk): PageWalk {
+    return (probe) => walk((tree, page) => this.#proposedPage(tree, page) ?? probe(tree, page));
+  }
+
+  /** See `DryRun`. It reads the applied state, since the proposed one is invalid after a step-down. */
+  #dryRun(command: CommandRequest): Promise<void> | undefined {
+    const { now, wallOffsetMs, clusterVersion } = this;
+    const { records } = this.#ensureLoader();
+    const source = new ShardSource(this.#state, null, command, this.#seed);
+    source.#loader = new RequestLoader(this.#state, command, clusterVersion, records);
+    const time = { now, wallOffsetMs, clusterVersion, budget: DRY_RUN_BUDGET, logTimeSynced: true };
+    source.begin(time, null);
+    const outcome = source.run(command);
+    return outcome.kind === 'loading' ? outcome.load() : undefined;
+  }
+
+  #ensureLoader(): RequestLoader {
+    this.#loader ??= new RequestLoader(this.#state, this.work, this.clusterVersion);
+    return this.#loader;
+  }
+
+  #onMiss(load: (loader: RequestLoader) => Promise<void>): never {
+    const loader = this.#ensureLoader();
+    if (!loader.admitMiss()) throw OVER_BUDGET;
+    return this.#interrupt({ kind: 'loading', load: () => load(loader) });
   }
 
   #interrupt(interruption: Interruption): never {

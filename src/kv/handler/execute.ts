@@ -13,6 +13,7 @@ import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
+import type { Tree } from '../../storage/tree/tree.js';
 import type { GroupRequest, Request } from '../request.js';
 import { leafBytesFor, PendingPages, toTreeResult } from '../tree-write.js';
 import { type Budget, OVER_BUDGET } from './budget.js';
@@ -175,8 +176,8 @@ class GroupOverlay implements TxnSource {
     return written ? written.value : this.#source.value(ref);
   }
 
-  page(tree: TreeRef, ref: PageRef): Page {
-    return this.#pages.get(tree, ref.id) ?? this.#source.page(tree, ref);
+  page(tree: TreeRef, ref: PageRef, reader: Tree): Page {
+    return this.#pages.get(tree, ref.id) ?? this.#source.page(tree, ref, reader);
   }
 
   absence(ref: KeyRef): Absence {

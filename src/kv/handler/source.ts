@@ -6,7 +6,7 @@ import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
-import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
+import type { Tree, TreeChange, TreeEdit } from '../../storage/tree/tree.js';
 import { editBytes, patchBytes } from '../entry/edits.js';
 import type { Audience } from './txn.js';
 
@@ -17,7 +17,8 @@ export interface TreeSource {
   value(ref: KeyRef): Uint8Array;
   /** Frees a string, which is fetched again if it is needed. */
   forgetValue?(ref: KeyRef): void;
-  page(tree: TreeRef, ref: PageRef): Page;
+  /** @param reader - The open tree that needs the page, which knows what it will read next. */
+  page(tree: TreeRef, ref: PageRef, reader: Tree): Page;
 }
 
 /** A key's metadata before the transaction. */

@@ -48,7 +48,7 @@ import {
   selectResolved,
   toMarker,
 } from './lock-table.js';
-import { RemoteReads } from './remote-reads.js';
+import { readItems } from './remote-reads.js';
 import type { Waiter } from './reservations.js';
 
 /** A write that must wait. */
@@ -173,9 +173,8 @@ export class Participant {
       if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
       return effects({ logTime: source.now, grant: null });
     }
-    source.keysToLoad = items.filter(hasKey).map(({ bucket, key }) => fromKeyId(bucket, key));
-    const reads = new RemoteReads(source);
-    const results = items.map((item) => (hasKey(item) ? reads.read(item) : null));
+    const read = readItems(source, items.filter(hasKey)).values();
+    const results = items.map((item) => (hasKey(item) ? (read.next().value ?? null) : null));
     const expiresAt = (source.now + leaseMs) as EpochMs;
     const grant: Grant = held ?? {
       id,

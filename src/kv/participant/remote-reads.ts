@@ -12,6 +12,7 @@ import {
 } from '../../storage/tree/page.js';
 import type { ShardSource } from '../evaluation/shard-source.js';
 import { NONE } from '../handler/txn.js';
+import type { PageProbe } from '../loading/loader.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
 import { fromKeyId } from './intent.js';
 
@@ -33,8 +34,21 @@ const MISSING = {
 export const fitsReadAhead = (ref: PageRef, readAheadBytes: number): boolean =>
   !isValueRef(ref) || ref.bytes <= readAheadBytes;
 
+/** Reads the items of one operation. Interrupts the source's run if data must be loaded first. */
+export function readItems(source: ShardSource, items: readonly ReadItem[]): ReadItemResult[] {
+  source.keysToLoad = items.map(({ bucket, key }) => fromKeyId(bucket, key));
+  const reads = new RemoteReads(source);
+  if (items.every(({ pages }) => pages === undefined))
+    return items.map((item) => reads.read(item, () => null));
+  let results: ReadItemResult[] = [];
+  source.requirePages((probe) => {
+    results = items.map((item) => reads.read(item, probe));
+  });
+  return results;
+}
+
 /** Builds one reply of bounded size. */
-export class RemoteReads {
+class RemoteReads {
   readonly #source: ShardSource;
   #freeBytes = FULL_REPLY_BYTES;
 
@@ -53,21 +67,27 @@ export class RemoteReads {
     return { type, revision, expiresAt, size, tree, value, absence };
   }
 
-  read({ bucket, key, maxValueBytes, pages: request }: ReadItem): ReadItemResult {
+  read({ bucket, key, maxValueBytes, pages: request }: ReadItem, probe: PageProbe): ReadItemResult {
     const source = this.#source;
     const ref = fromKeyId(bucket, key);
     const snapshot = this.snapshot(ref, maxValueBytes);
     const pages: ReadItemResult['pages'][number][] = [];
     if (snapshot.tree === null || request?.revision !== snapshot.revision)
       return { snapshot, pages };
-    const { wanted, subtreeBytes } = request;
+    const { wanted, subtreeBytes, isLookup } = request;
     const tree = { bucket, id: snapshot.tree.id };
-    const stack: PageVersion[] = wanted.toReversed();
+    const stack: (PageVersion | PageRef)[] = wanted.toReversed();
     const minFreeBytes = Math.max(0, this.#freeBytes - (subtreeBytes ?? Infinity));
     for (let next = stack.pop(); next && this.#freeBytes > minFreeBytes; next = stack.pop()) {
-      // A wrong reference from another node must not quarantine this replica.
-      const page = source.findPage(tree, next);
-      if (page === null) continue;
+      // Reading ahead for a lookup is worth a little CPU, but not a disk read.
+      const page = isLookup && next !== wanted[0] ? source.tryPage(tree, next) : probe(tree, next);
+      if (page === undefined) break;
+      // The page is cold, or another node has sent a wrong reference, which must not quarantine this
+      // replica. Its size is counted, so that no more is loaded than the reply can hold.
+      if (page === null) {
+        this.#freeBytes -= 'bytes' in next ? next.bytes : source.pageBytes;
+        continue;
+      }
       if (subtreeBytes !== undefined)
         stack.push(
           ...references(page)

@@ -134,11 +134,14 @@ export class Applier {
       isNormal && isSplit(entry.bytes)
         ? observer.beforeSplit(this.#replica.descriptor, entry)
         : undefined;
-    const loading = preparing ?? stateMachine.prefetch(entry);
+    const loading = preparing ?? stateMachine.prefetch(entry, this.#findCommitted);
     if (loading === undefined) return true;
     this.#suspendUntil(loading, () => this.#applySingle(stateMachine, entry), entry);
     return false;
   }
+
+  readonly #findCommitted = (index: LogIndex): CommittedEntry | undefined =>
+    index <= this.#committed ? this.#cache.get(index, null) : undefined;
 
   /** Halts the replica at `entry`, unless the error is node-wide or the replica is unavailable. */
   #onError(entry: CommittedEntry | undefined, error: unknown): void {

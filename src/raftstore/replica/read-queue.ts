@@ -120,7 +120,7 @@ export class ReadQueue {
     const { clock, clusterClock } = this.#context;
     const time = { now: clusterClock.now(), wallOffsetMs: 0, deadline: clock.monotonic() };
     const result = this.#replica.stateMachine?.read(work, time);
-    // Let the load finish in the background, which caches the keys for the caller's retry.
+    // The deadline has passed, so a read of cold data fails without loading it.
     if (result instanceof Promise) result.catch(() => undefined);
     else if (result?.kind === 'completed') return result.result as OperationResults['read-keys'];
     return null;

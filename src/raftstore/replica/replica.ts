@@ -224,7 +224,7 @@ export class Replica implements ReplicaHandle {
   }
 
   /**
-   * Returns this version of a page if it is applied, or if this leader has proposed it and also
+   * Returns this version of a page if it is applied and not cold, or if this leader has proposed it and also
    * granted the locks that `token` identifies.
    *
    * @throws {RkvError} `CORRUPT` if the page is damaged.
@@ -232,7 +232,7 @@ export class Replica implements ReplicaHandle {
   findPage(tree: TreeRef, page: PageVersion, token?: string): Page | null {
     const proposed =
       token === undefined ? null : this.requests.writes?.evaluator.findPage(tree, page, token);
-    return proposed ?? this.#stateMachine?.state.findPage(tree, page) ?? null;
+    return proposed ?? this.#stateMachine?.state.tryPage(tree, page) ?? null;
   }
 
   /** Memory used by the shard's key locks. */

@@ -7,7 +7,8 @@
  * arrival, and their entries are proposed in the next turn.
  *
  * A write moves from `#waiting` to an entry in `#unproposed`, and with that entry to `#inFlight`. If it
- * meets a lock, it is set aside in `#parked`, and later returns to the front of `#waiting`. The queue
+ * meets a lock, it is set aside in `#parked`, and later returns to the front of `#waiting`. The same goes
+ * for `#loading` if its data is cold, or if an earlier write to one of its keys is there. The queue
  * evaluates and proposes in turns (`requestTurn`), between which writes accumulate into larger entries.
  *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
@@ -18,6 +19,7 @@
 import { RkvError } from '../../api/errors.js';
 import { replyBytes } from '../../api/reply.js';
 import { assert } from '../../common/assert.js';
+import { toByteKey } from '../../common/bytes.js';
 import { NameSet } from '../../common/map-key.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
@@ -29,7 +31,12 @@ import {
   type WriteBatch,
 } from '../../kv/entry/types.js';
 import { valueBytes } from '../../kv/entry/value.js';
-import { type Evaluated, Evaluator, type Outcome } from '../../kv/evaluation/evaluator.js';
+import {
+  type Evaluated,
+  type Evaluation,
+  Evaluator,
+  type Outcome,
+} from '../../kv/evaluation/evaluator.js';
 import type { RunContext } from '../../kv/evaluation/shard-source.js';
 import {
   isRequest,
@@ -38,13 +45,16 @@ import {
   type OperationResults,
   type ShardWork,
 } from '../../kv/operation.js';
+import { type KeyId, toKeyId } from '../../kv/participant/intent.js';
 import type { Blocked, QueuedWaiter } from '../../kv/participant/participant.js';
+import { namedKeys } from '../../kv/request.js';
 import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { limitShare } from '../../shard/descriptor.js';
 import type { LogIndex, Term } from '../../shard/ids.js';
 import { pageMemory } from '../../storage/tree/page.js';
+import { KeyOrder } from './key-order.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
 
 /** Offers an entry to Raft. */
@@ -139,6 +149,14 @@ function wantedLocks({ work, blocked }: QueuedWrite, { wants }: Blocked): Blocke
   return { ...wants, keys: [...new NameSet(earlier.keys.concat(wants.keys))] };
 }
 
+/** The keys on which work keeps its order. Operations and purges are correct in any order. */
+function orderedKeys(work: ShardWork): KeyId[] {
+  if (!isRequest(work) || (work.kind === 'command' && work.spec.isBounded)) return [];
+  return Array.from(namedKeys(work), ({ database, key }) =>
+    toKeyId({ database, key: toByteKey(key) }),
+  );
+}
+
 export class WriteQueue {
   readonly stateMachine: StateMachine;
   readonly evaluator: Evaluator;
@@ -151,6 +169,11 @@ export class WriteQueue {
   /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
   readonly #parked: ParkedWrite[] = [];
   #parkedBytes = 0;
+  /** Writes that wait for the disk (true), or only for earlier writes in `#keyOrder` (false). */
+  readonly #loading = new Map<QueuedWrite, boolean>();
+  #loadingBytes = 0;
+  /** Holds a write from its first load until it has been evaluated, parked or rejected. */
+  readonly #keyOrder = new KeyOrder<QueuedWrite>();
   /** Evaluated, but not yet accepted by Raft. */
   readonly #unproposed: WriteEntry[] = [];
   readonly #inFlight: WriteEntry[] = [];
@@ -159,7 +182,6 @@ export class WriteQueue {
   /** Nothing is evaluated until this index is applied. */
   #barrierIndex: LogIndex;
   #pauseCount = 0;
-  #isLoading = false;
   #isEvaluating = false;
   /** How many of the writes that were queued when the turn began did not fit in its last time slice. */
   #leftInTurn = 0;
@@ -249,7 +271,7 @@ export class WriteQueue {
   lockNow(work: OperationOf<'lock'>): LocalLock | null {
     if (!this.#mayOvertake || this.#isThrottled(work)) return null;
     const request = { work, requestId: null };
-    const evaluation = this.evaluator.evaluate(request, this.time(), this.#parked, false);
+    const evaluation = this.evaluator.evaluate(request, this.time(), this.#parked);
     if (evaluation.kind !== 'completed') return null;
     const lastEntry = this.#unproposed.at(-1) ?? this.#inFlight.at(-1);
     const lastWriteAt = Math.max(
@@ -320,18 +342,12 @@ export class WriteQueue {
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
       if (pending.blocked === undefined && newWritesLeft-- === 0) return;
       if (isTurn && this.#isHeadThrottled) return;
-      const { blocked } = pending;
-      const evaluation =
-        blocked !== undefined && this.evaluator.isStillBlocked(blocked)
-          ? blocked
-          : this.evaluator.evaluate(pending, time, this.#parked);
-      if (evaluation.kind === 'loading') {
-        this.#awaitLoad(pending, evaluation.loaded);
-        return;
-      }
+      const evaluation = this.#evaluateWrite(pending, time);
       this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
+      if (evaluation.kind !== 'loading') this.#leaveKeyOrder(pending);
       if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
       else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
+      else if (evaluation.kind === 'loading') this.#startLoad(pending, evaluation.load);
       else pending.done(evaluation);
       if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
       if (!this.#canEvaluate) return;
@@ -342,6 +358,15 @@ export class WriteQueue {
         return;
       }
     }
+  }
+
+  #evaluateWrite(pending: QueuedWrite, time: RunContext): Evaluation {
+    const { work, blocked } = pending;
+    if (blocked !== undefined && this.evaluator.isStillBlocked(blocked)) return blocked;
+    const order = this.#keyOrder;
+    if (!order.isEmpty && !order.has(pending) && order.hasAny(orderedKeys(work)))
+      return { kind: 'loading', load: () => this.evaluator.loadAhead(work, time) };
+    return this.evaluator.evaluate(pending, time, this.#parked);
   }
 
   /**
@@ -397,8 +422,10 @@ export class WriteQueue {
     const unproposed = [
       ...this.#unproposed.splice(0).flatMap(({ requests }) => requests),
       ...this.#parked.splice(0).map(({ pending }) => pending),
+      ...this.#loading.keys(),
       ...this.#waiting.splice(0),
     ];
+    this.#loading.clear();
     for (const { awaitedRequests } of this.#inFlight)
       this.#context.scheduler.writeBatcher.onEnded(awaitedRequests);
     const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
@@ -429,7 +456,9 @@ export class WriteQueue {
       this.#replica.wake();
     }
     this.#returnBlockedByLongCommands(now);
-    this.#rejectWaiting(({ deadline, blocked }) => blocked !== undefined && deadline <= now, {
+    const hasWaited = (write: QueuedWrite): boolean =>
+      write.blocked !== undefined || this.#loading.has(write);
+    this.#rejectWaiting((write) => write.deadline <= now && hasWaited(write), {
       kind: 'refused',
       code: 'TIMEOUT',
     });
@@ -478,7 +507,7 @@ export class WriteQueue {
 
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
-    if (detached || this.#isLoading) return false;
+    if (detached) return false;
     if (this.#proposedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
       return false;
     if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
@@ -487,18 +516,20 @@ export class WriteQueue {
 
   /** Whether an operation may skip the queue. It must not overtake a write that was just unparked. */
   get #mayOvertake(): boolean {
-    if (this.#isEvaluating || this.evaluator.isSuspended) return false;
+    if (this.#isEvaluating) return false;
     const { trusted } = this.#context.clusterClock;
     return trusted && this.#canEvaluate && this.#waiting[0]?.blocked === undefined;
   }
 
-  /** Parked writes get half of the queue's capacity, which leaves room for lock releases. */
+  /** Parked and loading writes each get half of the queue's capacity, which leaves room for lock releases. */
+  #isHalfFull(count: number, bytes: number): boolean {
+    return (
+      2 * count >= this.#context.limits.maxWaitingRequests || 2 * bytes >= this.#maxWaitingBytes
+    );
+  }
+
   #park(pending: QueuedWrite, blocked: Blocked, now: EpochMs): void {
-    const { maxWaitingRequests } = this.#context.limits;
-    if (
-      2 * this.#parked.length >= maxWaitingRequests ||
-      2 * this.#parkedBytes >= this.#maxWaitingBytes
-    ) {
+    if (this.#isHalfFull(this.#parked.length, this.#parkedBytes)) {
       pending.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
@@ -520,9 +551,7 @@ export class WriteQueue {
     const writes = this.#parked
       .splice(0)
       .map(({ pending, ...blocked }) => ({ ...pending, blocked }));
-    // A write that is being loaded stays first, or it would have to load its keys again.
-    const loading = this.#waiting.splice(0, this.evaluator.isSuspended ? 1 : 0);
-    this.#waiting = loading.concat(writes, this.#waiting);
+    this.#waiting = [...writes, ...this.#waiting];
     this.#waitingBytes += this.#parkedBytes;
     this.#parkedBytes = 0;
   }
@@ -577,29 +606,58 @@ export class WriteQueue {
     this.#proposedBytes += memoryBytes;
   }
 
-  /** Pauses all evaluation until the write's keys are loaded, which keeps writes in arrival order. */
-  #awaitLoad(pending: PendingWrite, loaded: Promise<void>): void {
-    this.#isLoading = true;
-    const resume = (): void => {
-      this.#isLoading = false;
-      if (!this.#isClosed) this.#replica.wake();
-    };
-    loaded.then(resume, (error: unknown) => {
-      if (error instanceof RkvError && error.kind === 'refused') {
-        this.#rejectWaiting((other) => other === pending, { kind: 'refused', code: error.code });
-      } else if (!this.#isClosed) this.#replica.fail(error);
-      resume();
-    });
+  /** Sets a write aside while its data is loaded. Writes to other keys overtake it. */
+  #startLoad(pending: QueuedWrite, load: () => Promise<void>): void {
+    const isFirstLoad = isRequest(pending.work) && !this.#keyOrder.has(pending);
+    if (isFirstLoad && this.#isHalfFull(this.#loading.size, this.#loadingBytes)) {
+      pending.done({ kind: 'refused', code: 'OVERLOADED' });
+      return;
+    }
+    if (isFirstLoad) this.#keyOrder.add(pending, orderedKeys(pending.work));
+    this.#loading.set(pending, true);
+    this.#loadingBytes += requestBytes(pending);
+    load().then(
+      () => {
+        // A write that has been answered in the meantime must never run.
+        if (!this.#loading.has(pending)) return;
+        this.#loading.set(pending, false);
+        if (this.#keyOrder.isFirst(pending)) this.#resume(pending);
+      },
+      (error: unknown) => {
+        if (error instanceof RkvError && error.kind === 'refused')
+          this.#rejectWaiting((other) => other === pending, { kind: 'refused', code: error.code });
+        else if (!this.#isClosed) this.#replica.fail(error);
+      },
+    );
   }
 
+  /** Continues the turn in which the write was set aside, or each of its loads would cost a Raft round trip. */
+  #resume(pending: QueuedWrite): void {
+    this.#loading.delete(pending);
+    this.#loadingBytes -= requestBytes(pending);
+    this.#waiting.unshift(pending);
+    this.#waitingBytes += requestBytes(pending);
+    this.#leftInTurn++;
+    this.#replica.wake();
+  }
+
+  #leaveKeyOrder(pending: QueuedWrite): void {
+    if (this.#keyOrder.isEmpty) return;
+    for (const next of this.#keyOrder.delete(pending))
+      if (this.#loading.get(next) === false) this.#resume(next);
+  }
+
+  /** Rejects writes in `#waiting` and `#loading`. */
   #rejectWaiting(shouldReject: (pending: QueuedWrite) => boolean, result: ShardResult): void {
-    const rejected = this.#waiting.filter(shouldReject);
+    const rejected = [...this.#loading.keys(), ...this.#waiting].filter(shouldReject);
     if (rejected.length === 0) return;
-    if (rejected[0] === this.#waiting[0]) this.evaluator.abandonSuspended();
     this.#waiting = this.#waiting.filter((pending) => !shouldReject(pending));
     for (const pending of rejected) {
-      this.#waitingBytes -= requestBytes(pending);
-      pending.done(result);
+      if (this.#loading.delete(pending)) this.#loadingBytes -= requestBytes(pending);
+      else this.#waitingBytes -= requestBytes(pending);
     }
+    // Only now, so that a rejected write cannot be resumed.
+    for (const pending of rejected) this.#leaveKeyOrder(pending);
+    for (const pending of rejected) pending.done(result);
   }
 }

@@ -12,6 +12,9 @@ import {
   type StoreSnapshot,
 } from './ordered-store.js';
 
+/** Naming the encodings spares abstract-level from copying the options. */
+const NO_WAIT = { wait: false, keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
+
 export type Pair = readonly [Uint8Array, Uint8Array];
 
 /**
@@ -19,6 +22,8 @@ export type Pair = readonly [Uint8Array, Uint8Array];
  */
 export interface LevelDatabase {
   getSync(key: Uint8Array): Uint8Array | undefined;
+  /** With this option, the patched binary returns null instead of waiting for the disk. */
+  getSync(key: Uint8Array, options: typeof NO_WAIT): Uint8Array | null | undefined;
   getMany(
     keys: readonly Uint8Array[],
     options?: Pick<LevelIteratorOptions, 'snapshot'> & { readonly implicitSnapshot?: boolean },
@@ -118,8 +123,17 @@ export function wrapLevelDatabase(
       },
     };
   };
+  const getIfCached = (key: Uint8Array): Uint8Array | null | undefined => {
+    try {
+      const value = db.getSync(key, NO_WAIT);
+      return value === null ? undefined : (value ?? null);
+    } catch (error) {
+      return throwReadError('read', error);
+    }
+  };
 
   return {
+    getIfCached: maintenance.tables?.isPatched ? getIfCached : undefined,
     getSync(key) {
       try {
         return db.getSync(key);

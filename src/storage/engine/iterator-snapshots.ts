@@ -35,7 +35,7 @@ export function withIteratorSnapshots(db: LevelDatabase, isPatched: boolean): Le
   const getLatest = (keys: readonly Uint8Array[]) =>
     isPatched ? db.getMany(keys, { implicitSnapshot: false }) : getInSlices(db, keys);
   return {
-    getSync: (key) => db.getSync(key),
+    getSync: db.getSync.bind(db),
     getMany: (keys, { snapshot } = {}) =>
       snapshot === undefined ? getLatest(keys) : (snapshot as IteratorSnapshot).getMany(keys),
     batch: () => db.batch(),

@@ -143,6 +143,7 @@ export async function openLevelStore(
   return {
     ...store,
     getSync: reads.wrapSync(store.getSync),
+    getIfCached: store.getIfCached && reads.wrapSync(store.getIfCached),
     getMany: reads.wrapPool(store.getMany),
   };
 }

@@ -72,6 +72,11 @@ export interface OrderedStore {
   readonly tables?: StoreTables | undefined;
   /** Blocks the event loop, so callers must limit how often they use it. */
   getSync(key: Uint8Array): Uint8Array | undefined;
+  /**
+   * Returns a record, null if there is none, or undefined if finding out would wait for the disk. It
+   * blocks on a file system that cannot tell. Absent if the engine cannot.
+   */
+  readonly getIfCached?: ((key: Uint8Array) => Uint8Array | null | undefined) | undefined;
   /** Not atomic: a concurrent batch may be visible for only some of the keys. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /** Bytes written to SSTables since the store was opened, to about a MiB. Absent without tables. */

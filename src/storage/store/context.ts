@@ -9,6 +9,7 @@ import type { CachedKey } from './overlay/cached-records.js';
 import type { Pacer } from './pacer.js';
 import type { PageStore } from './pages/page-store.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
+import type { PointReader } from './read/point-reader.js';
 import type { ReadValidator } from './read/read-validator.js';
 import type { RecordCache } from './read/record-cache.js';
 import type { ScanLimiter } from './scan/scan-limiter.js';
@@ -32,8 +33,7 @@ export interface StoreContext {
   readonly metaCache: KeyMetaCache;
   readonly records: RecordCache;
   readonly pages: PageStore;
-  /** See `ShardState.syncReadBudgetMs`. */
-  readonly syncReadBudgetMs: number;
+  readonly points: PointReader;
   /** Memory for the clean keys in the shards' key maps. */
   readonly cleanKeyBytes: number;
   readonly pacer: Pacer;

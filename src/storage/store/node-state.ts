@@ -42,6 +42,7 @@ import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flushe
 import { Pacer } from './pacer.js';
 import { PageStore } from './pages/page-store.js';
 import { KeyMetaCache } from './read/key-meta-cache.js';
+import { PointReader } from './read/point-reader.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
@@ -78,7 +79,7 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly pageBytes?: number;
   /** Seed for hashing keys in memory, below 2^53. Random, so that nodes do not share collisions. */
   readonly hashSeed: number;
-  /** Overrides `SLICE_MS.keyReads`. For tests. */
+  /** Overrides `SLICE_MS.pointReads`. For tests. */
   readonly syncReadBudgetMs?: number | undefined;
   /** Records per GC batch. For tests. */
   readonly gcBatchSize?: number;
@@ -145,7 +146,7 @@ export class NodeState {
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
     const { keyCacheBytes = DEFAULT_KEY_CACHE_BYTES } = options;
-    const pages = new PageStore(store.getSync, options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
+    const pages = new PageStore(options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
     this.#writer = new BatchWriter({
       clock,
@@ -177,8 +178,8 @@ export class NodeState {
         options.hashSeed,
       ),
       pageBytes: options.pageBytes ?? DEFAULT_PAGE_BYTES,
-      syncReadBudgetMs: options.syncReadBudgetMs ?? SLICE_MS.keyReads,
       pacer: this.pacer,
+      points: new PointReader(store, clock, options.syncReadBudgetMs ?? SLICE_MS.pointReads),
       scans: new ScanLimiter(clock),
       onDirty: () => this.#flusher.onDirty(),
       onSpansChanged: (shard) => this.#pageGc.loadMarkers(shard),

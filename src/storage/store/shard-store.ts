@@ -5,7 +5,7 @@
  */
 
 import { assert, must } from '../../common/assert.js';
-import type { ByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import type { EpochMs } from '../../common/time.js';
 import type { BucketRange, Descriptor, Span } from '../../shard/descriptor.js';
@@ -20,14 +20,15 @@ import {
 } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { descriptorChecksum } from './encoding/descriptor.js';
-import { pageName, recordKey, type Table } from './encoding/keys.js';
+import { dataKey, pageName, recordKey, type Table } from './encoding/keys.js';
 import { decodeRecord } from './encoding/records.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
 import type { GcMarker } from './overlay/cached-records.js';
 import { KeyOverlay } from './overlay/key-overlay.js';
-import { describeDamage, encodeMarker, type StoredTree } from './pages/page-store.js';
+import { describeDamage, encodeMarker, pageKey, type StoredTree } from './pages/page-store.js';
 import { KeyReader } from './read/key-reader.js';
+import type { ReadRecord } from './read/point-reader.js';
 import { ReadValidator } from './read/read-validator.js';
 import { scanShard } from './scan/key-scan.js';
 import { streamTable } from './scan/table-scan.js';
@@ -40,6 +41,7 @@ import type {
   KeyRecord,
   KeyRef,
   NewKeyRecord,
+  PageAddress,
   PrefetchRequest,
   ScanPage,
   ScanRange,
@@ -82,7 +84,6 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly expiryIndex: ExpiryIndex;
   readonly pageBytes: number;
   readonly clock: Clock;
-  readonly syncReadBudgetMs: number;
   readonly reader = new KeyReader(this);
   readonly readValidator = new ReadValidator();
   /** True if the next flush must include this shard. */
@@ -118,7 +119,6 @@ export class ShardStore implements ShardState, ShardAccess {
     this.expiryIndex = new ExpiryIndex(this);
     this.pageBytes = context.pageBytes;
     this.clock = context.clock;
-    this.syncReadBudgetMs = context.syncReadBudgetMs;
     this.prefixes = prefixesByBucket(this.#current.spans);
     // Tombstones are not persisted, so earlier deletions are unknown after a restart or snapshot.
     if (!unwritten) context.tombstones.forget(descriptor.range, descriptor.revision);
@@ -182,6 +182,14 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.reader.keyRecord(ref);
   }
 
+  tryMeta(ref: KeyRef): Cached<KeyMeta> {
+    return this.reader.tryOpen(ref)?.meta;
+  }
+
+  tryKeyRecord(ref: KeyRef): Cached<KeyRecord> {
+    return this.reader.tryKeyRecord(ref);
+  }
+
   cachedMeta(ref: KeyRef): Cached<KeyMeta> {
     return this.keys.lookup(ref)?.meta;
   }
@@ -192,6 +200,16 @@ export class ShardStore implements ShardState, ShardAccess {
 
   load(requests: readonly PrefetchRequest[]): Promise<void> | undefined {
     return this.reader.load(requests);
+  }
+
+  warmKey({ bucket, database, key }: KeyRef): Promise<void> {
+    return this.context.points.warm([dataKey(this.prefixForBucket(bucket), bucket, database, key)]);
+  }
+
+  warmPages(pages: readonly PageAddress[]): Promise<void> {
+    const keys = pages.map(({ tree, id }) => pageKey(this.#storedTree(tree), id));
+    // Neighboring pages share a block, which one thread then reads for several of them.
+    return this.context.points.warm(keys.sort().map(fromByteKey));
   }
 
   putKey(ref: KeyRef, input: NewKeyRecord, treeMoved = false): KeyMeta {
@@ -216,8 +234,20 @@ export class ShardStore implements ShardState, ShardAccess {
   }
 
   findPage(tree: TreeRef, version: PageVersion): Page | null {
+    return this.#findPage(tree, version, this.context.points.get) ?? null;
+  }
+
+  tryPage(tree: TreeRef, version: PageVersion): Cached<Page> {
+    return this.#findPage(tree, version, this.context.points.tryGet);
+  }
+
+  cachedPage(tree: TreeRef, version: PageVersion): Cached<Page> {
+    return this.#findPage(tree, version, () => undefined);
+  }
+
+  #findPage(tree: TreeRef, version: PageVersion, read: ReadRecord): Cached<Page> {
     try {
-      return this.context.pages.find(this.#storedTree(tree), version);
+      return this.context.pages.find(this.#storedTree(tree), version, read);
     } catch (error) {
       throw toCorruptionError(this, error);
     }

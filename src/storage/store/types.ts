@@ -59,6 +59,12 @@ export interface KeyRef {
   readonly key: ByteKey;
 }
 
+/** A page to load, in whichever version is stored. */
+export interface PageAddress {
+  readonly tree: TreeRef;
+  readonly id: number;
+}
+
 /** A key to load. */
 export interface PrefetchRequest extends KeyRef {
   /** The default, `meta`, is enough to overwrite or delete the key. */
@@ -76,8 +82,6 @@ export interface ShardState {
   /** The leaf size that this node chooses for new trees, in bytes. */
   readonly pageBytes: number;
   readonly clock: Clock;
-  /** How long a command may block on key reads before it should `load` the rest. */
-  readonly syncReadBudgetMs: number;
   /** True once the replica is dropped, abandoned, merged away or replaced by a snapshot. */
   readonly detached: boolean;
   /** Replaces fields of the descriptor; becomes durable with the next flush. */
@@ -107,17 +111,23 @@ export interface ShardState {
   meta(ref: KeyRef): KeyMeta | null;
   /** Like `meta`, with the value. A key that is not in memory is not cached, which suits a GET. */
   keyRecord(ref: KeyRef): KeyRecord | null;
+  /** These two return undefined instead of waiting for the disk. */
+  tryMeta(ref: KeyRef): Cached<KeyMeta>;
+  tryKeyRecord(ref: KeyRef): Cached<KeyRecord>;
   /** These two never read from the store. */
   cachedMeta(ref: KeyRef): Cached<KeyMeta>;
   cachedValue(ref: KeyRef): Uint8Array | undefined;
   /**
-   * Reads keys ahead, in the background if that takes more than a few milliseconds. Only a hint: the
+   * Reads keys ahead, in the thread pool if they are cold or many. Only a hint: the
    * keys may be evicted again.
    *
    * @returns Undefined if loading finished synchronously, otherwise a promise, which rejects with
    *   `CORRUPT` on a checksum mismatch.
    */
   load(requests: readonly PrefetchRequest[]): Promise<void> | undefined;
+  /** These two bring records into the operating system's cache. They never reject. */
+  warmKey(ref: KeyRef): Promise<void>;
+  warmPages(pages: readonly PageAddress[]): Promise<void>;
 
   /**
    * `putKey` and `deleteKey` maintain the digest, counters and expiry index, for which they need the
@@ -138,6 +148,10 @@ export interface ShardState {
   readPage(tree: TreeRef, page: PageVersion): Page;
   /** Like `readPage`, but returns null if the page is missing or has another version. */
   findPage(tree: TreeRef, page: PageVersion): Page | null;
+  /** Like `findPage`, but returns undefined instead of waiting for the disk. */
+  tryPage(tree: TreeRef, page: PageVersion): Cached<Page>;
+  /** Like `tryPage`, but never reads from the store. */
+  cachedPage(tree: TreeRef, page: PageVersion): Cached<Page>;
   /** Applies a change to a tree's pages. Its root must be put in the same log entry. */
   writePages(tree: TreeRef, change: TreeChange): void;
 

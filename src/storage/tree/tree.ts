@@ -23,6 +23,7 @@
 import { assert } from '../../common/assert.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import {
+  CELL_OVERHEAD_BYTES,
   CellCursor,
   inlineCell,
   inlineCellBytes,
@@ -130,6 +131,15 @@ interface OpenPage {
   hintOffset: number;
 }
 
+/** An iteration over the positions `start <= index < end`. */
+interface Scan {
+  readonly start: number;
+  readonly end: number;
+  readonly reverse: boolean;
+  /** The number of elements that have been read. */
+  readCount: number;
+}
+
 /** The state of a tree after some of its edits. */
 interface Checkpoint {
   readonly editCount: number;
@@ -193,6 +203,10 @@ const SEARCHED_SUFFIX_BYTES = 6;
 /** Bounds the memory of a command that reads a whole tree. Changed pages are always kept. */
 const MAX_RETAINED_PAGES = 4096;
 
+/** A scan reads ahead this multiple of what it has read, since its caller may stop at any time. */
+const READ_AHEAD_GROWTH = 8;
+const MAX_READ_AHEAD_BYTES = 256 * 1024;
+
 /** A page below this share of its limit is merged with a sibling if they fit together. */
 const MIN_FILL = 1 / 4;
 
@@ -233,6 +247,8 @@ export class Tree {
   /** The result of the last `#locate`, cached because most writes look their element up first. */
   #lastPosition: Position | null = null;
   #checkpoint: Checkpoint | null = null;
+  /** The latest scan, until a lookup or an edit follows it. */
+  #scan: Scan | null = null;
 
   constructor(root: TreeRoot, readPage: PageReader) {
     this.#base = root;
@@ -255,6 +271,20 @@ export class Tree {
   /** Size of the elements' names and values. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /**
+   * The positions below `root` that a scan is likely to read next, ignoring this tree's edits. Null
+   * unless a scan has read something and continues.
+   */
+  get readAhead(): { root: TreePage; start: number; end: number } | null {
+    if (this.#scan === null || this.#scan.readCount === 0) return null;
+    const { start, end, reverse, readCount } = this.#scan;
+    const elementBytes = CELL_OVERHEAD_BYTES + this.#bytes / this.#count;
+    const maxCount = Math.ceil(MAX_READ_AHEAD_BYTES / elementBytes);
+    const count = Math.min(READ_AHEAD_GROWTH * readCount, maxCount, end - start - readCount);
+    const first = reverse ? end - readCount - count : start + readCount;
+    return { root: this.#base.page, start: first, end: first + count };
   }
 
   /** Returns the value of a name, or null. */
@@ -282,7 +312,7 @@ export class Tree {
 
   /** Iterates over the positions `start <= index < end`. The tree must not change meanwhile. */
   *select(start: number, end: number, reverse = false): Generator<Element, void> {
-    for (const { cell, count } of this.#leaves(start, end, reverse)) {
+    for (const { cell, count, scan } of this.#leaves(start, end, reverse)) {
       const offsets: number[] = [];
       while (offsets.length < count && cell.next()) offsets.push(cell.start);
       for (const offset of reverse ? offsets.reverse() : offsets) {
@@ -290,6 +320,7 @@ export class Tree {
         cell.end = offset;
         cell.next();
         yield { name: this.#name(cell), value: this.#value(cell) };
+        scan.readCount++;
       }
     }
   }
@@ -299,10 +330,12 @@ export class Tree {
    * element by element if the leaf refers to other pages.
    */
   *contents(): Generator<string | Element, void> {
-    for (const { cell } of this.#leaves(0, this.#count, false)) {
+    for (const { cell, scan } of this.#leaves(0, this.#count, false)) {
       const { cells } = cell;
       if (references({ kind: 'leaf', version: 0, cells }).length === 0) yield cells;
-      else while (cell.next()) yield { name: this.#name(cell), value: this.#value(cell) };
+      else
+        for (; cell.next(); scan.readCount++)
+          yield { name: this.#name(cell), value: this.#value(cell) };
     }
   }
 
@@ -343,6 +376,7 @@ export class Tree {
     if (deleteCount === 0 && element === null && cells === '') return;
     assert(index >= 0 && index + deleteCount <= this.#count, 'an edit must lie within the tree');
     this.edits.push(edit);
+    this.#scan = null;
     this.#lastPosition = null;
     const replaced = element === null ? 0 : Math.min(deleteCount, 1);
     if (deleteCount > replaced) this.#deleteRange(index + replaced, deleteCount - replaced);
@@ -474,6 +508,7 @@ export class Tree {
   /** Finds a name. The scan of its leaf starts at the hint, unless that is already past the name. */
   #locate(name: ByteKey): Position {
     if (this.#lastPosition?.name === name) return this.#lastPosition;
+    this.#scan = null;
     const leaf = this.#seek(null, name);
     const cell = new CellCursor(leaf.cells, leaf.hintOffset);
     const usesHint = leaf.hintIndex > 0 && cell.next() && cell.compareName(name) <= 0;
@@ -600,12 +635,15 @@ export class Tree {
    */
   *#leaves(rangeStart: number, rangeEnd: number, reverse: boolean) {
     let [start, end] = [Math.max(rangeStart, 0), Math.min(rangeEnd, this.#count)];
+    const scan: Scan = { start, end, reverse, readCount: 0 };
     while (start < end) {
+      scan.readCount = scan.end - scan.start - (end - start);
+      this.#scan = scan;
       const leaf = this.#seek(reverse ? end - 1 : start, null);
       const index = Math.max(start, leaf.rank);
       const count = Math.min(end, leaf.rank + leaf.count) - index;
       assert(count > 0, 'the counts of a tree must add up');
-      yield { cell: cursorBefore(leaf, index - leaf.rank), index, count };
+      yield { cell: cursorBefore(leaf, index - leaf.rank), index, count, scan };
       if (reverse) end -= count;
       else start += count;
     }

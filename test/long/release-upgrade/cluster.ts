@@ -142,7 +142,7 @@ export class MixedCluster {
       RKV_DIGEST_EVERY_MS: '2000',
       RKV_HOLD_CLUSTER_VERSION: `${build === 'held'}`,
       // Avoids the wrapper process, so that SIGKILL reaches the node itself.
-      UV_THREADPOOL_SIZE: '8',
+      UV_THREADPOOL_SIZE: '16',
     };
     const args = ['serve', '--data-dir', this.dataDir(id), ...membership, ...(flags?.(id) ?? [])];
     const child = sandbox.start(args, { env, program: this.#program(build) });

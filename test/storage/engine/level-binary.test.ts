@@ -214,6 +214,19 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     await iterator.close();
   });
 
+  it('tells a cold record from a missing one, and never returns an older value for it', async () => {
+    await writeTable('old');
+    await writeTable('new', KEYS.slice(0, 50));
+    await reopen();
+    // This opens only the older table.
+    await store.getMany([KEYS[50]!]);
+    expect(store.getIfCached!(KEYS[49]!)).toBeUndefined();
+    await store.getMany(KEYS);
+    expect(String(store.getIfCached!(KEYS[49]!))).toBe(valueFor(KEYS[49]!));
+    expect(store.getIfCached!(Buffer.from('k1049x'))).toBeNull();
+    expect(store.tables?.damage()).toBeNull();
+  });
+
   it('stays writable and keeps reporting the damage if compactions are off', async () => {
     await writeTable('old');
     const table = await writeTable('new');

@@ -279,6 +279,7 @@ export class ReaderTracker {
   constructor(store: OrderedStore, onIdle: () => void) {
     this.store = {
       getSync: (key) => store.getSync(key),
+      getIfCached: store.getIfCached?.bind(store),
       tables: store.tables,
       tableBytesWritten: store.tableBytesWritten,
       getMany: (keys) => store.getMany(keys),

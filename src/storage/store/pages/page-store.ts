@@ -28,7 +28,8 @@ import {
 import type { TreeChange } from '../../tree/tree.js';
 import { pageKeyPrefix, pageName } from '../encoding/keys.js';
 import { decodeRecord, fillRecord, recordLength } from '../encoding/records.js';
-import type { TreeRef } from '../types.js';
+import type { ReadRecord } from '../read/point-reader.js';
+import type { Cached, TreeRef } from '../types.js';
 
 /** A tree on this node. */
 export interface StoredTree extends TreeRef {
@@ -94,7 +95,6 @@ export const describeDamage = ({ bucket }: TreeRef, { id }: Pick<PageVersion, 'i
   `page ${id} of a tree in bucket ${bucket} is damaged, missing or stale`;
 
 export class PageStore {
-  readonly #getSync: (key: Uint8Array) => Uint8Array | undefined;
   #maxBytes: number;
   /** The trees that have pages in memory, by key prefix. */
   readonly #trees = new Map<ByteKey, OpenTree>();
@@ -112,8 +112,7 @@ export class PageStore {
   /** Lookups since the start. */
   readonly lookups = { hits: 0, misses: 0 };
 
-  constructor(getSync: (key: Uint8Array) => Uint8Array | undefined, cacheBytes: number) {
-    this.#getSync = getSync;
+  constructor(cacheBytes: number) {
     this.#maxBytes = cacheBytes;
   }
 
@@ -128,20 +127,20 @@ export class PageStore {
   }
 
   /**
-   * Returns a page, or null unless this version of it is here. Blocks on a cache miss.
+   * Returns a page, or null unless this version of it is here.
    *
+   * @param read - Called on a cache miss. If it returns undefined, so does this method.
    * @throws If the stored page is unreadable or fails its checksum.
    */
-  find(stored: StoredTree, { id, version }: PageVersion): Page | null {
+  find(stored: StoredTree, { id, version }: PageVersion, read: ReadRecord): Cached<Page> {
     const tree = this.#open(stored);
     const slot = tree.slots.get(id);
-    if (slot === undefined) this.lookups.misses++;
-    else {
+    if (slot !== undefined) {
       this.lookups.hits++;
       slot.wasUsed = true;
     }
-    const page = slot === undefined ? this.#read(tree, id) : slot.page;
-    return page?.version === version ? page : null;
+    const page = slot === undefined ? this.#read(tree, id, read) : slot.page;
+    return page === undefined || page?.version === version ? page : null;
   }
 
   /** Applies a change's pages. Its unlinked subtrees are left to `discard`. */
@@ -224,11 +223,14 @@ export class PageStore {
     return this.#lastTree;
   }
 
-  #read(tree: OpenTree, id: number): Page | null {
+  #read(tree: OpenTree, id: number, read: ReadRecord): Cached<Page> {
     const key = fromByteKey(pageName(tree.keyPrefix, id));
-    const stored = this.#getSync(key);
+    const stored = read(key);
+    if (stored === undefined) return undefined;
+    this.lookups.misses++;
+    if (stored === null) return null;
     const page = decodeStoredPage(key, stored);
-    if (stored !== undefined && page === null) throw new Error(describeDamage(tree, { id }));
+    if (page === null) throw new Error(describeDamage(tree, { id }));
     if (isCacheable(page)) {
       const slot = this.#add(tree, id, false);
       this.#setPage(slot, page);

@@ -1,6 +1,6 @@
 /**
- * Reads a replica's key records from the store, and verifies them. A read blocks the event loop, so
- * its result cannot be stale. `load` only spares a later read of many keys from blocking (ADR 8).
+ * Reads a replica's key records from the store, and verifies them. A read is synchronous, so its
+ * result cannot be stale. `load` only spares a later read of many keys from missing (ADR 8).
  */
 
 import { RkvError } from '../../../api/errors.js';
@@ -14,6 +14,7 @@ import { dataKey } from '../encoding/keys.js';
 import { decodeKeyMeta, keyRecordValue, toKeyRecord } from '../encoding/records.js';
 import { CachedKey } from '../overlay/cached-records.js';
 import type { Cached, KeyMeta, KeyRecord, KeyRef, PrefetchRequest } from '../types.js';
+import type { ReadRecord } from './point-reader.js';
 
 /** A value up to this size is kept when its metadata is read, since it is often needed next. */
 const MAX_INCIDENTAL_VALUE_BYTES = 8192;
@@ -34,16 +35,38 @@ export class KeyReader {
 
   /** Returns the key from memory, after reading it from the store if necessary. */
   open(ref: KeyRef): CachedKey {
-    return this.#shard.keys.lookup(ref) ?? this.#cache(ref, this.#read(ref));
+    return this.#open(ref, this.#shard.context.points.get) as CachedKey;
+  }
+
+  /** Like `open`, but returns undefined instead of waiting for the disk. */
+  tryOpen(ref: KeyRef): CachedKey | undefined {
+    return this.#open(ref, this.#shard.context.points.tryGet);
   }
 
   /** See `ShardState.keyRecord`. */
   keyRecord(ref: KeyRef): KeyRecord | null {
+    return this.#keyRecord(ref, this.#shard.context.points.get) ?? null;
+  }
+
+  /** See `ShardState.tryKeyRecord`. */
+  tryKeyRecord(ref: KeyRef): Cached<KeyRecord> {
+    return this.#keyRecord(ref, this.#shard.context.points.tryGet);
+  }
+
+  #open(ref: KeyRef, read: ReadRecord): CachedKey | undefined {
+    const cachedKey = this.#shard.keys.lookup(ref);
+    if (cachedKey !== undefined) return cachedKey;
+    const stored = this.#read(ref, read);
+    return stored === undefined ? undefined : this.#cache(ref, stored);
+  }
+
+  #keyRecord(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
     const { keys, counters } = this.#shard;
     const cachedKey = keys.peek(ref);
     const cached = cachedKey?.keyRecord();
     if (cached !== undefined) return cached;
-    const stored = this.#read(ref);
+    const stored = this.#read(ref, read);
+    if (stored === undefined) return undefined;
     const isCleared =
       !cachedKey && stored && counters.isCleared(ref.bucket, ref.database, stored.revision);
     const record = isCleared ? null : stored;
@@ -53,20 +76,18 @@ export class KeyReader {
     return record;
   }
 
-  /**
-   * See `ShardState.load`. With ten million keys and a cold page cache, an MGET that only blocks stalls
-   * the event loop for 193 ms per 500 keys, and a background load for 18 ms.
-   */
+  /** See `ShardState.load`. */
   load(requests: readonly PrefetchRequest[]): Promise<void> | undefined {
     const { keys, context } = this.#shard;
-    const budgetMs = Math.min(context.syncReadBudgetMs, SLICE_MS.storeReads);
+    const budgetMs = Math.min(context.points.budgetMs, SLICE_MS.storeReads);
     let slice: TimeSlice | undefined;
     try {
       for (const [i, request] of requests.entries()) {
         if (!this.#needsRead(request)) continue;
         slice ??= new TimeSlice(context.clock, budgetMs);
-        if (slice.isSpent) return keys.keepDuring(this.#loadInBackground(requests.slice(i)));
-        this.#cache(request, this.#read(request));
+        const stored = slice.isSpent ? undefined : this.#read(request, context.points.tryGet);
+        if (stored === undefined) return keys.keepDuring(this.#loadInBackground(requests.slice(i)));
+        this.#cache(request, stored);
       }
       return undefined;
     } catch (error) {
@@ -118,7 +139,7 @@ export class KeyReader {
     }
     const values = await (reads.length === 0
       ? yieldToEventLoop(context.clock).then(() => [])
-      : context.store.getMany(reads.map(({ key }) => key))
+      : context.points.getMany(reads.map(({ key }) => key))
     ).catch((error: unknown) => {
       throw toCorruptionError(this.#shard, error);
     });
@@ -141,15 +162,16 @@ export class KeyReader {
   }
 
   /** Returns the stored record, even if FLUSHDB has removed the key. */
-  #read(ref: KeyRef): KeyRecord | null {
-    const { store, records } = this.#shard.context;
+  #read(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
+    const { records } = this.#shard.context;
     const key = this.#storeKey(ref);
     const cached = records.get(key);
     if (cached !== undefined) return this.#decode(ref, key, cached);
     try {
-      const stored = store.getSync(key);
+      const stored = read(key);
+      if (stored === undefined || stored === null) return stored;
       const record = this.#decode(ref, key, stored);
-      if (stored !== undefined) records.set(key, stored);
+      records.set(key, stored);
       return record;
     } catch (error) {
       throw toCorruptionError(this.#shard, error);

@@ -280,6 +280,8 @@ describe('a long load', () => {
   const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
   const request = (key: string): PrefetchRequest => ({ ...refFor(key), need: 'value' });
   const requests = NAMES.map(request);
+  /** A store call reads four keys. */
+  const CALLS = NAMES.length / 4;
 
   /** Opens two shards with cold caches. Every store read runs `duringRead` and a flush. */
   async function openBusyNode(duringRead: (mine: ShardState, other: ShardState) => void) {
@@ -293,7 +295,7 @@ describe('a long load', () => {
     for (const name of NAMES) await put(mine, name, name);
     await state.flush();
     during = async () => {
-      if (++reads > 50) throw new Error('the load does not end');
+      if (++reads > 2 * CALLS) throw new Error('the load does not end');
       duringRead(mine, other);
       await state.flush();
     };
@@ -303,7 +305,7 @@ describe('a long load', () => {
   it('finishes while other shards flush', async () => {
     const { state, mine, reads } = await openBusyNode((_, other) => other.update({}));
     await mine.load(requests);
-    expect(reads()).toBeLessThan(10);
+    expect(reads()).toBe(CALLS);
     await state.close();
   });
 
@@ -313,7 +315,7 @@ describe('a long load', () => {
       if (times++ % 2 === 0) own.update({});
     });
     await mine.load(requests);
-    expect(reads()).toBeLessThan(15);
+    expect(reads()).toBe(CALLS);
     await expect.poll(() => state.stats().recordsInMemory).toBe(0);
     await state.close();
   });

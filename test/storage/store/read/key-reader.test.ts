@@ -1,7 +1,7 @@
 /** Limits on how much a shard loads at once, and keeps. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../../src/common/clock.js';
-import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { PointReader } from '../../../../src/storage/store/read/point-reader.js';
 import type { PrefetchRequest } from '../../../../src/storage/store/types.js';
 import { manualClock } from '../../../support/manual-clock.js';
 import { openShard, put, refFor } from '../helpers.js';
@@ -10,17 +10,6 @@ const SIZE = 1000;
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const requestsFor = (keys: readonly string[], need: 'meta' | 'value'): PrefetchRequest[] =>
   keys.map((key) => ({ ...refFor(key), need }));
-
-/** A store that records the number of keys in each `getMany` call. */
-async function counting() {
-  const store = await openMemoryStore();
-  const slices: number[] = [];
-  const getMany = (keys: readonly Uint8Array[]) => {
-    slices.push(keys.length);
-    return store.getMany(keys);
-  };
-  return { store: { ...store, getMany }, slices };
-}
 
 describe('a load', () => {
   it.each([0, 1000])('caches keys and values, with a budget of %i ms', async (syncReadBudgetMs) => {
@@ -66,15 +55,15 @@ describe('a load', () => {
       [10, [64, 256, 20]],
       [1 << 20, [64, 16, 4]],
     ] as const) {
-      const { store, slices } = await counting();
-      const { state, shard } = await openShard({ store, syncReadBudgetMs: 0, keyCacheBytes: 0 });
+      const { state, shard } = await openShard({ syncReadBudgetMs: 0, keyCacheBytes: 0 });
       const keys = Array.from({ length: size === 10 ? 340 : 84 }, (_, i) => `k${i}`);
       const value = Buffer.alloc(size);
       for (const key of keys) await put(shard, key, value);
       await state.flush();
-      slices.length = 0;
+      const getMany = vi.spyOn(PointReader.prototype, 'getMany');
       await shard.load(requestsFor(keys, 'meta'));
-      expect(slices).toEqual(expected);
+      expect(getMany.mock.calls.map(([slice]) => slice.length)).toEqual(expected);
+      getMany.mockRestore();
       await state.close();
     }
   });
