@@ -18,8 +18,8 @@ export interface Traffic {
 
 /** Loops because a timer can fire up to a millisecond early. */
 async function sleepUntil(time: number): Promise<void> {
-  while (performance.now() < time)
-    await new Promise((resolve) => setTimeout(resolve, time - performance.now()));
+  for (let now = performance.now(); now < time; now = performance.now())
+    await new Promise((resolve) => setTimeout(resolve, time - now));
 }
 
 /**

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, rmSync } from 'node:fs';
+import { closeSync, createReadStream, openSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
@@ -13,6 +13,7 @@ import { freePort, hasExited, killAndWait, waitFor } from '../../lib/process.js'
 import type { Scope } from '../../lib/scope.js';
 import { connectResp } from '../resp-client.js';
 import type { Container } from './container.js';
+import { evictFiles } from './disk.js';
 
 const PORTS = { grpc: 17410, redis: 17411, http: 17412, peer: 17413 };
 const PROBE_TIMEOUT_MS = 5000;
@@ -156,10 +157,9 @@ export class RkvServer implements Server {
 
   /** Starts a backup and discards its output. `finished` rejects if it fails or `scope` closes. */
   async startBackup(scope: Scope): Promise<{ finished: Promise<unknown> }> {
-    const endpoint = this.#address(this.#leader, 'grpc');
-    const finished = execa({
+    const finished = execa(process.execPath, this.#backupArgs('create', '-', '--no-compress'), {
       buffer: { stdout: false },
-    })`${process.execPath} ${this.#cli} backup create - --no-compress --endpoints ${endpoint}`;
+    });
     finished.catch(() => undefined);
     scope.adopt(finished);
     let hasOutput = false;
@@ -170,12 +170,63 @@ export class RkvServer implements Server {
     return { finished };
   }
 
+  #backupArgs(...args: string[]): string[] {
+    return [this.#cli, 'backup', ...args, '--endpoints', this.#address(this.#leader, 'grpc')];
+  }
+
+  /**
+   * Backs up for at most `durationMs`, and replaces the cluster by an empty one. Returns a function
+   * that restores that backup. If the backup was cut short, the restore never ends.
+   */
+  async prepareRestore(scope: Scope, durationMs: number): Promise<() => Promise<unknown>> {
+    const file = join(this.#dir, 'backup');
+    const backup = execa(process.execPath, this.#backupArgs('create', '-', '--no-compress'), {
+      stdout: { file },
+      buffer: { stdout: false },
+      timeout: durationMs,
+      reject: false,
+    });
+    scope.adopt(backup);
+    const { failed, timedOut, stderr } = await backup;
+    assert(timedOut || !failed, stderr);
+    for (const [i, node] of this.processes.entries()) {
+      await node.kill();
+      rmSync(this.#dataDir(i + 1), { recursive: true });
+    }
+    await this.ensureRunning();
+    return () => {
+      const restore = execa(process.execPath, this.#backupArgs('restore', '-'));
+      scope.adopt(restore);
+      const input = createReadStream(file);
+      scope.defer(() => void input.destroy());
+      input.pipe(restore.stdin, { end: !timedOut });
+      return restore;
+    };
+  }
+
+  /** Restarts nodes without their cached files. Returns the leader's Redis address. */
+  async restart(ids = this.processes.map((_, i) => i + 1)): Promise<string> {
+    await Promise.all(ids.map((id) => this.processes[id - 1]!.stop()));
+    for (const id of ids) await evictFiles(this.#dataDir(id));
+    return this.ensureRunning();
+  }
+
+  /** Restarts a follower. `finished` resolves when it is ready. */
+  async startRestart(scope: Scope): Promise<{ finished: Promise<unknown> }> {
+    const finished = this.restart([this.#pickFollower(await this.#status())]);
+    scope.defer(() => Promise.allSettled([finished]));
+    return { finished };
+  }
+
+  #pickFollower({ nodes }: ClusterStatus): number {
+    return nodes.filter(({ id }) => id !== this.#leader).sort((a, b) => a.leaders - b.leaders)[0]!
+      .id;
+  }
+
   /** Restarts a follower with an empty disk, and waits until it has a new replica to fill. */
   async startRebuild(scope: Scope): Promise<{ finished: Promise<unknown> }> {
     const before = await this.#status();
-    const { id } = before.nodes
-      .filter((node) => node.id !== this.#leader)
-      .sort((a, b) => a.leaders - b.leaders)[0]!;
+    const id = this.#pickFollower(before);
     const newReplicas = ({ shards }: ClusterStatus) =>
       shards.map((shard) => {
         const old = before.shards.find((each) => each.id === shard.id)?.members ?? [];

@@ -1,9 +1,10 @@
 /** The measurements on each kind of data. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { installSubproject } from '../../lib/subproject.js';
-import type { CommandArgs } from '../resp-client.js';
+import { type CommandArgs, connectPool } from '../resp-client.js';
 import type { Sample } from '../scenario.js';
 import { type ClientLayout, runStreams, type Window } from './clients.js';
 import {
@@ -22,10 +23,15 @@ import { RkvServer, type Server, type System } from './servers.js';
 
 const POOL = { connections: 48, callers: 48 };
 const LAYOUTS = Object.entries({ pool: POOL, shared: { connections: 8, callers: 128 } });
+const BULK = { connections: 8, callers: 512 };
 const ONE_CLIENT = { connections: 1, callers: 1 };
 const ARRIVALS_PER_SECOND = 2000;
 const POPULAR_KEYS = 20_000;
 const MAX_CACHING_MS = 20_000;
+const RESTART_MS = 10_000;
+const MIN_RESTORE_MS = 10_000;
+const POLL_MS = 250;
+const POLL_TIMEOUT_MS = 30_000;
 const BATCH_KEYS = 1000;
 const RECORDS_PER_JOB = 10;
 const READ_SCRIPT = `local bytes = 0
@@ -94,11 +100,16 @@ async function cachePopularKeys(target: Target): Promise<number[]> {
   return ids;
 }
 
-async function readHalfCold(target: Target, layout: ClientLayout, popular: readonly number[]) {
+async function readHalfCold(
+  target: Target,
+  layout: ClientLayout,
+  popular: readonly number[],
+  writePercent = 0,
+) {
   const arrivalsPerSecond = ARRIVALS_PER_SECOND / 2;
   const [cached, cold] = await runStreams(target, layout, [
     { arrivalsPerSecond, nextCommand: () => STRINGS.read(popular[randomInt(popular.length)]!) },
-    { arrivalsPerSecond, nextCommand: () => randomCommand(STRINGS, target.records, 0) },
+    { arrivalsPerSecond, nextCommand: () => randomCommand(STRINGS, target.records, writePercent) },
   ]);
   assert(cached && cold);
   return {
@@ -118,30 +129,91 @@ const halfCold = ([name, layout]: [string, ClientLayout]): Workload => ({
   },
 });
 
+/** Adds a job's duration to the metrics of `measure`, whose argument resolves when the job ends. */
+function duringJob(
+  finished: Promise<unknown>,
+  measure: (until: Promise<void>) => Promise<Metrics>,
+) {
+  const startedAt = performance.now();
+  let seconds = Number.NaN;
+  let failure: unknown;
+  const until = finished.then(
+    () => {
+      seconds = (performance.now() - startedAt) / 1000;
+    },
+    (error) => {
+      failure = error;
+    },
+  );
+  return async () => {
+    const metrics = await measure(until);
+    if (failure) throw failure;
+    return { ...metrics, 'finished after s': seconds };
+  };
+}
+
 /** Measures until the job ends or the time is up. */
 const halfColdDuring =
-  (start: 'startBackup' | 'startRebuild'): Workload['prepare'] =>
+  (start: 'startBackup' | 'startRebuild' | 'startRestart', writePercent = 0): Workload['prepare'] =>
   async (target) => {
     assert(target.server instanceof RkvServer);
     const popular = await cachePopularKeys(target);
     const { finished } = await target.server[start](target.scope);
-    const startedAt = performance.now();
-    let seconds = Number.NaN;
-    let failure: unknown;
-    const until = finished.then(
-      () => {
-        seconds = (performance.now() - startedAt) / 1000;
-      },
-      (error) => {
-        failure = error;
-      },
+    return duringJob(finished, (until) =>
+      readHalfCold({ ...target, until }, POOL, popular, writePercent),
     );
-    return async () => {
-      const metrics = await readHalfCold({ ...target, until }, POOL, popular);
-      if (failure) throw failure;
-      return { ...metrics, 'finished after s': seconds };
-    };
   };
+
+/** Follows DBSIZE, which includes expired keys until they are deleted. */
+async function watchKeyCount({ scope, server }: Target) {
+  const [connection] = await connectPool(scope, await server.ensureRunning(), 1, POLL_TIMEOUT_MS);
+  const count = async () => {
+    const reply = await connection!.call('DBSIZE');
+    assert(typeof reply === 'number', String(reply));
+    return reply;
+  };
+  const initial = await count();
+  const startedAt = performance.now();
+  const changePerSecond = async () =>
+    (1000 * Math.abs((await count()) - initial)) / (performance.now() - startedAt);
+  return { initial, count, changePerSecond };
+}
+
+/** Adds keys that all expire at once, after a restart has made them cold. */
+const halfColdDuringExpiry: Workload['prepare'] = async (loaded) => {
+  const { server, records, durationMs } = loaded;
+  assert(server instanceof RkvServer);
+  const expiresAt = Date.now() + durationMs + RESTART_MS + MAX_CACHING_MS;
+  const nextCommand = () => {
+    const [, key, value] = STRINGS.write(randomInt(records));
+    return ['SET', `${key}:expiring`, value!, 'PXAT', expiresAt];
+  };
+  await runStreams(loaded, BULK, [{ nextCommand }]);
+  const target = { ...loaded, address: await server.restart() };
+  const popular = await cachePopularKeys(target);
+  await sleep(Math.max(0, expiresAt - POLL_MS - Date.now()));
+  const keys = await watchKeyCount(target);
+  assert(keys.initial > records, 'The keys expired before the measurement began.');
+  const waitUntilDeleted = async () => {
+    while ((await keys.count()) > records) await sleep(POLL_MS);
+  };
+  return duringJob(waitUntilDeleted(), async (until) => ({
+    ...(await readHalfCold({ ...target, until }, POOL, popular)),
+    'expired keys': keys.initial - records,
+    'keys/s': await keys.changePerSecond(),
+  }));
+};
+
+const restore: Workload['prepare'] = async (target) => {
+  assert(target.server instanceof RkvServer);
+  const durationMs = Math.max(target.durationMs, MIN_RESTORE_MS);
+  const start = await target.server.prepareRestore(target.scope, durationMs);
+  const keys = await watchKeyCount(target);
+  return duringJob(start(), async (until) => {
+    await Promise.race([until, sleep(durationMs, undefined, { ref: false })]);
+    return { 'keys/s': await keys.changePerSecond() };
+  });
+};
 
 const STRING_WORKLOADS: readonly Workload[] = [
   ...LAYOUTS.map(halfCold),
@@ -154,10 +226,17 @@ const STRING_WORKLOADS: readonly Workload[] = [
   ]),
   { name: 'during a backup', runsOn: isRkv, prepare: halfColdDuring('startBackup') },
   {
+    name: 'during a restart',
+    runsOn: ({ nodes }) => nodes > 1,
+    prepare: halfColdDuring('startRestart', 20),
+  },
+  { name: 'during a mass expiry', runsOn: isRkv, prepare: halfColdDuringExpiry },
+  {
     name: 'during a rebuild',
     runsOn: ({ nodes }) => nodes > 1,
     prepare: halfColdDuring('startRebuild'),
   },
+  { name: 'restore', runsOn: isRkv, prepare: restore },
   {
     ...repeated('ample memory', POOL, (records) => randomCommand(STRINGS, records, 20), {
       arrivalsPerSecond: ARRIVALS_PER_SECOND,
