@@ -33,6 +33,8 @@ const FIRST_PAGE_KEYS = 4;
 const EXPIRED_KEY_WEIGHT = 1 / 16;
 /** A page ends after this long. On cold data, looking for a rare prefix in every bucket could time out. */
 const MAX_PAGE_MS = 1000;
+/** After a bucket without the prefix, this many are searched at once, for at most as many keys. */
+const SPARSE_BUCKETS = 64;
 /** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
@@ -62,6 +64,35 @@ async function readPage(
   const options = { ...ALL_KEYS, prefix, cursor: after, limit };
   const range = toScanRange(database, options, { first: bucket, last: bucket }, deadline);
   return range === null ? { items: [], done: true } : state.scan(range);
+}
+
+/**
+ * Returns a function that reads the pages of one walk. If the prefix is rare, it reads many buckets
+ * with one ordered scan, whose seeks run in parallel.
+ */
+function createPageReader(state: ShardState, { database, prefix }: BucketScan, time: ReadTime) {
+  let density: 'unknown' | 'sparse' | 'dense' = prefix.length > 0 ? 'unknown' : 'dense';
+  /** All keys with the prefix, from the current bucket up to bucket `last`. */
+  let ahead: { items: ScanPage['items']; last: number } = { items: [], last: -1 };
+  return async (cursor: ScanPosition, limit: number): Promise<ScanPage> => {
+    const first = cursor.bucket;
+    if (density === 'sparse' && first > ahead.last) {
+      const last = Math.min(first + SPARSE_BUCKETS - 1, state.descriptor.range.last);
+      const options = { ...ALL_KEYS, prefix, cursor: null, limit: SPARSE_BUCKETS };
+      const range = toScanRange(database, options, { first, last }, time.deadline);
+      const page = range && (await state.scan(range));
+      if (page?.done) ahead = { items: page.items, last };
+      else density = 'dense';
+    }
+    if (first <= ahead.last) {
+      const items = ahead.items.filter(({ key }) => keyBucket(key) === first);
+      return { items: items.slice(0, limit), done: items.length <= limit };
+    }
+    const page = await readPage(state, database, cursor, limit, time, prefix);
+    if (density === 'unknown' && cursor.after === null && page.items.length === 0)
+      density = 'sparse';
+    return page;
+  };
 }
 
 /**
@@ -95,7 +126,7 @@ export async function scanBuckets(
   request: BucketScan,
   time: ScanTime,
 ): Promise<ReadResult> {
-  const { database, hash, position, type, prefix, slot } = request;
+  const { database, hash, position, type, slot } = request;
   const count = Math.min(request.count, SCAN_LIMITS.maxKeys);
   if (!owns(state, position.bucket)) return MOVED;
   let cursor: ScanPosition =
@@ -104,6 +135,7 @@ export async function scanBuckets(
   let remaining = count;
   // Each bucket's read has the same limit, so a page stays below twice that.
   let remainingBytes = SCAN_LIMITS.maxBytes;
+  const readNext = createPageReader(state, request, time);
   const slice = new TimeSlice(state.clock, MAX_PAGE_MS);
   while (remaining > 0 && remainingBytes > 0 && cursor.bucket < BUCKETS && !slice.isSpent) {
     const { bucket } = cursor;
@@ -113,7 +145,7 @@ export async function scanBuckets(
       break;
     }
     if (state.mayHaveLiveKeys(bucket, database, time.filter.asOf)) {
-      const page = await readPage(state, database, cursor, remaining, time, prefix);
+      const page = await readNext(cursor, remaining);
       const expired = page.items.filter(({ meta }) => time.filter.omits(meta.expiresAt)).length;
       remaining -= page.items.length - expired + Math.ceil(expired * EXPIRED_KEY_WEIGHT);
       for (const { key, meta } of page.items) {

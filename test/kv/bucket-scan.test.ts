@@ -326,7 +326,7 @@ it('ends a page early if a slow disk has no keys with the prefix', async () => {
   for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
   const scan = shard.scan.bind(shard);
   vi.spyOn(shard, 'scan').mockImplementation((range) => {
-    clock.advance(100);
+    clock.advance(500);
     return scan(range);
   });
   const request = { ...parseWalk([position(0), bytes('PREFIX'), bytes('x')]), database: 0 };
@@ -334,5 +334,30 @@ it('ends a page early if a slow disk has no keys with the prefix', async () => {
   const result = await scanBuckets(shard, request, toScanTime(shard, time));
   expect(result).toEqual({ kind: 'reply', reply: [expect.any(Uint8Array), [], 0] });
   expect(clock.monotonic()).toBe(1000);
+  await state.close();
+});
+
+it.each([0, 5, 100])('finds a rare prefix with %i more keys in one bucket', async (tagged) => {
+  const { state } = await openState();
+  const shard = state.create(descriptorAt(state.allocatePrefix()));
+  const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => prefix + i);
+  const wanted = [...names('x', 10), ...names('x{a}', tagged)].sort();
+  wanted.sort((a, b) => refFor(a).bucket - refFor(b).bucket);
+  for (const name of [...names('k', 500), ...wanted]) await put(shard, name, 'v');
+  await state.flush();
+  const scan = vi.spyOn(shard, 'scan');
+  const time = { now: at(0), wallOffsetMs: 0, logTimeSynced: true, deadline: undefined };
+  const found: string[] = [];
+  for (let from: Uint8Array | null = position(0); from !== null; ) {
+    const request = { ...parseWalk([from]), prefix: bytes('x'), count: 3, database: 0 };
+    const result = await scanBuckets(shard, request, toScanTime(shard, time));
+    if (result.kind !== 'reply') throw new Error('no page');
+    const [next, keys] = replyOf(result) as WalkReply;
+    expect(keys.length).toBeLessThanOrEqual(3);
+    found.push(...texts(keys));
+    from = next;
+  }
+  expect(found).toEqual(wanted);
+  if (tagged === 0) expect(scan.mock.calls.length).toBeLessThan(20);
   await state.close();
 });
