@@ -155,6 +155,8 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     await writeTable(null);
     const tablesAfterScan = async () => {
       for await (const page of readPages(store, ALL, 1)) expect.fail(`found ${page[0]?.[0]}`);
+      // Tables that were replaced during the scan are deleted only by the next compaction request.
+      await store.compact({ gte: ALL.lt, lt: ALL.lt });
       return listTables();
     };
     await expect.poll(tablesAfterScan, { interval: 1 }).toEqual([]);
