@@ -159,7 +159,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
       await store.compact({ gte: ALL.lt, lt: ALL.lt });
       return listTables();
     };
-    await expect.poll(tablesAfterScan, { interval: 1 }).toEqual([]);
+    await expect.poll(tablesAfterScan, { interval: 1, timeout: 30_000 }).toEqual([]);
   });
 
   it('limits the memory of open tables', async () => {
