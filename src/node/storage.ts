@@ -82,7 +82,7 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
     await closeAll(log, state, store).catch(() => undefined);
     throw thrown;
   }
-  // Delete data that no descriptor references, in the background.
+  // Delete data that no descriptor references and load the key filter, both in the background.
   state.sweep().catch(hooks.onFatal);
   return {
     log,

@@ -39,6 +39,7 @@ export interface LevelIteratorOptions {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
   readonly reverse: boolean;
+  readonly values?: boolean;
   readonly highWaterMarkBytes: number;
 }
 
@@ -104,6 +105,7 @@ export function wrapLevelDatabase(
       gte: range.gte,
       lt: range.lt,
       reverse: range.reverse === true,
+      values: range.keysOnly !== true,
       highWaterMarkBytes: range.readAheadBytes ?? READ_AHEAD_BYTES,
       snapshot,
     });
@@ -118,7 +120,7 @@ export function wrapLevelDatabase(
       seek: (key) => iterator.seek(key),
       close() {
         for (const [key, value] of lastPage)
-          maintenance.onGarbage?.(key.length + value.length + PAIR_OVERHEAD_BYTES);
+          maintenance.onGarbage?.(key.length + (value?.length ?? 0) + PAIR_OVERHEAD_BYTES);
         return iterator.close();
       },
     };

@@ -9,6 +9,8 @@ export interface StoreRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
   readonly reverse?: boolean;
+  /** Lets the engine omit the values, which the caller must then not access. */
+  readonly keysOnly?: boolean;
   /** `next` returns early once it has read this many bytes. Raise it for bulk reads. */
   readonly readAheadBytes?: number;
 }

@@ -10,6 +10,7 @@ import { getUint56, putUint56 } from '../../common/integers.js';
 import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
 import { NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
+import type { KeyFilter } from './read/key-filter.js';
 import type { RecordCache } from './read/record-cache.js';
 
 /** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
@@ -41,6 +42,8 @@ export interface BatchWriterOptions {
   readonly store: OrderedStore;
   readonly numbers: BatchHistory;
   readonly prefixes: PrefixCounter;
+  /** Updated with each key before the key is written. */
+  readonly keyFilter: KeyFilter;
   /** Updated after a batch is written. Until then, its keys and values must not be modified. */
   readonly records: RecordCache;
   readonly clock: Clock;
@@ -120,9 +123,9 @@ export class BatchWriter {
 
   async #run(fill: Fill, sync: boolean): Promise<void> {
     if (this.#failure) throw this.#failure.error;
-    const { store, prefixes } = this.#options;
+    const { store, keyFilter, prefixes } = this.#options;
     const batch = store.batch();
-    const tracked = new TrackedBatch(batch);
+    const tracked = new TrackedBatch(batch, keyFilter);
     try {
       await fill(tracked);
     } catch (error) {
@@ -221,13 +224,16 @@ class TrackedBatch implements BatchBuilder {
   /** The changes to table `keys`, in order. A null value is a deletion. */
   readonly keyRecords: { readonly key: Uint8Array; readonly value: Uint8Array | null }[] = [];
   readonly #batch: BatchBuilder;
+  readonly #keyFilter: KeyFilter;
 
-  constructor(batch: BatchBuilder) {
+  constructor(batch: BatchBuilder, keyFilter: KeyFilter) {
     this.#batch = batch;
+    this.#keyFilter = keyFilter;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.bytes += key.length + value.length;
+    this.#keyFilter.add(key);
     if (tableOfKey(key) === TABLE_CODES.keys) this.keyRecords.push({ key, value });
     this.#batch.put(key, value);
   }

@@ -8,6 +8,7 @@ import type { BucketCounters } from './counters.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { Pacer } from './pacer.js';
 import type { PageStore } from './pages/page-store.js';
+import type { KeyFilter } from './read/key-filter.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { PointReader } from './read/point-reader.js';
 import type { ReadValidator } from './read/read-validator.js';
@@ -31,6 +32,8 @@ export interface StoreContext {
   readonly hooks: NodeStateHooks;
   /** Metadata of clean keys that have been evicted from their shard's key map. */
   readonly metaCache: KeyMetaCache;
+  /** Avoids store reads for most absent keys. */
+  readonly keyFilter: KeyFilter;
   readonly records: RecordCache;
   readonly pages: PageStore;
   readonly points: PointReader;

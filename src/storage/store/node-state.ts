@@ -41,7 +41,7 @@ import {
 import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
 import { Pacer } from './pacer.js';
 import { PageStore } from './pages/page-store.js';
-import { KeyMetaCache } from './read/key-meta-cache.js';
+import { createKeyCaches, MAX_LOADED_STORE_BYTES } from './read/key-filter.js';
 import { PointReader } from './read/point-reader.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
@@ -59,7 +59,6 @@ import { spansOverlap } from './spans.js';
 import { Tombstones } from './tombstones.js';
 import type { NodeStateHooks, ShardState } from './types.js';
 
-const DEFAULT_KEY_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_TOMBSTONE_BYTES = 1024 * 1024;
 
@@ -67,7 +66,7 @@ export interface NodeStateOptions extends FlusherOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
-  /** Size of the key metadata cache. Default: 16 MiB. */
+  /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
   readonly keyCacheBytes?: number;
   /** The largest size of the cache of key records. Default: none. */
   readonly recordCacheBytes?: number;
@@ -131,6 +130,7 @@ export class NodeState {
   readonly #expectedChildren = new Set<GroupId>();
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
+  #filterLoads = 0;
   #scrubPosition: number;
   /** Resolves once the changes held by `holdWrites` are committed or discarded. */
   #hold: Promise<void> | null = null;
@@ -145,13 +145,14 @@ export class NodeState {
     this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
-    const { keyCacheBytes = DEFAULT_KEY_CACHE_BYTES } = options;
+    const caches = createKeyCaches(options, opened.nextPrefix);
     const pages = new PageStore(options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     const records = new RecordCache(options.recordCacheBytes ?? 0, options.hashSeed);
     this.#writer = new BatchWriter({
       clock,
       records,
       store,
+      keyFilter: caches.keyFilter,
       numbers: opened.numbers,
       prefixes: this.#prefixes,
       onFatal: hooks.onFatal,
@@ -169,8 +170,7 @@ export class NodeState {
       clock,
       hooks,
       overlay,
-      metaCache: new KeyMetaCache(keyCacheBytes, options.hashSeed),
-      cleanKeyBytes: Math.min(keyCacheBytes, DEFAULT_KEY_CACHE_BYTES) / 16,
+      ...caches,
       records,
       pages,
       tombstones: new Tombstones(
@@ -344,6 +344,8 @@ export class NodeState {
       this.#replicas.incoming.delete(storagePrefix);
       if (previous) this.#tasks.run(() => this.#spanGc.remove(previous.descriptor.spans));
     }
+    // The key filter may have been reset while the snapshot arrived.
+    this.#tasks.run(() => this.#loadKeyFilter(descriptor.spans));
     return shard;
   }
 
@@ -401,18 +403,21 @@ export class NodeState {
   }
 
   /**
-   * Deletes unreferenced spans and reclaims disk space left over from before the restart.
-   * Call once at startup, after installing the pending snapshots recorded in the WAL.
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
+   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
    */
   async sweep(): Promise<void> {
     const end = this.#prefixes.next;
-    try {
-      await this.#spanGc.sweep();
-      this.#reclaimer.scheduleBloatCheck(end);
-    } catch (error) {
-      // As in `BackgroundTasks`, reading a damaged table is not fatal.
-      if (!isStoreCorruption(error)) throw error;
-    }
+    await Promise.all([
+      this.#spanGc
+        .sweep()
+        .then(() => this.#reclaimer.scheduleBloatCheck(end))
+        .catch((error: unknown) => {
+          // As in `BackgroundTasks`, reading a damaged table is not fatal.
+          if (!isStoreCorruption(error)) throw error;
+        }),
+      this.#loadKeyFilter(),
+    ]);
   }
 
   async scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult> {
@@ -515,6 +520,30 @@ export class NodeState {
       this.#replicas.flushedPositions.set(group, position);
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
     this.#reclaimer.maybeCompact();
+    this.#reloadKeyFilterIfStale();
+  }
+
+  #reloadKeyFilterIfStale(): void {
+    let keys = 0;
+    for (const shard of this.#replicas.shards.values()) keys += shard.counts().keys;
+    if (this.#filterLoads === 0 && !this.#tasks.stopped && this.#context.keyFilter.isStale(keys))
+      this.#tasks.run(() => this.#loadKeyFilter(undefined, { reset: true }));
+  }
+
+  /** @param spans - The spans whose keys to add. Default: all live spans. */
+  async #loadKeyFilter(spans?: readonly Span[], { reset = false } = {}): Promise<void> {
+    const { keyFilter, store } = this.#context;
+    if ((store.tables?.diskBytes() ?? 0) > MAX_LOADED_STORE_BYTES) return;
+    this.#filterLoads++;
+    try {
+      // Reset between two batches, or the filter would miss the keys of a batch in progress.
+      if (reset) await this.#writer.write(() => keyFilter.reset(this.#prefixes.next));
+      const stopped = () => this.#tasks.stopped;
+      await keyFilter.load(this.#context, spans ?? this.#replicas.liveSpans, stopped);
+    } finally {
+      this.#filterLoads--;
+    }
+    this.#reloadKeyFilterIfStale();
   }
 
   /** Loads the state needed before the first write, then registers the replica. */

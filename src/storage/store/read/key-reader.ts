@@ -133,6 +133,7 @@ export class KeyReader {
     const reads: { request: PrefetchRequest; key: Buffer }[] = [];
     for (const request of requests) {
       const key = this.#storeKey(request);
+      if (!context.keyFilter.mayContain(key)) continue;
       const cached = context.records.get(key);
       if (cached === undefined) reads.push({ request, key });
       else if (this.#needsRead(request)) this.#cache(request, this.#decode(request, key, cached));
@@ -163,8 +164,9 @@ export class KeyReader {
 
   /** Returns the stored record, even if FLUSHDB has removed the key. */
   #read(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
-    const { records } = this.#shard.context;
+    const { keyFilter, records } = this.#shard.context;
     const key = this.#storeKey(ref);
+    if (!keyFilter.mayContain(key)) return null;
     const cached = records.get(key);
     if (cached !== undefined) return this.#decode(ref, key, cached);
     try {
@@ -185,7 +187,8 @@ export class KeyReader {
   }
 
   #cache(request: PrefetchRequest, stored: KeyRecord | null): CachedKey {
-    const { keys, counters } = this.#shard;
+    const { keys, counters, context } = this.#shard;
+    if (stored === null) context.keyFilter.onMiss();
     const isCleared =
       stored !== null && counters.isCleared(request.bucket, request.database, stored.revision);
     let cachedKey = keys.lookup(request);

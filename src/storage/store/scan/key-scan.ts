@@ -26,6 +26,7 @@ import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../enco
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
 import { type PageView, readElements } from '../pages/page-store.js';
+import { commonIndexedPrefix } from '../read/key-filter.js';
 import { iterateShard, prefixesByBucket } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
@@ -112,14 +113,20 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   }
 }
 
-/** The buckets that may have stored keys in the range, according to the counters. */
+/** The buckets that may have stored keys in the range, according to the counters and the key filter. */
 function candidateBuckets(shard: ShardAccess, range: ScanRange): number[] {
   const { database } = range;
   const { first, last } = range.buckets ?? shard.descriptor.range;
+  const indexedPrefix = commonIndexedPrefix(range.from, range.to);
+  const keyPrefix = indexedPrefix === null ? null : toByteKey(indexedPrefix);
   const buckets: number[] = [];
   for (let bucket = first; bucket <= last; bucket++) {
-    if (shard.prefixForBucket(bucket) !== 0 && shard.counters.keyCount(bucket, database) > 0)
-      buckets.push(bucket);
+    const storagePrefix = shard.prefixForBucket(bucket);
+    if (storagePrefix === 0 || shard.counters.keyCount(bucket, database) === 0) continue;
+    const mayHavePrefix =
+      keyPrefix === null ||
+      shard.context.keyFilter.mayContain(dataKey(storagePrefix, bucket, database, keyPrefix));
+    if (mayHavePrefix) buckets.push(bucket);
   }
   return buckets;
 }

@@ -97,6 +97,14 @@ export function orderedStoreConformance(
       expect(await keys(store.iterate({ ...range, reverse: true }))).toEqual(['a\x80', 'ab', 'a']);
     });
 
+    it('iterates over keys without their values', async () => {
+      await fill(store, { a: '1', c: '2' });
+      const iterator = store.iterate({ ...EVERYTHING, keysOnly: true });
+      const page = await iterator.next(10);
+      expect(page.map(([key]) => Buffer.from(key).toString('latin1'))).toEqual(['a', 'c']);
+      await iterator.close();
+    });
+
     it('seeks repeatedly in both directions', async () => {
       await fill(store, { a: '1', c: '2', e: '3' });
       const first = async (it: StoreIterator) =>

@@ -63,7 +63,7 @@ describe('overlay', () => {
   });
 
   it('evicts cold metadata at the size limit, but never dirty keys', async () => {
-    const { state, shard } = await openShard({ keyCacheBytes: 2500 });
+    const { state, shard } = await openShard({ keyCacheBytes: 4000 });
     for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'v');
     await state.flush();
     await put(shard, 'dirty', 'v');

@@ -166,7 +166,7 @@ describe('cached key metadata', () => {
         return base.getMany(keys);
       },
     };
-    // Restart, so that no key is cached.
+    // Restart, so that the key filter cannot rule out any key.
     const before = await openShard({ store: base });
     for (let i = 0; i < 100; i++) await put(before.shard, `k${i}`, 'v');
     await before.state.close();

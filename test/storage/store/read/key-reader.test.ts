@@ -7,6 +7,7 @@ import { manualClock } from '../../../support/manual-clock.js';
 import { openShard, put, refFor } from '../helpers.js';
 
 const SIZE = 1000;
+const LARGE = Buffer.alloc(SIZE, 'x');
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const requestsFor = (keys: readonly string[], need: 'meta' | 'value'): PrefetchRequest[] =>
   keys.map((key) => ({ ...refFor(key), need }));
@@ -50,6 +51,20 @@ describe('a load', () => {
     await state.close();
   });
 
+  it('yields to the event loop for many keys, even if none is stored', async () => {
+    let turns = 0;
+    const defer = (run: () => void): void => {
+      turns++;
+      systemClock.defer(run);
+    };
+    const clock = { ...systemClock, defer };
+    const { state, shard } = await openShard({ clock, syncReadBudgetMs: 0 });
+    const keys = Array.from({ length: 10_000 }, (_, i) => `k${i}`);
+    await shard.load(requestsFor(keys, 'value'));
+    expect(turns).toBeGreaterThanOrEqual(10);
+    await state.close();
+  });
+
   it('uses smaller slices for large records', async () => {
     for (const [size, expected] of [
       [10, [64, 256, 20]],
@@ -66,5 +81,17 @@ describe('a load', () => {
       getMany.mockRestore();
       await state.close();
     }
+  });
+
+  it('skips store reads for new keys during a background load', async () => {
+    const { state, shard, store } = await openShard({ syncReadBudgetMs: 0 });
+    await put(shard, 'old', LARGE);
+    await state.flush();
+    const getMany = vi.spyOn(store, 'getMany');
+    const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
+    await shard.load(requestsFor(keys, 'value'));
+    expect(getMany.mock.calls.flat(2).length).toBeLessThan(10);
+    expect(shard.cachedValue(refFor('old'))).toEqual(LARGE);
+    await state.close();
   });
 });

@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { del, openShard, put, refFor, scanAll } from '../helpers.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { del, GROUP, openShard, openState, put, refFor, scanAll } from '../helpers.js';
 
 const key = fc.string({
   minLength: 1,
@@ -70,6 +73,47 @@ describe('scan', () => {
     await state.flush();
     expect(await scan).toEqual(sorted(model, false));
     expect((await scanAll(shard)).length).toBe(200);
+    await state.close();
+  });
+
+  it('reads only buckets that contain the prefix, including after a restart and its sweep', async () => {
+    const memory = await openMemoryStore();
+    let reads = 0;
+    const store: OrderedStore = {
+      ...memory,
+      snapshot() {
+        const snapshot = memory.snapshot();
+        return {
+          ...snapshot,
+          iterate(range) {
+            const iterator = snapshot.iterate(range);
+            const next = (count: number) => {
+              reads++;
+              return iterator.next(count);
+            };
+            return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
+          },
+        };
+      },
+    };
+    const opened = await openShard({ store });
+    for (let i = 0; i < 1000; i++) await put(opened.shard, `user:${i % 250}:${i}`, 'v');
+    await opened.state.flush();
+    const countPrefixScanReads = async (shard: ShardState): Promise<number> => {
+      const before = reads;
+      const found = await scanAll(shard, { from: 'user:42:', to: 'user:42;' });
+      expect(found.map(([name]) => name)).toEqual([292, 42, 542, 792].map((i) => `user:42:${i}`));
+      return reads - before;
+    };
+    // At most two reads per bucket: one for its keys and one to find the end.
+    expect(await countPrefixScanReads(opened.shard)).toBeLessThan(12);
+    await opened.state.close();
+
+    const { state } = await openState({ store });
+    const shard = state.shard(GROUP);
+    expect(await countPrefixScanReads(shard)).toBeGreaterThan(100);
+    await state.sweep();
+    expect(await countPrefixScanReads(shard)).toBeLessThan(12);
     await state.close();
   });
 
