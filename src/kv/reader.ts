@@ -116,11 +116,24 @@ export class Reader {
       return this.#attempt(source, time);
     };
     while (result.kind === 'loading') {
-      if (this.#state.clock.monotonic() >= (time.deadline ?? Infinity)) throw TIMED_OUT;
-      await result.load();
+      await this.#loadBefore(time.deadline ?? Infinity, result.load);
       result = await (time.runCommand?.(attempt) ?? attempt());
     }
     return result;
+  }
+
+  /** Rejects with `TIMEOUT` at the monotonic `deadline`, even if the disk never answers. */
+  #loadBefore(deadline: number, load: () => Promise<void>): Promise<void> {
+    const { clock } = this.#state;
+    const leftMs = deadline - clock.monotonic();
+    if (leftMs <= 0) return Promise.reject(TIMED_OUT);
+    const loading = load();
+    if (leftMs === Infinity) return loading;
+    return new Promise((resolve, reject) => {
+      // Node.js keeps one timer list per duration, so whole milliseconds are cheaper.
+      const timer = clock.after(Math.ceil(leftMs), () => reject(TIMED_OUT));
+      void loading.then(resolve, reject).then(() => timer.cancel());
+    });
   }
 
   #readRange(read: RangeRead, time: ScanTime, seed: number): ReadResult | Promise<ReadResult> {
