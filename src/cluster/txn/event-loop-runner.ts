@@ -21,6 +21,7 @@ import {
   INTENT_OVERHEAD_BYTES,
   LONG_LEASE_MS,
   MAX_WHOLE_GROUP_RUNS,
+  SLOW_FETCH_LIMITS,
 } from './limits.js';
 import { type Fetched, RemoteSource } from './remote-source.js';
 import { type Outcome, type Transaction, timedOut } from './transaction.js';
@@ -42,6 +43,9 @@ export class EventLoopRunner {
   /** Null if the attempt takes no locks. */
   readonly #leaseEnd: MonoMs | null;
   #fetchedBytes = 0;
+  #fetchedRecords = 0;
+  /** When the first run ended without all its data, and `#fetchedRecords` by then. */
+  #firstMiss: { readonly at: MonoMs; readonly records: number } | null = null;
   #reservedBytes = 0;
   #listedKeys = 0;
 
@@ -131,10 +135,23 @@ export class EventLoopRunner {
       if (run === null || attempt.failure !== null) return null;
       if (run.kind === 'ran' && this.#fitsInLogEntry(run)) return run;
       // A speculative run counts as over budget too: the real data is unlikely to make it shorter.
-      if (run.kind !== 'incomplete') break;
+      if (run.kind !== 'incomplete' || this.#isFetchingSlowly(runs + 1)) break;
       fetches = source.nextFetches();
     }
     return attempt.fail({ kind: 'over-budget' });
+  }
+
+  /** Call after each incomplete run. See `SLOW_FETCH_LIMITS`. */
+  #isFetchingSlowly(runCount: number): boolean {
+    const now = this.#deps.routing.clock.monotonic();
+    this.#firstMiss ??= { at: now, records: this.#fetchedRecords };
+    // The members of a group may each need little.
+    if (this.#txn.memberIds !== null) return false;
+    return (
+      runCount >= SLOW_FETCH_LIMITS.runs &&
+      now - this.#firstMiss.at >= SLOW_FETCH_LIMITS.ms &&
+      this.#fetchedRecords - this.#firstMiss.records >= SLOW_FETCH_LIMITS.records
+    );
   }
 
   async #commit(execution: Execution | null): Promise<Outcome> {
@@ -151,6 +168,7 @@ export class EventLoopRunner {
   /** Counts an answer against the limits. Returns it, or null if the attempt has failed. */
   #chargeFetched(fetched: Fetched | null): Fetched | null {
     for (const { snapshot, pages } of fetched?.results ?? []) {
+      this.#fetchedRecords += Math.max(pages.length, 1);
       this.#fetchedBytes += snapshot.value?.length ?? 0;
       for (const { encoded } of pages) this.#fetchedBytes += encoded.length;
     }

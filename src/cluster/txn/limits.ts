@@ -58,6 +58,12 @@ export const EVENT_LOOP_LIMITS = {
   /** Runs of the handler. A read that depends on an earlier remote read needs another run. */
   runs: 24,
 } as const;
+/**
+ * A request also becomes long if it still lacks data after reaching all of these, counted from its first
+ * run. Many fetches from slow disks would otherwise outlast its lease and its timeout, although no
+ * shard finds its own part too slow. `records` counts keys and pages.
+ */
+export const SLOW_FETCH_LIMITS = { ms: LEASE_MS / 2, runs: 3, records: 16 } as const;
 /** After this many runs, a group commits the prefix of its members that has all its data. */
 export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
 /** How many of an attempt's first incomplete runs let its time advance. See `AttemptClock.onRerun`. */
