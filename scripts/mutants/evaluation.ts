@@ -8,6 +8,10 @@ const scenario = (test: string): TestDetector => ({
   file: 'test/sim/scenarios/evaluation.test.ts',
   test,
 });
+const coldScenario = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/cold-data.test.ts',
+  test,
+});
 const leaderTest = (test: string): TestDetector => ({
   file: 'test/raftstore/replica/pending-requests.test.ts',
   test,
@@ -15,6 +19,16 @@ const leaderTest = (test: string): TestDetector => ({
 
 /** Violations of the invariants in docs/internals/execution.md. */
 export const EVALUATION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'evaluation: a write overtakes an earlier one that loads',
+    edits: [{ file: WRITE_QUEUE, find: 'order.hasAny(orderedKeys(work))', replace: 'false' }],
+    caughtBy: [coldScenario('keeps the order of writes')],
+  },
+  {
+    name: 'evaluation: a write that was refused during its load still runs',
+    edits: [{ file: WRITE_QUEUE, find: 'if (!this.#loading.has(pending)) return;', replace: '' }],
+    caughtBy: [coldScenario('if reads hang')],
+  },
   {
     name: 'evaluation: a rejected entry is dropped without its successors',
     edits: [

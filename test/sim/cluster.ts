@@ -80,6 +80,7 @@ export class Cluster {
           options: nodeOptions(plan, id),
           gcBatchSize: plan.gcBatchSize,
           syncReadBudgetMs: plan.syncReadBudgetMs,
+          osCache: plan.osCache,
           keyCacheBytes: plan.options.keyCacheBytes,
           cpuMsPerWrite: plan.cpuMsPerWrite,
           onBug: (node, error) => this.fail('no unexpected node exits', describe(node, error)),

@@ -4,6 +4,7 @@
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
 import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
+import type { OsCacheOptions } from './model-store/os-cache.js';
 import { Rng } from './world/rng.js';
 
 /** Where the seeds of each kind start. Transaction and swarm seeds are short. */
@@ -98,6 +99,8 @@ export interface Plan {
   readonly gcBatchSize: number;
   /** From this many keys on, blind writes wait for background reads. */
   readonly syncReadBudgetMs: number;
+  /** Gives the store's reads a latency. By default, every record counts as cached. */
+  readonly osCache?: OsCacheOptions | undefined;
   /** Enables the balancer. Placement and splits then go through the metadata group only. */
   readonly balanced: boolean;
   /** Assigns leaders round-robin instead of together, unless the metadata names one. */
@@ -260,6 +263,15 @@ function swarmPlan(rng: Rng): Plan {
   };
 }
 
+/** Makes most reads wait for the disk: writes are flushed early, and every cache is tiny. */
+function withColdData(plan: Plan, rng: Rng): Plan {
+  return {
+    ...plan,
+    osCache: { records: rng.pick([1, 8, 32]), readMs: rng.pick([0.5, 2, 8]), queueDepth: 8 },
+    options: { ...plan.options, keyCacheBytes: KIB, flushAgeMs: 50 },
+  };
+}
+
 /** A light load and mostly default options, since tiny buffers would cause waits of their own. */
 function latencyPlan(seed: number, rng: Rng): Plan {
   const lastingFault = LASTING_FAULTS.at(
@@ -300,10 +312,11 @@ function latencyPlan(seed: number, rng: Rng): Plan {
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected. Leaders start together in those seeds and in another quarter. Another eighth has
- * tiny limits.
+ * tiny limits. A quarter of the swarm seeds have cold data.
  */
 function shardedPlan(seed: number, rng: Rng): Plan {
-  if (seedKind(seed) === 'swarm') return swarmPlan(rng);
+  if (seedKind(seed) === 'swarm')
+    return seed % 4 === 3 ? withColdData(swarmPlan(rng), new Rng(seed)) : swarmPlan(rng);
   if (seedKind(seed) === 'transactions') return transactionPlan(seed, rng);
   const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
   if (seed % 8 === 4) return { ...plan, limits: tinyLimits(rng, [[1_500, 5_000], [5_000]]) };

@@ -16,6 +16,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../../../src/storage/engine/ordered-store.js';
+import type { OsCache } from './os-cache.js';
 import { type Change, keyToBytes, VersionedMap } from './versioned-map.js';
 
 /** Calls `run` once, at any later time. Batches complete in order regardless. */
@@ -69,6 +70,8 @@ export class ModelDisk {
   misread: ((key: ByteKey, value: Buffer) => Buffer | null) | null = null;
   /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
+  /** Set before `open` to give reads a latency. If null, every record counts as cached. */
+  osCache: OsCache | null = null;
   readonly prng: Prng;
   readonly #later: Scheduler;
   /** Capacity of one LevelDB log. */
@@ -123,6 +126,7 @@ export class ModelDisk {
 
   /** Kills the open handle and loses a random subset of the unsynced batches. */
   cutPower(): void {
+    this.osCache?.clear();
     for (const write of this.#pending) {
       this.#append(write.changes, false);
       this.counts.keptUnacknowledged += 1;
@@ -256,6 +260,7 @@ export class ModelDisk {
     else {
       this.#append(write.changes, write.durability === 'synced');
       store.data.apply(write.changes);
+      if (this.osCache) for (const [key] of write.changes) this.osCache.add(key);
       this.onBatch?.(write.changes);
     }
     write.done(null);
@@ -329,6 +334,7 @@ const READ_AHEAD_BYTES = 16 * 1024;
  */
 export class ModelStore implements OrderedStore {
   readonly data: VersionedMap;
+  readonly getIfCached: OrderedStore['getIfCached'];
   readonly #disk: ModelDisk;
   #state: 'open' | 'closed' | 'dead' = 'open';
   #whenIdle: (() => void) | null = null;
@@ -336,6 +342,16 @@ export class ModelStore implements OrderedStore {
   constructor(disk: ModelDisk, data: VersionedMap) {
     this.#disk = disk;
     this.data = data;
+    const { osCache } = disk;
+    if (osCache === null) return;
+    this.getIfCached = (key) => {
+      const name = toByteKey(key);
+      return this.#exists(name) && !osCache.has(name) ? undefined : (this.getSync(key) ?? null);
+    };
+  }
+
+  #exists(key: ByteKey): boolean {
+    return this.data.get(key, this.data.sequence) !== undefined;
   }
 
   die(): void {
@@ -350,14 +366,25 @@ export class ModelStore implements OrderedStore {
     throw new StoreFailed(operation, cause);
   }
 
-  /** Completes asynchronously, or never if the process has died. */
-  #runAsync<T>(operation: string, work: () => T): Promise<T> {
+  /**
+   * Completes asynchronously, or never if the process has died.
+   *
+   * @param keys - The records whose latency the call pays. `work` may add to them.
+   */
+  #runAsync<T>(operation: string, keys: readonly ByteKey[], work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#disk.later(() => {
         if (this.#state === 'dead') return;
         try {
           this.#assertOpen(operation);
-          resolve(work());
+          const result = work();
+          const { osCache } = this.#disk;
+          if (osCache === null) resolve(result);
+          else
+            osCache.read(
+              keys.filter((key) => this.#exists(key)),
+              () => resolve(result),
+            );
         } catch (error) {
           reject(error);
         }
@@ -376,18 +403,21 @@ export class ModelStore implements OrderedStore {
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.#assertOpen('read');
-    return this.#read(toByteKey(key), this.data.sequence);
+    const name = toByteKey(key);
+    const value = this.#read(name, this.data.sequence);
+    if (value !== undefined) this.#disk.osCache?.readBlocking(name);
+    return value;
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     const names = keys.map(toByteKey);
     if (this.#state !== 'open' || this.#disk.prng.below(2) === 0) {
-      return this.#runAsync('read', () =>
+      return this.#runAsync('read', names, () =>
         names.map((name) => this.#read(name, this.data.sequence)),
       );
     }
     const sequence = this.data.pin();
-    return this.#runAsync('read', () => {
+    return this.#runAsync('read', names, () => {
       const values = names.map((name) => this.#read(name, sequence));
       this.data.unpin(sequence);
       return values;
@@ -447,20 +477,24 @@ export class ModelStore implements OrderedStore {
     let exclusive = false;
     let closed = false;
     return {
-      next: (count) =>
-        this.#runAsync('iterate', () => {
+      next: (count) => {
+        // A sequential read pays only for its first record.
+        const first: ByteKey[] = [];
+        return this.#runAsync('iterate', first, () => {
           const pairs: Pair[] = [];
           let bytes = 0;
           while (pairs.length < count && bytes < pageBytes) {
             const record = this.data.next(bounds, from, exclusive, sequence);
             if (record === null) break;
             [from] = record;
+            if (pairs.length === 0) first.push(from);
             exclusive = true;
             bytes += record[0].length + record[1].length;
             pairs.push([keyToBytes(record[0]), this.#copyOrCorrupt(record[0], record[1])]);
           }
           return pairs;
-        }),
+        });
+      },
       seek(key) {
         from = toByteKey(key);
         exclusive = false;
@@ -480,7 +514,7 @@ export class ModelStore implements OrderedStore {
       iterate: (range) => this.#iterator(range, sequence, false),
       getMany: (keys) => {
         const names = keys.map(toByteKey);
-        return this.#runAsync('read', () => names.map((name) => this.#read(name, sequence)));
+        return this.#runAsync('read', names, () => names.map((name) => this.#read(name, sequence)));
       },
       close: async () => {
         if (!closed) this.data.unpin(sequence);

@@ -21,6 +21,7 @@ import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';
 import { auditRecords, hasDamagedRecord } from '../invariants/clean-stores.js';
 import { createModelDisk, type ModelDisk } from '../model-store/model-disk.js';
+import { OsCache, type OsCacheOptions } from '../model-store/os-cache.js';
 import type { Network } from '../network/network.js';
 import { createPreJoinClient } from '../network/pre-join.js';
 import { SimTransport } from '../network/transport.js';
@@ -40,6 +41,7 @@ export interface SimNodeDeps {
   readonly options: Options;
   readonly gcBatchSize: number;
   readonly syncReadBudgetMs: number;
+  readonly osCache?: OsCacheOptions | undefined;
   readonly keyCacheBytes: number;
   readonly cpuMsPerWrite: number;
   readonly bootstrapNodes: ReadonlyMap<NodeId, string>;
@@ -101,6 +103,7 @@ export class SimNode {
       const process = this.running?.process;
       if (process?.tryEffect()) this.disk.submit(process, 'store', run);
     });
+    if (deps.osCache) this.store.osCache = new OsCache(deps.osCache, () => this.running?.process);
     this.#gcTracker = new GcTracker(deps.coverage, (step) => deps.observer.onGc(this.id, step));
     this.store.onBatch = (changes) => this.#gcTracker.onBatch(changes);
     this.hardwareClock = { rate: 1, wallOffset: 1_800_000_000_000 };
