@@ -128,6 +128,8 @@ export class Attempt {
   failure: Outcome | null = null;
   /** Null for an optimistic read, which takes no locks. See `validate`. */
   readonly lockMode: 'shared' | 'exclusive' | null = null;
+  /** Whether a key query has got its range lock, and has begun to read. */
+  hasStartedQuery = false;
   readonly #deps: AttemptDeps;
   readonly #txn: Transaction;
   readonly #options: AttemptOptions;
@@ -430,6 +432,7 @@ export class Attempt {
       await this.#advanceClock();
     }
     if (this.failure !== null) return null;
+    this.hasStartedQuery = true;
     const { deadline, onListed } = this.#options;
     const filter = new ExpiryFilter(this.#clock.now);
     const result = await runQuery(this.#deps.operations, query, filter, deadline, (keys) => {

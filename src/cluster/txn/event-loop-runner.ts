@@ -96,10 +96,13 @@ export class EventLoopRunner {
     if (outcome.kind === 'committed') return outcome;
     this.#txn.footprint = this.#source.footprint();
     const now = this.#deps.routing.clock.monotonic();
-    const hasLeaseExpired = now >= this.#deadline && now < this.#txn.prepareBy;
     const mayRetry =
       outcome.kind === 'failed' ? outcome.error.retryable : outcome.kind === 'conflict';
-    return hasLeaseExpired && mayRetry ? { kind: 'lease-expired' } : outcome;
+    if (now < this.#deadline || !mayRetry) return outcome;
+    // A query seeks in every bucket, which on cold data can outlast a longer lease too.
+    if (this.#attempt.hasStartedQuery && this.#txn.memberIds === null)
+      return { kind: 'over-budget' };
+    return now < this.#txn.prepareBy ? { kind: 'lease-expired' } : outcome;
   }
 
   /** Runs the handler until it has all its data. Returns null if the attempt has failed. */

@@ -151,6 +151,19 @@ it.for(['eval', 'eval_ro'])('finishes an %s whose fetches are short, but add up'
   await expectReply(scenario.send(request), request);
 });
 
+it.for<[string, number, Command]>([
+  ['KEYS in a script', 4, script("return redis.call('incrby', 'k0', #redis.call('keys', 'k*'))")],
+  [
+    'SCAN in a script',
+    1,
+    command('eval_ro', "return #redis.call('scan', 0, 'count', 999)[2]", '0'),
+  ],
+  ['KEYS in MULTI', 1, buildExec(['keys *k77', 'incr k0'].map(parse))],
+])('finishes %s, although it outlasts the lease', async ([, shards, request]) => {
+  const { scenario, expectReply } = await openCold(shards, [strings(300), 'set warm 0']);
+  await expectReply(scenario.send(request), request);
+});
+
 it('purges the expired fields of a cold hash without blocking', async () => {
   const expire = `hpexpire h 8000 fields 150 ${scattered((i) => `f${i}`)}`;
   const { scenario } = await openCold(1, [hash('h'), expire]);
