@@ -25,6 +25,7 @@ import {
   ShardSource,
 } from './evaluation/shard-source.js';
 import { RESTORING } from './handler/errors.js';
+import { MAX_ABANDONED_LOADS } from './loading/loader.js';
 import {
   bucketRange,
   completed,
@@ -40,6 +41,10 @@ import { SCAN_LIMITS, type ScanTime, scan, toScanRange, toScanTime } from './sca
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
 const TIMED_OUT = new RkvError('TIMEOUT', 'the data could not be read before the deadline');
+const DISK_BEHIND = new RkvError(
+  'OVERLOADED',
+  'the disk is still busy with reads that have timed out',
+);
 
 type RangeRead =
   | CommandRequest
@@ -63,6 +68,7 @@ export class Reader {
   #walks: ResumeCache | undefined;
   #lastPicks: ResumeCache | undefined;
   #requestCount = 0;
+  readonly #abandonedLoads = new Set<Promise<void>>();
 
   constructor(shard: AppliedState) {
     this.#shard = shard;
@@ -127,12 +133,19 @@ export class Reader {
     const { clock } = this.#state;
     const leftMs = deadline - clock.monotonic();
     if (leftMs <= 0) return Promise.reject(TIMED_OUT);
+    if (this.#abandonedLoads.size >= MAX_ABANDONED_LOADS) return Promise.reject(DISK_BEHIND);
     const loading = load();
     if (leftMs === Infinity) return loading;
     return new Promise((resolve, reject) => {
       // Node.js keeps one timer list per duration, so whole milliseconds are cheaper.
-      const timer = clock.after(Math.ceil(leftMs), () => reject(TIMED_OUT));
-      void loading.then(resolve, reject).then(() => timer.cancel());
+      const timer = clock.after(Math.ceil(leftMs), () => {
+        this.#abandonedLoads.add(loading);
+        reject(TIMED_OUT);
+      });
+      void loading.then(resolve, reject).then(() => {
+        timer.cancel();
+        this.#abandonedLoads.delete(loading);
+      });
     });
   }
 

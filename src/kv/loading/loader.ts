@@ -15,6 +15,12 @@ import { visitEdits } from '../../storage/tree/read-ahead.js';
 import type { TreeEdit } from '../../storage/tree/tree.js';
 import { toKeyId } from '../participant/intent.js';
 
+/**
+ * A load cannot be canceled, and holds its request in memory. While this many have outlived their
+ * requests, a shard refuses to load for new ones, or the disk's queue would grow without bound.
+ */
+export const MAX_ABANDONED_LOADS = 1024;
+
 /** Returns a page, or null if it is cold or does not have this version. Never waits for the disk. */
 export type PageProbe = (tree: TreeRef, page: PageVersion) => Page | null;
 

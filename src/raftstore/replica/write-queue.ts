@@ -38,6 +38,7 @@ import {
   type Outcome,
 } from '../../kv/evaluation/evaluator.js';
 import type { RunContext } from '../../kv/evaluation/shard-source.js';
+import { MAX_ABANDONED_LOADS } from '../../kv/loading/loader.js';
 import {
   isRequest,
   isTxnOperation,
@@ -172,6 +173,8 @@ export class WriteQueue {
   /** Writes that wait for the disk (true), or only for earlier writes in `#keyOrder` (false). */
   readonly #loading = new Map<QueuedWrite, boolean>();
   #loadingBytes = 0;
+  /** Writes that have timed out, but whose loads continue. */
+  readonly #abandonedLoads = new Set<QueuedWrite>();
   /** Holds a write from its first load until it has been evaluated, parked or rejected. */
   readonly #keyOrder = new KeyOrder<QueuedWrite>();
   /** Evaluated, but not yet accepted by Raft. */
@@ -456,6 +459,8 @@ export class WriteQueue {
       this.#replica.wake();
     }
     this.#returnBlockedByLongCommands(now);
+    for (const [write, waitsForDisk] of this.#loading)
+      if (waitsForDisk && write.deadline <= now) this.#abandonedLoads.add(write);
     const hasWaited = (write: QueuedWrite): boolean =>
       write.blocked !== undefined || this.#loading.has(write);
     this.#rejectWaiting((write) => write.deadline <= now && hasWaited(write), {
@@ -609,7 +614,9 @@ export class WriteQueue {
   /** Sets a write aside while its data is loaded. Writes to other keys overtake it. */
   #startLoad(pending: QueuedWrite, load: () => Promise<void>): void {
     const isFirstLoad = isRequest(pending.work) && !this.#keyOrder.has(pending);
-    if (isFirstLoad && this.#isHalfFull(this.#loading.size, this.#loadingBytes)) {
+    const isFull = isFirstLoad && this.#isHalfFull(this.#loading.size, this.#loadingBytes);
+    const isNewWork = isFirstLoad || pending.work.kind === 'lock';
+    if (isFull || (isNewWork && this.#abandonedLoads.size >= MAX_ABANDONED_LOADS)) {
       pending.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
@@ -618,12 +625,14 @@ export class WriteQueue {
     this.#loadingBytes += requestBytes(pending);
     load().then(
       () => {
+        this.#abandonedLoads.delete(pending);
         // A write that has been answered in the meantime must never run.
         if (!this.#loading.has(pending)) return;
         this.#loading.set(pending, false);
         if (this.#keyOrder.isFirst(pending)) this.#resume(pending);
       },
       (error: unknown) => {
+        this.#abandonedLoads.delete(pending);
         if (error instanceof RkvError && error.kind === 'refused')
           this.#rejectWaiting((other) => other === pending, { kind: 'refused', code: error.code });
         else if (!this.#isClosed) this.#replica.fail(error);

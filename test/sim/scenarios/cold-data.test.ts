@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Command } from '../../../src/api/request.js';
 import { toByteKey } from '../../../src/common/bytes.js';
+import { MAX_ABANDONED_LOADS } from '../../../src/kv/loading/loader.js';
 import { groupId } from '../../../src/shard/ids.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { createSplitRequest } from '../../../src/shard/split.js';
@@ -300,5 +301,26 @@ describe('while requests load', () => {
     for (const cache of caches(scenario)) cache.resume();
     await scenario.advance(500);
     expect(await scenario.get('k0')).toBe('1');
+  });
+
+  it.for(['get', 'incr'])('does not pile up the loads of each %s that times out', async (name) => {
+    const { scenario } = await openCold(1, [strings(MAX_ABANDONED_LOADS)]);
+    const leader = scenario.leader()!;
+    const cache = leader.store.osCache!;
+    cache.hang();
+    const countNewLoads = async (): Promise<number> => {
+      const before = cache.misses.background;
+      for (const key of keys(MAX_ABANDONED_LOADS / 2).split(' '))
+        scenario.send(command(name, key), leader);
+      await scenario.advance(6000);
+      return cache.misses.background - before;
+    };
+    expect(await countNewLoads()).toBeGreaterThan(0);
+    await countNewLoads();
+    expect(await countNewLoads()).toBe(0);
+    await expectFastBystander(scenario, 0);
+    cache.resume();
+    await scenario.advance(1000);
+    expect(await scenario.execute(command(name, 'k998'))).toBe(name === 'get' ? '999' : '1000');
   });
 });
