@@ -69,13 +69,14 @@ const SCENARIOS = [
   SOAK_SCENARIO,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
   except: { type: 'string' },
   against: { type: 'string' },
   references: { type: 'boolean' },
+  'no-references': { type: 'boolean' },
   chart: { type: 'string' },
   rounds: { type: 'string' },
   repeats: { type: 'string', default: '1' },
@@ -95,8 +96,10 @@ const optionalInteger = (flag: 'rounds' | 'keys' | 'nodes' | 'memory-mib' | 'sec
 const givenRounds = optionalInteger('rounds');
 const roundsOf = ({ defaultRounds = 3 }: Scenario): number =>
   givenRounds ?? (flags.quick ? 1 : defaultRounds);
-const referencesOf = ({ references = [] }: Scenario) =>
-  flags.against !== undefined && flags.chart === undefined && !flags.references ? [] : references;
+const runsReferences =
+  !flags['no-references'] &&
+  (flags.against === undefined || flags.chart !== undefined || flags.references);
+const referencesOf = ({ references = [] }: Scenario) => (runsReferences ? references : []);
 const repeats = parseInteger(USAGE, 'repeats', flags.repeats, 1);
 const cases = new RegExp(flags.cases ?? '');
 const memoryMib = optionalInteger('memory-mib', 356);

@@ -125,8 +125,10 @@ async function* run(context: BenchContext, system: System): AsyncGenerator<Sampl
     const loaded = await ensureLoaded(scope, system, suite, records);
     yield { workload: `${suite.name}, ${DISK_SPACE}`, metrics: diskSpace(loaded, system.nodes) };
     const settings = { system, suite, loaded, records, memoryMib, durationMs: seconds * 1000 };
-    for (const hasAmpleMemory of [false, true]) {
-      const workloads = selected.filter((each) => Boolean(each.hasAmpleMemory) === hasAmpleMemory);
+    const separate = selected.filter((each) => each.hasAmpleMemory || each.needsFreshStart);
+    const together = selected.filter((each) => !separate.includes(each));
+    for (const workloads of [together, ...separate.map((each) => [each])]) {
+      const hasAmpleMemory = workloads.some((each) => each.hasAmpleMemory);
       if (workloads.length === 0) continue;
       yield* await scope.nested((inner) =>
         runSession(inner, { ...settings, workloads, hasAmpleMemory }),

@@ -49,6 +49,8 @@ export interface Workload {
   readonly name: string;
   /** Runs without a container, and with all files cached. */
   readonly hasAmpleMemory?: boolean;
+  /** Gets its own servers, because it cannot start while an earlier case's job is still running. */
+  readonly needsFreshStart?: boolean;
   runsOn?(system: System): boolean;
   /** Does what should not be measured, and returns the measurement. */
   prepare(target: Target): Promise<() => Promise<Metrics>>;
@@ -236,7 +238,7 @@ const STRING_WORKLOADS: readonly Workload[] = [
     runsOn: ({ nodes }) => nodes > 1,
     prepare: halfColdDuring('startRebuild'),
   },
-  { name: 'restore', runsOn: isRkv, prepare: restore },
+  { name: 'restore', needsFreshStart: true, runsOn: isRkv, prepare: restore },
   {
     ...repeated('ample memory', POOL, (records) => randomCommand(STRINGS, records, 20), {
       arrivalsPerSecond: ARRIVALS_PER_SECOND,
