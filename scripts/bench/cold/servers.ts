@@ -92,7 +92,7 @@ export class RkvServer implements Server {
     this.#cli = join(root, 'bin/run.js');
     this.#dir = options.dir;
     const ids = Array.from({ length: nodes }, (_, i) => i + 1);
-    const peers = ids.map((id) => `${id}=${this.#address(id, 'peer')}`);
+    const peers = ids.map((id) => `${id}=${this.address(id, 'peer')}`);
     const listeners = Object.keys(PORTS) as (keyof typeof PORTS)[];
     const memory = options.memoryMib ? `${Math.floor(0.9 * options.memoryMib)}MiB` : 0;
     this.processes = ids.map(
@@ -105,7 +105,7 @@ export class RkvServer implements Server {
           `--bootstrap=${peers.join(',')}`,
           `--data-dir=${this.#dataDir(id)}`,
           `--memory=${memory}`,
-          ...listeners.map((name) => `--listen-${name}=${this.#address(id, name)}`),
+          ...listeners.map((name) => `--listen-${name}=${this.address(id, name)}`),
           '--listen-redis-cluster=off',
           '--listen-sentinel=off',
         ]),
@@ -117,13 +117,13 @@ export class RkvServer implements Server {
   }
 
   /** A data directory records its peers' addresses, so each build has fixed ones on loopback. */
-  #address(node: number, listener: keyof typeof PORTS): string {
+  address(node: number, listener: keyof typeof PORTS): string {
     return `127.${hashOf(this.#cli).subarray(0, 2).join('.')}.${node}:${PORTS[listener]}`;
   }
 
   async #get(node: number, path: string): Promise<string> {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-    const response = await fetch(`http://${this.#address(node, 'http')}${path}`, { signal });
+    const response = await fetch(`http://${this.address(node, 'http')}${path}`, { signal });
     const body = await response.text();
     assert(response.ok, body);
     return body;
@@ -139,7 +139,7 @@ export class RkvServer implements Server {
       await Promise.all(this.processes.map((_, i) => this.#get(i + 1, '/readyz')));
       return (await this.#status()).shards[0]?.leader ?? false;
     });
-    return this.#address(this.#leader, 'redis');
+    return this.address(this.#leader, 'redis');
   }
 
   /** The highest Raft term of each group, among the nodes that respond. */
@@ -171,7 +171,7 @@ export class RkvServer implements Server {
   }
 
   #backupArgs(...args: string[]): string[] {
-    return [this.#cli, 'backup', ...args, '--endpoints', this.#address(this.#leader, 'grpc')];
+    return [this.#cli, 'backup', ...args, '--endpoints', this.address(this.#leader, 'grpc')];
   }
 
   /**
@@ -261,7 +261,16 @@ export const rkvSystem = (root: string, nodes: number): System => ({
   id: `rkv-${basename(root)}-${hashOf(root).toString('hex', 0, 4)}-n${nodes}`,
   nodes,
   partitionOf: (key) => keyBucket(Buffer.from(key)),
-  createServer: async (options) => new RkvServer(options, root, nodes),
+  async createServer(options) {
+    const server = new RkvServer(options, root, nodes);
+    // The addresses are stored with the data, so a second run would measure the first one's servers.
+    const inUse = await fetch(`http://${server.address(1, 'http')}`).then(
+      () => true,
+      () => false,
+    );
+    assert(!inUse, `Another run of this scenario is using ${root}.`);
+    return server;
+  },
 });
 
 export const KVROCKS: System = {
