@@ -170,8 +170,8 @@ export class WriteQueue {
   /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
   readonly #parked: ParkedWrite[] = [];
   #parkedBytes = 0;
-  /** Writes that wait for the disk (true), or only for earlier writes in `#keyOrder` (false). */
-  readonly #loading = new Map<QueuedWrite, boolean>();
+  /** What each write waits for. Once it has loaded, that is an earlier write in `#keyOrder`. */
+  readonly #loading = new Map<QueuedWrite, 'disk' | 'earlier-write'>();
   #loadingBytes = 0;
   /** Writes that have timed out, but whose loads continue. */
   readonly #abandonedLoads = new Set<QueuedWrite>();
@@ -459,8 +459,8 @@ export class WriteQueue {
       this.#replica.wake();
     }
     this.#returnBlockedByLongCommands(now);
-    for (const [write, waitsForDisk] of this.#loading)
-      if (waitsForDisk && write.deadline <= now) this.#abandonedLoads.add(write);
+    for (const [write, waitsFor] of this.#loading)
+      if (waitsFor === 'disk' && write.deadline <= now) this.#abandonedLoads.add(write);
     const hasWaited = (write: QueuedWrite): boolean =>
       write.blocked !== undefined || this.#loading.has(write);
     this.#rejectWaiting((write) => write.deadline <= now && hasWaited(write), {
@@ -621,14 +621,14 @@ export class WriteQueue {
       return;
     }
     if (isFirstLoad) this.#keyOrder.add(pending, orderedKeys(pending.work));
-    this.#loading.set(pending, true);
+    this.#loading.set(pending, 'disk');
     this.#loadingBytes += requestBytes(pending);
     load().then(
       () => {
         this.#abandonedLoads.delete(pending);
         // A write that has been answered in the meantime must never run.
         if (!this.#loading.has(pending)) return;
-        this.#loading.set(pending, false);
+        this.#loading.set(pending, 'earlier-write');
         if (this.#keyOrder.isFirst(pending)) this.#resume(pending);
       },
       (error: unknown) => {
@@ -653,7 +653,7 @@ export class WriteQueue {
   #leaveKeyOrder(pending: QueuedWrite): void {
     if (this.#keyOrder.isEmpty) return;
     for (const next of this.#keyOrder.delete(pending))
-      if (this.#loading.get(next) === false) this.#resume(next);
+      if (this.#loading.get(next) === 'earlier-write') this.#resume(next);
   }
 
   /** Rejects writes in `#waiting` and `#loading`. */

@@ -128,6 +128,7 @@ export function wrapLevelDatabase(
   const getIfCached = (key: Uint8Array): Uint8Array | null | undefined => {
     try {
       const value = db.getSync(key, NO_WAIT);
+      // abstract-level reserves undefined for a missing record, whereas rkv uses it for an unknown one.
       return value === null ? undefined : (value ?? null);
     } catch (error) {
       return throwReadError('read', error);
