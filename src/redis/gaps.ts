@@ -10,8 +10,9 @@
 import { RkvError } from '../api/errors.js';
 import { isErrorReply } from '../api/reply.js';
 import type { RoutedResponse } from '../cluster/router/types.js';
+import { slotToBucket } from '../shard/slot.js';
 import type { Lane, PendingCommand } from './lane.js';
-import { isPerBucket } from './ordering.js';
+import { isPerSlot } from './ordering.js';
 
 export const SKIPPED = new RkvError(
   'NOT_READY',
@@ -57,8 +58,8 @@ export class Gaps {
   refuses({ ordering }: PendingCommand): boolean {
     const failed = this.#failed;
     if (failed.size === 0) return false;
-    if (!isPerBucket(ordering) || failed.has(null)) return true;
-    return ordering.some((bucket) => failed.has(bucket));
+    if (!isPerSlot(ordering) || failed.has(null)) return true;
+    return ordering.some((slot) => failed.has(slotToBucket(slot)));
   }
 
   /** Call between pipelines. Forgets the failures that the client has been told about. */

@@ -13,8 +13,10 @@ import {
   MAX_GROUP_MEMBERS,
   type Request,
 } from '../kv/request.js';
+import type { Slot } from '../shard/ids.js';
+import { slotToBucket } from '../shard/slot.js';
 import type { QueuedCommand } from './client.js';
-import { isPerBucket, type Ordering } from './ordering.js';
+import { isPerSlot, type Ordering } from './ordering.js';
 import { type RegisteredCommand, register } from './registry.js';
 import type { TrackedCommand } from './tracker.js';
 
@@ -82,7 +84,7 @@ export class PendingCommand {
   get bucket(): number | null {
     if (this.lane !== null) return this.lane.bucket;
     const { ordering } = this;
-    return isPerBucket(ordering) && ordering.length === 1 ? (ordering[0] as number) : null;
+    return isPerSlot(ordering) && ordering.length === 1 ? slotToBucket(ordering[0] as Slot) : null;
   }
 
   /** A command that may be refused stays out of groups, which can only be refused as a whole. */
@@ -109,7 +111,7 @@ export class PendingCommand {
 }
 
 export class Lane {
-  /** Null for the sequential and the multi-bucket lane. */
+  /** Null for the sequential and the multi-slot lane. */
   readonly bucket: number | null;
   /** The unfinished commands, including those in flight, linked by `nextInLane`. */
   head: PendingCommand | null = null;

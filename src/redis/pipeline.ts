@@ -457,7 +457,7 @@ export class Pipeline implements Requester {
       for (const reply of response) this.#completeFirst(lane, reply);
     }
     if (this.#gaps.isInLane(lane)) {
-      this.#lanes.markDependents(lane);
+      this.#lanes.markDependents(lane, group);
       while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
     }
     if (lane.head !== null) this.#readyLanes.push(lane);

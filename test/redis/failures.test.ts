@@ -50,13 +50,14 @@ async function run(
   }
 }
 
-/** `#` becomes a unique value. `lane` is set if the cluster port orders the step only within its bucket. */
-const STEPS: readonly { commands: string; lane?: string }[] = [
+/** `#` becomes a unique value. `keys` is set if the cluster port orders the step only within their slots. */
+const STEPS: readonly { commands: string; keys?: readonly string[] }[] = [
   ...['a', 'b', 'f'].flatMap((key) => [
-    { commands: `APPEND ${key} #`, lane: key },
-    { commands: `GET ${key}`, lane: key },
+    { commands: `APPEND ${key} #`, keys: [key] },
+    { commands: `GET ${key}`, keys: [key] },
   ]),
-  { commands: 'MSET a # b #' },
+  { commands: 'MSET a # b #', keys: ['a', 'b'] },
+  { commands: 'MGET b f', keys: ['b', 'f'] },
   { commands: 'PUBLISH c #' },
   { commands: 'MULTI,SET b #,EXEC' },
   { commands: 'MULTI,PING,SET f #,EXEC' },
@@ -87,7 +88,11 @@ describe.each(['address', 'clusterAddress'] as const)('on the port at %s', (port
           const own = replies.splice(0, step.commands.split(',').length).map(String);
           const error = own.find((reply) => reply.startsWith('-'));
           const followsFailure = failed.some(
-            ({ lane }) => port === 'address' || !lane || !step.lane || lane === step.lane,
+            ({ keys }) =>
+              port === 'address' ||
+              !keys ||
+              !step.keys ||
+              step.keys.some((key) => keys.includes(key)),
           );
           if (followsFailure || error) expect(own.at(-1)).toMatch(/^-/);
           if (failed.length === 0) expect(error ?? '').not.toContain('not run');

@@ -314,6 +314,9 @@ describe('after a failure', () => {
 });
 
 describe('on the cluster port', () => {
+  /** In the bucket of `b`, but in another slot. */
+  const NEAR_B = 'k166';
+
   it('different buckets run concurrently, and each in order', async () => {
     const { fake, client } = await open('manual', {}, 'clusterAddress');
     const replies = client.pipeline(split('SET b 1', 'GET f', 'INCR b', 'MGET {b}1 b', 'MGET f b'));
@@ -323,6 +326,23 @@ describe('on the cluster port', () => {
     await serve(fake, 'set incr mget');
     await serve(fake, 'mget');
     expect(await replies).toEqual(['+OK', null, 2, [null, '2'], [null, '2']]);
+  });
+
+  it('a multi-key command is not ordered with other slots of its buckets', async () => {
+    const { fake, client } = await open('manual', {}, 'clusterAddress');
+    client.send(`INCR ${NEAR_B}\r\nMGET b f\r\nDECR ${NEAR_B}\r\nGET b\r\n`);
+    await until(() => fake.router.held.length > 0);
+    expect(inFlight(fake)).toEqual(['incr decr', 'mget get']);
+  });
+
+  it('a failure stops a multi-key command that waits behind it in the bucket', async () => {
+    const { fake, client } = await open('manual', {}, 'clusterAddress');
+    client.send(`INCR ${NEAR_B}\r\n`);
+    await until(() => fake.router.held.length > 0);
+    client.send('INCR b\r\nMSET b 1 f 1\r\n');
+    await untilReceived(fake, 'mset');
+    await serve(fake, 'incr', UNKNOWN);
+    expect(await read(client, 3)).toEqual([unknown, skipped, skipped]);
   });
 
   it('commands follow a PUBLISH into its group, and later return to their buckets', async () => {
@@ -369,7 +389,7 @@ describe('with order per slot', () => {
     expect(inFlight(fake)).toEqual(expected);
   }
 
-  it('a multi-key command holds up only the commands on its buckets', async () => {
+  it('a multi-key command holds up only the commands on its slots', async () => {
     const { fake, client } = await openPerSlot();
     const replies = client.pipeline(split('SET a 1', 'MGET a b', 'INCR b', 'DECR f'));
     await expectInFlight(fake, 'set', 'decr');
