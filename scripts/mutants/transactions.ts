@@ -14,6 +14,11 @@ const instantTest = (test: string): TestDetector => ({
   test,
 });
 
+const oneRoundTest = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/one-round-reads.test.ts',
+  test,
+});
+
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
@@ -30,6 +35,55 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [scenario('does not combine an old value')],
+  },
+  {
+    name: 'transactions: a read in one round trusts the revision of a cross-shard commit',
+    edits: [
+      {
+        file: 'src/kv/change-revisions.ts',
+        find: 'extra.keyRevision < revision',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [oneRoundTest('a backdated commit')],
+  },
+  {
+    name: 'transactions: a read in one round overlooks a purge',
+    edits: [
+      {
+        file: 'src/kv/change-revisions.ts',
+        find: 'expiredRevision !== undefined',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [oneRoundTest('expire too early')],
+  },
+  {
+    name: 'transactions: a read in one round overlooks a flush',
+    edits: [{ file: 'src/kv/change-revisions.ts', find: 'clears.length > 0', replace: 'false' }],
+    caughtBy: [oneRoundTest('FLUSHDB')],
+  },
+  {
+    name: 'transactions: a read in one round forgets backdated writes in a merge',
+    edits: [
+      {
+        file: 'src/kv/state-machine.ts',
+        find: 'this.changes = new ChangeRevisions(state.descriptor.revision);',
+        replace: '',
+      },
+    ],
+    caughtBy: [oneRoundTest('a backdated commit')],
+  },
+  {
+    name: 'transactions: a read in one round overlooks an expiry',
+    edits: [
+      {
+        file: 'src/cluster/txn/attempt.ts',
+        find: 'this.#unchanged.firstExpiry > this.#clock.now',
+        replace: 'true',
+      },
+    ],
+    caughtBy: [oneRoundTest('expire too early')],
   },
   {
     name: 'transactions: reads ignore locks',

@@ -7,6 +7,7 @@ import type { Revision } from '../shard/ids.js';
 import type { ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
+import type { ChangeRevisions } from './change-revisions.js';
 import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
 import type { TreeSource } from './handler/source.js';
 import { NONE } from './handler/txn.js';
@@ -40,11 +41,12 @@ export interface AppliedState {
   readonly sessions: Sessions;
   readonly locks: LockTable;
   readonly watches: WatchHistory;
+  readonly changes: ChangeRevisions;
 }
 
 /** Returns the batches with any omitted data, and how many expired keys were removed or replaced. */
 export function applyBatches(
-  { state, sessions, locks, watches }: AppliedState,
+  { state, sessions, locks, watches, changes }: AppliedState,
   logged: readonly WriteBatch[],
 ): { batches: WriteBatch[]; expiredKeys: number } {
   let { revision } = state.descriptor;
@@ -69,6 +71,7 @@ export function applyBatches(
     else if (extra?.keyRevision === batch.revision && batch.revision > revision)
       revision = batch.revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
+    changes.onApplied(batch);
     // A rename makes one write depend on a key that another write of the batch replaces.
     const trees = writes.map((write) => applyTree(state, write));
     for (const [i, write] of writes.entries()) {

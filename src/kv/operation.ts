@@ -26,10 +26,12 @@ export interface BucketItem {
   readonly bucket: number;
 }
 
-/** An item without a key only makes the bucket a participant. */
 /** Adds `isLookup`, and `over-budget` as the answer to a short `lock` or `read-keys` of much cold data. */
 export const COLD_OPERATION_CLUSTER_VERSION = 11;
+/** Adds `reportsChanges` to `read-keys`. */
+export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
 
+/** An item without a key only makes the bucket a participant. */
 export type LockItem = ReadItem | BucketItem;
 
 export interface WeightedItem extends BucketItem {
@@ -125,6 +127,8 @@ export type Operation =
       readonly kind: 'read-keys';
       /** What to do about a key that is locked for writing. */
       readonly onLocked: 'wait' | 'fail';
+      /** Asks for `changes` in the answer. */
+      readonly reportsChanges?: true;
       readonly items: readonly ReadItem[];
     }
   /** RKV.SCAN without waiting for locks, for a transaction that has locked the range. */
@@ -230,6 +234,8 @@ export interface OperationResults {
     readonly revision: Revision;
     /** By item. Empty if the shard has no locks, and has not changed since any item's `readAt`. */
     readonly results: readonly ReadItemResult[];
+    /** The shard's buckets, and a revision of the shard after which none of the keys has changed. */
+    readonly changes?: BucketRange & { readonly changedAt: number };
   } | null;
   /** 1.0.0-rc.2 omits and ignores the expiries of a scan or walk. */
   'scan-keys': readonly [...ScanReply, expiries?: ListedExpiries];

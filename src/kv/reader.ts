@@ -31,6 +31,7 @@ import {
   completed,
   isRequest,
   type OperationOf,
+  type ReadItemResult,
   type ShardWork,
 } from './operation.js';
 import { isEmptyScope } from './participant/lock-scope.js';
@@ -102,9 +103,17 @@ export class Reader {
     );
     if (isUnchanged && this.#shard.locks.isEmpty && !this.#isRestoring(range))
       return completed(read, { logTime, revision, results: [] });
-    const result = source.runOperation(() =>
-      completed(read, { logTime, revision, results: readItems(source, read.items) }),
-    );
+    const result = source.runOperation(() => {
+      const results = readItems(source, read.items);
+      if (!read.reportsChanges) return completed(read, { logTime, revision, results });
+      let changedAt = 0;
+      for (const [i, { bucket }] of read.items.entries()) {
+        const { snapshot } = results[i] as ReadItemResult;
+        changedAt = Math.max(changedAt, this.#shard.changes.changedAt(bucket, snapshot));
+      }
+      const changes = { first: range.first, last: range.last, changedAt };
+      return completed(read, { logTime, revision, results, changes });
+    });
     return result.kind === 'locked' && read.onLocked === 'fail' ? completed(read, null) : result;
   }
 

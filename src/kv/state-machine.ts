@@ -21,6 +21,7 @@ import {
 import { planSplit, type SplitRequest } from '../shard/split.js';
 import type { ShardState } from '../storage/store/types.js';
 import { type AppliedState, applyBatches, countExpiringWrites } from './apply.js';
+import { ChangeRevisions } from './change-revisions.js';
 import { decodeConfig, decodeEntry } from './entry/codec.js';
 import type { EntryPayload, WriteBatch } from './entry/types.js';
 import type { ReadResult, ReadTime } from './evaluation/shard-source.js';
@@ -102,6 +103,7 @@ export class StateMachine implements AppliedState {
   readonly sessions: Sessions;
   locks: LockTable;
   watches: WatchHistory;
+  changes: ChangeRevisions;
   /** The running total of `countExpiringWrites`, by which expiry paces itself. Not replicated. */
   expiringWrites = 0;
   readonly #options: StateMachineOptions;
@@ -117,6 +119,7 @@ export class StateMachine implements AppliedState {
   ) {
     this.watches = watches;
     this.locks = locks;
+    this.changes = new ChangeRevisions(options.state.descriptor.revision);
     this.#options = options;
     this.state = options.state;
     this.sessions = sessions;
@@ -280,6 +283,7 @@ export class StateMachine implements AppliedState {
     sessions.afterMerge(mergeSource.sessions, this.clusterTime);
     this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);
     this.watches = WatchHistory.inherit(state, [this.watches, mergeSource.watches]);
+    this.changes = new ChangeRevisions(state.descriptor.revision);
     return { merge: { request, source } };
   }
 }

@@ -26,6 +26,8 @@ type Item = ItemOperation['items'][number];
 export interface SendOptions<Op extends ItemOperation> {
   readonly deadline: MonoMs;
   readonly read?: ReadMode;
+  /** See `Routed.prefersLeader`. */
+  readonly prefersLeader?: boolean;
   /** Visits the shards one at a time, in bucket order, and stops at the first error. */
   readonly isSequential?: boolean;
   /** Checked between the shards of a sequential operation. */
@@ -157,8 +159,8 @@ export class OperationClient {
       };
       const local = options.tryLocally?.(work) ?? null;
       if (local !== null) return onResult(local);
-      const { deadline, read = LINEARIZABLE } = options;
-      const routed = { work, requestId: null, read, deadline };
+      const { deadline, read = LINEARIZABLE, prefersLeader } = options;
+      const routed = { work, requestId: null, read, prefersLeader, deadline };
       const buckets = work.items.map(({ bucket }) => bucket);
       const onResponse = (response: ShardResponse): void => {
         if (request.mayBeApplied) options.onLostResponse?.();

@@ -50,6 +50,7 @@ import { contains } from '../../shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { AttemptDeps } from '../txn/attempt.js';
 import { Coordinator } from '../txn/coordinator.js';
+import { KnownRevisions } from '../txn/known-revisions.js';
 import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
 import { OperationClient } from './operation-client.js';
@@ -79,7 +80,9 @@ export class ShardRouter implements Router {
   readonly #scheduler: StepRunner;
   readonly #scans: Semaphore;
 
-  constructor(deps: Omit<AttemptDeps, 'operations' | 'resolver'> & { scriptLog: ScriptLog }) {
+  constructor(
+    deps: Omit<AttemptDeps, 'operations' | 'resolver' | 'revisions'> & { scriptLog: ScriptLog },
+  ) {
     const { routing, pubsub, scheduler } = deps;
     this.#context = new RoutingContext(routing);
     this.spans = new SpanSampler((bucket) => routing.route(bucket)?.group);
@@ -90,7 +93,12 @@ export class ShardRouter implements Router {
     this.operations = new OperationClient(this.#context, scheduler);
     this.resolver = new Resolver(routing, this.operations);
     const { operations, resolver } = this;
-    this.#coordinator = new Coordinator({ ...deps, operations, resolver });
+    this.#coordinator = new Coordinator({
+      ...deps,
+      operations,
+      resolver,
+      revisions: new KnownRevisions(),
+    });
   }
 
   execute(original: Routed, done: Done): void {

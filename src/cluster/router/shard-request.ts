@@ -396,15 +396,17 @@ export class ShardRequest {
       others.sort((a, b) => Number(routing.isSlow(a)) - Number(routing.isSlow(b)));
       return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
     }
-    if (this.#skipsSlowReplica) return leader ?? localNode;
+    if (this.#skipsLocalReplica) return leader ?? localNode;
     if (localNode !== null && this.#tries === this.#localTry) return localNode;
     return leader ?? localNode;
   }
 
-  /** A slow node is late to apply the read index, so its replica serves only what the leader refuses. */
-  get #skipsSlowReplica(): boolean {
+  /** If so, the replica serves only what the leader refuses. A slow node is late to apply the read index. */
+  get #skipsLocalReplica(): boolean {
     const { routing } = this.#context;
-    return this.#tries === 1 && routing.isSlow(routing.node);
+    const { prefersLeader, read } = this.#routed;
+    if (this.#tries !== 1) return false;
+    return (prefersLeader === true && read.kind === 'lease') || routing.isSlow(routing.node);
   }
 
   readonly #onResponse = (response: RouteResult): void => {
@@ -523,7 +525,7 @@ export class ShardRequest {
   get #mayReturnToLocalReplica(): boolean {
     const { routing } = this.#context;
     const route = routing.route(this.#bucket);
-    const wasForwarded = this.#tries > this.#localTry || this.#skipsSlowReplica;
+    const wasForwarded = this.#tries > this.#localTry || this.#skipsLocalReplica;
     return (
       this.#access === 'read' && wasForwarded && route !== null && routing.isReadable(route.group)
     );

@@ -62,6 +62,8 @@ export interface Routed<Work extends ShardWork = Request> {
   /** If null, the node allocates an ID so that its own retries are still deduplicated. */
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
+  /** Sends a lease read to the leader even if this node has a follower, which would need a quorum. */
+  readonly prefersLeader?: boolean | undefined;
   /** On the node's monotonic clock. Queueing and rebalancing extend it if `Requester.isPatient` is set. */
   deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */

@@ -35,7 +35,7 @@ import {
 } from '../../kv/growth.js';
 import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Execution } from '../../kv/handler/execute.js';
-import { type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
+import { firstExpiry, type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
 import type {
   FenceRole,
   LockItem,
@@ -46,6 +46,7 @@ import type {
   ReadItem,
   ReadItemResult,
 } from '../../kv/operation.js';
+import { ONE_ROUND_READ_CLUSTER_VERSION } from '../../kv/operation.js';
 import {
   encodeWrites,
   type IntentReply,
@@ -72,6 +73,7 @@ import type { LocalShard, Routing } from '../router/routing-table.js';
 import { BUSY, diskFullError, UNCONFIRMED } from '../router/shard-request.js';
 import { AttemptClock, type RerunReason, type Staging } from './attempt-clock.js';
 import { lockedRange, rangeId, runQuery } from './key-query.js';
+import type { KnownRevisions } from './known-revisions.js';
 import { LOG_TIME_BACKOFF, MAX_RANGES, MAX_TOTAL_RANGES } from './limits.js';
 import type { LongCommands } from './long/long-commands.js';
 import type { Access, Fetch, Fetched, RemoteSource, SourceSettings } from './remote-source.js';
@@ -83,6 +85,7 @@ export interface AttemptDeps {
   readonly longCommands: LongCommands;
   readonly operations: OperationClient;
   readonly resolver: Resolver;
+  readonly revisions: KnownRevisions;
   readonly scheduler: StepRunner;
   readonly runCommand: RunCommand;
   readonly pubsub: Pick<PubSub, 'publish' | 'countReceivers'>;
@@ -158,6 +161,10 @@ export class Attempt {
   /** The revision of the writes: above that of each shard at the time it granted a lock. */
   #revision = 0 as Revision;
   #nextChunkSequence = 0;
+  /** Whether the first keys were acquired by `#readConfirmed`. */
+  #hasConfirmedRead = false;
+  /** The number of keys that had their values when `#readConfirmed` began, and their first expiry. */
+  readonly #unchanged = { keyCount: 0, firstExpiry: Infinity };
 
   constructor(deps: AttemptDeps, txn: Transaction, options: AttemptOptions) {
     this.#deps = deps;
@@ -305,9 +312,15 @@ export class Attempt {
 
   /**
    * Reads the keys of an attempt without locks again. If none has changed, expired or been locked for
-   * writing, they all had these values at one moment between the two reads.
+   * writing, they all had these values at one moment between the two reads. Sends nothing if the
+   * first read has shown that already.
    */
-  validate(source: RemoteSource): Promise<void> {
+  async validate(source: RemoteSource): Promise<void> {
+    const isSnapshot =
+      this.#unchanged.keyCount === source.keyCount &&
+      this.#unchanged.firstExpiry > this.#clock.now &&
+      !source.hasReadTime;
+    if (isSnapshot) return;
     const operation: OperationOf<'read-keys'> = {
       kind: 'read-keys',
       onLocked: 'fail',
@@ -326,7 +339,8 @@ export class Attempt {
         ) && buckets.every((bucket) => answer.logTime < this.#clock.validUntil(bucket, false));
       if (!isValid) this.fail(CONFLICT);
     };
-    return this.#send(operation, check, { read: this.#txn.request.read });
+    const { read } = this.#txn.request;
+    await this.#send(operation, check, { read, prefersLeader: this.#hasConfirmedRead });
   }
 
   /** Releases the locks and drops the chunks of an attempt that has not begun to prepare. */
@@ -565,9 +579,12 @@ export class Attempt {
       await this.#send(lock, (answer, own) => collect(own, this.#onLocked(answer, own, access)), {
         isSequential: lock.waits,
       });
-    } else {
+    } else if (ranges.length > 0) {
       // Validation cannot detect a phantom, so a query needs locks.
-      if (ranges.length > 0) this.fail(CONFLICT);
+      this.fail(CONFLICT);
+    } else if (this.#mayReadInOneRound(keys)) {
+      await this.#readConfirmed(keys, collect);
+    } else {
       const { read } = this.#txn.request;
       const isLocal = this.#txn.mode.kind === 'local-read';
       await this.#send<OperationOf<'read-keys'>>(
@@ -582,6 +599,38 @@ export class Attempt {
       );
     }
     return keys.map((item) => byItem.get(item) as ReadItemResult);
+  }
+
+  /** With a replica of every shard, the first read is free, and the validation is the only round. */
+  #mayReadInOneRound(keys: readonly ReadItem[]): boolean {
+    return (
+      this.#initialKeysAcquiredAt === null &&
+      this.#txn.needsSnapshot &&
+      this.#deps.routing.clusterVersion() >= ONE_ROUND_READ_CLUSTER_VERSION &&
+      keys.some(({ bucket }) => this.#localShard(bucket) === null)
+    );
+  }
+
+  /** Reads with the requested consistency, and notes the keys that have not changed since before. */
+  #readConfirmed(
+    keys: readonly ReadItem[],
+    collect: (items: readonly ReadItem[], results: readonly ReadItemResult[]) => void,
+  ): Promise<void> {
+    this.#hasConfirmedRead = true;
+    const unchanged = this.#unchanged;
+    const areUnchanged = this.#deps.revisions.beginRead(keys);
+    return this.#send<OperationOf<'read-keys'>>(
+      { kind: 'read-keys', onLocked: 'wait', reportsChanges: true, items: keys },
+      (answer, own) => {
+        const results = this.#onRead(answer, own);
+        collect(own, results);
+        if (!areUnchanged(answer, own)) return;
+        unchanged.keyCount += own.length;
+        for (const { snapshot } of results)
+          unchanged.firstExpiry = Math.min(unchanged.firstExpiry, firstExpiry(snapshot));
+      },
+      { read: this.#txn.request.read, prefersLeader: true },
+    );
   }
 
   #lockOperation(

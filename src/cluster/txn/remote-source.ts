@@ -197,6 +197,8 @@ export class RemoteSource implements TxnSource {
   readonly queries: KeyQuery[] = [];
   /** The size of the footprint's keys in an intent. */
   lockedBytes = 0;
+  /** Whether any run has read `now`. */
+  hasReadTime = false;
   readonly #host: SourceHost;
   readonly #keys = new NameMap<RemoteKey>();
   /** In order of first use. */
@@ -233,6 +235,7 @@ export class RemoteSource implements TxnSource {
 
   /** A run that reads the time would behave differently a millisecond later, so this is recorded. */
   get now(): EpochMs {
+    this.hasReadTime = true;
     this.#limitStableUntil(this.#now + 1);
     return this.#now;
   }

@@ -8,6 +8,7 @@ import type { OperationClient } from '../../../src/cluster/router/operation-clie
 import type { LocalShard, Routing } from '../../../src/cluster/router/routing-table.js';
 import type { AttemptDeps } from '../../../src/cluster/txn/attempt.js';
 import { EventLoopRunner } from '../../../src/cluster/txn/event-loop-runner.js';
+import { KnownRevisions } from '../../../src/cluster/txn/known-revisions.js';
 import { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -48,6 +49,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   const findPage: LocalShard['findPage'] | null =
     local && ((tree, page) => local.state.findPage(tree, page));
   const deps: AttemptDeps = {
+    revisions: new KnownRevisions(),
     resolver: null as never,
     pubsub: { publish: async () => 0, countReceivers: async () => [] },
     routing: {
