@@ -9,6 +9,9 @@ export const SIZES: readonly Layout[] = [3, 5, MAX_NODES].map((nodes) => ({
   nodes,
 }));
 
+/** Each node leads one shard, so an MGET needs several nodes. */
+const NINE_SHARDS: Layout = { name: '9 shards', nodes: MAX_NODES, args: ['--shards', '9'] };
+
 /** Stands for a data set that had to be split for its size. */
 const THREE_SHARDS: Layout = { name: '3 shards', nodes: MAX_NODES, args: ['--shards', '3'] };
 
@@ -35,7 +38,7 @@ export const WORKLOADS: readonly Workload[] = CLIENT_KINDS.flatMap((clients) => 
     name: `${clients.name}, ${keys}`,
     clients,
     mix,
-    layouts,
+    layouts: clients.name === 'Slot-aware' ? [...layouts, NINE_SHARDS] : layouts,
   }));
 });
 
