@@ -249,14 +249,14 @@ balanceMs: 5000ms
 # text or null · dynamic · --leader-zone · RKV_LEADER_ZONE
 leaderZone: null
 
-# Split shards larger than this, to keep them quick to move. 0 disables it.
-# a size from 1 MiB to 1024 GiB, or 0 · dynamic · --split-bytes · RKV_SPLIT_BYTES
-splitBytes: 5 GiB
+# Split shards larger than this. auto is 5 GiB, or as much as can still be copied while every node holds all data. 0 disables it.
+# a size from 1 MiB to 1024 GiB, or 0, or auto · dynamic · --split-bytes · RKV_SPLIT_BYTES
+splitBytes: auto
 
-# Split shards that exceed this many commands/s and saturate their leader, unless requests would span shards. 0 disables it.
+# Split shards that exceed this many commands/s and saturate their leader, if other nodes could take the parts and requests would not span them. 0 disables it.
 # an integer from 0 to 1000000000 · dynamic · --split-load · RKV_SPLIT_LOAD
 splitLoad: 100
 
-# Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load. 0 disables it.
+# Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load or splitBytes is auto. 0 disables it.
 # a duration from 500ms to 86400000ms, or 0 · dynamic · --merge-after-ms · RKV_MERGE_AFTER_MS
 mergeAfterMs: 30000ms

@@ -20,6 +20,7 @@ const heartbeatMsFor = (electionMs: number): number =>
  */
 export function deriveLimits(options: OptionValues) {
   const maxAppendBytes = MIB;
+  const movableShardBytes = 5 * GIB;
   return {
     /** The interval of Raft's logical clock. */
     tickMs: TICK_MS,
@@ -36,11 +37,13 @@ export function deriveLimits(options: OptionValues) {
     maxInflightBytes: 8 * maxAppendBytes,
     /** The size of a WAL frame, which bounds how long one shard's writes can delay another's. */
     frameBytes: Math.min(MIB, Math.floor(options.segmentBytes / 4)),
+    /** A shard of this size moves in about five minutes. The lowest limit of `splitBytes: auto`. */
+    movableShardBytes,
     /**
-     * The Raft log that a node retains for lagging followers. Equals the default `splitBytes`, so
-     * that the largest shard is copied unless writes outpace the copy.
+     * The Raft log that a node retains for lagging followers. It outlasts the snapshot of a shard of
+     * the same size, unless writes outpace the copy.
      */
-    snapshotLogBytes: 5 * GIB,
+    snapshotLogBytes: movableShardBytes,
     /**
      * Writes stall when this many bytes of changes accumulate during a flush. Twice the sum of this
      * and a memtable must fit in `LOSS_DETECTION_WINDOW_BYTES`, or a lost batch could go undetected.

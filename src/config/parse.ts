@@ -61,14 +61,15 @@ function parseInteger(spec: IntSpec, raw: OptionValue): number | null {
 /** Returns, for example, 'an integer from 1 to 256' or 'a size from 64 KiB to 1 GiB'. */
 export function describeRange(spec: IntSpec): string {
   const orZero = spec.zeroDisables ? ', or 0' : '';
+  const orAuto = spec.default === 'auto' ? ', or auto' : '';
   switch (spec.unit) {
     case 'bytes':
     case 'bytes/s':
-      return `a size from ${formatByteSize(spec.min)} to ${formatByteSize(spec.max)}${orZero}`;
+      return `a size from ${formatByteSize(spec.min)} to ${formatByteSize(spec.max)}${orZero}${orAuto}`;
     case 'ms':
       return `a duration from ${spec.min}ms to ${spec.max}ms${orZero}`;
     case 'count':
-      return `an integer from ${spec.min} to ${spec.max}${spec.default === 'auto' ? ', or auto' : ''}`;
+      return `an integer from ${spec.min} to ${spec.max}${orAuto}`;
   }
 }
 

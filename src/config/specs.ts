@@ -339,19 +339,24 @@ export const OPTION_SPECS = {
     help: 'Preferred zone (the `zone` label) for shard leaders. Must be the same on all nodes.',
   },
   splitBytes: {
-    ...size(5 * GIB, { min: MIB, max: 1024 * GIB, zeroDisables: true }),
+    type: 'int',
+    unit: 'bytes',
+    default: 'auto',
+    min: MIB,
+    max: 1024 * GIB,
+    zeroDisables: true,
     dynamic: true,
-    help: 'Split shards larger than this, to keep them quick to move. 0 disables it.',
+    help: 'Split shards larger than this. auto is 5 GiB, or as much as can still be copied while every node holds all data. 0 disables it.',
   },
   splitLoad: {
     ...count(100, { min: 0, max: 1_000_000_000 }),
     dynamic: true,
-    help: 'Split shards that exceed this many commands/s and saturate their leader, unless requests would span shards. 0 disables it.',
+    help: 'Split shards that exceed this many commands/s and saturate their leader, if other nodes could take the parts and requests would not span them. 0 disables it.',
   },
   mergeAfterMs: {
     ...duration(30_000, { min: 500, max: 24 * HOUR, zeroDisables: true }),
     dynamic: true,
-    help: 'Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load. 0 disables it.',
+    help: 'Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load or splitBytes is auto. 0 disables it.',
   },
 } as const satisfies Record<string, OptionSpec>;
 

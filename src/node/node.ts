@@ -459,6 +459,7 @@ function localReport(
     groups: groupReports(raftStore, rates),
     load: load(),
     availableBytes: diskSpace.availableBytes(),
+    logFillPerSecond: raftStore.catchUp.logFillPerSecond(),
     ...(tables && {
       tables: {
         isPatched: tables.isPatched,

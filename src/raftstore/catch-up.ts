@@ -18,9 +18,11 @@ const MAX_THROTTLED_SAMPLES = 8;
 /** Bounds both the unused write quota and the wait that one large write causes for later ones. */
 const QUOTA_SECONDS = 0.25;
 /** Retained log may use this share of the free disk space. The WAL can need twice its size. */
-const FREE_DISK_SHARE = 1 / 4;
+export const FREE_DISK_SHARE = 1 / 4;
 /** A follower that is silent for less than this keeps the log that follows its snapshot. */
 const ABSENT_AFTER_MS = 10_000;
+/** The log's growth is averaged over about as long as the snapshot of a large shard takes. */
+const GROWTH_WINDOW_MS = 15 * 60_000;
 
 /** A moving average of a byte rate. */
 class Rate {
@@ -95,6 +97,8 @@ export class CatchUp {
   /** Least recently written first, so that throttled groups take turns. */
   readonly #groups = new Map<Replica, LedGroup>();
   readonly #throttles = new Map<NodeId, Throttle>();
+  /** The log that this node has appended as a leader, decaying exponentially over `GROWTH_WINDOW_MS`. */
+  readonly #recentLog = { bytes: 0, entries: 0 };
   #tickedAt: MonoMs;
   #sampledAt: MonoMs;
 
@@ -128,10 +132,27 @@ export class CatchUp {
       if (isSampleDue) throttle.sample(now - this.#sampledAt, limits.maxInflightBytes);
       throttle.refill(now - this.#tickedAt);
     }
+    const decay = Math.exp((this.#tickedAt - now) / GROWTH_WINDOW_MS);
+    this.#recentLog.bytes *= decay;
+    this.#recentLog.entries *= decay;
     this.#tickedAt = now;
     if (isSampleDue) this.#sampledAt = now;
     this.#updateGroups();
     for (const replica of this.#groups.keys()) if (replica.throttle !== null) replica.wake();
+  }
+
+  /** The fraction of the log that this node may retain which an average second of writes fills. */
+  logFillPerSecond(): number {
+    const { bytes, entries } = this.#recentLog;
+    const allowance = this.#fullAllowance();
+    const fraction = Math.max(bytes / Math.max(1, allowance.bytes), entries / allowance.entries);
+    return fraction / (GROWTH_WINDOW_MS / 1000);
+  }
+
+  #fullAllowance(): Allowance {
+    const { limits, freeDiskBytes } = this.#context;
+    const bytes = Math.min(limits.snapshotLogBytes, FREE_DISK_SHARE * freeDiskBytes());
+    return { bytes, entries: limits.maxHeldEntries };
   }
 
   #ledGroup(replica: Replica): LedGroup {
@@ -141,9 +162,8 @@ export class CatchUp {
   }
 
   #updateGroups(): void {
-    const { limits, wal, freeDiskBytes } = this.#context;
-    const bytes = Math.min(limits.snapshotLogBytes, FREE_DISK_SHARE * freeDiskBytes());
-    const allowance = { bytes, entries: limits.maxHeldEntries };
+    const { limits, wal } = this.#context;
+    const allowance = this.#fullAllowance();
     const lagging: Replica[] = [];
     for (const throttle of this.#throttles.values()) throttle.lagBytes = 0;
     // The log after a snapshot gets its allowance first, or the snapshot would be repeated.
@@ -155,7 +175,11 @@ export class CatchUp {
       const isLeading = replica.isLeader && !replica.stopped;
       led.view = view;
       if (!isLeading || view.lastIndex > previous.lastIndex) this.#groups.delete(replica);
-      if (isLeading) this.#groups.set(replica, led);
+      if (isLeading) {
+        this.#groups.set(replica, led);
+        this.#recentLog.bytes += replica.raft.logBytes(previous.lastIndex, view.lastIndex);
+        this.#recentLog.entries += view.lastIndex - previous.lastIndex;
+      }
       const retainAfter = isLeading
         ? this.#updateFollowers(replica, previous, allowance)
         : view.commit;

@@ -53,8 +53,8 @@ export class RaftStore {
   readonly merges: MergeProposer;
   readonly mergeApplier: MergeApplier;
   readonly snapshots: SnapshotManager;
+  readonly catchUp: CatchUp;
   readonly #promises: VotePromises;
-  readonly #catchUp: CatchUp;
   readonly #context: RaftStoreContext;
   readonly #preferredLeaders: PreferredLeaders;
   readonly #campaigns: EagerCampaigns;
@@ -98,8 +98,8 @@ export class RaftStore {
     this.#context = context;
     this.quarantine = new Quarantine(context);
     this.consistency = new ConsistencyChecker(context, this.quarantine);
-    this.#catchUp = new CatchUp(context);
-    this.snapshots = new SnapshotManager(context, this.quarantine, this.#catchUp);
+    this.catchUp = new CatchUp(context);
+    this.snapshots = new SnapshotManager(context, this.quarantine, this.catchUp);
     this.expiry = new ExpiryScheduler(context);
     this.#preferredLeaders = new PreferredLeaders(context);
     this.#campaigns = new EagerCampaigns(context);
@@ -213,7 +213,7 @@ export class RaftStore {
     this.merges.onTick();
     this.mergeApplier.onTick();
     this.snapshots.onTick();
-    this.#catchUp.onTick(now);
+    this.catchUp.onTick(now);
     this.#promises.prune(this.replicas);
   }
 

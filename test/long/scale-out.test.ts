@@ -74,21 +74,21 @@ it.runIf(canLimitCpu())('grows from three nodes to nine with no failed request',
     await waitFor(goal, () => load.failures.size > 0 || isReached(), PATIENCE);
     expect([...load.failures]).toEqual([]);
   }
-  async function allLead(nodes: number): Promise<boolean> {
+  async function usesNineNodes(): Promise<boolean> {
     const { shards } = await client.admin.status();
     const isSettled = shards.every(({ state }) => state === 'serving');
-    return isSettled && new Set(shards.map(({ leader }) => leader)).size === nodes;
+    const used = new Set(shards.flatMap(({ members }) => members.map(({ node }) => node)));
+    return isSettled && used.size === 9;
   }
 
   await runUntil('the warm-up', () => load.requests() > WARM_UP_REQUESTS);
   for (const { pid } of founders) limitCpu(scope, pid, CORES);
-  await runUntil('three nodes to lead', () => allLead(3));
 
   for (let count = 4; count <= 9; count++) {
     await cluster.rkv('node', 'add');
     limitCpu(scope, (await cluster.pids()).at(-1)!, CORES);
   }
-  await runUntil('nine nodes to lead', () => allLead(9));
+  await runUntil('nine nodes to have replicas', usesNineNodes);
   const before = load.requests();
   await runUntil('requests to the new leaders', () => load.requests() > before + 50_000);
 

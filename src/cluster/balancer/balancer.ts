@@ -17,7 +17,7 @@ import type { MetaCommand } from '../metadata/commands.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import { currentPlacement, replaceNode } from '../metadata/shards.js';
 import { collectReports } from '../status/collect-reports.js';
-import { availableDataBytes, type NodeReport } from '../status/reports.js';
+import { availableDataBytes, incomingSnapshotBytes, type NodeReport } from '../status/reports.js';
 import {
   balancerRequestId,
   type ClusterView,
@@ -25,10 +25,13 @@ import {
   type NodeView,
   type ShardStats,
 } from './cluster-view.js';
-import { LEADER_REASONS, LeaderPlanner, preferredLeaderNode, toPreference } from './leaders.js';
+import { explainLeaders } from './explain-leaders.js';
+import { preferredLeaderNode } from './leader-loads.js';
+import { LEADER_REASONS, nextLeaderTransfers, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
 import { MOVE_REASONS, replaceLostVoter, replacementSuffix } from './placement.js';
-import { forecastSplits, nextLeaderTransfers, nextMoves, planAll, simulateSteps } from './plan.js';
+import { nextMoves, planAll } from './plan.js';
+import { forecastSplits, simulateSteps } from './simulate.js';
 import { SPLIT_REASONS } from './splits.js';
 
 const TIMEOUT_MS = 2_000;
@@ -149,7 +152,7 @@ export class Balancer {
     const view = await this.#collectView(timeoutMs / 2);
     const steps = action === 'plan' ? await this.#plan(view) : await this.#startSteps(view, true);
     const paused = !this.#cluster.meta.metadata.balancing;
-    const nodes = new LeaderPlanner(view).explain();
+    const nodes = explainLeaders(view);
     const leaving = this.#pendingTransfers(view);
     return { paused, steps, jobs: this.#activeJobs(), leaving, nodes };
   }
@@ -181,9 +184,14 @@ export class Balancer {
   #nodeView(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
     if (report !== undefined) {
-      const { load } = report;
-      const availableBytes = availableDataBytes(report, reports.values());
-      return { state: 'up', availableBytes, load, isSlow: report.node.slow !== undefined };
+      return {
+        state: 'up',
+        availableBytes: availableDataBytes(report, reports.values()),
+        incomingBytes: incomingSnapshotBytes(node, reports.values()),
+        logFillPerSecond: report.logFillPerSecond,
+        load: report.load,
+        isSlow: report.node.slow !== undefined,
+      };
     }
     const lost = this.#cluster.raftStore.heartbeats.isDead(node);
     return { state: lost ? 'lost' : 'unreachable', availableBytes: null };

@@ -20,6 +20,10 @@ export interface NodeView {
   readonly state: 'up' | 'unreachable' | 'lost';
   /** Remaining disk capacity in bytes of uncompressed shard data, or null if unknown or unlimited. */
   readonly availableBytes: number | null;
+  /** The data that unfinished snapshots have sent to the node. */
+  readonly incomingBytes?: number;
+  /** See `NodeReport`. */
+  readonly logFillPerSecond?: number | undefined;
   /** Absent if the node did not report. */
   readonly load?: NodeLoadReport;
   /** Whether the node is so much slower than its peers that it declines leadership. */
@@ -40,7 +44,16 @@ export interface ClusterView {
   readonly metadata: ClusterMetadata;
   readonly nodes: ReadonlyMap<number, NodeView>;
   readonly shards: ReadonlyMap<number, ShardStats>;
-  readonly policy: Pick<Options, 'leaderZone' | 'splitBytes' | 'splitLoad' | 'mergeAfterMs'>;
+  readonly policy: Pick<
+    Options,
+    | 'leaderZone'
+    | 'splitBytes'
+    | 'splitLoad'
+    | 'mergeAfterMs'
+    | 'movableShardBytes'
+    | 'jobBytesPerSecond'
+    | 'snapshotBytesPerSecond'
+  >;
   /** Boundaries that have been merge candidates for long enough. Null waives the wait. */
   readonly mergeableBoundaries: ReadonlySet<number> | null;
 }

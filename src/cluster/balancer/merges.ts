@@ -11,8 +11,9 @@ import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { currentPlacement, includesNode, isPlaced } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
-import { LeaderPlanner } from './leaders.js';
-import { fillsDisk } from './splits.js';
+import { LeaderLoads } from './leader-loads.js';
+import { GATHER_PERCENT } from './leaders.js';
+import { fillsDisk, maxShardBytes } from './splits.js';
 
 const MERGE_REASON = 'no longer needed for size or for load';
 
@@ -33,15 +34,17 @@ export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number
   const job = metadata.jobs.findLast(({ splitPoints }) => splitPoints.includes(boundary));
   // The job history is short, and merging too early costs more than merging late.
   const mayBeForLoad = job?.kind !== 'split' || job.args.isForLoad;
-  return policy.mergeAfterMs * (mayBeForLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
+  // The automatic size limit falls as the write rate rises.
+  const dependsOnLoad = mayBeForLoad || policy.splitBytes === 'auto';
+  return policy.mergeAfterMs * (dependsOnLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
 }
 
 /** Adjacent pairs that currently have no reason to be apart, regardless of for how long. */
 export function mergeCandidates(view: ClusterView): readonly Merge[] {
   const { metadata, policy } = view;
   if (policy.mergeAfterMs === 0) return [];
-  const index = new PlannerIndex(view);
-  const leaders = new LeaderPlanner(view);
+  const loads = new LeaderLoads(view);
+  const { index } = loads;
   const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {
     const left = shards[i - 1];
@@ -51,8 +54,20 @@ export function mergeCandidates(view: ClusterView): readonly Merge[] {
       return [];
     // The older shard (the parent of the split) keeps its ID.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
-    return leaders.canLeadBoth(target, source) ? [{ target, source, boundary }] : [];
+    return fitsOneLeader(loads, target, source) ? [{ target, source, boundary }] : [];
   });
+}
+
+/** Whether one node could lead both shards without needing another split for load. */
+function fitsOneLeader(loads: LeaderLoads, target: ShardRecord, source: ShardRecord): boolean {
+  const leader = loads.leaderOf(target);
+  if (leader === undefined) return false;
+  // Cross-shard transactions cost more than a second leader contributes.
+  if (loads.mostlySpansShards) return true;
+  if (loads.needsRelief(target) || loads.needsRelief(source)) return false;
+  if (leader === loads.leaderOf(source))
+    return !loads.gainsFromSharding || leader.hasHeadroom || loads.isClientBound(leader);
+  return leader.cpuPercent + loads.costOf(source) <= GATHER_PERCENT;
 }
 
 function fitsOneShard(
@@ -61,13 +76,13 @@ function fitsOneShard(
   left: ShardRecord,
   right: ShardRecord,
 ): boolean {
-  const { splitBytes } = view.policy;
   const [a, b] = [view.shards.get(left.id), view.shards.get(right.id)];
   // A shard without a report has an unknown size.
   if (a === undefined || b === undefined) return false;
-  if (splitBytes === 0) return true;
+  if (view.policy.splitBytes === 0) return true;
   // Leaves room to grow, so that the merged shard does not split again soon.
   const grownBytes = (a.bytes + b.bytes) / MERGE_BYTES_RATIO;
+  if ([left, right].some((shard) => grownBytes > maxShardBytes(view, index, shard))) return false;
   // The merged shard may later move to any node.
   const wouldFill = (node: number): boolean => {
     const addedBytes =
@@ -83,7 +98,7 @@ function fitsOneShard(
   const isOnEveryNode = index.eligibleNodes.every(
     (node) => includesNode(left.members, node) && includesNode(right.members, node),
   );
-  return grownBytes <= splitBytes && (isOnEveryNode || !index.eligibleNodes.some(wouldFill));
+  return isOnEveryNode || !index.eligibleNodes.some(wouldFill);
 }
 
 /** Picks one merge, and only when no job is queued or running. */

@@ -5,7 +5,7 @@ import { minBy } from '../../common/ranking.js';
 import { isFinished, mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { includesNode, isReadReplica, shardsOn } from '../metadata/shards.js';
 import { type ClusterView, isAutomaticJob, PlannerIndex, shardStats } from './cluster-view.js';
-import { preferredLeaderNode } from './leaders.js';
+import { preferredLeaderNode } from './leader-loads.js';
 import { type Item, spread } from './spread.js';
 
 export const MOVE_REASONS = {

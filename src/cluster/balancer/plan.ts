@@ -1,151 +1,55 @@
 /**
- * The balancer's planner. It orders replica moves, splits, leader transfers and merges. Each step
- * is computed from the simulated result of the previous one. The functions are pure, so `--dry-run`
- * shows what the balancer would do.
+ * The balancer's policy, most urgent rule first. Shards and scattered leaders make batches smaller,
+ * so a cluster has as few of both as its data and load allow (ADR 27 and 35).
+ *
+ *  1. Replace the voters of a lost node.
+ *  2. Halve a shard that is too large to copy.
+ *  3. Spread replicas over zones and hosts, and then evenly by count, size and load.
+ *  4. Halve a shard that fills a disk, if another node has room for one half.
+ *  5. Give each shard a read replica in every zone that has non-voting nodes.
+ *  6. Split a saturated leader's shard, if the parts can get their own nodes or a follower is idle.
+ *  7. Move leaders off draining nodes, and into the leader zone.
+ *  8. Move leaders off a saturated node.
+ *  9. Otherwise keep leaders together, on the node that receives the most requests.
+ * 10. Undo an automatic split once its reason has gone.
+ *
+ * Each rule is a pure function of a `ClusterView`, so `--dry-run` shows what the balancer would do.
  */
-
 import type { BalanceStep } from '../../api/balance.js';
-import { must } from '../../common/assert.js';
-import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
-import {
-  findShard,
-  type ShardRecord,
-  upsertById,
-  withShard,
-} from '../metadata/cluster-metadata.js';
-import { inheritedPreference } from '../metadata/shards.js';
-import { type ClusterView, shardStats } from './cluster-view.js';
-import { LeaderPlanner, toPreference } from './leaders.js';
+import type { ClusterView } from './cluster-view.js';
+import { nextLeaderTransfers } from './leaders.js';
 import { nextMerges } from './merges.js';
 import { nextReadReplica, replaceLostVoter, spreadReplicas } from './placement.js';
+import { simulateSteps } from './simulate.js';
 import { splitForDiskSpace, splitForLoad, splitForSize } from './splits.js';
 
-type Planner = (view: ClusterView) => readonly BalanceStep[];
-
-/** Combines planners, of which the first that has steps decides. */
-const firstOf =
-  (...planners: readonly Planner[]): Planner =>
-  (view) => {
-    for (const planner of planners) {
-      const steps = planner(view);
-      if (steps.length > 0) return steps;
-    }
-    return [];
-  };
-
-/** Returns the next splits or replica changes. Moves precede the splits that they may make unnecessary. */
-export const nextMoves = firstOf(
-  replaceLostVoter,
-  splitForSize,
-  spreadReplicas,
-  splitForDiskSpace,
-  nextReadReplica,
-  splitForLoad,
-);
-
-export const nextLeaderTransfers: Planner = (view) => new LeaderPlanner(view).nextTransfers();
-
-/** Returns the next steps, or none if the cluster is balanced. Merges are never urgent. */
-export const nextSteps = firstOf(nextMoves, nextLeaderTransfers, nextMerges);
-
-function simulateShardStep(
-  shard: ShardRecord,
-  step: Exclude<BalanceStep, { readonly do: 'split' | 'merge' }>,
-): ShardRecord {
-  const { to } = step;
-  if (step.do === 'lead') return { ...shard, preferredLeader: toPreference(step) };
-  const replica = Math.max(...shard.members.map((member) => member.replica)) + 1;
-  if (step.do === 'copy') {
-    return { ...shard, members: [...shard.members, { replica, node: to, role: 'learner' }] };
-  }
-  const { from } = step;
-  const members = shard.members.map((member) =>
-    member.node === from ? { ...member, replica, node: to } : member,
-  );
-  const preferredLeader = shard.preferredLeader?.node === from ? null : shard.preferredLeader;
-  return { ...shard, members, preferredLeader };
-}
-
-/** Assumes that size and load are uniform over the buckets. */
-function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): ClusterView {
-  const { metadata } = view;
-  const child = metadata.nextShard;
-  const { bytes, load, leader } = shardStats(view, shard.id);
-  const part = (fraction: number) => ({
-    bytes: Math.ceil(bytes * fraction),
-    load: Math.ceil(load * fraction),
-    loadSplit: null,
-    leader: leader && { ...leader, cpuPercent: leader.cpuPercent * fraction },
-  });
-  const kept = (at - shard.range.first) / (shard.range.last - shard.range.first + 1);
-  const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
-  const range = { first: at, last: shard.range.last };
-  const preferredLeader = inheritedPreference(shard);
-  const shards = upsertById(upsertById(metadata.shards, parent), {
-    ...shard,
-    id: child,
-    range,
-    preferredLeader,
-  });
-  const autoSplitBoundaries = [...metadata.autoSplitBoundaries, at];
-  return {
-    ...view,
-    metadata: { ...metadata, shards, nextShard: child + 1, autoSplitBoundaries },
-    shards: new Map([...view.shards, [shard.id, part(kept)], [child, part(1 - kept)]]),
-  };
-}
-
-/** The target keeps its placement and gains the source's size and load. */
-function simulateMerge(view: ClusterView, source: ShardRecord, target: ShardRecord): ClusterView {
-  const { metadata } = view;
-  const [a, b] = [shardStats(view, source.id), shardStats(view, target.id)];
-  const leader = b.leader && {
-    ...b.leader,
-    cpuPercent: b.leader.cpuPercent + (a.leader?.cpuPercent ?? 0),
-  };
-  const size = { leader, bytes: a.bytes + b.bytes, load: a.load + b.load, loadSplit: null };
-  const range = {
-    first: Math.min(source.range.first, target.range.first),
-    last: Math.max(source.range.last, target.range.last),
-  };
-  const remaining = metadata.shards.filter(({ id }) => id !== source.id);
-  return {
-    ...view,
-    metadata: { ...metadata, shards: upsertById(remaining, { ...target, range }) },
-    shards: new Map([...view.shards, [target.id, size]]),
-  };
-}
-
-/** Returns the view as it will be after the steps complete. */
-export const simulateSteps = (view: ClusterView, steps: readonly BalanceStep[]): ClusterView =>
-  steps.reduce(simulateStep, view);
-
-/**
- * Returns the view from which to spread the leaders of splits for load. Nodes that lead nothing count as
- * idle: even a busy follower must take its part, or one leader would have several shards' overhead.
- */
-export function forecastSplits(view: ClusterView, splits: readonly BalanceStep[]): ClusterView {
-  const leading = new Set([...view.shards.values()].map(({ leader }) => leader?.node));
-  const nodes = new Map(view.nodes);
-  for (const [id, node] of view.nodes) {
-    if (node.load !== undefined && !leading.has(id))
-      nodes.set(id, { ...node, load: { ...node.load, cpuPercent: 0 } });
-  }
-  return { ...simulateSteps(view, splits), nodes };
-}
-
-function simulateStep(view: ClusterView, step: BalanceStep): ClusterView {
-  const shard = (id: number) => must(findShard(view.metadata, id), 'shard of a step');
-  if (step.do === 'split')
-    return simulateSplit(view, shard(step.shard), step.at / SLOTS_PER_BUCKET);
-  if (step.do === 'merge') return simulateMerge(view, shard(step.shard), shard(step.into));
-  return {
-    ...view,
-    metadata: withShard(view.metadata, simulateShardStep(shard(step.shard), step)),
-  };
-}
+/** Returns the steps to take next, or none if the rule is satisfied. */
+type Rule = (view: ClusterView) => readonly BalanceStep[];
 
 const MAX_PLANNING_ROUNDS = 1_000;
+
+/** Rules 1 to 6. Their steps run as jobs, whereas leaders can also move while a job runs. */
+export const nextMoves: Rule = (view) =>
+  applyFirstRule(view, [
+    replaceLostVoter,
+    splitForSize,
+    spreadReplicas,
+    splitForDiskSpace,
+    nextReadReplica,
+    splitForLoad,
+  ]);
+
+/** All ten rules. Returns no steps if the cluster is balanced. */
+export const nextSteps: Rule = (view) =>
+  applyFirstRule(view, [nextMoves, nextLeaderTransfers, nextMerges]);
+
+function applyFirstRule(view: ClusterView, rules: readonly Rule[]): readonly BalanceStep[] {
+  for (const rule of rules) {
+    const steps = rule(view);
+    if (steps.length > 0) return steps;
+  }
+  return [];
+}
 
 /** Generates the complete plan lazily, because each step is expensive to compute. */
 export function* planAll(view: ClusterView): Generator<BalanceStep> {

@@ -4,12 +4,14 @@
  */
 import type { BalanceStep } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';
+import { FREE_DISK_SHARE } from '../../raftstore/catch-up.js';
 import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { includesNode } from '../metadata/shards.js';
 import { type ClusterView, PlannerIndex, shardStats } from './cluster-view.js';
-import { LeaderPlanner } from './leaders.js';
-import { canAffordMoreShards } from './workload.js';
+import { LeaderLoads } from './leader-loads.js';
+import { nextLeaderTransfers } from './leaders.js';
+import { isNearlyIdle } from './workload.js';
 
 export const SPLIT_REASONS = {
   bytes: 'too large to copy in reasonable time (--split-bytes)',
@@ -34,12 +36,43 @@ const splittableShards = ({ metadata }: ClusterView, index: PlannerIndex): Shard
 const largestOf = (view: ClusterView, shards: readonly ShardRecord[]) =>
   minBy(shards, ({ id }) => [-shardStats(view, id).bytes]);
 
-/** Halves the largest shard if it exceeds `splitBytes`. */
+const voterCount = ({ members }: ShardRecord): number =>
+  members.filter(({ role }) => role === 'voter').length;
+
+/**
+ * The uncompressed size above which a shard splits.
+ *
+ * While every node holds all data, smaller shards have nowhere to move. `auto` then only requires
+ * that a snapshot can succeed: it must fit beside the copy that it replaces, and must arrive before
+ * the leader discards the log that follows it. Neither bound changes with a split or merge.
+ */
+export function maxShardBytes(view: ClusterView, index: PlannerIndex, shard: ShardRecord): number {
+  const { splitBytes, movableShardBytes, jobBytesPerSecond, snapshotBytesPerSecond } = view.policy;
+  if (splitBytes !== 'auto') return splitBytes === 0 ? Infinity : splitBytes;
+  if (index.eligibleNodes.length > voterCount(shard)) return movableShardBytes;
+  let freeBytes = Infinity;
+  let logFillPerSecond = 0;
+  for (const { node } of shard.members) {
+    const stats = view.nodes.get(node);
+    // A node of 1.0.0-rc.3 would split a larger shard again whenever it runs the balancer.
+    if (stats?.logFillPerSecond === undefined) return movableShardBytes;
+    logFillPerSecond += stats.logFillPerSecond;
+    // A running snapshot is the second copy, so the space that it has taken still counts.
+    freeBytes = Math.min(freeBytes, index.availableBytes(node) + (stats.incomingBytes ?? 0));
+  }
+  const storableBytes = freeBytes * (1 - FREE_DISK_SHARE);
+  const sendableBytes = Math.min(jobBytesPerSecond, snapshotBytesPerSecond) / logFillPerSecond;
+  return Math.max(movableShardBytes, Math.min(storableBytes, sendableBytes));
+}
+
+/** Halves the largest shard that exceeds `maxShardBytes`. */
 export function splitForSize(view: ClusterView): readonly BalanceStep[] {
-  const { splitBytes } = view.policy;
-  const largest = largestOf(view, splittableShards(view, new PlannerIndex(view)));
-  if (largest === undefined || splitBytes === 0) return [];
-  return shardStats(view, largest.id).bytes > splitBytes ? [split(largest, 'bytes')] : [];
+  const index = new PlannerIndex(view);
+  const oversized = splittableShards(view, index).filter(
+    (shard) => shardStats(view, shard.id).bytes > maxShardBytes(view, index, shard),
+  );
+  const largest = largestOf(view, oversized);
+  return largest === undefined ? [] : [split(largest, 'bytes')];
 }
 
 /** Moving half of a smaller shard would free too little, in bytes or relative to the node's data. */
@@ -73,80 +106,70 @@ export function splitForDiskSpace(view: ClusterView): readonly BalanceStep[] {
   return largest === undefined ? [] : [split(largest, 'disk')];
 }
 
-/**
- * A shard with more than this many fair shares is too much for one leader. A fair share is the
- * cluster's load divided by the nodes that may lead.
- */
-const OVERLOAD_SHARES = 1.25;
-/** A shard with less load is never split, which bounds the number of shards per node. */
-const MIN_SPLIT_SHARES = 0.5;
-/** Minimum share of the load for the lighter half. Splitting does not help a single hot key. */
-const MIN_HALF_FRACTION = 0.25;
+/** No part is made for less than this fraction of a leader's load. A hot key thus causes no split. */
+const MIN_PART = 0.25;
 /** Load counts as uniform if its sampled median is within this fraction of the shard's middle. */
 const UNIFORM_TOLERANCE = 0.15;
-/** A load within this fraction of a whole number of shares is rounded, to avoid a tiny last part. */
-const ROUNDING_TOLERANCE = 1 / 8;
 /** A large cluster is taken into use in stages, so that a slight overload does not move all data. */
-const MAX_REPLICA_SETS = 4;
+const MAX_PARTS = 5;
 /** Each split is a job, and most of the job queue is left to operators. */
 const MAX_SPLITS_PER_ROUND = 16;
 
 /** Splits the shards that saturate their leaders. A shard's steps must run in the order given. */
 export function splitForLoad(view: ClusterView): readonly BalanceStep[] {
-  const { metadata, policy } = view;
-  if (policy.splitLoad === 0) return [];
-  const leaders = new LeaderPlanner(view);
+  const { splitLoad } = view.policy;
   // Moving an existing leader, such as that of the previous split, may be relief enough.
-  if (leaders.nextTransfers().length > 0) return [];
-  const index = new PlannerIndex(view);
-  if (!canAffordMoreShards(index.eligibleNodes.flatMap((id) => view.nodes.get(id)?.load ?? [])))
-    return [];
-  const total = metadata.shards.reduce((sum, { id }) => sum + shardStats(view, id).load, 0);
-  const steps = splittableShards(view, index).flatMap((shard) => {
-    const { load } = shardStats(view, shard.id);
-    if (load <= policy.splitLoad || !leaders.needsRelief(shard)) return [];
-    const nodes = leaders.possibleLeaders(shard);
-    const shares = (load / total) * nodes.length;
-    const helps =
-      shares > OVERLOAD_SHARES
-        ? nodes.some(({ hasHeadroom }) => hasHeadroom)
-        : shares > MIN_SPLIT_SHARES && leaders.canSpreadHalf(shard);
-    return helps ? loadSplitPoints(view, shard, shares).map((at) => split(shard, 'load', at)) : [];
-  });
-  return steps.slice(0, MAX_SPLITS_PER_ROUND);
-}
-
-/** Returns buckets in descending order, because the shard keeps the lower part of each split. */
-function loadSplitPoints(view: ClusterView, shard: ShardRecord, shares: number): number[] {
-  const { loadSplit } = shardStats(view, shard.id);
-  if (loadSplit === null || loadSplit.lighterFraction < MIN_HALF_FRACTION) return [];
-  const { first, last } = shard.range;
-  const width = last - first + 1;
-  const isUniform = Math.abs((loadSplit.bucket - first) / width - 1 / 2) <= UNIFORM_TOLERANCE;
-  const voters = shard.members.filter(({ role }) => role === 'voter').length;
-  // For uniform load, the number of buckets is more precise than a few hundred samples.
-  const buckets =
-    isUniform && shares > OVERLOAD_SHARES
-      ? splitFractions(shares, voters).map((fraction) => first + Math.round(fraction * width))
-      : [loadSplit.bucket];
-  // Samples taken before the last split may be outside the current range.
-  return [...new Set(buckets)].filter((at) => first < at && at <= last).reverse();
+  if (splitLoad === 0 || nextLeaderTransfers(view).length > 0) return [];
+  const loads = new LeaderLoads(view);
+  if (!loads.index.mayRebalance) return [];
+  return splittableShards(view, loads.index)
+    .filter((shard) => shardStats(view, shard.id).load > splitLoad && loads.needsRelief(shard))
+    .flatMap((shard) =>
+      loadSplitPoints(view, shard, usefulLeaders(view, loads, shard)).map((at) =>
+        split(shard, 'load', at),
+      ),
+    )
+    .slice(0, MAX_SPLITS_PER_ROUND);
 }
 
 /**
- * Divides a shard into parts of one fair share, and returns their boundaries as fractions of it.
+ * How many leaders should share the shard's load, in proportion to its part of the cluster's load.
  *
- * If the load is enough for several disjoint replica sets, there is one part per set instead. Those parts
- * move, and then split in place. That takes fewer moves, and each node replicates to fewer peers.
- * With three voters, 1.6 shares become 1 + 0.6, five become five parts, and seven become 3 + 4.
+ * Shards on the same nodes replicate the same writes in smaller batches, which costs more than the
+ * added leaders gain. So a cluster gets one leader per disjoint set of replicas, such as three on nine
+ * nodes. Only if following is nearly free, as when clients mostly read, does every node get one.
  */
-function splitFractions(measuredShares: number, voters: number): number[] {
-  const rounded = Math.round(measuredShares);
-  const isWhole = Math.abs(measuredShares - rounded) <= measuredShares * ROUNDING_TOLERANCE;
-  const shares = isWhole ? rounded : measuredShares;
-  const sets = Math.floor(shares / voters);
-  const parts = sets > 1 ? Math.min(sets, MAX_REPLICA_SETS) : Math.ceil(shares);
-  const sharesBefore = (part: number): number =>
-    sets > 1 ? voters * Math.floor((part * sets) / parts) : part;
-  return Array.from({ length: parts - 1 }, (_, i) => sharesBefore(i + 1) / shares);
+function usefulLeaders(view: ClusterView, loads: LeaderLoads, shard: ShardRecord): number {
+  const { eligibleNodes } = loads.index;
+  const nodes = loads.eligibleAmong(eligibleNodes);
+  if (!nodes.some(({ hasHeadroom }) => hasHeadroom)) return 1;
+  const totalLoad = loads.shards.reduce((sum, { id }) => sum + shardStats(view, id).load, 0);
+  const share = shardStats(view, shard.id).load / totalLoad;
+  const replicaSets = Math.min(nodes.length, Math.floor(eligibleNodes.length / voterCount(shard)));
+  if (share * replicaSets > 1 + MIN_PART) return share * replicaSets;
+  const isFollowingCheap = loads.shards.some(
+    (busy) => loads.needsRelief(busy) && loads.candidates(busy).some(isNearlyIdle),
+  );
+  return isFollowingCheap ? share * nodes.length : 1;
+}
+
+/**
+ * Cuts off one leader's load at a time, so a shard for 2.5 leaders is cut at 40% and 80%. Returns
+ * buckets in descending order, because the shard keeps the lower part of each split.
+ */
+function loadSplitPoints(view: ClusterView, shard: ShardRecord, leaders: number): number[] {
+  const { loadSplit } = shardStats(view, shard.id);
+  const parts = Math.ceil(leaders - MIN_PART);
+  if (parts < 2 || loadSplit === null || loadSplit.lighterFraction < MIN_PART) return [];
+  const { first, last } = shard.range;
+  const width = last - first + 1;
+  const evenCuts = new Set<number>();
+  const stride = Math.ceil(parts / MAX_PARTS);
+  for (let part = stride; part < parts; part += stride)
+    evenCuts.add(first + Math.round((width * part) / leaders));
+  // For uniform load, the number of buckets is more precise than a few hundred samples.
+  const isUniform = Math.abs((loadSplit.bucket - first) / width - 1 / 2) <= UNIFORM_TOLERANCE;
+  const buckets = isUniform ? [...evenCuts] : [loadSplit.bucket];
+  // Samples taken before the last split may be outside the current range.
+  return buckets.filter((at) => first < at && at <= last).reverse();
 }

@@ -6,10 +6,9 @@ type CpuLoad = Pick<NodeLoadReport, 'cpuPercent' | 'waitPercent'>;
 
 const SATURATED_PERCENT = 85;
 const HEADROOM_PERCENT = 80;
+const NEARLY_IDLE_PERCENT = 20;
 /** A cross-shard command costs three to six times the CPU, so a larger share cancels the gain. */
 const MAX_MULTI_BUCKET_SHARE = 1 / 3;
-/** With connection pools, a split doubled the rate at a mean of 50%, and halved it at 89%. */
-const MAX_MEAN_PERCENT_FOR_FORWARDING = 70;
 
 /** Whether the node uses nearly all of its main thread or of its CPU quota. */
 export const isSaturated = ({ cpuPercent }: CpuLoad): boolean => cpuPercent >= SATURATED_PERCENT;
@@ -18,6 +17,8 @@ export const isSaturated = ({ cpuPercent }: CpuLoad): boolean => cpuPercent >= S
 export const hasHeadroom = ({ cpuPercent, waitPercent }: CpuLoad): boolean =>
   cpuPercent + 2 * waitPercent < HEADROOM_PERCENT;
 
+export const isNearlyIdle = ({ cpuPercent }: CpuLoad): boolean => cpuPercent < NEARLY_IDLE_PERCENT;
+
 /** Whether most commands would stay within one shard, however the keyspace is split. */
 export const gainsFromSharding = (loads: readonly NodeLoadReport[]): boolean =>
   shareOf('multiBucket', loads) <= MAX_MULTI_BUCKET_SHARE;
@@ -25,17 +26,6 @@ export const gainsFromSharding = (loads: readonly NodeLoadReport[]): boolean =>
 /** Whether most commands currently pay for a cross-shard transaction. */
 export const mostlySpansShards = (loads: readonly NodeLoadReport[]): boolean =>
   shareOf('crossShard', loads) > 1 / 2;
-
-/**
- * Whether the nodes have the CPU to serve more shards. Unless clients follow leaders, every node then
- * forwards to more leaders in smaller batches, which one node's headroom does not make up for.
- */
-export function canAffordMoreShards(loads: readonly NodeLoadReport[]): boolean {
-  const sum = (field: 'requests' | 'followingRequests' | 'cpuPercent'): number =>
-    loads.reduce((total, load) => total + load[field], 0);
-  if (sum('followingRequests') >= sum('requests')) return true;
-  return sum('cpuPercent') / loads.length <= MAX_MEAN_PERCENT_FOR_FORWARDING;
-}
 
 function shareOf(kind: keyof CommandSpans, loads: readonly NodeLoadReport[]): number {
   const sum = (field: keyof CommandSpans): number =>

@@ -7,9 +7,9 @@ import type { ClusterStatus, Finding, NodeStatus, Slowness } from '../../api/sta
 import type { Options } from '../../config/options.js';
 import { META_GROUP } from '../../shard/ids.js';
 import {
-  canAffordMoreShards,
   gainsFromSharding,
   hasHeadroom,
+  isNearlyIdle,
   isSaturated,
   mostlySpansShards,
 } from '../balancer/workload.js';
@@ -252,13 +252,24 @@ function leaderRemedy(nodes: readonly MeasuredNode[], observed: Observations): s
   const where = leaderZone === null ? '' : ` in the leader zone, ${leaderZone},`;
   if (!nodes.some((node) => mayLead(node) && hasHeadroom(node.load)))
     return `No other node${where} has CPU to spare. Add nodes, or raise any CPU quota.`;
-  if (!canAffordMoreShards(nodes.filter(mayVote).map(({ load }) => load)))
-    return 'The nodes are too busy to forward to more shards. Add nodes, or use a Redis Cluster client.';
+  if (!canUseMoreLeaders(nodes.filter(mayVote), observed))
+    return 'More shards on the same nodes would be slower. Add as many nodes as a shard has replicas, or raise any CPU quota.';
   if (splitLoad === 0)
     return 'Splitting for load is off. Set splitLoad, or run `rkv shard split N`.';
   return (
     stoppedBalancer(observed) ??
     'The balancer spreads lasting load over the other nodes. `rkv balance --dry-run` shows its plan.'
+  );
+}
+
+/** Whether a node has several leaders to spread, a follower is idle, or another shard would get its own nodes. */
+function canUseMoreLeaders(nodes: readonly MeasuredNode[], { status }: Observations): boolean {
+  const { shards } = status;
+  const voters = shards.flatMap(({ members }) => members.filter(({ role }) => role === 'voter'));
+  return (
+    new Set(shards.map(({ leader }) => leader)).size < shards.length ||
+    nodes.some(({ id, load }) => includesNode(voters, id) && isNearlyIdle(load)) ||
+    nodes.length - voters.length >= voters.length / shards.length
   );
 }
 

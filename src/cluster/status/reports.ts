@@ -100,6 +100,8 @@ export interface NodeReport {
   readonly load: NodeLoadReport;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
+  /** The fraction of the node's retained log that one second of writes fills. 1.0.0-rc.3 omits it. */
+  readonly logFillPerSecond?: number;
   /** See `StoreTables` and `NodeState.compressionRatio`. 1.0.0-rc.3 and the memory engine omit it. */
   readonly tables?: {
     readonly isPatched: boolean;
@@ -129,6 +131,18 @@ export function availableDataBytes(
     diskBytes += bytes * report.tables.compressionRatio;
   }
   return diskBytes === 0 ? availableBytes : availableBytes * (dataBytes / diskBytes);
+}
+
+/** The data that unfinished snapshots have sent to a node. */
+export function incomingSnapshotBytes(node: number, cluster: Iterable<NodeReport>): number {
+  let bytes = 0;
+  for (const { groups } of cluster) {
+    for (const { members, progress } of groups) {
+      const replica = members.find((member) => member.node === node)?.replica;
+      bytes += progress.find((follower) => follower.replica === replica)?.sentBytes ?? 0;
+    }
+  }
+  return bytes;
 }
 
 interface Sample {

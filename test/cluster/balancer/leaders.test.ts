@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { planAll, simulateSteps } from '../../../src/cluster/balancer/plan.js';
+import { planAll } from '../../../src/cluster/balancer/plan.js';
+import { simulateSteps } from '../../../src/cluster/balancer/simulate.js';
 import { buildView, HEALTHY_NODE, leaderCounts, type NodeSpec, type ShardSpec } from './support.js';
 
 const ledBy = (node: number, cpuPercent = 0): ShardSpec => ({

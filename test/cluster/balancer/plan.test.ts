@@ -2,12 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
-import {
-  nextMoves,
-  nextSteps,
-  planAll,
-  simulateSteps,
-} from '../../../src/cluster/balancer/plan.js';
+import { nextMoves, nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
+import { simulateSteps } from '../../../src/cluster/balancer/simulate.js';
 import { applyAll, getShard } from '../metadata/support.js';
 import {
   anyNode,
@@ -39,7 +35,8 @@ const anyView = fc
     fc.array(anyShard, { minLength: 1, maxLength: 16 }),
     fc.constantFrom(null, 'a', 'b'),
     fc.record({
-      splitBytes: fc.constantFrom(0, 300 * MIB),
+      splitBytes: fc.constantFrom(0, 300 * MIB, 'auto' as const),
+      movableShardBytes: fc.constant(300 * MIB),
       splitLoad: fc.constantFrom(0, 500, 8_000),
       mergeAfterMs: fc.constantFrom(0, 1),
     }),
@@ -284,7 +281,7 @@ describe('the balancer', () => {
     expect(nextMoves({ ...view, metadata: canceled })).toEqual([]);
   });
 
-  it('splits for clients of fixed nodes only if the cluster as a whole has CPU to spare', () => {
+  it('splits for load only if the parts get their own nodes, or a follower is nearly idle', () => {
     const loadSplit = { bucket: 128, lighterFraction: 0.5 };
     const busy = { ...small, load: 2_000, loadSplit, leader: { node: 1, cpuPercent: 100 } };
     const splits = (clients: NodeSpec['load'], ...percents: number[]): boolean => {
@@ -295,7 +292,10 @@ describe('the balancer', () => {
       return nextMoves(buildView(nodes, [busy], null, { splitLoad: 100 })).length > 0;
     };
     expect(splits({ requests: 500 }, 100, 94, 95, 67)).toBe(false);
-    expect(splits({ followingRequests: 500 }, 100, 94, 95, 67)).toBe(true);
+    expect(splits({ followingRequests: 500 }, 100, 45, 45)).toBe(false);
+    expect(splits({ followingRequests: 500 }, 100, 45, 45, 3, 3)).toBe(false);
+    expect(splits({ followingRequests: 500 }, 100, 45, 45, 3, 3, 3)).toBe(true);
+    expect(splits({ followingRequests: 500 }, 100, 10, 10)).toBe(true);
     expect(splits({ requests: 200 }, 100, 60, 60, ...Array(6).fill(35))).toBe(true);
   });
 
@@ -317,10 +317,10 @@ describe('the balancer', () => {
     const busy = { ...small, load: 30_000, loadSplit, leader: { node: 1, cpuPercent: 90 } };
     const nodesAt = (percents: readonly number[]) =>
       percents.map((cpuPercent) => ({ ...HEALTHY_NODE, load: { cpuPercent } }));
-    const nextMovesWith = (first: ShardSpec, others: ShardSpec, percents = [95, 30, 30]) =>
+    const nextMovesWith = (first: ShardSpec, others: ShardSpec, percents = [95, 10, 10]) =>
       nextMoves(buildView(nodesAt(percents), [first, others], null, { splitLoad: 10_000 }));
     // No split unless the leader is saturated and a part could move.
-    expect(nextMovesWith(busy, small, [70, 30, 30])).toEqual([]);
+    expect(nextMovesWith(busy, small, [70, 10, 10])).toEqual([]);
     expect(nextMovesWith(busy, small, [95, 80, 80])).toEqual([]);
     expect(nextMovesWith(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
     // No split for a single hot key, for load below the threshold, or for uniform load.
@@ -328,7 +328,7 @@ describe('the balancer', () => {
       nextMovesWith({ ...busy, loadSplit: { bucket: 40, lighterFraction: 0.1 } }, small),
     ).toEqual([]);
     expect(nextMovesWith({ ...busy, load: 9_000 }, small)).toEqual([]);
-    const uniform = buildView(nodesAt([95, 30, 30]), Array(4).fill(busy), null, {
+    const uniform = buildView(nodesAt([95, 10, 10]), Array(4).fill(busy), null, {
       splitLoad: 10_000,
     });
     expect(nextMoves(uniform)).toEqual([]);

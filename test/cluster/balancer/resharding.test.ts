@@ -3,19 +3,21 @@ import { describe, expect, it } from 'vitest';
 import {
   balancerRequestId,
   type ClusterView,
+  type NodeView,
   type ShardStats,
 } from '../../../src/cluster/balancer/cluster-view.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
+import { simulateSteps } from '../../../src/cluster/balancer/simulate.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, getShard, newMetadata } from '../metadata/support.js';
-import { buildView, HEALTHY_NODE } from './support.js';
+import { buildView, HEALTHY_NODE, replicaCounts } from './support.js';
 
 const MIB = 1024 * 1024;
 const POLICY = {
-  leaderZone: null,
+  ...defaultOptions(),
   splitBytes: 1024 * MIB,
   splitLoad: 10_000,
   mergeAfterMs: 600_000,
@@ -105,15 +107,55 @@ describe('the shard count', () => {
     expect(splitReasons(viewWithSizes(automatic(nodes)))).toEqual([]);
     expect(plannedMerges(viewWithSizes(split(automatic(nodes), 1, 'balancer')))).toEqual([[2, 1]]);
   });
+});
 
-  it('is one for 3.2 GB by default', () => {
-    const sized = (metadata: ClusterMetadata, bytes: number) => ({
-      ...viewWithSizes(metadata, { 1: { ...SMALL, bytes } }),
-      policy: defaultOptions({}),
-    });
-    expect(splitReasons(sized(automatic(3), 3.2e9))).toEqual([]);
-    expect(plannedMerges(sized(split(automatic(3), 1, 'balancer'), 3.2e9))).toEqual([[2, 1]]);
-    expect(splitReasons(sized(automatic(3), 6e9))).toEqual([expect.stringContaining('too large')]);
+describe('40 GiB of data', () => {
+  const GIB = 1024 * MIB;
+  const oneShard = viewWithSizes(newMetadata(3, 1), { 1: { ...SMALL, bytes: 40 * GIB } });
+  const ROOMY: NodeView = { state: 'up', availableBytes: 500 * GIB, logFillPerSecond: 0 };
+
+  /** Runs the whole plan. Only node 2 has the given statistics. */
+  function settle(start: ClusterView, stats: Partial<NodeView> = {}, policy = {}) {
+    const nodes = new Map(start.metadata.nodes.map(({ id }) => [id, ROOMY]));
+    nodes.set(2, { ...ROOMY, ...stats });
+    const view = { ...start, nodes, policy: defaultOptions(policy) };
+    const settled = simulateSteps(view, [...planAll(view)]);
+    expect(nextSteps(settled)).toEqual([]);
+    return settled;
+  }
+
+  it.each([
+    [1, 'by default', {}, {}],
+    [8, 'with the former default set explicitly', {}, { splitBytes: 5 * GIB }],
+    [1, 'with a high limit on a full disk', { availableBytes: GIB }, { splitBytes: 50 * GIB }],
+    [2, 'if one disk cannot hold a second copy', { availableBytes: 39 * GIB }, {}],
+    [1, 'while that copy arrives', { availableBytes: 39 * GIB, incomingBytes: 30 * GIB }, {}],
+    [8, 'on a full disk', { availableBytes: 0 }, {}],
+    [4, 'if the log lasts ten minutes', { logFillPerSecond: 1 / 600 }, {}],
+    [2, 'with faster copies', { logFillPerSecond: 1 / 600 }, { jobBytesPerSecond: GIB }],
+    [8, 'beside a node of 1.0.0-rc.3', { logFillPerSecond: undefined }, {}],
+  ])('take %i shards on three nodes %s', (count, _, stats, policy) => {
+    expect(settle(oneShard, stats, policy).metadata.shards).toHaveLength(count);
+  });
+
+  it('merge after an upgrade, unless the limit is explicit', () => {
+    const before = settle(oneShard, { logFillPerSecond: undefined });
+    expect(settle(before).metadata.shards).toHaveLength(1);
+    expect(settle(before, {}, { splitBytes: 5 * GIB }).metadata.shards).toHaveLength(8);
+  });
+
+  it('stay split while the write rate varies around the limit', () => {
+    const withLog = (view: ClusterView, seconds: number) =>
+      settle(view, { logFillPerSecond: 1 / seconds });
+    expect(withLog(oneShard, 2100).metadata.shards).toHaveLength(1);
+    const halves = withLog(oneShard, 2000);
+    expect(withLog(halves, 2600).metadata.shards).toHaveLength(2);
+    expect(withLog(halves, 2800).metadata.shards).toHaveLength(1);
+  });
+
+  it('split and spread over added nodes', () => {
+    const metadata = { ...oneShard.metadata, nodes: newMetadata(6, 1).nodes };
+    expect(replicaCounts(settle({ ...oneShard, metadata }))).toEqual(Array(6).fill(4));
   });
 });
 

@@ -2,13 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import type { BalanceStep } from '../../../src/api/balance.js';
 import type { ClusterView, ShardStats } from '../../../src/cluster/balancer/cluster-view.js';
-import { preferredLeaderNode } from '../../../src/cluster/balancer/leaders.js';
-import {
-  forecastSplits,
-  nextLeaderTransfers,
-  nextSteps,
-  simulateSteps,
-} from '../../../src/cluster/balancer/plan.js';
+import { preferredLeaderNode } from '../../../src/cluster/balancer/leader-loads.js';
+import { nextLeaderTransfers } from '../../../src/cluster/balancer/leaders.js';
+import { nextSteps } from '../../../src/cluster/balancer/plan.js';
+import { forecastSplits, simulateSteps } from '../../../src/cluster/balancer/simulate.js';
 import type { ShardRecord } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { shardsOn } from '../../../src/cluster/metadata/shards.js';
 import { createPrng } from '../../../src/common/prng.js';
@@ -17,13 +14,14 @@ import { buildView, HEALTHY_NODE, leaderCounts, replicaCounts } from './support.
 
 /** Requests per second that saturate a leader. */
 const LEADER_CAPACITY = 20_000;
-/** A follower's CPU time per request, relative to the leader's. */
-const FOLLOWER_COST = 0.35;
+const MOSTLY_READS: Workload = { followerCost: 0.05 };
 const HOT_BUCKET = 77;
 
 interface Workload {
   /** Requests per second. By default, clients send as many as the busiest node allows. */
   readonly demand?: number;
+  /** A follower's CPU time per request, relative to the leader's. */
+  readonly followerCost?: number;
   readonly hotKeyShare?: number;
   readonly multiBucketShare?: number;
 }
@@ -63,11 +61,12 @@ function medianOf({ range: { first, last } }: ShardRecord, workload: Workload) {
 /** Returns the request rate, and the view with the statistics that the nodes would report. */
 function measure(view: ClusterView, workload: Workload, noise: () => number) {
   const { metadata } = view;
+  const { followerCost = 0.35 } = workload;
   const share = ({ range }: ShardRecord) => shareOf(range.first, range.last, workload);
   const led = (node: number) =>
     sum(metadata.shards.filter((shard) => preferredLeaderNode(shard) === node).map(share));
   const cost = (node: number) =>
-    (1 - FOLLOWER_COST) * led(node) + FOLLOWER_COST * sum(shardsOn(metadata, node).map(share));
+    (1 - followerCost) * led(node) + followerCost * sum(shardsOn(metadata, node).map(share));
   const ids = metadata.nodes.map(({ id }) => id);
   const rate = Math.min(workload.demand ?? Infinity, LEADER_CAPACITY / Math.max(...ids.map(cost)));
   const nodes = new Map(
@@ -111,28 +110,48 @@ function settle(start: ClusterView, workload: Workload = {}) {
     expect(steps.length).toBeLessThan(20 * start.metadata.nodes.length);
     current = measure(simulateSteps(current.view, next), workload, noise);
   }
-  const idealRate = (start.metadata.nodes.length * LEADER_CAPACITY) / (1 + 2 * FOLLOWER_COST);
-  return { ...current, steps, efficiency: current.rate / idealRate };
+  return { ...current, steps, speedup: current.rate / LEADER_CAPACITY };
 }
 
 describe('under load that stays within shards', () => {
-  const three = () => settle(newCluster(3)).view;
+  it.each([3, 4, 5, 6, 8, 9, 18])('%i nodes get one shard per set of replicas', (nodes) => {
+    const sets = Math.floor(nodes / 3);
+    const { view, speedup } = settle(newCluster(nodes));
+    expect(view.metadata.shards).toHaveLength(sets);
+    expect(speedup).toBeGreaterThan(0.9 * sets);
+  });
 
-  it.each([3, 4, 5, 8])('%i nodes are all used, with few shards', (nodes) => {
-    for (const start of [newCluster(nodes), grow(three(), nodes), newCluster(nodes, 4)]) {
-      const { view, efficiency } = settle(start);
+  it('six nodes gain from three more', () => {
+    const { view, speedup } = settle(grow(settle(newCluster(6)).view, 9));
+    expect(replicaCounts(view)).not.toContain(0);
+    expect(speedup).toBeGreaterThan(2.5);
+  });
+
+  it('the leaders of one shard per node spread to all nodes', () => {
+    expect(leaderCounts(settle(newCluster(9, 9)).view)).toEqual(Array(9).fill(1));
+  });
+
+  const three = () => settle(newCluster(3), MOSTLY_READS).view;
+
+  it.each([3, 4, 5, 8])('%i nodes are all used for reads, with few shards', (nodes) => {
+    // Three equal shards do not divide evenly among these numbers of nodes.
+    for (const [start, efficiency] of [
+      [newCluster(nodes), 0.8],
+      [grow(three(), nodes), 0.7],
+    ] as const) {
+      const { view, speedup } = settle(start, MOSTLY_READS);
       expect(replicaCounts(view)).not.toContain(0);
-      expect(efficiency).toBeGreaterThan(0.8);
+      expect(speedup).toBeGreaterThan((efficiency * nodes) / 1.1);
       expect(view.metadata.shards.length).toBeLessThanOrEqual(2 * nodes);
     }
   });
 
-  it('nine nodes lead one shard each, after six moves', () => {
+  it('nine nodes lead one shard each for reads, after six moves', () => {
     for (const start of [newCluster(9), grow(three(), 9)]) {
-      const { view, steps, efficiency } = settle(start);
+      const { view, steps, speedup } = settle(start, MOSTLY_READS);
       expect(leaderCounts(view)).toEqual(Array(9).fill(1));
       expect(steps.filter((step) => step.do === 'move')).toHaveLength(6);
-      expect(efficiency).toBeGreaterThan(0.95);
+      expect(speedup).toBeGreaterThan((0.95 * 9) / 1.1);
     }
   });
 

@@ -5,13 +5,14 @@ import type {
   NodeView,
   ShardStats,
 } from '../../../src/cluster/balancer/cluster-view.js';
-import { preferredLeaderNode } from '../../../src/cluster/balancer/leaders.js';
+import { preferredLeaderNode } from '../../../src/cluster/balancer/leader-loads.js';
 import type {
   ClusterMetadata,
   NodeRecord,
   ShardRecord,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { NodeLoadReport } from '../../../src/cluster/status/reports.js';
+import { defaultOptions } from '../../../src/config/options.js';
 import { newMetadata } from '../metadata/support.js';
 
 const MIB = 1024 * 1024;
@@ -108,7 +109,7 @@ export function buildView(
     nodes: new Map(
       nodes.map(({ state, availableBytes, load }, i) => [
         i + 1,
-        { state, availableBytes, load: { ...IDLE, ...load } },
+        { state, availableBytes, logFillPerSecond: 0, load: { ...IDLE, ...load } },
       ]),
     ),
     shards: new Map(
@@ -117,7 +118,7 @@ export function buildView(
         { bytes, load, loadSplit, leader },
       ]),
     ),
-    policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...policy },
+    policy: defaultOptions({ leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...policy }),
     mergeableBoundaries: null,
   };
 }

@@ -133,9 +133,15 @@ describe('bottlenecks', () => {
     [{}, { splitLoad: 0 }, 'splitLoad'],
     [{}, { leaderZone: 'a' }, 'in the leader zone'],
     [{ cpuPercent: 84 }, {}, 'Add nodes'],
-    [{ cpuPercent: 75 }, {}, 'too busy to forward'],
-  ])('relieves a leader whose peers have %j, given %j', (peer, options, remedy) => {
+    [{ cpuPercent: 75 }, {}, 'on the same nodes would be slower'],
+  ])('relieves a leader whose peers have %j, given %j', (load, options, remedy) => {
+    const peer = { cpuPercent: 10, ...load };
     expect(findings([SATURATED, peer, peer], options)[0]?.remedy).toContain(remedy);
+  });
+
+  it('leaves busy followers to the balancer once a second shard would get its own nodes', () => {
+    expect(findings([SATURATED, {}, {}, {}, {}])[0]?.remedy).toContain('Add as many nodes');
+    expect(findings([SATURATED, {}, {}, {}, {}, {}])[0]?.remedy).toContain('rkv balance');
   });
 });
 

@@ -2,18 +2,18 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { command } from './client.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+import { SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const MERGE_AFTER_MS = 500;
 
-const open = (nodes: number): Promise<Scenario> =>
+const open = (nodes: number, options: ScenarioOptions['options'] = {}): Promise<Scenario> =>
   Scenario.open({
     nodes,
     replicas: 3,
     spreadLeaders: false,
-    options: { shards: 'auto', balanceMs: 1_000, mergeAfterMs: MERGE_AFTER_MS },
+    options: { shards: 'auto', balanceMs: 1_000, mergeAfterMs: MERGE_AFTER_MS, ...options },
   });
 
 const status = (scenario: Scenario) => scenario.administer((admin) => admin.status(5_000));
@@ -55,6 +55,35 @@ describe('a default cluster', () => {
     await scenario.advance(15_000);
     expect(await shardIds(scenario)).toEqual([1]);
     await writeUntil(scenario, 1, [1, 2, 3]);
+  });
+
+  const SMALL_LIMITS = { movableShardBytes: 75_000, jobBytesPerSecond: 65_536 };
+  async function write100Kb(scenario: Scenario) {
+    for (let i = 0; i < 100; i++) {
+      await scenario.advance(20);
+      await scenario.set(`key${i}`, 'v'.repeat(1000));
+    }
+  }
+
+  it('splits a large shard only once there are nodes to move it to', async () => {
+    const scenario = await open(3, SMALL_LIMITS);
+    await write100Kb(scenario);
+    await scenario.advance(5_000);
+    expect(await shardIds(scenario)).toEqual([1]);
+    await scenario.addNode();
+    await writeUntil(scenario, 2, [1, 2, 3, 4]);
+  });
+
+  it('splits a large shard while its snapshot would outlast the log, and not just until a lull', async () => {
+    const scenario = await open(3, { ...SMALL_LIMITS, snapshotLogBytes: 300 });
+    await write100Kb(scenario);
+    await scenario.advance(5_000);
+    expect(await shardIds(scenario)).toEqual([1]);
+    await write100Kb(scenario);
+    await scenario.advance(60_000);
+    expect(await shardIds(scenario)).toEqual([1, 2]);
+    await scenario.advance(600_000);
+    expect(await shardIds(scenario)).toEqual([1]);
   });
 
   it('starts with one shard on six nodes, and drains onto a spare', async () => {
