@@ -35,7 +35,7 @@ import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { TRANSACTION_SCENARIO } from './bench/transactions.js';
 import { WATCH_SCENARIO } from './bench/watch.js';
-import { WEB_SCENARIO } from './bench/web.js';
+import { SPLIT_SIZE_SCENARIO, WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { buildCommit } from './lib/build-commit.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
@@ -46,6 +46,7 @@ import { FAIL_ON_SKIP } from './lib/test-results.js';
 
 const SCENARIOS = [
   WEB_SCENARIO,
+  SPLIT_SIZE_SCENARIO,
   SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
   ...LEADER_SCENARIOS,

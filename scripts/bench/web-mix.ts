@@ -14,6 +14,8 @@ export interface WebMix {
   readonly mgetPercent?: number;
   /** The share of requests that `GET` one and the same key, such as feature flags. */
   readonly popularKeyPercent?: number;
+  /** Leaves out the writes. */
+  readonly isReadOnly?: boolean;
 }
 
 /** Returns a function that draws a random command. */
@@ -22,18 +24,20 @@ export function webCommands(mix: WebMix = {}): () => string[] {
   const prng = createPrng(Math.floor(Math.random() * 2 ** 30));
   const nextId = keyChooser(distribution, KEYS_PER_KIND, prng);
   const key = (kind: string): string => `${kind}:${nextId()}`;
-  const shares: readonly (readonly [percent: number, command: () => string[]])[] = [
+  const reads: readonly (readonly [percent: number, command: () => string[]])[] = [
     [50 - mgetPercent - popularKeyPercent, () => ['GET', key('page')]],
     [popularKeyPercent, () => ['GET', POPULAR_KEY]],
     [mgetPercent, () => ['MGET', ...Array.from({ length: 5 }, () => key('page'))]],
     [15, () => ['HGETALL', key('user')]],
     [5, () => ['LRANGE', key('feed'), '0', '9']],
+  ];
+  const writes: typeof reads = [
     [14, () => ['SET', key('page'), VALUE, 'EX', '3600']],
     [6, () => ['INCR', key('views')]],
     [6, () => ['HSET', key('user'), `field${prng.below(4)}`, VALUE]],
     [4, () => ['LPUSH', key('feed'), VALUE]],
   ];
-  const commands = shares.flatMap(([percent, command]) =>
+  const commands = (mix.isReadOnly ? reads : [...reads, ...writes]).flatMap(([percent, command]) =>
     Array<typeof command>(percent).fill(command),
   );
   return () => commands[prng.below(commands.length)]!();

@@ -85,17 +85,23 @@ async function* measure(
 
 const onServers = onRespServers(measure);
 
+const withShards = (count: number) => ({
+  name: `rkv, ${count} shards`,
+  async *run(context: BenchContext) {
+    yield* measure(await startRkv(context, ['--shards', String(count)]), context);
+  },
+});
+
 export const WEB_SCENARIO: Scenario = {
   name: 'web',
   description: 'the mixed traffic of a web application, and plain SET and GET',
   ...onServers,
-  references: [
-    {
-      name: 'rkv, 4 shards',
-      async *run(context) {
-        yield* measure(await startRkv(context, ['--shards', '4']), context);
-      },
-    },
-    ...onServers.references,
-  ],
+  references: [withShards(4), ...onServers.references],
+};
+
+export const SPLIT_SIZE_SCENARIO: Scenario = {
+  name: 'split-size',
+  description: 'web traffic on one shard, and on the eight that a limit of 5 GiB makes of 40 GB',
+  run: onServers.run,
+  references: [withShards(8)],
 };
