@@ -135,7 +135,7 @@ export function splitForLoad(view: ClusterView): readonly BalanceStep[] {
 /**
  * How many leaders should share the shard's load, in proportion to its part of the cluster's load.
  *
- * Shards on the same nodes replicate the same writes in smaller batches, which costs more than the
+ * Shards on the same nodes replicate the same writes in smaller batches, which cancels what the
  * added leaders gain. So a cluster gets one leader per disjoint set of replicas, such as three on nine
  * nodes. Only if following is nearly free, as when clients mostly read, does every node get one.
  */

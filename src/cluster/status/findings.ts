@@ -253,7 +253,7 @@ function leaderRemedy(nodes: readonly MeasuredNode[], observed: Observations): s
   if (!nodes.some((node) => mayLead(node) && hasHeadroom(node.load)))
     return `No other node${where} has CPU to spare. Add nodes, or raise any CPU quota.`;
   if (!canUseMoreLeaders(nodes.filter(mayVote), observed))
-    return 'More shards on the same nodes would be slower. Add as many nodes as a shard has replicas, or raise any CPU quota.';
+    return 'More shards on the same nodes would not help. Add as many nodes as a shard has replicas, or raise any CPU quota.';
   if (splitLoad === 0)
     return 'Splitting for load is off. Set splitLoad, or run `rkv shard split N`.';
   return (

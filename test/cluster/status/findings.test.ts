@@ -133,7 +133,7 @@ describe('bottlenecks', () => {
     [{}, { splitLoad: 0 }, 'splitLoad'],
     [{}, { leaderZone: 'a' }, 'in the leader zone'],
     [{ cpuPercent: 84 }, {}, 'Add nodes'],
-    [{ cpuPercent: 75 }, {}, 'on the same nodes would be slower'],
+    [{ cpuPercent: 75 }, {}, 'on the same nodes would not help'],
   ])('relieves a leader whose peers have %j, given %j', (load, options, remedy) => {
     const peer = { cpuPercent: 10, ...load };
     expect(findings([SATURATED, peer, peer], options)[0]?.remedy).toContain(remedy);
