@@ -30,6 +30,8 @@ export interface BucketItem {
 export const COLD_OPERATION_CLUSTER_VERSION = 11;
 /** Adds `reportsChanges` to `read-keys`. */
 export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
+/** Adds `unusedSince` to the answer to a `lock`. */
+export const UNUSED_SINCE_CLUSTER_VERSION = 11;
 
 /** An item without a key only makes the bucket a participant. */
 export type LockItem = ReadItem | BucketItem;
@@ -225,6 +227,8 @@ export interface OperationResults {
       readonly revision: Revision;
       /** By item. Null for one without a key. */
       readonly results: readonly (ReadItemResult | null)[];
+      /** Set if every item is a missing key: no write has used any of them after this log time. */
+      readonly unusedSince?: EpochMs | undefined;
     } | null;
   };
   /** Null if a key is locked. */

@@ -231,7 +231,8 @@ export class Attempt {
     if (this.lockMode !== null) {
       const answer = shard.lockNow(this.#lockOperation(items, [], access));
       if (answer?.grant) [result] = this.#onLocked(answer, items, access);
-      unchangedSince = answer?.lastWriteAt;
+      if (answer)
+        unchangedSince = Math.min(answer.lastWriteAt, this.#lockedSince(answer)) as EpochMs;
     } else if (this.#txn.mode.kind === 'local-read') {
       const answer = shard.readNow({ kind: 'read-keys', onLocked: 'wait', items });
       if (answer) [result] = this.#onRead(answer, items);
@@ -468,16 +469,30 @@ export class Attempt {
     // The primary bucket stores the reply, so it takes part even if the request has no key.
     const primary = isStart ? [this.#txn.request.work.primaryBucket] : [];
     const ranges = isStart ? this.#addRanges(fetch.queries) : [];
-    const results = await this.#lockOrRead(items, 'acquire', primary, ranges);
+    const lockTimes: EpochMs[] = [];
+    const results = await this.#lockOrRead(items, 'acquire', primary, ranges, lockTimes);
     if (this.failure !== null) return null;
     const staged = this.#staging === 'none' ? null : await this.#stageLocks(items, results);
     if (this.failure !== null) return null;
     if (progress) progress.lockedKeys += items.length;
     for (const [i, item] of items.entries())
       this.#recordKey(item, results[i] as ReadItemResult, staged?.has(item) ?? false);
-    if (isStart || !this.#areCoveredByRangeLocks(items)) await this.#advanceClock();
+    // The first locks count from now, so that the attempt's time is not before its request.
+    if (!isStart && this.#mayBackdateLocks)
+      for (const time of lockTimes) this.#clock.onLocked(false, time);
+    else if (isStart || !this.#areCoveredByRangeLocks(items)) await this.#advanceClock();
     if (isStart) this.#initialKeysAcquiredAt = this.#deps.routing.clock.monotonic();
     return { results };
+  }
+
+  /** False if the attempt may use an exception of `AttemptClock.validUntil`, which need the real times. */
+  get #mayBackdateLocks(): boolean {
+    return this.#txn.mode.kind === 'locking' && this.#staging === 'none' && this.#ranges.size === 0;
+  }
+
+  /** The log time from which a lock counts. See "Locks on missing keys" in transactions.md. */
+  #lockedSince({ grant, logTime }: OperationResults['lock']): EpochMs {
+    return this.#mayBackdateLocks ? (grant?.unusedSince ?? logTime) : logTime;
   }
 
   #recordKey({ bucket }: ReadItem, { snapshot }: ReadItemResult, isStaged: boolean): void {
@@ -557,6 +572,7 @@ export class Attempt {
    * Reads the keys, and locks them and the ranges if the attempt takes locks.
    *
    * @param buckets - Further buckets to get a grant in, even if they hold none of the keys.
+   * @param lockTimes - Receives the `#lockedSince` of each answer.
    * @returns A result for each key, unless the attempt has failed.
    */
   async #lockOrRead(
@@ -564,6 +580,7 @@ export class Attempt {
     access: Access,
     buckets: readonly number[] = [],
     ranges: readonly KeyIdRange[] = [],
+    lockTimes?: EpochMs[],
   ): Promise<ReadItemResult[]> {
     const byItem = new Map<LockItem, ReadItemResult | null | undefined>();
     const collect = (items: readonly LockItem[], results: readonly (ReadItemResult | null)[]) => {
@@ -576,9 +593,11 @@ export class Attempt {
       for (const bucket of ranges.length > 0 ? Array(BUCKETS).keys() : buckets)
         if (bucket !== keys[0]?.bucket) items.push({ bucket });
       const lock = this.#lockOperation(items, ranges, access);
-      await this.#send(lock, (answer, own) => collect(own, this.#onLocked(answer, own, access)), {
-        isSequential: lock.waits,
-      });
+      const onAnswer = (answer: OperationResults['lock'], own: readonly LockItem[]): void => {
+        lockTimes?.push(this.#lockedSince(answer));
+        collect(own, this.#onLocked(answer, own, access));
+      };
+      await this.#send(lock, onAnswer, { isSequential: lock.waits });
     } else if (ranges.length > 0) {
       // Validation cannot detect a phantom, so a query needs locks.
       this.fail(CONFLICT);

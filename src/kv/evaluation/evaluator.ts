@@ -186,11 +186,13 @@ export class Evaluator {
    */
   get #locks(): LockTable {
     const applied = this.#stateMachine.locks;
-    if (this.#lockTables?.applied !== applied)
+    if (this.#lockTables?.applied !== applied) {
+      this.#proposed.timestamps.recordAll();
       this.#lockTables = {
         applied,
         proposed: LockTable.copyOf([applied], this.#state.descriptor.range),
       };
+    }
     return this.#lockTables.proposed;
   }
 
@@ -265,6 +267,7 @@ export class Evaluator {
     // Operations check the locks themselves.
     const locks = isRequest(work) ? this.#locks : null;
     source.begin(time, locks, this.#revision + 1);
+    this.#proposed.timestamps.advance(source.now);
     const evaluation = this.#evaluate(source, requestId, waiters);
     if (evaluation.kind === 'loading') this.#suspended.set(work, source);
     else if (suspended !== undefined && evaluation.kind !== 'blocked') this.#suspended.delete(work);
@@ -394,7 +397,7 @@ export class Evaluator {
     operation: Operation,
     waiters: readonly QueuedWaiter[],
   ): Evaluation {
-    const participant = new Participant(source, this.#locks);
+    const participant = new Participant(source, this.#locks, this.#proposed.timestamps);
     const restore = new RestoreOperations(source, this.#locks, this.#state);
     switch (operation.kind) {
       case 'lock': {

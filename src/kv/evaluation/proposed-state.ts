@@ -8,10 +8,12 @@ import type { RequestId } from '../../api/request.js';
 import { NameMap } from '../../common/map-key.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { BucketReply, WriteBatch } from '../entry/types.js';
+import { NONE } from '../handler/txn.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/table.js';
 import { PendingPages } from '../tree-write.js';
 import { type SelectorId, SelectorIndex } from '../watch/selector.js';
+import { TimestampCache } from './timestamp-cache.js';
 
 /** A deleted key has type `NONE`. */
 export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
@@ -32,6 +34,8 @@ interface ProposedSession {
 
 export class ProposedState {
   readonly pages = new PendingPages();
+  /** Also covers the batches that have been applied. */
+  readonly timestamps = new TimestampCache();
   /** By session owner. See `ownerOf`. */
   readonly #replyBytes = new Map<string, number>();
   /** Indexed by database. */
@@ -64,7 +68,8 @@ export class ProposedState {
       ?.find((record) => record.bucket === bucket)?.reply;
   }
 
-  add({ requestId, replies, revision, writes, extra, watch }: WriteBatch): void {
+  add({ requestId, replies, revision, writes, clears, extra, watch }: WriteBatch): void {
+    if (clears.length > 0) this.timestamps.recordAll();
     if (watch !== undefined) {
       for (const id of watch.selectors) {
         if (!this.#selectors.has(id)) this.#selectorIndex.add(id);
@@ -73,6 +78,7 @@ export class ProposedState {
     }
     for (const write of writes) {
       const { database, type, expiresAt, expiredRevision } = write;
+      if (type === NONE) this.timestamps.record(write.key);
       const result = write.tree?.result;
       const { value } = result ?? write;
       this.#keys[database] ??= new NameMap();

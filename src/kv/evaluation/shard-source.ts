@@ -238,6 +238,7 @@ export class ShardSource implements TxnSource {
   meta(ref: KeyRef): KeyVersion | null {
     if (ref === this.#firstRef) return this.#firstVersion;
     const version = this.#lookup(ref);
+    if (version === null && isRequest(this.work)) this.#proposed?.timestamps.record(ref.key);
     if (this.#firstRef === null) {
       this.#firstRef = ref;
       this.#firstVersion = version;

@@ -6,7 +6,7 @@
 
 import { fromRecorded, type Result, replyBytes, toRecorded } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
-import { fromByteKey, type Patch } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/time.js';
 import { ByteWriter } from '../../rpc/codec/byte-codec.js';
 import { type Revision, revision } from '../../shard/ids.js';
@@ -48,7 +48,9 @@ export const fromKeyId = (bucket: number, id: KeyId): KeyRef => ({
   key: id.slice(1),
 });
 
-export const keyIdBucket = (id: KeyId): number => keyBucket(fromByteKey(id.slice(1)));
+export const keyIdName = (id: KeyId): ByteKey => id.slice(1);
+
+export const keyIdBucket = (id: KeyId): number => keyBucket(fromByteKey(keyIdName(id)));
 
 /** From this cluster version on, an intent can have `sharedKeys`. */
 export const SHARED_INTENT_CLUSTER_VERSION = 10;

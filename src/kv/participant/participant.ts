@@ -16,13 +16,16 @@ import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
 import type { ShardSource } from '../evaluation/shard-source.js';
+import type { TimestampCache } from '../evaluation/timestamp-cache.js';
 import { firstExpiry, type Mutation } from '../handler/source.js';
-import type {
-  LockItem,
-  OperationKind,
-  OperationOf,
-  OperationResults,
-  ReadItem,
+import { NONE as MISSING } from '../handler/txn.js';
+import {
+  type LockItem,
+  type OperationKind,
+  type OperationOf,
+  type OperationResults,
+  type ReadItem,
+  UNUSED_SINCE_CLUSTER_VERSION,
 } from '../operation.js';
 import {
   type ChunkLock,
@@ -33,6 +36,7 @@ import {
   type KeyId,
   type KeyIdRange,
   keyIdBucket,
+  keyIdName,
   type LockScope,
   SHARED_INTENT_CLUSTER_VERSION,
   toKeyId,
@@ -131,11 +135,13 @@ const groupReplyFirst = (replies: readonly IntentReply[]): IntentReply[] => [
 export class Participant {
   readonly #source: ShardSource;
   readonly #locks: LockTable;
+  readonly #timestamps: TimestampCache;
 
   /** @param locks - The leader's table, with its grants and the proposed batches. */
-  constructor(source: ShardSource, locks: LockTable) {
+  constructor(source: ShardSource, locks: LockTable, timestamps: TimestampCache) {
     this.#source = source;
     this.#locks = locks;
+    this.#timestamps = timestamps;
   }
 
   /**
@@ -199,7 +205,12 @@ export class Participant {
     }
     // `source.revision` is that of the next write.
     const revision = (source.revision - 1) as Revision;
-    return effects({ logTime: source.now, grant: { token: grant.token, revision, results } });
+    const areAllMissing = results.every((result) => result?.snapshot.type === MISSING);
+    const unusedSince = areAllMissing ? this.#unusedSince(items.filter(hasKey)) : undefined;
+    return effects({
+      logTime: source.now,
+      grant: { token: grant.token, revision, results, unusedSince },
+    });
   }
 
   /** Logs the chunks that are not logged yet, and renews the grant. Answers null if that is lost. */
@@ -260,6 +271,8 @@ export class Participant {
     );
     if (writesSharedKey || expiryConflict !== null)
       return this.#refuse(id, { outcome: 'needs-exclusive' });
+    if (grant.isLong || grant.ranges.length > 0) this.#timestamps.recordAll();
+    for (const id of [...keys, ...sharedKeys]) this.#timestamps.record(keyIdName(id));
     for (const bucket of buckets) grant.unprepared.delete(bucket);
     if (grant.unprepared.size === 0) this.#locks.revoke(id);
     const intent: Intent = {
@@ -339,6 +352,14 @@ export class Participant {
       if (lock !== undefined) return { kind: 'blocked', lock, wants: { ...NO_LOCKS, keys: [key] } };
     }
     return null;
+  }
+
+  #unusedSince(items: readonly ReadItem[]): EpochMs | undefined {
+    if (this.#source.clusterVersion < UNUSED_SINCE_CLUSTER_VERSION) return undefined;
+    let since = 0;
+    for (const { key } of items)
+      since = Math.max(since, this.#timestamps.unusedSince(keyIdName(key)));
+    return since as EpochMs;
   }
 
   /** Decides the mode of each key. Locking exclusively instead of in shared mode is always safe. */

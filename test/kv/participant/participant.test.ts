@@ -1,10 +1,16 @@
 /** One shard receives transaction steps late, twice and out of order. */
 
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
-import type { Operation, OperationOf, PrepareItem } from '../../../src/kv/operation.js';
+import type {
+  Operation,
+  OperationOf,
+  OperationResults,
+  PrepareItem,
+} from '../../../src/kv/operation.js';
 import { encodeWrites } from '../../../src/kv/participant/intent.js';
+import { LockTable } from '../../../src/kv/participant/lock-table.js';
 import { revision } from '../../../src/shard/ids.js';
 import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
 
@@ -326,5 +332,64 @@ it('sees the intents that a new leader applies after recovery has asked it for a
   const time = { now: at(driver.time), wallOffsetMs: 0 };
   expect(next.evaluate({ work: INQUIRE, requestId: null }, time)).toMatchObject({
     outcome: { result: 'prepared' },
+  });
+});
+
+describe('a lock on a missing key counts from', () => {
+  /** Locks the keys 100 ms later, and returns for how long they had been unused. */
+  function unusedMs(...keys: string[]): number | undefined {
+    driver.time += 100;
+    const { time, clusterVersion } = driver;
+    const evaluation = driver.evaluator.evaluate(
+      { work: lockOperation(`probe${time}`, keys), requestId: null },
+      { now: at(time), wallOffsetMs: 0, clusterVersion },
+    );
+    const { unusedSince } = (evaluation as { result: OperationResults['lock'] }).result.grant!;
+    driver.evaluator.expireGrants(at(Infinity));
+    return unusedSince && time - unusedSince;
+  }
+
+  async function readInTransaction(key: string, options: Partial<OperationOf<'lock'>> = {}) {
+    await driver.send(lockOperation('txn', [key], options));
+    const operation = prepare(driver.lock('txn', [key]), { writes: [] }, [key]);
+    expect(await driver.send(operation)).toBe('[prepared]');
+    await driver.send(COMMIT);
+  }
+
+  beforeEach(async () => {
+    driver.clusterVersion = 11;
+    await driver.write('set', '{b}expired', 1, 'px', 500);
+    expect(unusedMs('c')).toBe(0);
+    driver.time += 1000;
+  });
+
+  it.for<[string, string, () => Promise<unknown>]>([
+    ['its proposed deletion', 'b', () => driver.propose(command('del', 'b'))],
+    ['its purge', '{b}expired', () => driver.write('rkv.purge', '{b}expired')],
+    ['a flush', 'b', () => driver.write('flushdb')],
+    ['a write that found it missing', 'c', () => driver.write('sunionstore', 'b', 'c')],
+    ['a transaction that found it missing', 'c', () => readInTransaction('c')],
+    ['a long command that found it missing', 'c', () => readInTransaction('c', { isLong: true })],
+    ['a listing', 'c', () => readInTransaction('b', { ranges: [['\0c', '\0d']] })],
+  ])('no earlier than %s', async ([, key, use]) => {
+    await use();
+    expect(unusedMs('{b}other', key)).toBeLessThanOrEqual(100);
+  });
+
+  it('no earlier than a split or merge, which replaces the lock table', () => {
+    const { machine, state } = driver;
+    machine.locks = LockTable.copyOf([machine.locks], state.descriptor.range);
+    expect(unusedMs('c')).toBe(0);
+  });
+
+  it('before the writes to other keys', async () => {
+    await driver.write('del', 'b');
+    expect(unusedMs('c')).toBe(1100);
+  });
+
+  it('now, if another key is stored or the cluster version is too old', () => {
+    expect([unusedMs('c', 'b'), unusedMs('{b}expired')]).toEqual([undefined, undefined]);
+    driver.clusterVersion = 10;
+    expect(unusedMs('c')).toBeUndefined();
   });
 });

@@ -137,3 +137,57 @@ describe.for([1, 4])('with %i shards', (shards) => {
     });
   });
 });
+
+describe('a short script that opens a missing key of a remote shard', () => {
+  /** Node 1 leads every shard, and its locks take `delayMs`. */
+  async function open(delayMs: number) {
+    const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0 } });
+    await scenario.makeLeader(1);
+    await scenario.execute(command('del', '{a}', '{b}'));
+    const held: (() => void)[] = [];
+    scenario.cluster.steps.active.add(({ name, node, pending, write }) => {
+      if (name !== 'lock') return false;
+      held.push(() => node.running?.process.receive('request', () => write(pending)));
+      return true;
+    });
+    async function run(request: Command, beforeSecondLock?: () => Promise<unknown>) {
+      const attempt = scenario.send(request, scenario.node(2));
+      for (let locks = 0; ; locks++) {
+        await scenario.until(
+          'a lock or the reply',
+          () => held.length > 0 || attempt.reply !== undefined,
+        );
+        if (held.length === 0) return { locks, reply: await scenario.awaitReply(attempt) };
+        await scenario.advance(delayMs);
+        if (locks === 1) await beforeSecondLock?.();
+        held.shift()!();
+      }
+    }
+    return { scenario, run };
+  }
+
+  it('keeps its time, so that a key named by XADD takes one lock', async () => {
+    const { scenario, run } = await open(5);
+    const source =
+      "local id = call('xadd', KEYS[1], '*', 'f', 1) call('set', '{b}' .. id, 1) return id";
+    const { locks, reply } = await run(script(source, '{a}'), () => scenario.set('{b}other', '1'));
+    expect([locks, await scenario.get(`{b}${reply}`)]).toEqual([2, '1']);
+  });
+
+  it.for(['del', 'exists'])(
+    'does not run before a write that has called %s on it',
+    async (name) => {
+      const { scenario, run } = await open(20);
+      if (name === 'del') await scenario.set('{b}', '1');
+      let usedAt = Infinity;
+      const use = script(`call('${name}', KEYS[1]) call('incr', '{b}uses') return now()`, '{b}');
+      const { reply } = await run(
+        script("local t = now() call('incr', '{b}') return t", '{a}'),
+        async () => {
+          usedAt = Number(await scenario.execute(use));
+        },
+      );
+      expect(Number(reply)).toBeGreaterThanOrEqual(usedAt);
+    },
+  );
+});
