@@ -22,6 +22,7 @@ import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { GROWTH_SCENARIOS } from './bench/growth.js';
+import { IDIOM_SCENARIO } from './bench/idioms.js';
 import { IMPORT_SCENARIO } from './bench/import.js';
 import { JSON_SCENARIO } from './bench/json.js';
 import { LEADER_SCENARIOS } from './bench/leader.js';
@@ -52,6 +53,7 @@ const SCENARIOS = [
   ...LEADER_SCENARIOS,
   APPLICATION_SCENARIO,
   ...BULLMQ_SCENARIOS,
+  IDIOM_SCENARIO,
   JSON_SCENARIO,
   ...GROWTH_SCENARIOS,
   COLD_SCENARIO,
