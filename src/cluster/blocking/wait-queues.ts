@@ -5,6 +5,7 @@
  */
 
 import { RkvError } from '../../api/errors.js';
+import { isErrorReply } from '../../api/reply.js';
 import { LEASE } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
@@ -26,6 +27,8 @@ export const RETRY_MS = 100;
 const LEASE_MS = 4 * RENEW_MS;
 /** Keeps the attempts of one round short, so that they commit long before their deadline. */
 const MAX_WAKE_UPS_PER_ROUND = 512;
+/** Adds `wakesOnError` to a registration. */
+export const WAKE_ON_ERROR_CLUSTER_VERSION = 11;
 
 /** Replaces everything that a waiter has registered on a node. Without conditions, it unregisters. */
 export type RegisterRequest = readonly [
@@ -33,6 +36,7 @@ export type RegisterRequest = readonly [
   node: NodeId,
   demand: number,
   conditions: readonly WaitCondition[],
+  wakesOnError?: 1,
 ];
 
 export type WakeCall = RemoteCall<readonly string[], null>;
@@ -42,7 +46,10 @@ export interface BlockingDeps {
   readonly messenger: Messenger;
   readonly router: Router;
   readonly scheduler: StepRunner;
-  readonly routing: Pick<Routing, 'route' | 'leader' | 'onChange' | 'newSession'>;
+  readonly routing: Pick<
+    Routing,
+    'route' | 'leader' | 'onChange' | 'newSession' | 'clusterVersion'
+  >;
   /** Timeout of one request, as opposed to the whole wait. */
   readonly options: { readonly requestTimeoutMs: number };
 }
@@ -52,6 +59,8 @@ interface Registration {
   readonly node: NodeId;
   /** See `WaitPlan.demand`. */
   readonly demand: number;
+  /** The waiter has not read its keys, so it must also run its command if one has the wrong type. */
+  readonly wakesOnError: boolean;
   queues: ReadonlySet<Queue>;
   lease: Timer | null;
   /** All queues skip a woken waiter. It keeps its positions, and registers again if it finds nothing. */
@@ -66,6 +75,15 @@ interface Queue {
   readonly waiters: Set<Registration>;
   /** The total demand of `waiters`. */
   demand: number;
+  /** How many of `waiters` are not woken. */
+  sleeping: number;
+  /**
+   * The elements that the last check found, if it woke no waiter and the key has not changed since.
+   * Otherwise, during a backlog, each new waiter would have all of its keys read again.
+   */
+  unclaimed: number;
+  /** Whether the last check was answered with an error, such as WRONGTYPE. */
+  hasError: boolean;
   /** False only if the last check found nothing, and the key has not changed since. */
   mayBeReady: boolean;
   isServing: boolean;
@@ -73,12 +91,13 @@ interface Queue {
   claimTimer: Timer | null;
 }
 
-/** The queues of one key, or those that one registration needs checked. */
-type QueueGroup = { values(): Iterable<Queue> };
+/** The queues of a key that may have changed, or a list of queues that need a check for another reason. */
+type QueueGroup = Map<string, Queue> | readonly Queue[];
 
-function hasSleepingWaiter({ waiters }: Queue): boolean {
-  for (const { isWoken } of waiters) if (!isWoken) return true;
-  return false;
+function setWoken(waiter: Registration, isWoken: boolean): void {
+  if (waiter.isWoken === isWoken) return;
+  waiter.isWoken = isWoken;
+  for (const queue of waiter.queues) queue.sleeping += isWoken ? -1 : 1;
 }
 
 export class WaitQueues {
@@ -97,20 +116,24 @@ export class WaitQueues {
   }
 
   /** Returns the other waiters' demand for each condition. A renewal keeps the waiter's positions. */
-  register([waiterId, node, demand, conditions]: RegisterRequest): number[] {
+  register([waiterId, node, demand, conditions, wakesOnError]: RegisterRequest): number[] {
     const waiter: Registration = this.#registrations.get(waiterId) ?? {
       waiterId,
       node,
       demand,
+      wakesOnError: wakesOnError === 1,
       queues: new Set(),
       lease: null,
       isWoken: false,
     };
     const queues = conditions.map((condition) => this.#openQueue(condition));
     // A queue that has a sleeping waiter is being served already, or is about to be.
-    const unchecked = queues.filter((queue) => queue.mayBeReady && !hasSleepingWaiter(queue));
+    const unchecked = queues.filter(
+      (queue) =>
+        (queue.mayBeReady && queue.sleeping === 0) || (queue.hasError && waiter.wakesOnError),
+    );
     this.#setQueues(waiter, new Set(queues));
-    waiter.isWoken = false;
+    setWoken(waiter, false);
     if (unchecked.length > 0) this.#scheduleChecks([unchecked]);
     return queues.map((queue) => queue.demand - demand);
   }
@@ -148,6 +171,9 @@ export class WaitQueues {
       condition: [database, copyBytes(key), kind, copyBytes(detail)],
       waiters: new Set(),
       demand: 0,
+      sleeping: 0,
+      unclaimed: 0,
+      hasError: false,
       // The key may have changed since the waiter's own check.
       mayBeReady: true,
       isServing: false,
@@ -160,7 +186,9 @@ export class WaitQueues {
   /** Renews the waiter's lease, or forgets the waiter if it is left without queues. */
   #setQueues(waiter: Registration, queues: ReadonlySet<Queue>): void {
     for (const queue of queues) {
-      if (!queue.waiters.has(waiter)) queue.demand += waiter.demand;
+      if (waiter.queues.has(queue)) continue;
+      queue.demand += waiter.demand;
+      if (!waiter.isWoken) queue.sleeping++;
       queue.waiters.add(waiter);
     }
     for (const queue of waiter.queues) if (!queues.has(queue)) this.#leave(queue, waiter);
@@ -176,6 +204,7 @@ export class WaitQueues {
   #leave(queue: Queue, waiter: Registration): void {
     queue.waiters.delete(waiter);
     queue.demand -= waiter.demand;
+    if (!waiter.isWoken) queue.sleeping--;
     if (queue.waiters.size > 0) return;
     queue.claimTimer?.cancel();
     const queues = this.#queues.get(queue.keyId);
@@ -198,7 +227,10 @@ export class WaitQueues {
   *#queuesToCheck(groups: readonly QueueGroup[]): Generator<Queue> {
     for (const group of groups) {
       this.#checking.set(group, false);
-      yield* group.values();
+      for (const queue of group.values()) {
+        if (group instanceof Map) queue.unclaimed = 0;
+        yield queue;
+      }
       const hasChanged = this.#checking.get(group);
       this.#checking.delete(group);
       if (hasChanged) this.#scheduleChecks([group]);
@@ -210,16 +242,25 @@ export class WaitQueues {
     queue.mayBeReady = true;
     if (queue.isServing) return;
     queue.isServing = true;
-    while (queue.mayBeReady && hasSleepingWaiter(queue)) {
+    while (queue.mayBeReady && queue.sleeping > 0) {
       queue.mayBeReady = false;
       queue.claimTimer?.cancel();
-      const available = await this.#check(queue);
+      const available = queue.unclaimed || (await this.#check(queue));
+      const isUnclaimed =
+        typeof available === 'number' && queue.sleeping === 0 && !queue.mayBeReady;
+      queue.unclaimed = isUnclaimed ? Math.max(available, 0) : 0;
+      queue.hasError = !(available instanceof RkvError) && isErrorReply(available);
       if (typeof available === 'number' && available < 0 && queue.waiters.size > 0)
         queue.claimTimer = this.#deps.clock.after(-available, () =>
           this.#scheduleChecks([[queue]]),
         );
+      const failing = queue.hasError
+        ? [...queue.waiters].filter((waiter) => waiter.wakesOnError && !waiter.isWoken)
+        : [];
       if (available instanceof RkvError) await sleep(this.#deps.clock, RETRY_MS);
-      else if (typeof available === 'number' && available > 0) await this.#wake(queue, available);
+      else if (typeof available === 'number' && available > 0)
+        await this.#wake(queue.waiters, available);
+      else if (failing.length > 0) await this.#wake(failing, Infinity);
       else continue;
       queue.mayBeReady = true;
     }
@@ -241,12 +282,12 @@ export class WaitQueues {
    * Wakes the first waiters, as many as it takes to consume the available elements. Their nodes take
    * turns, so that the earliest waiter pops first and the nodes do not compete for locks.
    */
-  async #wake({ waiters }: Queue, available: number): Promise<void> {
+  async #wake(waiters: Iterable<Registration>, available: number): Promise<void> {
     const woken: Registration[] = [];
     let demand = 0;
     for (const waiter of waiters) {
       if (waiter.isWoken) continue;
-      waiter.isWoken = true;
+      setWoken(waiter, true);
       demand += waiter.demand;
       if (woken.push(waiter) === MAX_WAKE_UPS_PER_ROUND || demand >= available) break;
     }
@@ -254,7 +295,7 @@ export class WaitQueues {
       const ids = woken.filter((waiter) => waiter.node === node).map(({ waiterId }) => waiterId);
       if ((await this.#wakeWaiters(node, ids)) !== undefined) continue;
       // Avoid one timeout per round for an unresponsive node. Its waiters return with their renewals.
-      for (const waiter of waiters) waiter.isWoken ||= waiter.node === node;
+      for (const waiter of waiters) if (waiter.node === node) setWoken(waiter, true);
     }
   }
 }

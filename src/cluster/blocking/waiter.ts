@@ -27,7 +27,13 @@ import {
   type RoutedResponse,
 } from '../router/types.js';
 import type { SharedChecks } from './shared-checks.js';
-import { type BlockingDeps, RENEW_MS, RETRY_MS, type RegisterRequest } from './wait-queues.js';
+import {
+  type BlockingDeps,
+  RENEW_MS,
+  RETRY_MS,
+  type RegisterRequest,
+  WAKE_ON_ERROR_CLUSTER_VERSION,
+} from './wait-queues.js';
 
 const BACKOFF = new Backoff(RETRY_MS, 8 * RETRY_MS);
 /** How long past its timeout a command keeps trying to read its keys from a busy shard. */
@@ -37,6 +43,11 @@ const BUSY_GRACE_MS = 15_000;
  * would receive `OUTCOME_UNKNOWN` and lose the element, which is worse than a late reply.
  */
 const ATTEMPT_TIMEOUTS = 3;
+/**
+ * A new pop with more keys does not read them, but waits for their leaders, which already know the keys
+ * of other waiters. With few keys, the reads are cheap and save the wait for a round.
+ */
+const MAX_CHECKED_KEYS = 16;
 
 export interface WaiterDeps extends BlockingDeps {
   /** Calls `WaitQueues.register` on a node. */
@@ -51,6 +62,21 @@ interface BlockingRequest {
   readonly plan: WaitPlan;
   readonly authority: (() => Authority) | undefined;
   readonly requester: Requester | undefined;
+}
+
+/** A registration with one leader. */
+interface Registered {
+  readonly conditions: readonly WaitCondition[];
+  /** The other waiters' demand for each condition. Undefined if the leader is unknown or did not answer. */
+  readonly demands: readonly number[] | undefined;
+}
+
+function demandsByCondition(registered: readonly Registered[]): Map<WaitCondition, number> {
+  const byCondition = new Map<WaitCondition, number>();
+  for (const { conditions, demands } of registered)
+    for (const [i, condition] of conditions.entries())
+      byCondition.set(condition, demands?.[i] ?? 0);
+  return byCondition;
 }
 
 const isEmpty = (response: RoutedResponse): boolean =>
@@ -77,6 +103,9 @@ export class Waiter {
   isBlocked = false;
   readonly #deps: WaiterDeps;
   readonly #request: BlockingRequest;
+  readonly #isStreamRead: boolean;
+  /** See `MAX_CHECKED_KEYS`. */
+  readonly #leavesChecksToLeaders: boolean;
   #command: Command;
   #conditions: readonly WaitCondition[];
   /** The keys that have not been seen empty. A null reply is correct only once there are none. */
@@ -97,6 +126,11 @@ export class Waiter {
     const { command, plan } = request;
     this.#deps = deps;
     this.#request = request;
+    this.#isStreamRead = findSpec(command.name)?.group === 'stream';
+    this.#leavesChecksToLeaders =
+      !this.#isStreamRead &&
+      plan.conditions.length > MAX_CHECKED_KEYS &&
+      deps.routing.clusterVersion() >= WAKE_ON_ERROR_CLUSTER_VERSION;
     this.#command = command;
     this.#conditions = plan.conditions;
     this.#unconfirmed = plan.conditions;
@@ -140,9 +174,8 @@ export class Waiter {
     };
     const timeout = timeoutMs > 0 ? clock.after(timeoutMs, onTimeout) : null;
     try {
-      const isStreamRead = findSpec(this.#command.name)?.group === 'stream';
       const start = (): Promise<RoutedResponse> =>
-        isStreamRead ? this.#startStreamRead() : this.#popIfAvailable(this.#register());
+        this.#isStreamRead ? this.#startStreamRead() : this.#startPop();
       // Scheduled, because starting costs far more than the input quota assumes of a short command.
       let response = await this.#withRetries(async () => scheduler.runTimed(start));
       while (isEmpty(response) && !this.#shouldStop) response = await this.#attemptWhenWoken();
@@ -160,20 +193,25 @@ export class Waiter {
     }
   }
 
+  async #startPop(): Promise<RoutedResponse> {
+    const registered = this.#register();
+    if (this.#leavesChecksToLeaders && (await registered).every(({ demands }) => demands))
+      return null;
+    return this.#popIfAvailable(registered);
+  }
+
   /**
    * Pops only if a key has more elements than other clients are about to take.
    *
    * @param queued - The demand of the keys' other waiters. Null after the timeout, when the command
    *   defers only to the earlier clients that share its check.
    */
-  async #popIfAvailable(
-    queued: Promise<Map<WaitCondition, number>> | null,
-  ): Promise<RoutedResponse> {
+  async #popIfAvailable(queued: Promise<Registered[]> | null): Promise<RoutedResponse> {
     const { scheduler, checks } = this.#deps;
     const conditions = this.#unconfirmed;
     const steps = mapInSteps(conditions, (condition) => checks.check(condition));
     const results = await Promise.all(await runSliced(scheduler, conditions.length, steps));
-    const demands = await queued;
+    const demands = queued && demandsByCondition(await queued);
     const unconfirmed: WaitCondition[] = [];
     for (const [i, { available, position }] of results.entries()) {
       if (available instanceof RkvError) return available;
@@ -262,8 +300,8 @@ export class Waiter {
     return isBusy && isInGrace && this.#unconfirmed.length > 0;
   }
 
-  /** Registers with the current leaders and leaves the former ones. Returns the other waiters' demand. */
-  async #register(): Promise<Map<WaitCondition, number>> {
+  /** Registers with the current leaders and leaves the former ones. */
+  #register(): Promise<Registered[]> {
     const { clock, messenger, scheduler, registerAt } = this.#deps;
     const { id, plan } = this.#request;
     const byLeader = new Map(this.#leaders.map((leader) => [leader, [] as WaitCondition[]]));
@@ -276,16 +314,16 @@ export class Waiter {
     this.#renewal?.cancel();
     if (!this.#isFinished)
       this.#renewal = clock.after(RENEW_MS, () => void scheduler.runTimed(() => this.#register()));
-    const demands = new Map<WaitCondition, number>();
-    await Promise.all(
+    return Promise.all(
       Array.from(byLeader, async ([leader, conditions]) => {
-        const counts =
-          leader === null
-            ? undefined
-            : await registerAt(leader, [id, messenger.node, plan.demand, conditions]);
-        for (const [i, condition] of conditions.entries()) demands.set(condition, counts?.[i] ?? 0);
+        if (leader === null) return { conditions, demands: undefined };
+        const request = [id, messenger.node, plan.demand, conditions] as const;
+        const demands = await registerAt(
+          leader,
+          this.#leavesChecksToLeaders ? [...request, 1] : request,
+        );
+        return { conditions, demands };
       }),
     );
-    return demands;
   }
 }

@@ -1,7 +1,7 @@
 /** Races and message loss among three nodes that share one in-memory keyspace. */
 
 import { randomUUID } from 'node:crypto';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { NULL_ARRAY } from '../../../src/api/reply.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
@@ -23,6 +23,7 @@ class Cluster {
   readonly keyspace = new MemoryKeyspace();
   readonly executed: string[] = [];
   leader = 1;
+  clusterVersion = 11;
   isolatedNode = 0;
   popLatencyMs = 0;
   callCount = 0;
@@ -95,6 +96,7 @@ class Cluster {
           route: () => ({ group: shardId(1), rangeEpoch: epoch(1), nodes: [] }),
           leader: () => nodeId(this.leader),
           onChange: (listener) => this.routingListeners.push(listener),
+          clusterVersion: () => this.clusterVersion,
           newSession: randomUUID,
         },
       }),
@@ -382,16 +384,87 @@ it("limits each user's blocked commands, and frees the quota when one ends", asy
   expect(cluster.start(1, args, 'evil')).toBeInstanceOf(Waiter);
 });
 
-it('checks many keys in time slices, at first and after a routing change', async () => {
-  const expectSlicedChecks = async (trigger: () => void, total: number): Promise<void> => {
+it.each([
+  [10, 8000],
+  [11, 4000],
+])(
+  'checks many keys in time slices, at first and after a routing change: version %i',
+  async (version, firstChecks) => {
+    cluster.clusterVersion = version;
+    const expectSlicedChecks = async (trigger: () => void, total: number): Promise<void> => {
+      cluster.executed.length = 0;
+      trigger();
+      await vi.advanceTimersToNextTimerAsync();
+      expect(cluster.executed.length).toBeLessThan(4000);
+      await advance(100);
+      expect(cluster.executed).toHaveLength(total);
+    };
+    const keys = Array.from({ length: 4000 }, (_, i) => `k${i}`);
+    await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), firstChecks);
+    await expectSlicedChecks(cluster.routingListeners[0]!, 4000);
+  },
+);
+
+describe.each([
+  ['brpop KEYS TIMEOUT', 'rpush KEY a'],
+  ['blmpop TIMEOUT 270 KEYS LEFT', 'rpush KEY a'],
+  ['bzpopmin KEYS TIMEOUT', 'zadd KEY 1 a'],
+])('on 270 keys, %s', (popLine, pushLine) => {
+  const keys = Array.from({ length: 270 }, (_, i) => `q${i}`);
+  const push = (...names: string[]) =>
+    cluster.write(...names.map((name) => pushLine.replace('KEY', name)));
+  const keyOf = ({ reply }: { reply: unknown }) => (reply as string[] | undefined)?.[0];
+
+  async function pop(node = 2, timeout = 0, names = keys) {
+    const client = cluster.send(
+      node,
+      popLine.replace('KEYS', names.join(' ')).replace('TIMEOUT', `${timeout}`),
+    );
+    await advance();
+    return client;
+  }
+
+  it('reads no keys that others wait for, and keeps the order of clients and keys', async () => {
+    const clients = [await pop()];
     cluster.executed.length = 0;
-    trigger();
-    await vi.advanceTimersToNextTimerAsync();
-    expect(cluster.executed.length).toBeLessThan(4000);
-    await advance(100);
-    expect(cluster.executed).toHaveLength(total);
-  };
-  const keys = Array.from({ length: 4000 }, (_, i) => `k${i}`);
-  await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), 8000);
-  await expectSlicedChecks(cluster.routingListeners[0]!, 4000);
+    clients.push(await pop(3, 0, keys.toReversed()), await pop(1), await pop());
+    expect(cluster.executed).toEqual([]);
+    await push('q100', 'q200', 'q7');
+    expect(clients.map(keyOf).sort()).toEqual(['q100', 'q200', 'q7', undefined]);
+    expect([keyOf(clients[1]!), served(clients)]).toEqual(['q200', [0, 1, 2]]);
+  });
+
+  it('does not read a backlog again for each client', async () => {
+    await push(...keys);
+    cluster.popLatencyMs = 1000;
+    const clients = [await pop()];
+    cluster.executed.length = 0;
+    for (let i = 0; i < 9; i++) clients.push(await pop());
+    await advance(1000);
+    expect(clients.map(keyOf)).toEqual(keys.slice(0, 10));
+    expect(cluster.executed.length).toBeLessThan(30);
+  });
+
+  it('reports a wrong type at once, and leaves a client with few keys blocked', async () => {
+    const bystander = cluster.send(3, `${popLine.startsWith('bz') ? 'bzpopmin' : 'blpop'} q9 0`);
+    await advance();
+    await cluster.write('set q9 text');
+    for (const node of [1, 2]) expect(`${(await pop(node)).reply}`).toContain('WRONGTYPE');
+    expect([bystander.reply, cluster.pops]).toEqual([undefined, 2]);
+  });
+
+  it('times out only if the keys are empty, even if the leader has missed a write', async () => {
+    const clients = [await pop(2, 1), await pop(2, 2)];
+    cluster.leader = 3;
+    await push('q9');
+    await advance(2000);
+    expect([keyOf(clients[0]!), clients[1]!.reply]).toEqual(['q9', plain(NULL_ARRAY)]);
+    expect(cluster.pendingTimers.size).toBe(0);
+  });
+
+  it('reads the keys itself if it cannot register', async () => {
+    await push('q9');
+    cluster.isolatedNode = 2;
+    expect(keyOf(await pop())).toBe('q9');
+  });
 });

@@ -186,6 +186,7 @@ function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 
     leader: () => null,
     onChange: () => undefined,
     newSession: randomUUID,
+    clusterVersion: () => 0,
   };
   return {
     pubsub: isolatedPubSub(messenger, new RequestScheduler(systemClock)),
