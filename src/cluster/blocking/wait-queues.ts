@@ -16,7 +16,7 @@ import { readinessCheck, type WaitCondition } from '../../kv/commands/blocking.j
 import type { WriteBatch } from '../../kv/entry/types.js';
 import { commandRequest } from '../../kv/request.js';
 import type { NodeId } from '../../shard/ids.js';
-import type { Messenger, RemoteCall } from '../peers/messenger.js';
+import { type Messenger, type RemoteCall, valueCodec } from '../peers/messenger.js';
 import type { Routing } from '../router/routing-table.js';
 import { executeAsync, type RoutedResponse, type Router } from '../router/types.js';
 
@@ -27,17 +27,26 @@ export const RETRY_MS = 100;
 const LEASE_MS = 4 * RENEW_MS;
 /** Keeps the attempts of one round short, so that they commit long before their deadline. */
 const MAX_WAKE_UPS_PER_ROUND = 512;
-/** Adds `wakesOnError` to a registration. */
-export const WAKE_ON_ERROR_CLUSTER_VERSION = 11;
+/** Adds `packConditions`. */
+export const PACKED_CONDITIONS_CLUSTER_VERSION = 11;
 
 /** Replaces everything that a waiter has registered on a node. Without conditions, it unregisters. */
 export type RegisterRequest = readonly [
   waiterId: string,
   node: NodeId,
   demand: number,
-  conditions: readonly WaitCondition[],
-  wakesOnError?: 1,
+  conditions: readonly WaitCondition[] | Uint8Array,
 ];
+
+const PACKED = valueCodec<[first: WaitCondition, keys: Uint8Array[]]>();
+
+/**
+ * Encodes the conditions of a pop that has not read its keys. A leader decodes equal lists only once.
+ *
+ * @param conditions - At least one. They differ only in their keys.
+ */
+export const packConditions = (conditions: readonly WaitCondition[]): Uint8Array =>
+  PACKED.encode([conditions[0] as WaitCondition, conditions.map((condition) => condition[1])]);
 
 export type WakeCall = RemoteCall<readonly string[], null>;
 
@@ -62,6 +71,8 @@ interface Registration {
   /** The waiter has not read its keys, so it must also run its command if one has the wrong type. */
   readonly wakesOnError: boolean;
   queues: ReadonlySet<Queue>;
+  /** The key of `queues` in `#packedLists`, if the conditions were packed. */
+  listId: string | null;
   lease: Timer | null;
   /** All queues skip a woken waiter. It keeps its positions, and registers again if it finds nothing. */
   isWoken: boolean;
@@ -107,6 +118,11 @@ export class WaitQueues {
   /** By key ID, then by condition ID. */
   readonly #queues = new Map<string, Map<string, Queue>>();
   readonly #registrations = new Map<string, Registration>();
+  /** The queues of each packed list, which stay open because the list's waiters are in them. */
+  readonly #packedLists = new Map<
+    string,
+    { readonly queues: ReadonlySet<Queue>; waiterCount: number }
+  >();
   /** The groups with a pass of checks pending or running, and whether they need another. */
   readonly #checking = new Map<QueueGroup, boolean>();
 
@@ -115,27 +131,31 @@ export class WaitQueues {
     this.#wakeWaiters = wakeWaiters;
   }
 
-  /** Returns the other waiters' demand for each condition. A renewal keeps the waiter's positions. */
-  register([waiterId, node, demand, conditions, wakesOnError]: RegisterRequest): number[] {
+  /** Returns the other waiters' demand for each unpacked condition. A renewal keeps the waiter's positions. */
+  register([waiterId, node, demand, conditions]: RegisterRequest): number[] {
+    const isPacked = conditions instanceof Uint8Array;
     const waiter: Registration = this.#registrations.get(waiterId) ?? {
       waiterId,
       node,
       demand,
-      wakesOnError: wakesOnError === 1,
+      wakesOnError: isPacked,
+      listId: null,
       queues: new Set(),
       lease: null,
       isWoken: false,
     };
-    const queues = conditions.map((condition) => this.#openQueue(condition));
+    const listId = isPacked ? mapKey(toByteKey(conditions)) : null;
+    const known = listId === null ? undefined : this.#packedLists.get(listId)?.queues;
+    const queues = known ? [...known] : this.#openQueues(conditions);
     // A queue that has a sleeping waiter is being served already, or is about to be.
     const unchecked = queues.filter(
       (queue) =>
         (queue.mayBeReady && queue.sleeping === 0) || (queue.hasError && waiter.wakesOnError),
     );
-    this.#setQueues(waiter, new Set(queues));
+    this.#setQueues(waiter, known ?? new Set(queues), listId);
     setWoken(waiter, false);
     if (unchecked.length > 0) this.#scheduleChecks([unchecked]);
-    return queues.map((queue) => queue.demand - demand);
+    return isPacked ? [] : queues.map((queue) => queue.demand - demand);
   }
 
   onApplied(batches: readonly Pick<WriteBatch, 'writes' | 'clears'>[]): void {
@@ -158,6 +178,19 @@ export class WaitQueues {
 
   clear(): void {
     for (const waiter of this.#registrations.values()) this.#setQueues(waiter, new Set());
+  }
+
+  #openQueues(conditions: RegisterRequest[3]): Queue[] {
+    if (!(conditions instanceof Uint8Array)) return conditions.map((each) => this.#openQueue(each));
+    const [[database, , kind, detail], keys] = PACKED.decode(conditions);
+    return keys.map((key) => this.#openQueue([database, key, kind, detail]));
+  }
+
+  #countListWaiter({ listId, queues }: Registration, change: 1 | -1): void {
+    if (listId === null) return;
+    const waiterCount = (this.#packedLists.get(listId)?.waiterCount ?? 0) + change;
+    if (waiterCount === 0) this.#packedLists.delete(listId);
+    else this.#packedLists.set(listId, { queues, waiterCount });
   }
 
   #openQueue([database, key, kind, detail]: WaitCondition): Queue {
@@ -184,7 +217,7 @@ export class WaitQueues {
   }
 
   /** Renews the waiter's lease, or forgets the waiter if it is left without queues. */
-  #setQueues(waiter: Registration, queues: ReadonlySet<Queue>): void {
+  #setQueues(waiter: Registration, queues: ReadonlySet<Queue>, listId: string | null = null): void {
     for (const queue of queues) {
       if (waiter.queues.has(queue)) continue;
       queue.demand += waiter.demand;
@@ -192,7 +225,10 @@ export class WaitQueues {
       queue.waiters.add(waiter);
     }
     for (const queue of waiter.queues) if (!queues.has(queue)) this.#leave(queue, waiter);
+    this.#countListWaiter(waiter, -1);
     waiter.queues = queues;
+    waiter.listId = listId;
+    this.#countListWaiter(waiter, 1);
     waiter.lease?.cancel();
     if (queues.size === 0) this.#registrations.delete(waiter.waiterId);
     else {

@@ -29,10 +29,11 @@ import {
 import type { SharedChecks } from './shared-checks.js';
 import {
   type BlockingDeps,
+  PACKED_CONDITIONS_CLUSTER_VERSION,
+  packConditions,
   RENEW_MS,
   RETRY_MS,
   type RegisterRequest,
-  WAKE_ON_ERROR_CLUSTER_VERSION,
 } from './wait-queues.js';
 
 const BACKOFF = new Backoff(RETRY_MS, 8 * RETRY_MS);
@@ -67,7 +68,7 @@ interface BlockingRequest {
 /** A registration with one leader. */
 interface Registered {
   readonly conditions: readonly WaitCondition[];
-  /** The other waiters' demand for each condition. Undefined if the leader is unknown or did not answer. */
+  /** The result of `WaitQueues.register`. Undefined if the leader is unknown or did not answer. */
   readonly demands: readonly number[] | undefined;
 }
 
@@ -130,7 +131,7 @@ export class Waiter {
     this.#leavesChecksToLeaders =
       !this.#isStreamRead &&
       plan.conditions.length > MAX_CHECKED_KEYS &&
-      deps.routing.clusterVersion() >= WAKE_ON_ERROR_CLUSTER_VERSION;
+      deps.routing.clusterVersion() >= PACKED_CONDITIONS_CLUSTER_VERSION;
     this.#command = command;
     this.#conditions = plan.conditions;
     this.#unconfirmed = plan.conditions;
@@ -317,11 +318,9 @@ export class Waiter {
     return Promise.all(
       Array.from(byLeader, async ([leader, conditions]) => {
         if (leader === null) return { conditions, demands: undefined };
-        const request = [id, messenger.node, plan.demand, conditions] as const;
-        const demands = await registerAt(
-          leader,
-          this.#leavesChecksToLeaders ? [...request, 1] : request,
-        );
+        const isPacked = this.#leavesChecksToLeaders && conditions.length > 0;
+        const sent = isPacked ? packConditions(conditions) : conditions;
+        const demands = await registerAt(leader, [id, messenger.node, plan.demand, sent]);
         return { conditions, demands };
       }),
     );

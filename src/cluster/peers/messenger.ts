@@ -27,7 +27,8 @@ export const jsonCodec = <T>(): Codec<T> => ({
 
 const writer = new ByteWriter();
 
-const valueCodec = <T>(): Codec<T> => ({
+/** For plain data with byte strings and latin1 text. */
+export const valueCodec = <T>(): Codec<T> => ({
   encode(value) {
     writer.reset();
     writeValue(writer, value);

@@ -434,6 +434,15 @@ describe.each([
     expect([keyOf(clients[1]!), served(clients)]).toEqual(['q200', [0, 1, 2]]);
   });
 
+  it('is woken after all earlier waiters for the same keys have left', async () => {
+    for (const key of ['q1', 'q2']) {
+      const client = await pop();
+      await advance(RENEW_MS);
+      await push(key);
+      expect(keyOf(client)).toBe(key);
+    }
+  });
+
   it('does not read a backlog again for each client', async () => {
     await push(...keys);
     cluster.popLatencyMs = 1000;

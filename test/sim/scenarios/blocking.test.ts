@@ -127,3 +127,15 @@ it(
   },
   SCENARIO_TIMEOUT_MS,
 );
+
+it(
+  'the requests per push do not grow with the number of keys',
+  async () => {
+    const keys = Array.from({ length: 60 }, (_, i) => `q${i}`);
+    const push = (i: number): string => `lpush ${keys[(7 * i) % keys.length]} e${i}`;
+    const load = { waiterCount: 20, bursts: 2, burstSize: 100 };
+    const { requests } = await deliver({ pop: `brpop ${keys.join(' ')} 0`, push }, load);
+    expect(requests).toBeLessThan(10);
+  },
+  SCENARIO_TIMEOUT_MS,
+);
