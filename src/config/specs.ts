@@ -356,7 +356,7 @@ export const OPTION_SPECS = {
   mergeAfterMs: {
     ...duration(30_000, { min: 500, max: 24 * HOUR, zeroDisables: true }),
     dynamic: true,
-    help: 'Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load or splitBytes is auto. 0 disables it.',
+    help: 'Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load, or 2880 times for large shards if splitBytes is auto. 0 disables it.',
   },
 } as const satisfies Record<string, OptionSpec>;
 

@@ -106,6 +106,7 @@ function gatherTarget(
   leader: NodeLoad,
 ): NodeLoad | undefined {
   const candidates = loads.candidates(shard);
+  // Leaders that were spread for load stay apart until one node could lead all of them.
   const mustStaySpread =
     loads.gainsFromSharding &&
     candidates.some(({ shards }) => shards.some(wasSpread)) &&

@@ -28,15 +28,21 @@ export interface Merge {
 const MERGE_BYTES_RATIO = 0.75;
 /** Load returns sooner than data does, so a split for load lasts this many times longer. */
 const LOAD_MERGE_DELAY_FACTOR = 20;
+/** A day by default. The automatic size limit falls as the write rate rises, which it does daily. */
+const LARGE_MERGE_DELAY_FACTOR = 2880;
 
 /** How long a boundary must stay a merge candidate, in milliseconds. */
-export function mergeDelayMs({ metadata, policy }: ClusterView, boundary: number): number {
+export function mergeDelayMs(view: ClusterView, boundary: number): number {
+  const { metadata, policy } = view;
+  const mergedBytes = metadata.shards
+    .filter(({ range }) => range.first === boundary || range.last + 1 === boundary)
+    .reduce((sum, { id }) => sum + shardStats(view, id).bytes, 0);
+  if (policy.splitBytes === 'auto' && mergedBytes > MERGE_BYTES_RATIO * policy.movableShardBytes)
+    return policy.mergeAfterMs * LARGE_MERGE_DELAY_FACTOR;
   const job = metadata.jobs.findLast(({ splitPoints }) => splitPoints.includes(boundary));
   // The job history is short, and merging too early costs more than merging late.
   const mayBeForLoad = job?.kind !== 'split' || job.args.isForLoad;
-  // The automatic size limit falls as the write rate rises.
-  const dependsOnLoad = mayBeForLoad || policy.splitBytes === 'auto';
-  return policy.mergeAfterMs * (dependsOnLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
+  return policy.mergeAfterMs * (mayBeForLoad ? LOAD_MERGE_DELAY_FACTOR : 1);
 }
 
 /** Adjacent pairs that currently have no reason to be apart, regardless of for how long. */

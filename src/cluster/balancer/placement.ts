@@ -71,10 +71,14 @@ export function replaceLostVoter(view: ClusterView): readonly BalanceStep[] {
       const suffix = replacementSuffix(from);
       if (jobs.some((job) => job.state === 'cancelled' && job.request.endsWith(suffix))) continue;
       const others = voters.filter(({ node }) => node !== from);
+      // A large shard needs no room for a second copy, since it splits once all its nodes are up.
+      const { bytes } = shardStats(view, shard.id);
+      const neededBytes = bytes + Math.min(bytes, view.policy.movableShardBytes);
       const candidates = index.eligibleNodes.filter(
         (node) =>
           !includesNode(shard.members, node) &&
-          index.canAcceptVoter(node, shardStats(view, shard.id).bytes) &&
+          index.canAcceptVoter(node, 0) &&
+          index.availableBytes(node) > neededBytes &&
           index.overlap(node, others) <= index.overlap(from, others),
       );
       const to = minBy(candidates, (node) => [

@@ -40,6 +40,12 @@ const voterCount = ({ members }: ShardRecord): number =>
   members.filter(({ role }) => role === 'voter').length;
 
 /**
+ * Bounds `auto`, in multiples of `movableShardBytes`: about an hour of copying. The write rate can rise
+ * at any time, and a shard cannot split once one of its nodes is down.
+ */
+const MAX_AUTO_SIZE_FACTOR = 12;
+
+/**
  * The uncompressed size above which a shard splits.
  *
  * While every node holds all data, smaller shards have nowhere to move. `auto` then only requires
@@ -62,7 +68,8 @@ export function maxShardBytes(view: ClusterView, index: PlannerIndex, shard: Sha
   }
   const storableBytes = freeBytes * (1 - FREE_DISK_SHARE);
   const sendableBytes = Math.min(jobBytesPerSecond, snapshotBytesPerSecond) / logFillPerSecond;
-  return Math.max(movableShardBytes, Math.min(storableBytes, sendableBytes));
+  const largestBytes = MAX_AUTO_SIZE_FACTOR * movableShardBytes;
+  return Math.max(movableShardBytes, Math.min(storableBytes, sendableBytes, largestBytes));
 }
 
 /** Halves the largest shard that exceeds `maxShardBytes`. */

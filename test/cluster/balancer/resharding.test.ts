@@ -153,6 +153,24 @@ describe('40 GiB of data', () => {
     expect(withLog(halves, 2800).metadata.shards).toHaveLength(1);
   });
 
+  it('merge only after a whole day at a low write rate', () => {
+    const halves = settle(oneShard, { logFillPerSecond: 1 / 2000 });
+    expect(mergeDelayMs(halves, 128)).toBe(24 * 3600 * 1000);
+  });
+
+  it('split once they have doubled, even without writes', () => {
+    const doubled = viewWithSizes(newMetadata(3, 1), { 1: { ...SMALL, bytes: 80 * GIB } });
+    expect(settle(doubled).metadata.shards).toHaveLength(2);
+  });
+
+  it('move from a lost node to one without room for a second copy', () => {
+    const metadata = { ...oneShard.metadata, nodes: newMetadata(4, 1).nodes };
+    const nodes = new Map(metadata.nodes.map(({ id }) => [id, ROOMY]));
+    nodes.set(2, { ...ROOMY, state: 'lost' }).set(4, { ...ROOMY, availableBytes: 50 * GIB });
+    const steps = nextSteps({ ...oneShard, metadata, nodes, policy: defaultOptions() });
+    expect(steps[0]).toMatchObject({ do: 'move', from: 2, to: 4 });
+  });
+
   it('split and spread over added nodes', () => {
     const metadata = { ...oneShard.metadata, nodes: newMetadata(6, 1).nodes };
     expect(replicaCounts(settle({ ...oneShard, metadata }))).toEqual(Array(6).fill(4));

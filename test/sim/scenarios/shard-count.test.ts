@@ -83,7 +83,7 @@ describe('a default cluster', () => {
     await scenario.advance(60_000);
     expect(await shardIds(scenario)).toEqual([1, 2]);
     await scenario.advance(600_000);
-    expect(await shardIds(scenario)).toEqual([1]);
+    expect(await shardIds(scenario)).toEqual([1, 2]);
   });
 
   it('starts with one shard on six nodes, and drains onto a spare', async () => {
