@@ -75,8 +75,9 @@ interface Registered {
 function demandsByCondition(registered: readonly Registered[]): Map<WaitCondition, number> {
   const byCondition = new Map<WaitCondition, number>();
   for (const { conditions, demands } of registered)
+    // A leader that reports no demand checks the key itself, and wakes the waiters in order.
     for (const [i, condition] of conditions.entries())
-      byCondition.set(condition, demands?.[i] ?? 0);
+      byCondition.set(condition, demands === undefined ? 0 : (demands[i] ?? Infinity));
   return byCondition;
 }
 
@@ -296,7 +297,8 @@ export class Waiter {
     if (this.#timedOutAt === null) return true;
     const now = this.#deps.clock.monotonic();
     this.#failingSince ??= now;
-    const isBusy = (error as RkvError).code !== 'NO_LEADER';
+    // A pop that has never read its keys needs their shards now, and outlasts an election too.
+    const isBusy = this.#leavesChecksToLeaders || (error as RkvError).code !== 'NO_LEADER';
     const isInGrace = now < this.#failingSince + BUSY_GRACE_MS;
     return isBusy && isInGrace && this.#unconfirmed.length > 0;
   }
