@@ -401,7 +401,7 @@ export class ShardRequest {
     return leader ?? localNode;
   }
 
-  /** If so, the replica serves only what the leader refuses. A slow node is late to apply the read index. */
+  /** Whether to try the leader first. It needs no round for a lease read, and a slow node applies late. */
   get #skipsLocalReplica(): boolean {
     const { routing } = this.#context;
     const { prefersLeader, read } = this.#routed;

@@ -317,6 +317,7 @@ export class Attempt {
    * first read has shown that already.
    */
   async validate(source: RemoteSource): Promise<void> {
+    // The counts differ if a shard has reported a change, or the handler has opened another key.
     const isSnapshot =
       this.#unchanged.keyCount === source.keyCount &&
       this.#unchanged.firstExpiry > this.#clock.now &&
