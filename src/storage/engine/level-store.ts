@@ -123,7 +123,7 @@ export async function openLevelStore(
       size: ({ gte, lt }) => db.approximateSize(gte, lt),
       compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
       makeDurable: createMemtableFlusher(dir, db),
-      onGarbage: createGarbageCounter(),
+      ...(!isPatched && { onGarbage: createGarbageCounter() }),
       onReadError(error) {
         if (isStoreCorruption(error)) damage ??= error;
       },
@@ -152,7 +152,7 @@ export async function openLevelStore(
 const MAX_GARBAGE_BYTES = 32 * MIB;
 
 /**
- * classic-level frees an iterator's last page and a batch's buffer only in a full collection, and
+ * The stock binary frees an iterator's last page and a batch's buffer only in a full collection, and
  * does not report their size to V8. A long scan causes no such collection, and would hold hundreds
  * of megabytes. Returns a function that counts these bytes and requests a collection.
  */
