@@ -194,6 +194,11 @@ export class RkvServer implements Server {
       rmSync(this.#dataDir(i + 1), { recursive: true });
     }
     await this.ensureRunning();
+    // A new cluster moves its leaders to node 1, which would count as elections.
+    await waitFor('node 1 to lead', async () => {
+      const { meta, shards } = await this.#status();
+      return [meta, ...shards].every(({ leader }) => leader === 1);
+    });
     return () => {
       const restore = execa(process.execPath, this.#backupArgs('restore', '-'));
       scope.adopt(restore);
