@@ -25,6 +25,7 @@ import { GROWTH_SCENARIOS } from './bench/growth.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
 import { IMPORT_SCENARIO } from './bench/import.js';
 import { JSON_SCENARIO } from './bench/json.js';
+import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
 import { LEADER_SCENARIOS } from './bench/leader.js';
 import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
@@ -48,6 +49,7 @@ import { FAIL_ON_SKIP } from './lib/test-results.js';
 const SCENARIOS = [
   WEB_SCENARIO,
   SPLIT_SIZE_SCENARIO,
+  LARGE_VALUES_SCENARIO,
   SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
   ...LEADER_SCENARIOS,
