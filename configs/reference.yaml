@@ -257,6 +257,6 @@ splitBytes: auto
 # an integer from 0 to 1000000000 · dynamic · --split-load · RKV_SPLIT_LOAD
 splitLoad: 100
 
-# Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load or splitBytes is auto. 0 disables it.
+# Undo an automatic split once its reason has been gone this long, or 20 times as long if that was load, or 2880 times for large shards if splitBytes is auto. 0 disables it.
 # a duration from 500ms to 86400000ms, or 0 · dynamic · --merge-after-ms · RKV_MERGE_AFTER_MS
 mergeAfterMs: 30000ms
