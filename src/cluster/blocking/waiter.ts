@@ -74,8 +74,8 @@ interface Registered {
 
 function demandsByCondition(registered: readonly Registered[]): Map<WaitCondition, number> {
   const byCondition = new Map<WaitCondition, number>();
+  // A leader that reports no demand checks the key itself, and wakes the waiters in order.
   for (const { conditions, demands } of registered)
-    // A leader that reports no demand checks the key itself, and wakes the waiters in order.
     for (const [i, condition] of conditions.entries())
       byCondition.set(condition, demands === undefined ? 0 : (demands[i] ?? Infinity));
   return byCondition;
