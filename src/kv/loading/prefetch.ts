@@ -92,7 +92,7 @@ function walkRepeatedEdits(
   batches: readonly WriteBatch[],
 ): PageWalk | null {
   const pending: PendingEdits[] = [];
-  /** The intents of the current commit, which hold its edits. Emptied once those have been listed. */
+  /** The intents of the current commit, which hold its edits. Decoded only if a tree has pages, and once. */
   let intents: readonly Intent[] = [];
   for (const { writes, extra, intentData } of batches) {
     const change = extra?.changes[0];

@@ -20,9 +20,9 @@ import { Loader, type PageWalk } from './loader.js';
 
 /** A request becomes long after this many misses. */
 const MAX_MISSES = 256;
-/** It also does after this long, which leaves time within a transaction's lease. */
+/** A request becomes long after loading for this time, which leaves time within a transaction's lease. */
 const MAX_LOADING_MS = 1000;
-/** But not if it has needed fewer records. It then waits for a busy disk, and a worker would not help. */
+/** A request for fewer records never becomes long: it waits for a busy disk, and a worker would too. */
 const MIN_RECORDS_OF_LONG_COMMAND = 16;
 /** How many declared keys are loaded between two checks of the time. */
 const KEYS_PER_SLICE = 128;
