@@ -7,7 +7,7 @@ import { readinessCheck, type WaitCondition } from '../../kv/commands/blocking.j
 import { executeCommand, type RoutedResponse } from '../router/types.js';
 import type { BlockingDeps } from './wait-queues.js';
 
-interface CheckResult {
+export interface CheckResult {
   /** The number of elements, or an error. */
   readonly available: RoutedResponse;
   /** How many earlier callers received the same result. */

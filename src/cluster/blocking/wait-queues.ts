@@ -5,7 +5,6 @@
  */
 
 import { RkvError } from '../../api/errors.js';
-import { isErrorReply } from '../../api/reply.js';
 import { LEASE } from '../../api/request.js';
 import { copyBytes, toByteKey } from '../../common/bytes.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
@@ -14,6 +13,7 @@ import { forEachInSteps, type StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
 import { readinessCheck, type WaitCondition } from '../../kv/commands/blocking.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
+import { LIST, NONE, ZSET } from '../../kv/handler/txn.js';
 import { commandRequest } from '../../kv/request.js';
 import type { NodeId } from '../../shard/ids.js';
 import { type Messenger, type RemoteCall, valueCodec } from '../peers/messenger.js';
@@ -27,6 +27,11 @@ export const RETRY_MS = 100;
 const LEASE_MS = 4 * RENEW_MS;
 /** Keeps the attempts of one round short, so that they commit long before their deadline. */
 const MAX_WAKE_UPS_PER_ROUND = 512;
+/** The condition IDs of pops, with the type of key that each needs. */
+const POP_TYPES = [
+  ['LIST:', LIST],
+  ['ZSET:', ZSET],
+] as const;
 /** Adds `packConditions`. */
 export const PACKED_CONDITIONS_CLUSTER_VERSION = 11;
 
@@ -68,8 +73,6 @@ interface Registration {
   readonly node: NodeId;
   /** See `WaitPlan.demand`. */
   readonly demand: number;
-  /** The waiter has not read its keys, so it must also run its command if one has the wrong type. */
-  readonly wakesOnError: boolean;
   queues: ReadonlySet<Queue>;
   /** The key of `queues` in `#packedLists`, if the conditions were packed. */
   listId: string | null;
@@ -93,8 +96,6 @@ interface Queue {
    * Otherwise, during a backlog, each new waiter would have all of its keys read again.
    */
   unclaimed: number;
-  /** Whether the last check was answered with an error, such as WRONGTYPE. */
-  hasError: boolean;
   /** False only if the last check found nothing, and the key has not changed since. */
   mayBeReady: boolean;
   isServing: boolean;
@@ -125,20 +126,26 @@ export class WaitQueues {
   >();
   /** The groups with a pass of checks pending or running, and whether they need another. */
   readonly #checking = new Map<QueueGroup, boolean>();
+  /** The queues whose key is known to be missing or of the right type. */
+  #wellTyped = new WeakSet<Queue>();
 
   constructor(deps: BlockingDeps, wakeWaiters: WakeCall) {
     this.#deps = deps;
     this.#wakeWaiters = wakeWaiters;
   }
 
-  /** Returns the other waiters' demand for each unpacked condition. A renewal keeps the waiter's positions. */
+  /**
+   * Adds a waiter to the queues of its conditions. A renewal keeps its positions.
+   *
+   * @returns The other waiters' demand for each condition. For packed conditions, the indexes of
+   *   those whose key may have the wrong type.
+   */
   register([waiterId, node, demand, conditions]: RegisterRequest): number[] {
     const isPacked = conditions instanceof Uint8Array;
     const waiter: Registration = this.#registrations.get(waiterId) ?? {
       waiterId,
       node,
       demand,
-      wakesOnError: isPacked,
       listId: null,
       queues: new Set(),
       lease: null,
@@ -148,14 +155,16 @@ export class WaitQueues {
     const known = listId === null ? undefined : this.#packedLists.get(listId)?.queues;
     const queues = known ? [...known] : this.#openQueues(conditions);
     // A queue that has a sleeping waiter is being served already, or is about to be.
-    const unchecked = queues.filter(
-      (queue) =>
-        (queue.mayBeReady && queue.sleeping === 0) || (queue.hasError && waiter.wakesOnError),
-    );
-    this.#setQueues(waiter, known ?? new Set(queues), listId);
+    const unchecked = queues.filter((queue) => queue.mayBeReady && queue.sleeping === 0);
+    const distinct = known ?? new Set(queues);
+    // A list that repeats a key is not shared, because its indexes differ from those of the set.
+    this.#setQueues(waiter, distinct, distinct.size === queues.length ? listId : null);
     setWoken(waiter, false);
     if (unchecked.length > 0) this.#scheduleChecks([unchecked]);
-    return isPacked ? [] : queues.map((queue) => queue.demand - demand);
+    if (!isPacked) return queues.map((queue) => queue.demand - demand);
+    const indexes: number[] = [];
+    for (const [i, queue] of queues.entries()) if (!this.#wellTyped.has(queue)) indexes.push(i);
+    return indexes;
   }
 
   onApplied(batches: readonly Pick<WriteBatch, 'writes' | 'clears'>[]): void {
@@ -163,9 +172,19 @@ export class WaitQueues {
     if (batches.some(({ clears }) => clears.length > 0)) this.checkAll();
     const changed: QueueGroup[] = [];
     for (const { writes } of batches) {
-      for (const { database, key } of writes) {
+      for (const { database, key, type } of writes) {
         const queues = this.#queues.get(mapKey(`${database}:${key}`));
-        if (queues !== undefined) changed.push(queues);
+        if (queues === undefined) continue;
+        changed.push(queues);
+        for (const [conditionId, neededType] of POP_TYPES) {
+          const queue = queues.get(conditionId);
+          if (queue === undefined) continue;
+          // Outdates a check in flight, and a remembered count.
+          queue.mayBeReady = true;
+          queue.unclaimed = 0;
+          if (type === NONE || type === neededType) this.#wellTyped.add(queue);
+          else this.#wellTyped.delete(queue);
+        }
       }
     }
     this.#scheduleChecks(changed);
@@ -173,6 +192,7 @@ export class WaitQueues {
 
   /** For changes that name no keys: FLUSHDB, or a snapshot received while this node did not lead. */
   checkAll(): void {
+    this.#wellTyped = new WeakSet();
     this.#scheduleChecks(this.#queues.values());
   }
 
@@ -206,7 +226,6 @@ export class WaitQueues {
       demand: 0,
       sleeping: 0,
       unclaimed: 0,
-      hasError: false,
       // The key may have changed since the waiter's own check.
       mayBeReady: true,
       isServing: false,
@@ -281,22 +300,20 @@ export class WaitQueues {
     while (queue.mayBeReady && queue.sleeping > 0) {
       queue.mayBeReady = false;
       queue.claimTimer?.cancel();
+      // A check that began before `checkAll` must not add to the new set.
+      const wellTyped = this.#wellTyped;
       const available = queue.unclaimed || (await this.#check(queue));
       const isUnclaimed =
         typeof available === 'number' && queue.sleeping === 0 && !queue.mayBeReady;
       queue.unclaimed = isUnclaimed ? Math.max(available, 0) : 0;
-      queue.hasError = !(available instanceof RkvError) && isErrorReply(available);
+      if (typeof available === 'number' && !queue.mayBeReady) wellTyped.add(queue);
       if (typeof available === 'number' && available < 0 && queue.waiters.size > 0)
         queue.claimTimer = this.#deps.clock.after(-available, () =>
           this.#scheduleChecks([[queue]]),
         );
-      const failing = queue.hasError
-        ? [...queue.waiters].filter((waiter) => waiter.wakesOnError && !waiter.isWoken)
-        : [];
       if (available instanceof RkvError) await sleep(this.#deps.clock, RETRY_MS);
       else if (typeof available === 'number' && available > 0)
         await this.#wake(queue.waiters, available);
-      else if (failing.length > 0) await this.#wake(failing, Infinity);
       else continue;
       queue.mayBeReady = true;
     }

@@ -26,7 +26,7 @@ import {
   type Requester,
   type RoutedResponse,
 } from '../router/types.js';
-import type { SharedChecks } from './shared-checks.js';
+import type { CheckResult, SharedChecks } from './shared-checks.js';
 import {
   type BlockingDeps,
   PACKED_CONDITIONS_CLUSTER_VERSION,
@@ -45,10 +45,15 @@ const BUSY_GRACE_MS = 15_000;
  */
 const ATTEMPT_TIMEOUTS = 3;
 /**
- * A new pop with more keys does not read them, but waits for their leaders, which already know the keys
- * of other waiters. With few keys, the reads are cheap and save the wait for a round.
+ * A new pop with more keys reads only those that their leaders do not know from other waiters, and
+ * waits to be woken. With few keys, the reads are cheap and save the wait for a round.
  */
 const MAX_CHECKED_KEYS = 16;
+/**
+ * A pop that has left its checks to the leaders reads its keys after one to two of these intervals, so
+ * that it can time out without their shards. The pops of one interval share those reads.
+ */
+const CONFIRM_INTERVAL_MS = 250;
 
 export interface WaiterDeps extends BlockingDeps {
   /** Calls `WaitQueues.register` on a node. */
@@ -69,17 +74,28 @@ interface BlockingRequest {
 interface Registered {
   readonly conditions: readonly WaitCondition[];
   /** The result of `WaitQueues.register`. Undefined if the leader is unknown or did not answer. */
-  readonly demands: readonly number[] | undefined;
+  readonly answer: readonly number[] | undefined;
 }
 
-function demandsByCondition(registered: readonly Registered[]): Map<WaitCondition, number> {
-  const byCondition = new Map<WaitCondition, number>();
-  // A leader that reports no demand checks the key itself, and wakes the waiters in order.
-  for (const { conditions, demands } of registered)
-    for (const [i, condition] of conditions.entries())
-      byCondition.set(condition, demands === undefined ? 0 : (demands[i] ?? Infinity));
-  return byCondition;
+/** The elements of each key that a new pop must leave to other waiters. */
+type Demands = Map<WaitCondition, number>;
+
+/** Has an entry for each key that a new pop must read. */
+function demandsByCondition(registered: readonly Registered[], isPacked: boolean): Demands {
+  const demands: Demands = new Map();
+  for (const { conditions, answer } of registered) {
+    // Only the type of these keys matters: their leader wakes the waiters in order.
+    if (isPacked && answer)
+      for (const i of answer) demands.set(conditions[i] as WaitCondition, Infinity);
+    else
+      for (const [i, condition] of conditions.entries()) demands.set(condition, answer?.[i] ?? 0);
+  }
+  return demands;
 }
+
+/** As in Redis, a key that gets another type after the command has blocked counts as empty. */
+const hasNoElements = ({ available }: CheckResult): boolean =>
+  available === 0 || (!(available instanceof RkvError) && isErrorReply(available));
 
 const isEmpty = (response: RoutedResponse): boolean =>
   response === null || (response as TaggedReply).kind === 'null-array';
@@ -175,19 +191,25 @@ export class Waiter {
       this.#resume?.();
     };
     const timeout = timeoutMs > 0 ? clock.after(timeoutMs, onTimeout) : null;
+    let confirmation: Timer | undefined;
     try {
       const start = (): Promise<RoutedResponse> =>
         this.#isStreamRead ? this.#startStreamRead() : this.#startPop();
       // Scheduled, because starting costs far more than the input quota assumes of a short command.
       let response = await this.#withRetries(async () => scheduler.runTimed(start));
+      if (this.#leavesChecksToLeaders && timeout !== null) {
+        const delayMs = 2 * CONFIRM_INTERVAL_MS - (clock.monotonic() % CONFIRM_INTERVAL_MS);
+        confirmation = clock.after(delayMs, () => void scheduler.runTimed(() => this.#confirm()));
+      }
       while (isEmpty(response) && !this.#shouldStop) response = await this.#attemptWhenWoken();
       // The earlier waiters may have gone, and a null reply must mean that the keys were empty.
       while (isEmpty(response) && this.#unconfirmed.length > 0 && this.#cancelReply === undefined)
-        response = await this.#withRetries(() => this.#popIfAvailable(null));
+        response = await this.#withRetries(() => this.#popIfAvailable(this.#unconfirmed, null));
       if (isEmpty(response)) return this.#cancelReply ?? NULL_ARRAY;
       return isTransient(response) ? (this.#cancelReply ?? response) : response;
     } finally {
       timeout?.cancel();
+      confirmation?.cancel();
       this.#isFinished = true;
       this.#conditions = [];
       void this.#register();
@@ -196,10 +218,24 @@ export class Waiter {
   }
 
   async #startPop(): Promise<RoutedResponse> {
-    const registered = this.#register();
-    if (this.#leavesChecksToLeaders && (await registered).every(({ demands }) => demands))
-      return null;
-    return this.#popIfAvailable(registered);
+    const isPacked = this.#leavesChecksToLeaders;
+    const queued = this.#register().then((registered) => demandsByCondition(registered, isPacked));
+    return this.#popIfAvailable(isPacked ? [...(await queued).keys()] : this.#conditions, queued);
+  }
+
+  /** See `CONFIRM_INTERVAL_MS`. A woken pop is about to read all of its keys anyway. */
+  async #confirm(): Promise<void> {
+    if (this.#endWakeUp === null && !this.#shouldStop) await this.#check(this.#unconfirmed);
+  }
+
+  /** Reads the keys, and removes the empty ones from `#unconfirmed`. */
+  async #check(conditions: readonly WaitCondition[]): Promise<CheckResult[]> {
+    const { scheduler, checks } = this.#deps;
+    const steps = mapInSteps(conditions, (condition) => checks.check(condition));
+    const results = await Promise.all(await runSliced(scheduler, conditions.length, steps));
+    const empty = new Set(conditions.filter((_, i) => hasNoElements(results[i] as CheckResult)));
+    this.#unconfirmed = this.#unconfirmed.filter((condition) => !empty.has(condition));
+    return results;
   }
 
   /**
@@ -208,24 +244,21 @@ export class Waiter {
    * @param queued - The demand of the keys' other waiters. Null after the timeout, when the command
    *   defers only to the earlier clients that share its check.
    */
-  async #popIfAvailable(queued: Promise<Registered[]> | null): Promise<RoutedResponse> {
-    const { scheduler, checks } = this.#deps;
-    const conditions = this.#unconfirmed;
-    const steps = mapInSteps(conditions, (condition) => checks.check(condition));
-    const results = await Promise.all(await runSliced(scheduler, conditions.length, steps));
-    const demands = queued && demandsByCondition(await queued);
-    const unconfirmed: WaitCondition[] = [];
+  async #popIfAvailable(
+    conditions: readonly WaitCondition[],
+    queued: Promise<Demands> | null,
+  ): Promise<RoutedResponse> {
+    const results = await this.#check(conditions);
+    const demands = await queued;
     for (const [i, { available, position }] of results.entries()) {
       if (available instanceof RkvError) return available;
       const condition = conditions[i] as WaitCondition;
       const claimed = demands?.get(condition) ?? position;
-      if (isErrorReply(available) || Number(available) > claimed) {
+      if (isErrorReply(available) ? !this.isBlocked : Number(available) > claimed) {
         this.#failingSince = null;
         return this.#attempt();
       }
-      if (available !== 0) unconfirmed.push(condition);
     }
-    this.#unconfirmed = unconfirmed;
     return null;
   }
 
@@ -297,7 +330,7 @@ export class Waiter {
     if (this.#timedOutAt === null) return true;
     const now = this.#deps.clock.monotonic();
     this.#failingSince ??= now;
-    // A pop that has never read its keys needs their shards now, and outlasts an election too.
+    // A pop that has put off reading its keys needs their shards now, and outlasts an election too.
     const isBusy = this.#leavesChecksToLeaders || (error as RkvError).code !== 'NO_LEADER';
     const isInGrace = now < this.#failingSince + BUSY_GRACE_MS;
     return isBusy && isInGrace && this.#unconfirmed.length > 0;
@@ -319,11 +352,11 @@ export class Waiter {
       this.#renewal = clock.after(RENEW_MS, () => void scheduler.runTimed(() => this.#register()));
     return Promise.all(
       Array.from(byLeader, async ([leader, conditions]) => {
-        if (leader === null) return { conditions, demands: undefined };
+        if (leader === null) return { conditions, answer: undefined };
         const isPacked = this.#leavesChecksToLeaders && conditions.length > 0;
         const sent = isPacked ? packConditions(conditions) : conditions;
-        const demands = await registerAt(leader, [id, messenger.node, plan.demand, sent]);
-        return { conditions, demands };
+        const answer = await registerAt(leader, [id, messenger.node, plan.demand, sent]);
+        return { conditions, answer };
       }),
     );
   }

@@ -13,16 +13,20 @@ import { type Clock, systemClock, type Timer } from '../../../src/common/clock.j
 import type { MonoMs } from '../../../src/common/time.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { KeyWrite } from '../../../src/kv/entry/types.js';
+import { LIST, STRING, ZSET } from '../../../src/kv/handler/txn.js';
 import type { CommandRequest } from '../../../src/kv/request.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { epoch, nodeId, shardId } from '../../../src/shard/ids.js';
+import { keyBucket } from '../../../src/shard/slot.js';
 import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 
 class Cluster {
   readonly keyspace = new MemoryKeyspace();
   readonly executed: string[] = [];
   leader = 1;
+  /** A bucket whose leader the gateways do not know. */
+  unroutedBucket = -1;
   clusterVersion = 11;
   isolatedNode = 0;
   popLatencyMs = 0;
@@ -93,7 +97,10 @@ class Cluster {
         scheduler: this.#scheduler,
         options: { requestTimeoutMs: 5000 },
         routing: {
-          route: () => ({ group: shardId(1), rangeEpoch: epoch(1), nodes: [] }),
+          route: (bucket) =>
+            bucket === this.unroutedBucket
+              ? null
+              : { group: shardId(1), rangeEpoch: epoch(1), nodes: [] },
           leader: () => nodeId(this.leader),
           onChange: (listener) => this.routingListeners.push(listener),
           clusterVersion: () => this.clusterVersion,
@@ -146,7 +153,8 @@ class Cluster {
     const writes = lines.map((line) => {
       const [name, ...args] = line.split(' ');
       this.keyspace.run(name!, ...args);
-      return { database: 0, key: args[0] } as KeyWrite;
+      const type = { rpush: LIST, zadd: ZSET, del: 0 }[name!] ?? STRING;
+      return { database: 0, key: args[0], type } as KeyWrite;
     });
     this.#services[this.leader - 1]!.queues.onApplied([{ writes, clears: [] }]);
     await advance();
@@ -384,12 +392,9 @@ it("limits each user's blocked commands, and frees the quota when one ends", asy
   expect(cluster.start(1, args, 'evil')).toBeInstanceOf(Waiter);
 });
 
-it.each([
-  [10, 8000],
-  [11, 4000],
-])(
+it.each([10, 11])(
   'checks many keys in time slices, at first and after a routing change: version %i',
-  async (version, firstChecks) => {
+  async (version) => {
     cluster.clusterVersion = version;
     const expectSlicedChecks = async (trigger: () => void, total: number): Promise<void> => {
       cluster.executed.length = 0;
@@ -400,7 +405,7 @@ it.each([
       expect(cluster.executed).toHaveLength(total);
     };
     const keys = Array.from({ length: 4000 }, (_, i) => `k${i}`);
-    await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), firstChecks);
+    await expectSlicedChecks(() => cluster.start(1, [...keys, 0]), 8000);
     await expectSlicedChecks(cluster.routingListeners[0]!, 4000);
   },
 );
@@ -462,8 +467,69 @@ describe.each([
     expect([bystander.reply, cluster.pops]).toEqual([undefined, 2]);
   });
 
+  it('finds a wrong type among keys that others wait for, also if it repeats a key', async () => {
+    for (const names of [keys, ['q0', ...keys.slice(0, -1)]]) {
+      await cluster.write('del q9');
+      await pop(2, 0, names);
+      await cluster.write('set q9 text');
+      expect(`${(await pop(3, 0.001, names)).reply}`).toContain('WRONGTYPE');
+    }
+  });
+
+  it('keeps waiting if a key gets another type, also through a failover', async () => {
+    const clients = [await pop(), await pop(3, 0.1), await pop(1, 2)];
+    await cluster.write('set q9 text');
+    cluster.leader = 3;
+    await advance(2 * RENEW_MS);
+    expect(clients.map(({ reply }) => reply)).toEqual([
+      undefined,
+      plain(NULL_ARRAY),
+      plain(NULL_ARRAY),
+    ]);
+    await cluster.write('del q9');
+    await push('q9');
+    expect(keyOf(clients[0]!)).toBe('q9');
+  });
+
+  it('times out without its shards', async () => {
+    const clients = [];
+    for (let i = 0; i < 10; i++) clients.push(await pop(2, 2));
+    await advance(500);
+    cluster.checkError = new RkvError('NO_LEADER', 'injected');
+    await advance(1500);
+    expect(clients.map(({ reply }) => reply)).toEqual(Array(10).fill(plain(NULL_ARRAY)));
+  });
+
+  it('outlasts an election that begins before it has read its keys', async () => {
+    await pop();
+    const client = await pop(2, 1);
+    cluster.checkError = new RkvError('NO_LEADER', 'injected');
+    await advance(3000);
+    expect(client.reply).toBeUndefined();
+    cluster.checkError = null;
+    await advance(1000);
+    expect(client.reply).toEqual(plain(NULL_ARRAY));
+  });
+
+  it("does not overtake a waiter because another key's leader is unknown", async () => {
+    const first = await pop();
+    // The leader forgets what it knows, and pauses after a failed check.
+    cluster.checkError = new RkvError('TIMEOUT', 'injected');
+    await push('q9');
+    cluster.routingListeners[0]!();
+    await advance();
+    cluster.checkError = null;
+    cluster.unroutedBucket = keyBucket(Buffer.from('q0'));
+    const second = await pop(3);
+    await advance(RETRY_MS);
+    expect([keyOf(first), second.reply]).toEqual(['q9', undefined]);
+  });
+
   it('times out only if the keys are empty, even if the leader has missed a write', async () => {
+    // Only the first waiter reads the keys when it starts.
+    const first = await pop();
     const clients = [await pop(2, 1), await pop(2, 2)];
+    first.waiter.cancel(null);
     cluster.leader = 3;
     await push('q9');
     await advance(2000);
