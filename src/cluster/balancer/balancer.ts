@@ -30,7 +30,7 @@ import { preferredLeaderNode } from './leader-loads.js';
 import { LEADER_REASONS, nextLeaderTransfers, toPreference } from './leaders.js';
 import { mergeCandidates, mergeDelayMs, nextMerges } from './merges.js';
 import { MOVE_REASONS, replaceLostVoter, replacementSuffix } from './placement.js';
-import { nextMoves, planAll } from './plan.js';
+import { nextPlacementSteps, planAll } from './plan.js';
 import { forecastSplits, simulateSteps } from './simulate.js';
 import { SPLIT_REASONS } from './splits.js';
 
@@ -231,7 +231,7 @@ export class Balancer {
     if (hasJobs) this.#lastStepAt = now;
     // A job that finished while the view was being collected still needs `#spreadAfterSplit`.
     const moves =
-      hasJobs || this.#splitForecast !== null ? replaceLostVoter(view) : nextMoves(view);
+      hasJobs || this.#splitForecast !== null ? replaceLostVoter(view) : nextPlacementSteps(view);
     const maySplitForLoad = mayFollowWorkload && now - this.#lastStepAt >= STALE_RATES_MS;
     const isSplitDelayed = !maySplitForLoad && moves[0]?.why === SPLIT_REASONS.load;
     const transfers = await this.#planTransfers(view, mayFollowWorkload);

@@ -178,12 +178,12 @@ export class PlannerIndex {
   }
 
   /** Whether the shard has a pending change, an unfinished job or a canceled balancer job. */
-  isBusy({ id, desired, pendingSplit }: ShardRecord): boolean {
+  isHeldByJob({ id, desired, pendingSplit }: ShardRecord): boolean {
     return desired !== null || pendingSplit !== null || this.#busyShards.has(id);
   }
 
   /** Whether the shard can be split or merged now. */
   isAvailable(shard: ShardRecord): boolean {
-    return !this.isBusy(shard) && shard.members.every(({ node }) => this.isUp(node));
+    return !this.isHeldByJob(shard) && shard.members.every(({ node }) => this.isUp(node));
   }
 }

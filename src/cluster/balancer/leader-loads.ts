@@ -47,7 +47,9 @@ export class LeaderLoads {
   constructor(view: ClusterView) {
     this.#view = view;
     this.index = new PlannerIndex(view);
-    this.shards = view.metadata.shards.toSorted((a, b) => this.costOf(b) - this.costOf(a));
+    this.shards = view.metadata.shards.toSorted(
+      (a, b) => this.cpuPercentOf(b) - this.cpuPercentOf(a),
+    );
     for (const { id } of view.metadata.nodes) {
       const load = view.nodes.get(id)?.load ?? { requests: 0, cpuPercent: 0, waitPercent: 0 };
       const measured = { ...load, isSaturated: isSaturated(load), hasHeadroom: hasHeadroom(load) };
@@ -60,7 +62,7 @@ export class LeaderLoads {
     this.mostlySpansShards = mostlySpansShards(loads);
     this.#maxRequests = Math.max(0, ...loads.map(({ requests }) => requests));
     const totalRequests = loads.reduce((sum, it) => sum + it.requests + it.followingRequests, 0);
-    const totalPercent = this.shards.reduce((sum, shard) => sum + this.costOf(shard), 0);
+    const totalPercent = this.shards.reduce((sum, shard) => sum + this.cpuPercentOf(shard), 0);
     const cores = Math.min(1, ...loads.map(({ cpuCores = 1 }) => cpuCores));
     const cpuMsPerSecond = 1000 * cores * Math.min(1, totalPercent / 100);
     this.#clientBoundRequests = Math.max(1, cpuMsPerSecond / CHEAP_REQUEST_MS, totalRequests / 2);
@@ -71,7 +73,7 @@ export class LeaderLoads {
     if (leader === undefined) return;
     if (isPinned(shard)) leader.pinnedShards++;
     else leader.shards.push(shard);
-    const cost = this.costOf(shard);
+    const cost = this.cpuPercentOf(shard);
     leader.leadingPercent += cost;
     // While a transfer is pending, the cost is still part of the previous leader's measurement.
     const measuredOn = this.nodes.get(shardStats(this.#view, shard.id).leader?.node ?? 0);
@@ -81,7 +83,7 @@ export class LeaderLoads {
   }
 
   /** The percentage of a node's CPU that leading the shard takes. */
-  costOf({ id }: ShardRecord): number {
+  cpuPercentOf({ id }: ShardRecord): number {
     return shardStats(this.#view, id).leader?.cpuPercent ?? 0;
   }
 
@@ -120,7 +122,7 @@ export class LeaderLoads {
   }
 
   /** The voters that may take the leadership. */
-  candidates({ members }: ShardRecord): readonly NodeLoad[] {
+  eligibleVoters({ members }: ShardRecord): readonly NodeLoad[] {
     return this.eligibleAmong(members.flatMap(({ node, role }) => (role === 'voter' ? node : [])));
   }
 

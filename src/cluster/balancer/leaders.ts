@@ -1,9 +1,11 @@
 /**
- * Plans leader transfers (ADR 27). Most of the cost of a small write is per message and per sync, so
- * leaders stay together, near their clients, until one main thread is not enough.
+ * Plans leader transfers: rules 7 to 9 of plan.ts (ADR 27).
  *
- * Hysteresis keeps the rules from undoing each other: leaders spread when their node is saturated,
- * and gather again only once one node could lead them all within `GATHER_PERCENT`.
+ * A node batches the messages and syncs of all shards that it leads. So leaders *gather* on one node,
+ * preferably the one that clients use, and *spread* only when that node is saturated. They gather again
+ * at a much lower CPU usage (hysteresis). Neither rule moves a leader that an operator has pinned.
+ *
+ * A transfer only sets the shard's preferred leader in the metadata. The Raft leader then hands over.
  */
 import type { BalanceStep } from '../../api/balance.js';
 import { minBy } from '../../common/ranking.js';
@@ -13,9 +15,12 @@ import { isPinned, LeaderLoads, type NodeLoad, preferredLeaderNode } from './lea
 
 /** Leaders gather, and shards merge, only while their node stays below this CPU usage. */
 export const GATHER_PERCENT = 60;
-/** Spreading leaves the other nodes at most this fraction of what the saturated node leads. */
-const SPREAD_MARGIN = 0.95;
-/** A node that is client-bound by this margin takes leaders however busy it is. */
+/**
+ * After taking a leader, a node may spend at most this fraction of the CPU on leading that the saturated
+ * node spent. Otherwise the transfer would only move the bottleneck.
+ */
+const MAX_LEADING_RATIO = 0.95;
+/** Hysteresis for `isClientBound`: attracting leaders takes this many times the rate that keeps them. */
 const CLIENT_BOUND_MARGIN = 1.5;
 
 export const LEADER_REASONS = {
@@ -40,7 +45,7 @@ export function nextLeaderTransfers(view: ClusterView): readonly Transfer[] {
   for (const rule of [evictLeader, spreadLeader, gatherLeader]) {
     for (const shard of loads.shards) {
       const leader = loads.leaderOf(shard);
-      if (leader === undefined || loads.index.isBusy(shard)) continue;
+      if (leader === undefined || loads.index.isHeldByJob(shard)) continue;
       const transfers = rule(loads, shard, leader);
       if (transfers.length > 0) return transfers;
     }
@@ -48,9 +53,9 @@ export function nextLeaderTransfers(view: ClusterView): readonly Transfer[] {
   return [];
 }
 
-/** Moves a leader off a draining or lost node, or into the leader zone. */
+/** Rule 7: moves a leader off a draining or lost node, or into the leader zone. */
 function evictLeader(loads: LeaderLoads, shard: ShardRecord, leader: NodeLoad): Transfer[] {
-  const candidates = loads.candidates(shard);
+  const candidates = loads.eligibleVoters(shard);
   const isInZone = (node: NodeLoad): boolean => loads.isInLeaderZone(node);
   const isInWrongZone = !isPinned(shard) && !isInZone(leader) && candidates.some(isInZone);
   if (loads.index.canKeepVoter(leader.id) && !isInWrongZone) return [];
@@ -59,44 +64,47 @@ function evictLeader(loads: LeaderLoads, shard: ShardRecord, leader: NodeLoad): 
 }
 
 /**
- * Moves a leader from a saturated node to one with headroom.
+ * Rule 8: moves a leader from a saturated node to one with headroom.
  *
  * Only a shard's voters can lead it, so this may take a chain of transfers. Suppose that node 1 leads
  * shards A and B, node 2 leads C, and the idle node 3 has a replica of C only. Then A moves to
  * node 2, and C to node 3. A breadth-first search finds the shortest such chain.
  */
-function spreadLeader(loads: LeaderLoads, first: ShardRecord, leader: NodeLoad): Transfer[] {
-  if (isPinned(first) || loads.costOf(first) === 0 || !loads.needsRelief(first)) return [];
-  const maxLeadingPercent = leader.leadingPercent * SPREAD_MARGIN;
+function spreadLeader(loads: LeaderLoads, shard: ShardRecord, leader: NodeLoad): Transfer[] {
+  if (isPinned(shard) || loads.cpuPercentOf(shard) === 0 || !loads.needsRelief(shard)) return [];
+  const maxLeadingPercent = leader.leadingPercent * MAX_LEADING_RATIO;
   const visited = new Set([leader]);
   // Each entry is a shard that needs a new leader, and the transfers that displaced it.
-  const queue = [{ shard: first, earlier: [] as Transfer[] }];
-  for (const { shard, earlier } of queue) {
-    const cost = loads.costOf(shard);
-    for (const node of leastBusyFirst(loads.candidates(shard))) {
-      if (visited.has(node) || (node.isSaturated && loads.isClientBound(node))) continue;
+  const queue = [{ moving: shard, earlierTransfers: [] as Transfer[] }];
+  for (const { moving, earlierTransfers } of queue) {
+    const addedPercent = loads.cpuPercentOf(moving);
+    for (const node of leastBusyFirst(loads.eligibleVoters(moving))) {
+      const keepsItsLeaders = node.isSaturated && loads.isClientBound(node);
+      if (visited.has(node) || keepsItsLeaders) continue;
       visited.add(node);
-      const chain = [...earlier, ...transfer(shard, node, 'spread')];
-      const excess = node.leadingPercent + cost - maxLeadingPercent;
-      if (excess <= 0 && node.hasHeadroom) return chain;
-      // A node without headroom must also give away at least as much as it takes.
-      const costToShed = node.hasHeadroom ? excess : Math.max(excess, cost);
+      const chain = [...earlierTransfers, ...transfer(moving, node, 'spread')];
+      const excessPercent = node.leadingPercent + addedPercent - maxLeadingPercent;
+      if (excessPercent <= 0 && node.hasHeadroom) return chain;
+
+      // The node must pass on one of its own shards. Without headroom, it may not get busier at all.
+      const percentToShed = node.hasHeadroom
+        ? excessPercent
+        : Math.max(excessPercent, addedPercent);
       for (const displaced of node.shards) {
-        if (loads.costOf(displaced) >= costToShed && !loads.index.isBusy(displaced))
-          queue.push({ shard: displaced, earlier: chain });
+        if (loads.cpuPercentOf(displaced) >= percentToShed && !loads.index.isHeldByJob(displaced))
+          queue.push({ moving: displaced, earlierTransfers: chain });
       }
     }
   }
   return [];
 }
 
-/** Moves a leader toward the clients, or else toward the other leaders. */
+/** Rule 9: moves a leader toward the clients, or else toward the other leaders. */
 function gatherLeader(loads: LeaderLoads, shard: ShardRecord, leader: NodeLoad): Transfer[] {
   if (isPinned(shard)) return [];
-  // After a failover, this makes the new leader the preferred one, so that it keeps the shard.
+  // `to` may be the current leader. If a failover elected it, the step makes it the preferred one.
   const to = gatherTarget(loads, shard, leader) ?? leader;
-  const followsClients = loads.isNearClients(to) && !loads.isNearClients(leader);
-  return transfer(shard, to, followsClients ? 'follow' : 'gather');
+  return transfer(shard, to, movesTowardClients(loads, leader, to) ? 'follow' : 'gather');
 }
 
 /** Of the voters with enough CPU, prefers those near the clients, and then the one that leads most. */
@@ -105,19 +113,17 @@ function gatherTarget(
   shard: ShardRecord,
   leader: NodeLoad,
 ): NodeLoad | undefined {
-  const candidates = loads.candidates(shard);
-  // Leaders that were spread for load stay apart until one node could lead all of them.
-  const mustStaySpread =
-    loads.gainsFromSharding &&
-    candidates.some(({ shards }) => shards.some(wasSpread)) &&
-    candidates.reduce((sum, node) => sum + node.leadingPercent, 0) > GATHER_PERCENT;
+  const candidates = loads.eligibleVoters(shard);
+  const staysSpread = mustStaySpread(loads, candidates);
 
   function hasEnoughCpu(node: NodeLoad): boolean {
-    if (node === leader || loads.isClientBound(node, CLIENT_BOUND_MARGIN)) return true;
+    if (node === leader) return true;
+    // Executing its clients' requests costs this node no more than forwarding them does now.
+    if (loads.isClientBound(node, CLIENT_BOUND_MARGIN)) return true;
     if (node.isSaturated) return false;
     // The clients' node stops forwarding once it leads, so the sum below would overstate its load.
-    if (loads.isNearClients(node) && !loads.isNearClients(leader) && !wasSpread(shard)) return true;
-    return !mustStaySpread && node.cpuPercent + loads.costOf(shard) <= GATHER_PERCENT;
+    if (movesTowardClients(loads, leader, node) && !wasSpread(shard)) return true;
+    return !staysSpread && node.cpuPercent + loads.cpuPercentOf(shard) <= GATHER_PERCENT;
   }
 
   return minBy(candidates.filter(hasEnoughCpu), (node) => [
@@ -126,6 +132,16 @@ function gatherTarget(
     node.id,
   ]);
 }
+
+/** Whether rule 8 has spread leaders over these nodes, and one node could not yet lead them all. */
+function mustStaySpread(loads: LeaderLoads, nodes: readonly NodeLoad[]): boolean {
+  const hasSpreadLeaders = nodes.some(({ shards }) => shards.some(wasSpread));
+  const totalLeadingPercent = nodes.reduce((sum, node) => sum + node.leadingPercent, 0);
+  return loads.gainsFromSharding && hasSpreadLeaders && totalLeadingPercent > GATHER_PERCENT;
+}
+
+const movesTowardClients = (loads: LeaderLoads, from: NodeLoad, to: NodeLoad): boolean =>
+  loads.isNearClients(to) && !loads.isNearClients(from);
 
 const wasSpread = (shard: ShardRecord): boolean => shard.preferredLeader?.isSpread === true;
 

@@ -73,7 +73,7 @@ function fitsOneLeader(loads: LeaderLoads, target: ShardRecord, source: ShardRec
   if (loads.needsRelief(target) || loads.needsRelief(source)) return false;
   if (leader === loads.leaderOf(source))
     return !loads.gainsFromSharding || leader.hasHeadroom || loads.isClientBound(leader);
-  return leader.cpuPercent + loads.costOf(source) <= GATHER_PERCENT;
+  return leader.cpuPercent + loads.cpuPercentOf(source) <= GATHER_PERCENT;
 }
 
 function fitsOneShard(
@@ -132,10 +132,7 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
       merge.source.preferredLeader?.by !== 'operator' &&
       !hasExhaustedAttempts(merge),
   );
-  // Prefer colocated pairs, which need no data copied, and then narrow ones, which keep shards even.
-  const width = ({ target: { range: a }, source: { range: b } }: Merge): number =>
-    a.last - a.first + b.last - b.first;
-  available.sort((a, b) => width(a) - width(b));
+  // Prefer colocated pairs, which need no data copied.
   const colocated = available.find(({ target, source }) =>
     isPlaced(source, currentPlacement(target)),
   );

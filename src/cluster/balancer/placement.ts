@@ -32,7 +32,7 @@ function replicaItem(
     (replica) =>
       index.isUp(replica.node) && (replica.role === 'voter' || !index.mayVote(replica.node)),
   );
-  const isImmovable = !isHealthy || index.isBusy(shard);
+  const isImmovable = !isHealthy || index.isHeldByJob(shard);
   return {
     shard: shard.id,
     node,
@@ -118,7 +118,7 @@ export function spreadReplicas(view: ClusterView): readonly BalanceStep[] {
 }
 
 /** Plans read replicas: each shard gets one learner in every zone that has non-voting nodes. */
-export function nextReadReplica(view: ClusterView): readonly BalanceStep[] {
+export function addReadReplica(view: ClusterView): readonly BalanceStep[] {
   const { metadata } = view;
   const index = new PlannerIndex(view);
   const nodes = metadata.nodes.filter((node) => !mayVote(node)).map(({ id }) => id);
@@ -128,7 +128,7 @@ export function nextReadReplica(view: ClusterView): readonly BalanceStep[] {
   const hostingNodes = metadata.shards.flatMap(readReplicaNodes);
   const replicaCount = (node: number): number => hostingNodes.filter((id) => id === node).length;
   for (const shard of metadata.shards) {
-    if (index.isBusy(shard)) continue;
+    if (index.isHeldByJob(shard)) continue;
     const zones = new Set(readReplicaNodes(shard).map((node) => index.zone(node)));
     const candidates = nodes.filter(
       (node) =>

@@ -1,6 +1,6 @@
 /**
- * The balancer's policy, most urgent rule first. Shards and scattered leaders make batches smaller,
- * so a cluster has as few of both as its data and load allow (ADR 27 and 35).
+ * The balancer's policy, most urgent rule first. Writes are cheapest in large batches, so a cluster
+ * has as few shards, led by as few nodes, as its data and load allow (ADR 27 and 35).
  *
  *  1. Replace the voters of a lost node.
  *  2. Halve a shard that is too large to copy.
@@ -13,37 +13,40 @@
  *  9. Otherwise keep leaders together, on the node that receives the most requests.
  * 10. Undo an automatic split once its reason has gone.
  *
- * Each rule is a pure function of a `ClusterView`, so `--dry-run` shows what the balancer would do.
+ * Each rule is a pure function from a `ClusterView` to steps. balancer.ts collects the view, decides
+ * when to act, and starts the steps. Rule 6 waits for rules 7 to 9, since moving a leader may be enough.
  */
 import type { BalanceStep } from '../../api/balance.js';
 import type { ClusterView } from './cluster-view.js';
 import { nextLeaderTransfers } from './leaders.js';
 import { nextMerges } from './merges.js';
-import { nextReadReplica, replaceLostVoter, spreadReplicas } from './placement.js';
+import { addReadReplica, replaceLostVoter, spreadReplicas } from './placement.js';
 import { simulateSteps } from './simulate.js';
 import { splitForDiskSpace, splitForLoad, splitForSize } from './splits.js';
 
 /** Returns the steps to take next, or none if the rule is satisfied. */
 type Rule = (view: ClusterView) => readonly BalanceStep[];
 
+/** Ends a preview even if the rules never settle. */
 const MAX_PLANNING_ROUNDS = 1_000;
 
-/** Rules 1 to 6. Their steps run as jobs, whereas leaders can also move while a job runs. */
-export const nextMoves: Rule = (view) =>
-  applyFirstRule(view, [
+/** Rules 1 to 6, which split shards and place replicas. Each of their steps runs as a job. */
+export const nextPlacementSteps: Rule = (view) =>
+  mostUrgentSteps(view, [
     replaceLostVoter,
     splitForSize,
     spreadReplicas,
     splitForDiskSpace,
-    nextReadReplica,
+    addReadReplica,
     splitForLoad,
   ]);
 
-/** All ten rules. Returns no steps if the cluster is balanced. */
+/** Placement (rules 1 to 6), leaders (7 to 9), then merges (10). A balanced cluster has no steps. */
 export const nextSteps: Rule = (view) =>
-  applyFirstRule(view, [nextMoves, nextLeaderTransfers, nextMerges]);
+  mostUrgentSteps(view, [nextPlacementSteps, nextLeaderTransfers, nextMerges]);
 
-function applyFirstRule(view: ClusterView, rules: readonly Rule[]): readonly BalanceStep[] {
+/** Returns the steps of the first rule that is not satisfied. */
+function mostUrgentSteps(view: ClusterView, rules: readonly Rule[]): readonly BalanceStep[] {
   for (const rule of rules) {
     const steps = rule(view);
     if (steps.length > 0) return steps;
@@ -51,7 +54,10 @@ function applyFirstRule(view: ClusterView, rules: readonly Rule[]): readonly Bal
   return [];
 }
 
-/** Generates the complete plan lazily, because each step is expensive to compute. */
+/**
+ * Previews all remaining steps for `rkv balance --dry-run`, by planning again from the predicted result
+ * of each round. It is a generator so that the caller can serve requests between steps.
+ */
 export function* planAll(view: ClusterView): Generator<BalanceStep> {
   let current = view;
   for (let i = 0; i < MAX_PLANNING_ROUNDS; i++) {

@@ -117,8 +117,6 @@ export function splitForDiskSpace(view: ClusterView): readonly BalanceStep[] {
 const MIN_PART = 0.25;
 /** Load counts as uniform if its sampled median is within this fraction of the shard's middle. */
 const UNIFORM_TOLERANCE = 0.15;
-/** A large cluster is taken into use in stages, so that a slight overload does not move all data. */
-const MAX_PARTS = 5;
 /** Each split is a job, and most of the job queue is left to operators. */
 const MAX_SPLITS_PER_ROUND = 16;
 
@@ -155,7 +153,7 @@ function usefulLeaders(view: ClusterView, loads: LeaderLoads, shard: ShardRecord
   const replicaSets = Math.min(nodes.length, Math.floor(eligibleNodes.length / voterCount(shard)));
   if (share * replicaSets > 1 + MIN_PART) return share * replicaSets;
   const isFollowingCheap = loads.shards.some(
-    (busy) => loads.needsRelief(busy) && loads.candidates(busy).some(isNearlyIdle),
+    (busy) => loads.needsRelief(busy) && loads.eligibleVoters(busy).some(isNearlyIdle),
   );
   return isFollowingCheap ? share * nodes.length : 1;
 }
@@ -171,8 +169,7 @@ function loadSplitPoints(view: ClusterView, shard: ShardRecord, leaders: number)
   const { first, last } = shard.range;
   const width = last - first + 1;
   const evenCuts = new Set<number>();
-  const stride = Math.ceil(parts / MAX_PARTS);
-  for (let part = stride; part < parts; part += stride)
+  for (let part = 1; part < parts; part++)
     evenCuts.add(first + Math.round((width * part) / leaders));
   // For uniform load, the number of buckets is more precise than a few hundred samples.
   const isUniform = Math.abs((loadSplit.bucket - first) / width - 1 / 2) <= UNIFORM_TOLERANCE;

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
-import { nextMoves, nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
+import { nextPlacementSteps, nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import { simulateSteps } from '../../../src/cluster/balancer/simulate.js';
 import { applyAll, getShard } from '../metadata/support.js';
 import {
@@ -61,7 +61,7 @@ const placementKey = ({ metadata: { shards } }: ClusterView): string =>
   );
 
 function expectValidSteps(view: ClusterView): void {
-  for (const step of nextMoves(view)) {
+  for (const step of nextPlacementSteps(view)) {
     if (step.do === 'split' || step.do === 'merge') continue;
     const node = view.metadata.nodes.find(({ id }) => id === step.to);
     const seen = view.nodes.get(step.to);
@@ -107,7 +107,11 @@ describe('any plan', () => {
           replicaCounts(view).reduce((sum, count) => sum + count ** 2, 0),
         ];
         let current = start;
-        for (let moves = nextMoves(current); moves.length > 0; moves = nextMoves(current)) {
+        for (
+          let moves = nextPlacementSteps(current);
+          moves.length > 0;
+          moves = nextPlacementSteps(current)
+        ) {
           const before = cost(current);
           current = simulateSteps(current, moves);
           if (moves[0]?.do !== 'move') continue;
@@ -148,13 +152,13 @@ describe('the balancer', () => {
         [HEALTHY_NODE, HEALTHY_NODE, HEALTHY_NODE, HEALTHY_NODE, { ...HEALTHY_NODE, state }],
         Array(4).fill(small),
       );
-    expect(nextMoves(withFourth('unreachable'))).toEqual([]);
-    expect(nextMoves(withFourth('lost'))).toMatchObject([{ to: 4 }]);
+    expect(nextPlacementSteps(withFourth('unreachable'))).toEqual([]);
+    expect(nextPlacementSteps(withFourth('lost'))).toMatchObject([{ to: 4 }]);
   });
 
   it('replaces a lost voter on a spare, given a quorum and a suitable zone', () => {
     const plan = (...nodes: Partial<NodeSpec>[]) =>
-      nextMoves(
+      nextPlacementSteps(
         buildView(
           nodes.map((node) => ({ ...HEALTHY_NODE, ...node })),
           [small],
@@ -184,7 +188,7 @@ describe('the balancer', () => {
     const canceled = (request: string) =>
       applyAll(moving(2, request), { op: 'cancel-job', job: 1 });
     const repaired = (metadata: ClusterView['metadata']) =>
-      nextMoves({ ...view, metadata }).map(({ shard }) => shard);
+      nextPlacementSteps({ ...view, metadata }).map(({ shard }) => shard);
     expect(repaired(moving(1, 'balance-1'))).toEqual([2]);
     expect(repaired(moving(2, 'balance-2'))).toEqual([]);
     expect(repaired(canceled('balance-2'))).toEqual([2]);
@@ -232,7 +236,7 @@ describe('the balancer', () => {
     ];
     const two = [HEALTHY_NODE, HEALTHY_NODE];
     expect(fullPlan(buildView(two, pair(40 * MIB)))).toEqual([]);
-    const steps = nextMoves(buildView(two, pair(400 * MIB)));
+    const steps = nextPlacementSteps(buildView(two, pair(400 * MIB)));
     expect(steps).toMatchObject([
       { from: 1, to: 2 },
       { from: 2, to: 1 },
@@ -275,10 +279,12 @@ describe('the balancer', () => {
     const lose = { kind: 'replace', args: { node: 4 } } as const;
     const failed = applyAll(started, { op: 'start-job', request: 'lost', plan: lose });
     expect(failed.jobs[0]).toMatchObject({ state: 'failed' });
-    expect(nextMoves({ ...view, metadata: failed })).toMatchObject([{ do: 'split', shard: 1 }]);
+    expect(nextPlacementSteps({ ...view, metadata: failed })).toMatchObject([
+      { do: 'split', shard: 1 },
+    ]);
     expect(balancerRequestId(failed, getShard(failed, 1))).not.toBe(request);
     const canceled = applyAll(started, { op: 'cancel-job', job: 1 });
-    expect(nextMoves({ ...view, metadata: canceled })).toEqual([]);
+    expect(nextPlacementSteps({ ...view, metadata: canceled })).toEqual([]);
   });
 
   it('splits for load only if the parts get their own nodes, or a follower is nearly idle', () => {
@@ -289,7 +295,7 @@ describe('the balancer', () => {
         ...HEALTHY_NODE,
         load: { ...clients, cpuPercent },
       }));
-      return nextMoves(buildView(nodes, [busy], null, { splitLoad: 100 })).length > 0;
+      return nextPlacementSteps(buildView(nodes, [busy], null, { splitLoad: 100 })).length > 0;
     };
     expect(splits({ requests: 500 }, 100, 94, 95, 67)).toBe(false);
     expect(splits({ followingRequests: 500 }, 100, 45, 45)).toBe(false);
@@ -317,20 +323,22 @@ describe('the balancer', () => {
     const busy = { ...small, load: 30_000, loadSplit, leader: { node: 1, cpuPercent: 90 } };
     const nodesAt = (percents: readonly number[]) =>
       percents.map((cpuPercent) => ({ ...HEALTHY_NODE, load: { cpuPercent } }));
-    const nextMovesWith = (first: ShardSpec, others: ShardSpec, percents = [95, 10, 10]) =>
-      nextMoves(buildView(nodesAt(percents), [first, others], null, { splitLoad: 10_000 }));
+    const stepsWith = (first: ShardSpec, others: ShardSpec, percents = [95, 10, 10]) =>
+      nextPlacementSteps(
+        buildView(nodesAt(percents), [first, others], null, { splitLoad: 10_000 }),
+      );
     // No split unless the leader is saturated and a part could move.
-    expect(nextMovesWith(busy, small, [70, 10, 10])).toEqual([]);
-    expect(nextMovesWith(busy, small, [95, 80, 80])).toEqual([]);
-    expect(nextMovesWith(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
+    expect(stepsWith(busy, small, [70, 10, 10])).toEqual([]);
+    expect(stepsWith(busy, small, [95, 80, 80])).toEqual([]);
+    expect(stepsWith(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
     // No split for a single hot key, for load below the threshold, or for uniform load.
-    expect(
-      nextMovesWith({ ...busy, loadSplit: { bucket: 40, lighterFraction: 0.1 } }, small),
-    ).toEqual([]);
-    expect(nextMovesWith({ ...busy, load: 9_000 }, small)).toEqual([]);
+    expect(stepsWith({ ...busy, loadSplit: { bucket: 40, lighterFraction: 0.1 } }, small)).toEqual(
+      [],
+    );
+    expect(stepsWith({ ...busy, load: 9_000 }, small)).toEqual([]);
     const uniform = buildView(nodesAt([95, 10, 10]), Array(4).fill(busy), null, {
       splitLoad: 10_000,
     });
-    expect(nextMoves(uniform)).toEqual([]);
+    expect(nextPlacementSteps(uniform)).toEqual([]);
   });
 });

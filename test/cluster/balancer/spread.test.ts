@@ -29,3 +29,20 @@ it('finds the best swap among thousands of pairs with a linear number of penalty
   ]);
   expect(penaltyCalls).toBeLessThan(10 * items.length);
 });
+
+it('evens out counts through a third node if zones forbid the direct move', () => {
+  const items = [1, 1, 1, 2, 2, 3].map(
+    (node, i): Item => ({
+      shard: i + 1,
+      node,
+      bytes: 0,
+      load: 0,
+      moveCost: 0,
+      penaltyAt: (to) => (node === 1 && to === 3 ? 1 : 0),
+    }),
+  );
+  expect(spread(items, [1, 2, 3])?.moves.map(({ item, to }) => [item.node, to])).toEqual([
+    [1, 2],
+    [2, 3],
+  ]);
+});
