@@ -17,8 +17,10 @@ const SAMPLE_MS = 1_000;
 const MAX_THROTTLED_SAMPLES = 8;
 /** Bounds both the unused write quota and the wait that one large write causes for later ones. */
 const QUOTA_SECONDS = 0.25;
-/** Retained log may use this share of the free disk space. The WAL can need twice its size. */
+/** Retained log may use this share of the free disk space. */
 export const FREE_DISK_SHARE = 1 / 4;
+/** The WAL can need this many bytes on disk per byte of retained log. */
+const WAL_SPACE_AMPLIFICATION = 2;
 /** A follower that is silent for less than this keeps the log that follows its snapshot. */
 const ABSENT_AFTER_MS = 10_000;
 /** The log's growth is averaged over about as long as the snapshot of a large shard takes. */
@@ -144,14 +146,17 @@ export class CatchUp {
   /** The fraction of the log that this node may retain which an average second of writes fills. */
   logFillPerSecond(): number {
     const { bytes, entries } = this.#recentLog;
-    const allowance = this.#fullAllowance();
+    // The allowance shrinks as the log takes disk space, so use the space that is left when they meet.
+    const finalFreeBytes =
+      this.#context.freeDiskBytes() / (1 + WAL_SPACE_AMPLIFICATION * FREE_DISK_SHARE);
+    const allowance = this.#fullAllowance(finalFreeBytes);
     const fraction = Math.max(bytes / Math.max(1, allowance.bytes), entries / allowance.entries);
     return fraction / (GROWTH_WINDOW_MS / 1000);
   }
 
-  #fullAllowance(): Allowance {
-    const { limits, freeDiskBytes } = this.#context;
-    const bytes = Math.min(limits.snapshotLogBytes, FREE_DISK_SHARE * freeDiskBytes());
+  #fullAllowance(freeDiskBytes: number): Allowance {
+    const { limits } = this.#context;
+    const bytes = Math.min(limits.snapshotLogBytes, FREE_DISK_SHARE * freeDiskBytes);
     return { bytes, entries: limits.maxHeldEntries };
   }
 
@@ -162,8 +167,8 @@ export class CatchUp {
   }
 
   #updateGroups(): void {
-    const { limits, wal } = this.#context;
-    const allowance = this.#fullAllowance();
+    const { limits, wal, freeDiskBytes } = this.#context;
+    const allowance = this.#fullAllowance(freeDiskBytes());
     const lagging: Replica[] = [];
     for (const throttle of this.#throttles.values()) throttle.lagBytes = 0;
     // The log after a snapshot gets its allowance first, or the snapshot would be repeated.
