@@ -8,6 +8,7 @@ import {
   encodeMessage,
   type Job,
 } from '../../src/cluster/txn/long/protocol.js';
+import { withNewInterpreters } from '../../src/kv/scripting/interpreter.js';
 
 /** A job and its answered calls, encoded as they are between threads. */
 interface Transcript {
@@ -85,7 +86,10 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     usedBytes: () => 0,
     collectGarbage: () => undefined,
   });
-  for (const { job } of transcripts) runJob(decodeMessage(job.slice()));
+  // A job's calls depend on its step count, which depends on what its Lua interpreter has run before.
+  withNewInterpreters(() => {
+    for (const { job } of transcripts) runJob(decodeMessage(job.slice()));
+  });
   if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
   return unanswered;
 }

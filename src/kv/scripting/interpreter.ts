@@ -283,7 +283,8 @@ export class Interpreter {
   }
 }
 
-const pool = new LRUCache<string, Interpreter>({ maxSize: MAX_POOL_BYTES });
+const createPool = () => new LRUCache<string, Interpreter>({ maxSize: MAX_POOL_BYTES });
+let pool = createPool();
 let poolBudget: MemoryBudget | null = null;
 
 /**
@@ -291,6 +292,17 @@ let poolBudget: MemoryBudget | null = null;
  * interpreter's compiled scripts, garbage and remaining fuel.
  */
 export const discardInterpreters = (): void => pool.clear();
+
+/** @internal Calls `run` as if on a new thread, which has no interpreters yet. See `discardInterpreters`. */
+export function withNewInterpreters(run: () => void): void {
+  const original = pool;
+  pool = createPool();
+  try {
+    run();
+  } finally {
+    pool = original;
+  }
+}
 
 /** Charges this thread's interpreters to a budget. They keep at most a third of what others leave. */
 export function meterInterpreters(memory: MemoryBudget): void {

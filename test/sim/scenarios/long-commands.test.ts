@@ -174,7 +174,6 @@ it('returns the same large reply to a retry', async () => {
 
 it('refuses a chain of renames that would not fit in a log entry, and keeps serving', async () => {
   const scenario = await open(4096, { shortCommandSteps: 100_000 });
-  // Not a script: at this size, Lua's cost depends on its garbage, which `InlineWorker` cannot replay.
   const key = (i: number): string => `{a}${'x'.repeat(30_000)}${i}`;
   const descending = Array.from({ length: 150 }, (_, i) => 150 - i);
   await scenario.execute(buildExec(descending.map((i) => command('rpush', key(i), `${i}`))));
