@@ -17,7 +17,7 @@ import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import type { Cached, KeyRecord, KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
-import { visitRange } from '../../storage/tree/read-ahead.js';
+import { visitNames, visitRange } from '../../storage/tree/read-ahead.js';
 import type { Tree } from '../../storage/tree/tree.js';
 import type { KeyWrite } from '../entry/types.js';
 import {
@@ -403,7 +403,11 @@ export class ShardSource implements TxnSource {
 
   #onColdPage(tree: TreeRef, { id }: PageVersion, reader: Tree): never {
     const range = reader.readAhead;
+    // For a command without a bound, one such load could outlast the request's timeout.
+    const isBounded = this.work.kind === 'command' && this.work.spec.isBounded;
+    const lookups = isBounded ? reader.lookupsAhead : null;
     const readAhead = this.#withProposedPages((probe) => {
+      if (lookups) visitNames(lookups.root, lookups.names, (ref) => probe(tree, ref));
       if (range) visitRange(range.root, range.start, range.end, (ref) => probe(tree, ref));
     });
     return this.#onMiss((loader) =>

@@ -438,7 +438,8 @@ export class BufferedKey implements Key {
     const oldCount = tree.count;
     // A run of adjacent elements takes one edit.
     let [start, end] = [0, 0];
-    for (const { name } of inNameOrder(this.#txn, elements)) {
+    tree.expectedLookups = inNameOrder(this.#txn, elements);
+    for (const { name } of tree.expectedLookups) {
       this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(name));
       if (!tree.has(name)) continue;
       if (tree.rank(name) > end) {
@@ -448,6 +449,7 @@ export class BufferedKey implements Key {
       end = tree.rank(name) + 1;
     }
     this.deleteRange(start, end);
+    tree.expectedLookups = null;
     return oldCount - tree.count;
   }
 

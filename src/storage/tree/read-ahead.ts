@@ -1,8 +1,9 @@
 /**
- * Predicts the pages that a scan or a list of edits will read, so that they can be loaded together.
+ * Predicts the pages that a scan, lookups or edits will read, so that they can be loaded together.
  * A prediction is only a hint, and changes nothing.
  */
 
+import type { ByteKey } from '../../common/bytes.js';
 import { CellCursor } from './cells.js';
 import {
   childCount,
@@ -36,6 +37,20 @@ export function visitRange(
       if (cell.isTruncated) visit(tailRef(cell));
       if (cell.isOutOfLine) visit(valueRef(cell));
     }
+  }
+}
+
+/** Visits the inner pages and leaves below a page on the paths to these sorted names. */
+export function visitNames(page: Page | null, names: readonly ByteKey[], visit: PageVisitor): void {
+  if (page?.kind !== 'inner') return;
+  const cell = new CellCursor(page.cells);
+  cell.next();
+  for (let start = 0, end = 0; start < names.length; start = end) {
+    const child = childRef(cell);
+    // The next child's name is this child's upper bound.
+    const isLast = !cell.next();
+    while (end < names.length && (isLast || cell.compareName(names[end] as ByteKey) > 0)) end++;
+    if (start < end) visitNames(visit(child), names.slice(start, end), visit);
   }
 }
 

@@ -224,6 +224,8 @@ function cellAt(cells: string, offset: number): CellCursor {
 export class Tree {
   /** The changes so far, in order. */
   readonly edits: TreeEdit[] = [];
+  /** A hint for `lookupsAhead`: the elements that the caller is looking up, in name order. */
+  expectedLookups: readonly Pick<Element, 'name'>[] | null = null;
   readonly #base: TreeRoot;
   readonly #readPage: PageReader;
   /** The version of the pages that this tree writes. */
@@ -285,6 +287,11 @@ export class Tree {
     const count = Math.min(READ_AHEAD_GROWTH * readCount, maxCount, end - start - readCount);
     const first = reverse ? end - readCount - count : start + readCount;
     return { root: this.#base.page, start: first, end: first + count };
+  }
+
+  /** The sorted names of `expectedLookups`, and the root before this tree's edits. */
+  get lookupsAhead(): { root: TreePage; names: ByteKey[] } {
+    return { root: this.#base.page, names: this.expectedLookups?.map(({ name }) => name) ?? [] };
   }
 
   /** Returns the value of a name, or null. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
 import { emptyRoot, type Page, type PageRef } from '../../../src/storage/tree/page.js';
-import { visitEdits, visitRange } from '../../../src/storage/tree/read-ahead.js';
+import { visitEdits, visitNames, visitRange } from '../../../src/storage/tree/read-ahead.js';
 import { Tree } from '../../../src/storage/tree/tree.js';
 
 const COUNT = 20_000;
@@ -32,6 +32,13 @@ it.each([
 ])('predicts exactly the pages of the range from %i to %i', (start, end) => {
   expect(pagesRead((read) => visitRange(root.page, start, end, read))).toEqual(
     pagesRead((read) => void [...new Tree(root, read).select(start, end)]),
+  );
+});
+
+it.each([0, 1, 300])('predicts exactly the pages of %i lookups', (count) => {
+  const names = Array.from({ length: count }, (_, i) => nameOf(137 * i));
+  expect(pagesRead((read) => visitNames(root.page, names, read))).toEqual(
+    pagesRead((read) => void names.map((name) => new Tree(root, read).has(name))),
   );
 });
 
