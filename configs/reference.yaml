@@ -161,11 +161,11 @@ maxConnections: 10000
 # a duration from 10ms to 3600000ms · dynamic · --request-timeout-ms · RKV_REQUEST_TIMEOUT_MS
 requestTimeoutMs: 5000ms
 
-# How long a Lua script may run. A script that exceeds it writes nothing.
+# How long a Lua script may execute, not counting its waits for data. A script that exceeds it writes nothing.
 # a duration from 100ms to 300000ms · dynamic · --script-timeout-ms · RKV_SCRIPT_TIMEOUT_MS
 scriptTimeoutMs: 30000ms
 
-# How long a command other than a script may run, and how long any may wait for a worker thread.
+# How long a command may run, including its waits for data, and how long it may wait for a worker thread. A script gets at least --script-timeout-ms.
 # a duration from 100ms to 3600000ms · dynamic · --long-command-timeout-ms · RKV_LONG_COMMAND_TIMEOUT_MS
 longCommandTimeoutMs: 120000ms
 

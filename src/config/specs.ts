@@ -220,12 +220,12 @@ export const OPTION_SPECS = {
   scriptTimeoutMs: {
     ...duration(30_000, { min: 100, max: 300_000 }),
     dynamic: true,
-    help: 'How long a Lua script may run. A script that exceeds it writes nothing.',
+    help: 'How long a Lua script may execute, not counting its waits for data. A script that exceeds it writes nothing.',
   },
   longCommandTimeoutMs: {
     ...duration(120_000, { min: 100, max: HOUR }),
     dynamic: true,
-    help: 'How long a command other than a script may run, and how long any may wait for a worker thread.',
+    help: 'How long a command may run, including its waits for data, and how long it may wait for a worker thread. A script gets at least --script-timeout-ms.',
   },
   longCommandWorkers: {
     ...count(4, { min: 2, max: 64 }),

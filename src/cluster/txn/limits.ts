@@ -70,7 +70,7 @@ export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
 export const FREE_RERUNS = 3;
 /** An attempt that picks a future time allows this multiple of what its last run took to get its locks. */
 export const LEAD_GROWTH = 2;
-/** A long command's total running time, as a multiple of its time limit. See `renewTimeLimit`. */
+/** A long command's total execution time, as a multiple of its time limit. See `renewTimeLimit`. */
 export const MAX_TIME_LIMITS = 4;
 /** Every write checks each locked range. Beyond this many, a query locks its whole ACL key pattern. */
 export const MAX_RANGES = 32;

@@ -36,10 +36,10 @@ const LIST = `rpush l ${times(150, (i) => `${i}`.padEnd(600, 'v'))}`;
 const scattered = (word: (i: number) => string): string => times(150, (i) => word((i * 211) % 600));
 
 /** Writes the data, and restarts every node with empty caches. */
-async function openCold(shards: number, data: readonly string[]) {
+async function openCold(shards: number, data: readonly string[], options = {}) {
   const scenario = await Scenario.open({
     osCache: { records: 100_000, readMs: 0, queueDepth: 16 },
-    options: { shards, balanceMs: 0, pageBytes: 128, flushAgeMs: 50 },
+    options: { shards, balanceMs: 0, pageBytes: 128, flushAgeMs: 50, ...options },
   });
   const model = new MemoryKeyspace();
   for (const line of data) {
@@ -165,6 +165,48 @@ it.for<[string, number, Command]>([
   await expectReply(scenario.send(request), request);
 });
 
+describe.for([1, 4])('the time limits of a script on %i shards', (shards) => {
+  const LIMITS = { scriptTimeoutMs: 1000, longCommandTimeoutMs: 12_000, shortCommandSteps: 50_000 };
+
+  /** Runs a loop at 0.5 s per key. `count` is the reply to a write that has waited for the script. */
+  async function run(loop: string) {
+    const source = `for i = 1, 60000 do end redis.call('incr', KEYS[1]) local k = 0
+      ${loop} do k = redis.call('get', 'k' .. k) end return k`;
+    const { scenario } = await openCold(shards, [strings(100), 'set count 0'], LIMITS);
+    for (const cache of caches(scenario)) cache.readMs = 500;
+    const attempt = scenario.send(script(source, '1 count'), scenario.node(2));
+    await scenario.advance(3000);
+    const waiter = scenario.send(parse('incr count'), scenario.node(3));
+    for (let turn = 0; turn < 12 && attempt.reply === undefined; turn++) {
+      await expectFastBystander(scenario, turn);
+      await scenario.advance(1000);
+    }
+    expect(attempt.reply).toBeDefined();
+    return { count: await scenario.awaitReply(waiter), reply: scenario.awaitReply(attempt) };
+  }
+
+  it('do not count waits for the disk as execution', async () => {
+    const { reply, count } = await run('for i = 1, 18');
+    expect([await reply, count]).toEqual(['18', '2']);
+  });
+
+  it('stop a script that keeps reading cold keys', async () => {
+    const { reply, count } = await run('while k');
+    await expect(reply).rejects.toThrow('12 s (--long-command-timeout-ms); nothing was written');
+    expect(count).toBe('1');
+  });
+});
+
+it("finishes a script of dependent MGETs, whose cost varies with Lua's garbage", async () => {
+  const { scenario } = await openCold(4, [strings(120)], { shortCommandSteps: 50_000 });
+  const request = script(`local k = 0
+    for i = 1, 20 do
+      local garbage = {} for j = 1, 60 do garbage[j] = {i .. ':' .. j} end
+      k = redis.call('mget', 'k' .. k, 'k' .. k + 1, 'k' .. k + 2)[3]
+    end return k`);
+  expect(await scenario.execute(request)).toBe('60');
+});
+
 it('purges the expired fields of a cold hash without blocking', async () => {
   const expire = `hpexpire h 8000 fields 150 ${scattered((i) => `f${i}`)}`;
   const { scenario } = await openCold(1, [hash('h'), expire]);
@@ -175,7 +217,11 @@ it('purges the expired fields of a cold hash without blocking', async () => {
   };
   const { state } = scenario.leader()!.running!.raftStore!.replicas.get(groupId(1))!.stateMachine!;
   const { revision } = state.meta(ref)!;
-  await scenario.until('the purge', () => state.meta(ref)!.revision > revision, 30_000);
+  const { misses } = scenario.leader()!.store.osCache!;
+  const before = misses.background;
+  await scenario.until('the first loads', () => misses.background > before + 5, 30_000);
+  // One page at a time would take 180 reads.
+  await scenario.until('the purge', () => state.meta(ref)!.revision > revision, 90 * READ_MS);
   expect(await scenario.execute(parse('hlen h'))).toBe('450');
   await expectFastBystander(scenario, 0);
   expect(scenario.leader()!.store.osCache!.misses.blocking).toBeLessThanOrEqual(1);

@@ -21,6 +21,7 @@ import type { Authority } from '../../router/types.js';
 import { MAX_TIME_LIMITS } from '../limits.js';
 import type { LockCheck } from './lock-memory.js';
 import { type CommandWorker, ITEM_HEAP_BYTES, MIN_WORKER_BYTES } from './protocol.js';
+import { TimeLimit } from './time-limit.js';
 import { WorkerPool } from './worker-pool.js';
 
 /** `queued` holds no locks. From `committing` on, the command cannot be stopped. */
@@ -133,6 +134,13 @@ function firstScript(request: Request): string | null {
   return null;
 }
 
+interface TimeLimits {
+  /** Counts only execution. Null for a command without a script. */
+  readonly script: TimeLimit | null;
+  /** Also counts the waits for data, and so ends a script that reads cold keys forever. */
+  readonly total: Timer;
+}
+
 export class LongCommands {
   readonly options: Options;
   readonly memory: MemoryBudget;
@@ -145,8 +153,8 @@ export class LongCommands {
   readonly #clock: Clock;
   /** In arrival order. The value admits the command, or rejects it with an error. */
   readonly #queued = new Map<LongCommand, (error?: unknown) => void>();
-  /** The commands that have a worker, with the timers for their time limits. */
-  readonly #admitted = new Map<LongCommand, Timer>();
+  /** The commands that have a worker, with their time limits. */
+  readonly #admitted = new Map<LongCommand, TimeLimits>();
   #nextId = 1;
   #isClosed = false;
 
@@ -243,14 +251,15 @@ export class LongCommands {
     return new LongCommand(this.#nextId++, request, user, this.#clock.monotonic(), authority);
   }
 
-  /** How long the command may run, in milliseconds, and its reply if it takes longer. */
-  timeLimit({ script }: LongCommand): readonly [ms: number, reply: ErrorReply] {
+  /** How long the command may run, including its waits for data, in milliseconds. */
+  totalLimitMs({ script }: LongCommand): number {
     const { scriptTimeoutMs, longCommandTimeoutMs } = this.options;
-    const [ms, subject, option] =
-      script === null
-        ? [longCommandTimeoutMs, 'command', 'long-command-timeout-ms']
-        : [scriptTimeoutMs, 'script', 'script-timeout-ms'];
-    return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
+    return Math.max(longCommandTimeoutMs, script === null ? 0 : scriptTimeoutMs);
+  }
+
+  /** Returns the result of a fetch, whose duration does not count as a script's execution time. */
+  awaitFetch<T>(command: LongCommand, fetch: Promise<T>): Promise<T> {
+    return this.#admitted.get(command)?.script?.pauseDuring(fetch) ?? fetch;
   }
 
   /**
@@ -258,9 +267,9 @@ export class LongCommands {
    * needs over half of its limit could otherwise never finish.
    */
   renewTimeLimit(command: LongCommand): void {
-    const timer = this.#admitted.get(command);
-    if (timer === undefined || this.#clock.monotonic() > (command.renewableUntil ?? 0)) return;
-    timer.cancel();
+    if (!this.#admitted.has(command)) return;
+    if (this.#clock.monotonic() > (command.renewableUntil ?? 0)) return;
+    this.#cancelTimeLimit(command);
     command.overdueReply = null;
     this.#startTimeLimit(command);
   }
@@ -269,7 +278,7 @@ export class LongCommands {
     const freed = command.worker && this.workers.putIdle(command.worker);
     if (this.#isClosed) void this.workers.endIdle();
     command.worker = null;
-    this.#admitted.get(command)?.cancel();
+    this.#cancelTimeLimit(command);
     this.#admitted.delete(command);
     return freed;
   }
@@ -343,12 +352,28 @@ export class LongCommands {
   }
 
   #startTimeLimit(command: LongCommand): void {
-    const [limitMs, reply] = this.timeLimit(command);
-    command.renewableUntil ??= this.#clock.monotonic() + (MAX_TIME_LIMITS - 1) * limitMs;
-    const timer = this.#clock.after(limitMs, () => {
-      command.overdueReply = reply;
-      if (command.phase === 'running') command.stop(reply);
+    const clock = this.#clock;
+    const { scriptTimeoutMs, longCommandTimeoutMs } = this.options;
+    const expire = (subject: string, ms: number, option: string): void => {
+      const limit = `the ${subject} exceeded its time limit of ${ms / 1000} s`;
+      command.overdueReply = limitError(limit, option);
+      if (command.phase === 'running') command.stop(command.overdueReply);
+    };
+    const expireScript = () => expire('script', scriptTimeoutMs, 'script-timeout-ms');
+    const expireCommand = () => expire('command', longCommandTimeoutMs, 'long-command-timeout-ms');
+    const hasScript = command.script !== null;
+    const totalMs = this.totalLimitMs(command);
+    const limitMs = hasScript ? scriptTimeoutMs : totalMs;
+    command.renewableUntil ??= clock.monotonic() + (MAX_TIME_LIMITS - 1) * limitMs;
+    this.#admitted.set(command, {
+      script: hasScript ? new TimeLimit(clock, scriptTimeoutMs, expireScript) : null,
+      total: clock.after(totalMs, hasScript && totalMs === limitMs ? expireScript : expireCommand),
     });
-    this.#admitted.set(command, timer);
+  }
+
+  #cancelTimeLimit(command: LongCommand): void {
+    const limits = this.#admitted.get(command);
+    limits?.script?.cancel();
+    limits?.total.cancel();
   }
 }

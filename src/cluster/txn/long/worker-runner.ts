@@ -142,7 +142,7 @@ export class WorkerRunner {
     const attempt = new Attempt(this.#deps, this.#txn, {
       id,
       logsIntent,
-      stagingHorizonMs: longCommands.timeLimit(command)[0] + STAGING_MS,
+      stagingHorizonMs: longCommands.totalLimitMs(command) + STAGING_MS,
       progress: command,
       deadline,
       onListed: (keys) => {
@@ -189,7 +189,7 @@ export class WorkerRunner {
           const keys = call.items.map(({ key }) => key);
           await this.#chargeLocks(attempt, 'acquired', keys);
         }
-        inFlight.fetch = attempt.fetch(call);
+        inFlight.fetch = longCommands.awaitFetch(command, attempt.fetch(call));
         return inFlight.fetch as Promise<Answer>;
       }
       return attempt.failure === null || null;

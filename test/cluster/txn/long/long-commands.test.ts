@@ -193,6 +193,27 @@ describe('time limits', () => {
     expect(queue.ended.limit).toBe(1);
   });
 
+  it.each([
+    [100, 900, 'script-timeout-ms', LIMITS],
+    [900, 2000, 'long-command-timeout-ms', LIMITS],
+    [900, 3000, 'script-timeout-ms', { ...LIMITS, scriptTimeoutMs: 3000 }],
+  ])('stop a script with %i ms fetches after %i ms', async (fetchMs, totalMs, option, limits) => {
+    const { start, clock, queue } = fakeLongCommands(limits);
+    const command = start(script());
+    await settle();
+    const startedAt = clock.monotonic();
+    for (let turn = 0; turn < 100 && command.stoppedBy === null; turn++) {
+      const fetch = turn % 2 === 1 ? queue.awaitFetch(command, settle()) : null;
+      clock.advance(fetch === null ? 100 : fetchMs);
+      await fetch;
+    }
+    expect(clock.monotonic() - startedAt).toBe(totalMs);
+    expect(command.stoppedBy?.text).toContain(option);
+    await command.result;
+    queue.close();
+    expect(clock.pendingTimers).toBe(0);
+  });
+
   it('can be renewed, up to four limits in total', async () => {
     const { start, clock, queue } = fakeLongCommands(LIMITS);
     const command = start(script());
