@@ -337,7 +337,7 @@ const replace: JobHandler<'replace'> = {
     if (node.lifecycle === 'lost') {
       if (hosted === undefined)
         return { do: 'wait', reason: `waiting for node ${id} to rejoin with a new disk` };
-      return placementStep(metadata, hosted, placementWithout(hosted, id));
+      return placementStep(metadata, hosted, survivingPlacement(metadata, hosted, id));
     }
     const canVote = mayVote(node);
     const underReplicated = findShards(metadata, shards)
@@ -349,6 +349,24 @@ const replace: JobHandler<'replace'> = {
     return placementStep(metadata, underReplicated, desired);
   },
 };
+
+/** From this cluster version on, a replace job also removes the replicas on other lost disks. */
+const SEVERAL_LOST_DISKS_CLUSTER_VERSION = 11;
+
+/**
+ * The shard's replicas without those on lost disks, provided that a voter remains. A placement on a
+ * lost disk fails its job, so two replace jobs that each removed one replica would fail each other.
+ */
+function survivingPlacement(
+  metadata: ClusterMetadata,
+  shard: ShardRecord,
+  lostNode: number,
+): readonly Placement[] {
+  const others = placementWithout(shard, lostNode);
+  if (metadata.clusterVersion < SEVERAL_LOST_DISKS_CLUSTER_VERSION) return others;
+  const surviving = others.filter(({ node }) => findNode(metadata, node)?.lifecycle !== 'lost');
+  return surviving.some(({ role }) => role === 'voter') ? surviving : others;
+}
 
 /** An odd voter count is not sufficient: losing two of three voters leaves one. */
 function isFullyReplicated(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
