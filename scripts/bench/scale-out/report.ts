@@ -1,29 +1,9 @@
-/** Compares the cluster sizes of `scale-out`, and extrapolates to larger ones. */
+/** Compares the cluster sizes of `scale-out`. */
 import { markdownTable } from '../../lib/markdown.js';
 import type { BarGroup } from '../chart.js';
 import type { Results } from '../compare.js';
 import { caseName, SIZES, WORKLOADS, type Workload } from './cases.js';
 import { BUSIEST_NODE_CPU, CORES_PER_NODE } from './limited-cluster.js';
-
-const ESTIMATED_SIZES = [30, 100];
-
-interface Point {
-  readonly nodes: number;
-  /** CPU time of the busiest node per request of the whole cluster, in microseconds. */
-  readonly cpuUs: number;
-}
-
-/**
- * Estimates the capacity of `nodes` nodes relative to `small`, by Amdahl's law: the busiest node's CPU
- * time per request is `serial + parallel / nodes`. Neither part can be negative, so the estimate lies
- * between the capacity of `large` and linear growth from there.
- */
-export function estimateSpeedup(small: Point, large: Point, nodes: number): number {
-  const fitted = (small.cpuUs - large.cpuUs) / (1 / small.nodes - 1 / large.nodes);
-  const parallel = Math.min(Math.max(fitted, 0), large.cpuUs * large.nodes);
-  const serial = large.cpuUs - parallel / large.nodes;
-  return small.cpuUs / (serial + parallel / nodes);
-}
 
 const format = (value: number, digits = 0): string =>
   Number.isFinite(value) ? value.toLocaleString('en-US', { maximumFractionDigits: digits }) : '-';
@@ -42,19 +22,17 @@ const measuredWorkloads = (results: Results): Workload[] =>
 export function report(results: Results): string {
   const rows = measuredWorkloads(results).map((workload) => {
     const points = pointsOf(results, workload);
-    const [small, large] = [points[0]!, points.at(-1)!];
+    const small = points[0]!;
     return [
       workload.name,
       ...points.map(({ rate, cpuUs }) => `${format(rate)} (${format(cpuUs)})`),
       ...points.slice(1).map(({ rate }) => format(rate / small.rate, 2)),
-      ...ESTIMATED_SIZES.map((nodes) => format(estimateSpeedup(small, large, nodes), 1)),
     ];
   });
   const titles = [
     'Clients and keys',
     ...SIZES.map(({ name }) => name),
     ...SIZES.slice(1).map(({ nodes }) => `${nodes} / 3`),
-    ...ESTIMATED_SIZES.map((nodes) => `${nodes} / 3, estimated`),
   ];
   return [
     results.toMarkdown(),

@@ -85,7 +85,18 @@ type Event = typeof event extends fc.Arbitrary<infer T> ? T : never;
 
 /** A canceled drain still moves shard 1 to node 5, which is lost like its member on node 2. */
 const TWO_LOST_DISKS_IN_ONE_SHARD: Event[] = [
-{do:'unreachable',nodes:[5]},{do:'start',jobPlan:{kind:'drain',args:{node:1}}},{do:'start',jobPlan:{kind:'replace',args:{node:5}}},{do:'unreachable',nodes:[4]},{do:'again',id:2},{do:'work',id:1,ago:1},{do:'again',id:1},{do:'work',id:1,ago:3},{do:'start',jobPlan:{kind:'replace',args:{node:2}}},{do:'report',id:1},{do:'again',id:4}];
+  { do: 'unreachable', nodes: [5] },
+  { do: 'start', jobPlan: { kind: 'drain', args: { node: 1 } } },
+  { do: 'start', jobPlan: { kind: 'replace', args: { node: 5 } } },
+  { do: 'unreachable', nodes: [4] },
+  { do: 'again', id: 2 },
+  { do: 'work', id: 1, ago: 1 },
+  { do: 'again', id: 1 },
+  { do: 'work', id: 1, ago: 3 },
+  { do: 'start', jobPlan: { kind: 'replace', args: { node: 2 } } },
+  { do: 'report', id: 1 },
+  { do: 'again', id: 4 },
+];
 
 function check(metadata: ClusterMetadata): void {
   const owners: number[] = new Array(BUCKETS).fill(0);
