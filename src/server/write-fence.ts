@@ -218,10 +218,13 @@ export class WriteFence {
     const write: Write = { client, position, router, routed, done, claim: null, isLong: false };
     client.writes.add(write);
     const { onLong } = routed;
-    routed.onLong = () => {
+    // V8 allocates a function literal that is assigned directly to a property in the old generation,
+    // from where it would keep each finished request alive until the next full collection.
+    const markLong = () => {
       write.isLong = true;
       onLong?.();
     };
+    routed.onLong = markLong;
     if (routed.requester?.hasLeft) this.#claim(write, position);
     if (this.#claims.isEmpty && client.waiters.isEmpty) return void this.#route(write);
     const waiter = this.#toWaiter(write, isGroupable(routed));
