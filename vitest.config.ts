@@ -89,6 +89,7 @@ const PROJECTS = [
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/failure-reporter.ts'],
+    setupFiles: ['test/support/property-seed.ts'],
     pool: 'forks',
     maxWorkers: 2,
     // Tests leave no global state behind, so each worker loads shared modules only once.

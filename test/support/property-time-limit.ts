@@ -4,4 +4,8 @@
  */
 import fc from 'fast-check';
 
-fc.configureGlobal({ interruptAfterTimeLimit: 110_000, markInterruptAsFailure: true });
+fc.configureGlobal({
+  ...fc.readConfigureGlobal(),
+  interruptAfterTimeLimit: 110_000,
+  markInterruptAsFailure: true,
+});
