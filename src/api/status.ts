@@ -166,23 +166,30 @@ export interface NodeStatus {
   };
 }
 
-/** Something that limits the cluster or explains its layout. Only a slow node affects the cluster's health. */
+/**
+ * Every kind of finding; docs/guide/runbook.md has a row for each. `critical`: requests fail, or data
+ * is incomplete or at risk. `warning`: act if it lasts. `info`: it may be intended.
+ */
+export const FINDING_SEVERITY = {
+  'slow-disk': 'warning',
+  'slow-link': 'warning',
+  'slow-cpu': 'warning',
+  'stock-leveldb': 'warning',
+  'disk-bound-reads': 'warning',
+  'hot-key': 'warning',
+  'clients-on-one-node': 'warning',
+  'cross-shard-requests': 'warning',
+  'saturated-leader': 'warning',
+  'saturated-node': 'warning',
+  'cpu-contention': 'warning',
+  'shared-host': 'warning',
+  'no-replicas': 'info',
+} as const;
+
+/** Something that needs attention, limits the cluster or explains its layout. */
 export interface Finding {
-  /** Described in docs/guide/scaling.md. `no-replicas` is informational. */
-  readonly kind:
-    | 'slow-disk'
-    | 'slow-link'
-    | 'slow-cpu'
-    | 'stock-leveldb'
-    | 'disk-bound-reads'
-    | 'hot-key'
-    | 'clients-on-one-node'
-    | 'cross-shard-requests'
-    | 'saturated-leader'
-    | 'saturated-node'
-    | 'cpu-contention'
-    | 'shared-host'
-    | 'no-replicas';
+  /** Described in docs/guide/runbook.md. Later releases may add kinds. */
+  readonly kind: keyof typeof FINDING_SEVERITY;
   /** IDs of the affected nodes. */
   readonly nodes: readonly number[];
   /** What was observed. The wording may change, and never includes a key name. */

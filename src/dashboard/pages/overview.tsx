@@ -1,5 +1,5 @@
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
-import type { ClusterStatus, NodeStatus } from '../../api/status.js';
+import { type ClusterStatus, FINDING_SEVERITY, type NodeStatus } from '../../api/status.js';
 import type { History, NodeResources } from '../../common/metrics.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
 import { FindingBanner, FindingNote } from '../components/findings.js';
@@ -151,7 +151,7 @@ function NodeRow({ node, shards, resources }: NodeRowProps) {
 
 export function OverviewPage({ status }: Cluster) {
   const { nodes, shards, findings = [] } = status;
-  const notes = findings.filter(({ kind }) => kind === 'no-replicas');
+  const notes = findings.filter(({ kind }) => FINDING_SEVERITY[kind] === 'info');
   const warnings = findings.filter((finding) => !notes.includes(finding));
   const { data: history, error } = useResource<History>('history', HISTORY_POLL_MS);
   const { points = [], nodes: resources = [] } = history ?? {};
