@@ -1,3 +1,4 @@
+import { Flags } from '@oclif/core';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 
@@ -6,10 +7,13 @@ export default class Status extends ClientCommand<typeof Status> {
   static override description =
     'Names any bottleneck and its remedy. Exits with 5 if any shard is unavailable.';
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status -o json'];
+  static override flags = {
+    wide: Flags.boolean({ description: 'Add ports, Raft terms and log indexes to the tables' }),
+  };
 
   async run(): Promise<void> {
     const status = await this.withClient((client) => client.admin.status());
-    await this.print(status, { table: () => statusTable(status) });
+    await this.print(status, { table: () => statusTable(status, this.flags) });
     if (leaderlessShards(status).length > 0) this.setExitCode(5);
   }
 }

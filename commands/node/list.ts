@@ -10,7 +10,8 @@ export default class NodeList extends ClientCommand<typeof NodeList> {
     await this.print(
       { nodes },
       {
-        table: () => [nodesTable(nodes), lowDiskWarning(nodes) ?? []].flat().join('\n'),
+        table: () =>
+          [nodesTable(nodes, { wide: true }), lowDiskWarning(nodes) ?? []].flat().join('\n'),
       },
     );
   }

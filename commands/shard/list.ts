@@ -10,6 +10,7 @@ export default class ShardList extends ClientCommand<typeof ShardList> {
   static override examples = ['<%= config.bin %> shard list --hot'];
   static override flags = {
     hot: Flags.boolean({ description: 'Sort by load and show the hottest keys' }),
+    wide: Flags.boolean({ description: 'Add Raft terms and log indexes to the table' }),
   };
 
   async run(): Promise<void> {
@@ -18,7 +19,7 @@ export default class ShardList extends ClientCommand<typeof ShardList> {
     if (this.flags.hot) shards.sort((a, b) => requestRate(b) - requestRate(a));
     const keys = this.flags.hot ? hotKeysTable(shards) : null;
     const view = (): string =>
-      [shardsTable(shards), ...(keys === null ? [] : ['', keys])].join('\n');
+      [shardsTable(shards, this.flags), ...(keys === null ? [] : ['', keys])].join('\n');
     await this.print({ shards }, { table: view });
   }
 }

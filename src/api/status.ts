@@ -39,7 +39,7 @@ export interface MemberStatus {
   readonly match: number;
   /** Highest log index this replica has applied. */
   readonly applied: number;
-  /** Number of committed entries that this replica has not applied yet. */
+  /** Number of committed entries that this replica has not applied yet. Only an upper bound while it is `down`. */
   readonly lag: number;
   /** Latest consistency-check digest and its log index, or null if none was reported. */
   readonly digest: { readonly index: number; readonly value: string } | null;
@@ -99,6 +99,10 @@ export interface ShardStatus {
   readonly hottest?: readonly HotKey[];
 }
 
+/** Whether any replica has reported. If none has, the group's size, load and log indexes are unknown. */
+export const hasReport = ({ members }: ShardStatus): boolean =>
+  members.some(({ state }) => state !== 'down');
+
 /** A node's memory budget and its use. All sizes are in bytes. */
 export interface MemoryStatus {
   readonly limitBytes: number;
@@ -138,11 +142,18 @@ export interface NodeStatus {
   readonly labels: Readonly<Record<string, string>>;
   /** Number of Raft groups this node leads. */
   readonly leaders: number;
-  /** Number of replicas on this node. */
+  /** Number of replicas on this node. While it is down, those that are assigned to it. */
   readonly replicas: number;
   readonly version: string | null;
   readonly pid: number | null;
   readonly uptimeMs: number | null;
+  /**
+   * The main thread's recent share of one core, or the process's share of its cores if that is
+   * higher, from 0 to 100. Absent while the node is down.
+   */
+  readonly cpuPercent?: number;
+  /** Free disk space above the reserve. Absent while the node is down, and for the memory engine. */
+  readonly availableBytes?: number;
   /** Name of the storage engine. */
   readonly engine?: string;
   /** Whether WAL writes are synced to disk. */
@@ -213,6 +224,8 @@ export interface ClusterStatus {
     readonly health: 'ok' | 'degraded' | 'unavailable';
     /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;
+    /** When a backup was last completed, in Unix milliseconds, or 0 if none was. 1.0.0-rc.3 omits it. */
+    readonly lastBackupAt?: number;
     /**
      * The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. It is
      * `import` while the cluster follows a Redis server, and is read-only.

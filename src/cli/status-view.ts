@@ -10,7 +10,7 @@ import type {
   NodeStatus,
   ShardStatus,
 } from '../api/status.js';
-import { describeApplyFailure } from '../api/status.js';
+import { describeApplyFailure, hasReport } from '../api/status.js';
 import { oneLine } from './bytes.js';
 import { type Cell, table, tableOf } from './table.js';
 
@@ -32,7 +32,9 @@ export function formatDuration(ms: number | null): string {
   const seconds = Math.floor(ms / 1000);
   if (seconds < 60) return `${seconds}s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)}m${seconds % 60}s`;
-  return `${Math.floor(seconds / 3600)}h${Math.floor((seconds % 3600) / 60)}m`;
+  const hours = Math.floor(seconds / 3600);
+  if (hours < 48) return `${hours}h${Math.floor((seconds % 3600) / 60)}m`;
+  return `${Math.floor(hours / 24)}d${hours % 24}h`;
 }
 
 /** Returns the shards without a leader, including the metadata group. */
@@ -136,43 +138,63 @@ export function addressCells({ grpc, redis, http, peer }: Addresses): Cell[] {
   return [host, ...[grpc, redis, http, peer].map(stripHost)];
 }
 
-export function nodesTable(nodes: readonly NodeStatus[]): string {
-  return table(
-    ['NODE', 'STATE', ...ADDRESS_COLUMNS, 'LEADERS', 'REPLICAS', 'UPTIME', 'VERSION'],
-    nodes.map((node) => [
-      node.id,
-      node.state,
-      ...addressCells(node.addresses),
-      node.leaders,
-      node.replicas,
-      formatDuration(node.uptimeMs),
-      node.version,
-    ]),
-  );
+interface TableOptions {
+  /** Adds ports, or Raft terms and log indexes. */
+  readonly wide?: boolean;
+}
+
+export function nodesTable(nodes: readonly NodeStatus[], { wide }: TableOptions): string {
+  const addressColumns = ADDRESS_COLUMNS.map(
+    (name, i) => [name, ({ addresses }: NodeStatus) => addressCells(addresses)[i]] as const,
+  ).filter(([name]) => wide || name === 'HOST');
+  return tableOf(nodes, {
+    NODE: ({ id }) => id,
+    STATE: ({ state }) => state,
+    ...Object.fromEntries(addressColumns),
+    CPU: ({ cpuPercent }) => (cpuPercent === undefined ? null : `${cpuPercent}%`),
+    'FREE DISK': ({ availableBytes: bytes }) => (bytes === undefined ? null : formatSize(bytes)),
+    LEADERS: ({ leaders }) => leaders,
+    REPLICAS: ({ replicas }) => replicas,
+    UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
+    VERSION: ({ version }) => version,
+  });
 }
 
 /** Lists node IDs in order, with learners in parentheses. */
-const formatMembers = (shard: ShardStatus): string =>
-  [...shard.members]
+const formatMembers = (members: ShardStatus['members']): string =>
+  [...members]
     .sort((a, b) => a.node - b.node)
     .map((member) => (member.role === 'voter' ? `${member.node}` : `(${member.node})`))
     .join(' ');
 
-export function shardsTable(shards: readonly ShardStatus[]): string {
+/** The lag is unknown for a replica that has not reported, and without a leader. */
+function maxLag({ leader, members }: ShardStatus): number | null {
+  if (leader === null) return null;
+  return Math.max(0, ...members.filter(({ state }) => state !== 'down').map(({ lag }) => lag));
+}
+
+const ifReported = (cell: (shard: ShardStatus) => Cell) => (shard: ShardStatus) =>
+  hasReport(shard) ? cell(shard) : null;
+
+export function shardsTable(shards: readonly ShardStatus[], { wide }: TableOptions): string {
   return tableOf(shards, {
     SHARD: ({ id }) => (id === 0 ? 'meta' : id),
     SLOTS: ({ id, slots }) => (id === 0 ? '-' : `${slots[0]}-${slots[1]}`),
     STATE: ({ state }) => state,
     LEADER: ({ leader }) => leader,
-    TERM: ({ term }) => term,
-    COMMIT: ({ commit }) => commit,
-    APPLIED: ({ applied }) => applied,
-    LAG: ({ members }) => Math.max(0, ...members.map(({ lag }) => lag)),
-    KEYS: ({ keys }) => keys,
-    SIZE: ({ bytes }) => formatSize(bytes),
-    'READS/S': ({ readsPerSecond }) => Math.round(readsPerSecond),
-    'WRITES/S': ({ writesPerSecond }) => Math.round(writesPerSecond),
-    NODES: formatMembers,
+    ...(wide && {
+      TERM: ifReported(({ term }) => term),
+      COMMIT: ifReported(({ commit }) => commit),
+      APPLIED: ifReported(({ applied }) => applied),
+    }),
+    LAG: maxLag,
+    KEYS: ifReported(({ keys }) => keys),
+    SIZE: ifReported(({ bytes }) => formatSize(bytes)),
+    'READS/S': ifReported(({ readsPerSecond }) => Math.round(readsPerSecond)),
+    'WRITES/S': ifReported(({ writesPerSecond }) => Math.round(writesPerSecond)),
+    NODES: ({ members }) => formatMembers(members),
+    MISSING: ({ members }) =>
+      formatMembers(members.filter(({ state }) => state === 'down')) || null,
   });
 }
 
@@ -247,7 +269,13 @@ const findingLines = ({ kind, summary, remedy, hotKey }: Finding): string[] => [
   `  ${remedy}`,
 ];
 
-export function statusTable(status: ClusterStatus): string {
+function lastBackupLine({ cluster: { lastBackupAt } }: ClusterStatus): string[] {
+  if (lastBackupAt === undefined) return [];
+  if (lastBackupAt === 0) return ['last backup: none'];
+  return [`last backup: ${formatDuration(Math.max(0, Date.now() - lastBackupAt))} ago`];
+}
+
+export function statusTable(status: ClusterStatus, options: TableOptions = {}): string {
   const { name, id, version, health, restoring } = status.cluster;
   const problem = describeHealthProblem(status);
   return [
@@ -257,14 +285,15 @@ export function statusTable(status: ClusterStatus): string {
           "read-only while it follows a Redis server (end that with 'rkv import --from URL' and '--cutover' or '--abort')",
         ]
       : []),
+    ...lastBackupLine(status),
     '',
-    nodesTable(status.nodes),
+    nodesTable(status.nodes, options),
     ...status.nodes.flatMap(tornTailWarning),
     ...clockWarnings(status.nodes),
     ...status.nodes.flatMap(faultInjectionWarning),
     ...memoryLines(status.nodes),
     '',
-    shardsTable([status.meta, ...status.shards]),
+    shardsTable([status.meta, ...status.shards], options),
     ...(status.findings ?? []).flatMap(findingLines),
   ].join('\n');
 }

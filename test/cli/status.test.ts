@@ -61,6 +61,8 @@ const status = (overrides: Partial<ShardStatus> = {}): ClusterStatus => ({
       version: '0.1.0',
       pid: 7,
       uptimeMs: 61_000,
+      cpuPercent: 12,
+      availableBytes: 2 ** 35,
     },
   ],
   shards: [shard(1), shard(2, overrides)],
@@ -91,13 +93,45 @@ describe('status', () => {
     expect(stdout).toMatchInlineSnapshot(`
       "cluster default (c1), version 1: ok
 
-      NODE  STATE  HOST       GRPC  REDIS  HTTP  PEER  LEADERS  REPLICAS  UPTIME  VERSION
-      1     up     127.0.0.1  7410  7411   7412  7413  3        3         1m1s    0.1.0
+      NODE  STATE  HOST       CPU  FREE DISK  LEADERS  REPLICAS  UPTIME  VERSION
+      1     up     127.0.0.1  12%  32.0 GiB   3        3         1m1s    0.1.0
 
-      SHARD  SLOTS      STATE    LEADER  TERM  COMMIT  APPLIED  LAG  KEYS  SIZE     READS/S  WRITES/S  NODES
-      meta   -          serving  1       3     120     119      1    10    2.0 KiB  0        0         1
-      1      0-4095     serving  1       3     120     119      1    10    2.0 KiB  1        0         1
-      2      4096-8191  serving  1       3     120     119      1    10    2.0 KiB  2        0         1
+      SHARD  SLOTS      STATE    LEADER  LAG  KEYS  SIZE     READS/S  WRITES/S  NODES  MISSING
+      meta   -          serving  1       1    10    2.0 KiB  0        0         1      -
+      1      0-4095     serving  1       1    10    2.0 KiB  1        0         1      -
+      2      4096-8191  serving  1       1    10    2.0 KiB  2        0         1      -
+      "
+    `);
+  });
+
+  it('adds ports, terms and log indexes with --wide', async () => {
+    const raftCells = / serving +1 +3 +120 +119 +1 /;
+    const { stdout } = await run(Status, '-o', 'table', '--wide');
+    expect(stdout).toMatch(/ 7410 +7411 +7412 +7413 +12% /);
+    expect(stdout).toMatch(raftCells);
+    expect((await run(ShardList, '-o', 'table', '--wide')).stdout).toMatch(raftCells);
+  });
+
+  it.each([
+    ['none', 0],
+    ['3d2h ago', Date.now() - 74 * 3_600_000],
+  ])('shows the last backup as %s', async (text, lastBackupAt) => {
+    node.setStatus({ ...status(), cluster: { ...status().cluster, lastBackupAt } });
+    expect((await run(Status, '-o', 'table')).stdout).toContain(`\nlast backup: ${text}\n`);
+  });
+
+  it('names missing replicas, and shows no figures for them', async () => {
+    const live = shard(1).members[0]!;
+    const down = { ...live, node: 2, state: 'down', applied: 0, lag: 120 } as const;
+    const shards = [
+      shard(1, { members: [live, down] }),
+      shard(2, { state: 'no-leader', leader: null, keys: 0, members: [down] }),
+    ];
+    node.setStatus({ ...status(), shards });
+    expect((await run(ShardList, '-o', 'table')).stdout).toMatchInlineSnapshot(`
+      "SHARD  SLOTS      STATE      LEADER  LAG  KEYS  SIZE     READS/S  WRITES/S  NODES  MISSING
+      1      0-4095     serving    1       1    10    2.0 KiB  1        0         1 2    2
+      2      4096-8191  no-leader  -       -    -     -        -        -         2      2
       "
     `);
   });

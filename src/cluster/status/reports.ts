@@ -286,7 +286,11 @@ function memberStatus(
   };
 }
 
-function nodeStatus(known: NodeRecord, report: NodeReport | undefined): NodeStatus {
+function nodeStatus(
+  known: NodeRecord,
+  report: NodeReport | undefined,
+  groups: readonly ShardStatus[],
+): NodeStatus {
   if (report === undefined) {
     return {
       id: known.id,
@@ -294,7 +298,8 @@ function nodeStatus(known: NodeRecord, report: NodeReport | undefined): NodeStat
       addresses: known.addresses,
       labels: known.labels,
       leaders: 0,
-      replicas: 0,
+      replicas: groups.filter(({ members }) => members.some(({ node }) => node === known.id))
+        .length,
       version: known.release,
       pid: null,
       uptimeMs: null,
@@ -305,6 +310,8 @@ function nodeStatus(known: NodeRecord, report: NodeReport | undefined): NodeStat
     state: known.lifecycle === 'draining' ? 'draining' : 'up',
     leaders: report.groups.filter((group) => group.isLeader).length,
     replicas: report.groups.length,
+    cpuPercent: report.load.cpuPercent,
+    ...(report.availableBytes !== null && { availableBytes: report.availableBytes }),
   };
 }
 
@@ -333,7 +340,7 @@ export function clusterStatus(
     return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
   });
   const nodes = metadata.nodes.map((node) => {
-    const status = nodeStatus(node, reports.get(node.id as NodeId));
+    const status = nodeStatus(node, reports.get(node.id as NodeId), [meta, ...shards]);
     const origin = drainedBy(metadata, node.id);
     const isKnown = origin !== null && metadata.clusterVersion >= DRAINED_BY_CLUSTER_VERSION;
     return isKnown ? { ...status, drainedBy: origin } : status;
@@ -349,6 +356,7 @@ export function clusterStatus(
       health: isClosed ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
       ...(isRestoring ? { restoring: restore.backupId } : {}),
       nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
+      lastBackupAt: metadata.lastBackupAt ?? 0,
     },
     meta,
     nodes,

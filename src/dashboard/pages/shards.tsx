@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ShardStatus } from '../../api/status.js';
+import { hasReport, type ShardStatus } from '../../api/status.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../shard/slot.js';
 import { post } from '../api.js';
 import { replicaState, ShardMap } from '../components/shard-map.js';
@@ -105,6 +105,24 @@ const TransferDialog = ({ shard }: { shard: ShardStatus }) => (
   </ConfirmDialog>
 );
 
+function FigureCells(shard: ShardStatus) {
+  if (!hasReport(shard))
+    return (
+      <td class="muted" colSpan={5}>
+        No replica responded
+      </td>
+    );
+  return (
+    <>
+      <td>{shard.term}</td>
+      <td>{formatCount(shard.keys)}</td>
+      <td>{formatBytes(shard.bytes)}</td>
+      <td>{formatCount(shard.readsPerSecond)}</td>
+      <td>{formatCount(shard.writesPerSecond)}</td>
+    </>
+  );
+}
+
 export function ShardsPage({ status }: Cluster) {
   const [, selected] = useRoute();
   const [dialog, openDialog] = useDialog();
@@ -128,11 +146,7 @@ export function ShardsPage({ status }: Cluster) {
               </td>
               <td class="muted">{shard.slots.join('–')}</td>
               <td>{shard.leader === null ? '–' : `Node ${shard.leader}`}</td>
-              <td>{shard.term}</td>
-              <td>{formatCount(shard.keys)}</td>
-              <td>{formatBytes(shard.bytes)}</td>
-              <td>{formatCount(shard.readsPerSecond)}</td>
-              <td>{formatCount(shard.writesPerSecond)}</td>
+              <FigureCells {...shard} />
               <td class="actions">
                 <Button
                   disabled={shard.state !== 'serving' || bucketCount(shard) < 2}

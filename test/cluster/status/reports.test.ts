@@ -55,12 +55,23 @@ it('a nearly full node makes the cluster degraded', () => {
   const meta = { group: 0, isLeader: true, members: [], progress: [], hottest: [] };
   const healthWith = (more: object) => {
     const reports = new Map(
-      metadata.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),
+      metadata.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta], load: {} }]),
     ) as unknown as Parameters<typeof clusterStatus>[2];
     return clusterStatus('c', { ...metadata, shards: [] }, reports).cluster.health;
   };
   expect(healthWith({})).toBe('ok');
   expect(healthWith({ nearlyFull: { freeBytes: 1, reserveBytes: 2 } })).toBe('degraded');
+});
+
+it('reports the resources of a live node, and the assigned replicas of one that is down', () => {
+  const members = [1, 2, 3].map((node) => ({ node }));
+  const groups = [{ group: 0, members, hottest: [] }];
+  const report = { node: { id: 1 }, groups, load: { cpuPercent: 40 }, availableBytes: 0 };
+  const metadata = { ...newMetadata(3, 2), lastBackupAt: 5 };
+  const { cluster, nodes } = clusterStatus('c', metadata, new Map([[1, report]]) as never);
+  expect(cluster.lastBackupAt).toBe(5);
+  expect(nodes[0]).toMatchObject({ cpuPercent: 40, availableBytes: 0 });
+  expect(nodes[1]).toMatchObject({ state: 'down', leaders: 0, replicas: 3 });
 });
 
 it("applies the cluster's compression ratio to the free space of nodes that compress", () => {

@@ -78,7 +78,15 @@ const shard: Complete<ClusterStatus['meta']> = {
   ],
 };
 const status: Complete<ClusterStatus> = {
-  cluster: { name: 'n', id: 'c', version: 4, health: 'degraded', restoring: 'b', nextNode: 5 },
+  cluster: {
+    name: 'n',
+    id: 'c',
+    version: 4,
+    health: 'degraded',
+    restoring: 'b',
+    nextNode: 5,
+    lastBackupAt: 2 ** 41,
+  },
   meta: shard,
   nodes: [
     {
@@ -99,6 +107,8 @@ const status: Complete<ClusterStatus> = {
       version: '1.0.0',
       pid: 4,
       uptimeMs: 2 ** 33,
+      cpuPercent: 7,
+      availableBytes: 2 ** 40,
       memory: {
         limitBytes: 2 ** 34,
         source: 'option',
