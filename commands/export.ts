@@ -4,7 +4,14 @@ import { MAX_USER_DATABASE } from '../src/api/limits.js';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { exitOnSignal } from '../src/cli/exit.js';
 import { writeStdout } from '../src/cli/output.js';
-import { count, transferTimeoutFlag, withTransferProgress } from '../src/cli/transfer.js';
+import {
+  allowIncompleteFlag,
+  count,
+  INCOMPLETE_WARNING,
+  partlyRestored,
+  transferTimeoutFlag,
+  withTransferProgress,
+} from '../src/cli/transfer.js';
 import { RDB_VERSIONS } from '../src/kv/encodings/rdb-object.js';
 import type { ExportOptions } from '../src/tools/migrate/export.js';
 
@@ -33,6 +40,7 @@ export default class Export extends ClientCommand<typeof Export> {
     })(),
     prefix: Flags.string({ description: 'Only keys that start with this prefix' }),
     database: Flags.integer({ description: 'Only this database', min: 0, max: MAX_USER_DATABASE }),
+    'allow-incomplete': allowIncompleteFlag,
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
   };
 
@@ -50,9 +58,13 @@ export default class Export extends ClientCommand<typeof Export> {
       format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-7.4'], directory } : undefined;
     const { exportKeys } = await import('../src/tools/migrate/export.js');
     const warn = (message: string) => this.note(`warning: ${message}`);
+    const onIncomplete = (): void => {
+      if (!this.flags['allow-incomplete']) throw partlyRestored();
+      this.note(INCOMPLETE_WARNING);
+    };
     const run = (write: ExportOptions['write'], report: ExportOptions['report']) =>
       this.withClient((client) =>
-        exportKeys(client, { prefix, database, rdb, write, warn, report }),
+        exportKeys(client, { prefix, database, rdb, write, warn, report, onIncomplete }),
       );
     if (file === '-') {
       // A progress line would garble records that go to the same terminal.

@@ -23,7 +23,7 @@ interface Verdict {
 
 async function checkHealth(client: Client, status: ClusterStatus): Promise<Verdict> {
   const reason = describeHealthProblem(status);
-  if (leaderlessShards(status).length > 0 || status.cluster.restoring !== undefined) {
+  if (leaderlessShards(status).length > 0 || status.cluster.health === 'unavailable') {
     return { health: 'unavailable', reason };
   }
   const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);
@@ -42,7 +42,7 @@ export default class Health extends ClientCommand<typeof Health> {
   static override summary = 'Check that every shard serves reads and writes';
   static override description =
     'Sends a linearizable write and read to every shard. Exits with 5 if any shard is ' +
-    'unavailable.';
+    'unavailable. A cluster that follows Redis counts as available, although it is read-only.';
   static override examples = [
     '<%= config.bin %> health || <%= config.bin %> status',
     '<%= config.bin %> health --wait 5m && systemctl restart rkv',

@@ -5,7 +5,7 @@ import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 export default class Status extends ClientCommand<typeof Status> {
   static override summary = 'Show cluster health, nodes, shards and replication progress';
   static override description =
-    'Names any bottleneck and its remedy. Exits with 5 if any shard is unavailable.';
+    'Names each problem or bottleneck, and the next step. Exits with 5 if any shard is unavailable.';
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status -o json'];
   static override flags = {
     wide: Flags.boolean({ description: 'Add ports, Raft terms and log indexes to the tables' }),

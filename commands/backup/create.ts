@@ -3,8 +3,11 @@ import { ClientCommand } from '../../src/cli/client-command.js';
 import { exitOnSignal } from '../../src/cli/exit.js';
 import { render, writeStdout } from '../../src/cli/output.js';
 import {
+  allowIncompleteFlag,
   backupSummary,
   describeBackup,
+  INCOMPLETE_WARNING,
+  partlyRestored,
   transferTimeoutFlag,
   withTransferProgress,
 } from '../../src/cli/transfer.js';
@@ -15,7 +18,7 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
     'Saves all databases, loaded scripts, functions, users and idempotency records, but no settings or watch history. ' +
     'The keys of all shards are captured at the same ' +
     'moment, which pauses writes briefly. The file appears only when it is complete. Exits with 7 ' +
-    'if it already exists. With -, the summary goes to stderr.';
+    'if it already exists, or if a restore is unfinished. With -, the summary goes to stderr.';
   static override examples = [
     '<%= config.bin %> backup create monday.rkvb',
     'restic backup --stdin-from-command -- <%= config.bin %> backup create - --no-compress',
@@ -28,6 +31,7 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
   };
   static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
   static override flags = {
+    'allow-incomplete': allowIncompleteFlag,
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
     'no-record': Flags.boolean({
       description: 'Do not count the backup as completed until "rkv backup record"',
@@ -45,19 +49,25 @@ export default class BackupCreate extends ClientCommand<typeof BackupCreate> {
       this.usageError('a backup is binary; pass a file name or redirect stdout');
     const { createBackup } = await import('../../src/tools/backup/backup.js');
     const { force: overwrite, 'no-compress': noCompress } = this.flags;
-    const options = { timeoutMs: this.timeoutMs, overwrite, compress: !noCompress };
+    let isIncomplete = false;
+    const onIncomplete = (): void => {
+      if (!this.flags['allow-incomplete']) throw partlyRestored();
+      isIncomplete = true;
+    };
+    const options = { timeoutMs: this.timeoutMs, overwrite, compress: !noCompress, onIncomplete };
     exitOnSignal('the backup was interrupted');
     const backup = await this.withClient(async ({ admin }) => {
       const written = await withTransferProgress('backing up', (onProgress) =>
         createBackup(admin.backup, isStdout ? writeStdout : file, { ...options, onProgress }),
       );
-      if (this.flags['no-record']) return written;
+      if (this.flags['no-record'] || isIncomplete) return written;
       // Failing here would make a pipeline discard a good backup.
       await admin.backup.record().catch(({ message }: Error) => {
         this.note(`warning: the backup is complete, but the metrics do not show it: ${message}`);
       });
       return written;
     });
+    if (isIncomplete) this.note(INCOMPLETE_WARNING);
     if (backup.manifest.keys === 0)
       this.note('warning: the cluster has no keys; keep your earlier backups');
     const summary = { ...backupSummary(backup), pausedMs: backup.pausedMs };

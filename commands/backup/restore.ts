@@ -8,6 +8,7 @@ import { exitOnSignal } from '../../src/cli/exit.js';
 import { describeRestore, type RestoreReport } from '../../src/cli/restore-view.js';
 import {
   backupSummary,
+  INCOMPLETE_WARNING,
   printAboveProgress,
   transferTimeoutFlag,
   withTransferProgress,
@@ -160,6 +161,7 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
     const input = isPipe
       ? { path: file }
       : await withTransferProgress('verifying', (report) => verifyBackup(file, report));
+    if ('isIncomplete' in input) this.note(INCOMPLETE_WARNING);
     const options = { timeoutMs: this.timeoutMs, bumpRevision: this.flags['bump-revision'] };
     await this.withClient(async (client) => {
       const prepared = await this.#prepare(client, 'update');

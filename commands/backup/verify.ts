@@ -1,6 +1,11 @@
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
-import { backupSummary, describeBackup, withTransferProgress } from '../../src/cli/transfer.js';
+import {
+  backupSummary,
+  describeBackup,
+  INCOMPLETE_WARNING,
+  withTransferProgress,
+} from '../../src/cli/transfer.js';
 
 export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override summary = 'Check that a backup is complete and undamaged';
@@ -16,6 +21,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     const backup = await withTransferProgress('verifying', (onProgress) =>
       verifyBackup(this.args.file, onProgress),
     );
+    if (backup.isIncomplete) this.note(INCOMPLETE_WARNING);
     await this.print(backupSummary(backup), { text: () => `ok: ${describeBackup(backup)}` });
   }
 }

@@ -230,3 +230,11 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} restore of {{ $labels.job }} is unfinished"
           runbook: docs/guide/runbook.md#rkvrestoreunfinished
+
+      - alert: RkvImportStalled
+        expr: max by (job, kind) (rkv_findings{kind=~"importer-stopped|import-behind"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} is not keeping up with Redis: {{ $labels.kind }}"
+          runbook: docs/guide/runbook.md#rkvimportstalled

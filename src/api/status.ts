@@ -182,6 +182,32 @@ export interface NodeStatus {
  * is incomplete or at risk. `warning`: act if it lasts. `info`: it may be intended.
  */
 export const FINDING_SEVERITY = {
+  'quorum-lost': 'critical',
+  'no-leader': 'critical',
+  'replica-halted': 'critical',
+  'disk-full': 'critical',
+  'disk-stalled': 'critical',
+  'restore-unfinished': 'critical',
+  'partly-restored': 'critical',
+  'importer-stopped': 'critical',
+  'node-down': 'warning',
+  'replacement-missing': 'warning',
+  'peer-unreachable': 'warning',
+  'replica-quarantined': 'warning',
+  'replica-catching-up': 'warning',
+  'under-replicated': 'warning',
+  'import-behind': 'warning',
+  importing: 'warning',
+  'upgrade-unfinished': 'warning',
+  'version-held': 'warning',
+  'balancer-paused': 'warning',
+  'clock-skew': 'warning',
+  'certificate-expiring': 'warning',
+  'tls-reload-failed': 'warning',
+  'setting-ignored': 'warning',
+  'long-command': 'warning',
+  'shedding-load': 'warning',
+  'slow-sync': 'warning',
   'slow-disk': 'warning',
   'slow-link': 'warning',
   'slow-cpu': 'warning',
@@ -194,6 +220,9 @@ export const FINDING_SEVERITY = {
   'saturated-node': 'warning',
   'cpu-contention': 'warning',
   'shared-host': 'warning',
+  'balancer-off': 'info',
+  'leases-off': 'info',
+  'backup-old': 'info',
   'no-replicas': 'info',
 } as const;
 
@@ -201,7 +230,7 @@ export const FINDING_SEVERITY = {
 export interface Finding {
   /** Described in docs/guide/runbook.md. Later releases may add kinds. */
   readonly kind: keyof typeof FINDING_SEVERITY;
-  /** IDs of the affected nodes. */
+  /** IDs of the affected nodes. Empty if it concerns the whole cluster. */
   readonly nodes: readonly number[];
   /** What was observed. The wording may change, and never includes a key name. */
   readonly summary: string;
@@ -211,6 +240,8 @@ export interface Finding {
   readonly hotKey?: HotKey;
 }
 
+export const isCritical = ({ kind }: Finding): boolean => FINDING_SEVERITY[kind] === 'critical';
+
 /** Status of the cluster and all its nodes and shards. */
 export interface ClusterStatus {
   readonly cluster: {
@@ -218,7 +249,7 @@ export interface ClusterStatus {
     readonly id: string;
     readonly version: number;
     /**
-     * `degraded`: a node is down, slow or nearly full, or a replica is not replicating or is quarantined.
+     * `degraded`: a node is missing or slow, a replica is not replicating or is quarantined, or a finding is critical.
      * `unavailable`: a group has no leader, or a restore is unfinished.
      */
     readonly health: 'ok' | 'degraded' | 'unavailable';
@@ -236,7 +267,7 @@ export interface ClusterStatus {
   readonly meta: ShardStatus;
   readonly nodes: readonly NodeStatus[];
   readonly shards: readonly ShardStatus[];
-  /** Slow nodes and bottlenecks first, then findings about placement. Absent if there are none. */
+  /** The most severe first. Absent if there are none. */
   readonly findings?: readonly Finding[];
 }
 

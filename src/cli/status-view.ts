@@ -10,7 +10,7 @@ import type {
   NodeStatus,
   ShardStatus,
 } from '../api/status.js';
-import { describeApplyFailure, hasReport } from '../api/status.js';
+import { describeApplyFailure, hasReport, isCritical } from '../api/status.js';
 import { oneLine } from './bytes.js';
 import { type Cell, table, tableOf } from './table.js';
 
@@ -60,9 +60,18 @@ export function appendLowDiskWarning(
   return problem === null || full === null ? (problem ?? full) : `${problem}; ${full}`;
 }
 
-/** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
+/** Describes the most severe problem or restriction in one line. Returns null if there is none. */
 export const describeHealthProblem = (status: ClusterStatus): string | null =>
-  describeAvailabilityProblem(status) ?? describeSlowNodes(status);
+  describeAvailabilityProblem(status) ??
+  describeCriticalFinding(status) ??
+  describeSlowNodes(status) ??
+  describeImport(status);
+
+const describeCriticalFinding = ({ findings }: ClusterStatus): string | null =>
+  findings?.find(isCritical)?.summary.replace(/^./, (initial) => initial.toLowerCase()) ?? null;
+
+const describeImport = ({ cluster }: ClusterStatus): string | null =>
+  cluster.restoring === IMPORT_BACKUP_ID ? 'read-only while it follows a Redis server' : null;
 
 function describeSlowNodes({ nodes }: ClusterStatus): string | null {
   const names = nodes.flatMap(({ id, slow }) => (slow ? `node ${id} (${slow.cause})` : []));
@@ -94,7 +103,7 @@ const describeRestore = ({ cluster: { restoring } }: ClusterStatus): string | nu
 function describeReplicationProblem(status: ClusterStatus): string | null {
   const leaderless = leaderlessShards(status);
   if (leaderless.length > 0) return `no leader: ${leaderless.map(shardName).join(', ')}`;
-  const down = status.nodes.filter((node) => node.state === 'down');
+  const down = status.nodes.filter(({ state }) => state === 'down' || state === 'joining');
   if (down.length > 0) return `down: ${down.map((node) => `node ${node.id}`).join(', ')}`;
   const shardsWithMember = (
     predicate: (member: ShardStatus['members'][number]) => boolean,
@@ -276,15 +285,10 @@ function lastBackupLine({ cluster: { lastBackupAt } }: ClusterStatus): string[] 
 }
 
 export function statusTable(status: ClusterStatus, options: TableOptions = {}): string {
-  const { name, id, version, health, restoring } = status.cluster;
+  const { name, id, version, health } = status.cluster;
   const problem = describeHealthProblem(status);
   return [
     `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}`,
-    ...(restoring === IMPORT_BACKUP_ID
-      ? [
-          "read-only while it follows a Redis server (end that with 'rkv import --from URL' and '--cutover' or '--abort')",
-        ]
-      : []),
     ...lastBackupLine(status),
     '',
     nodesTable(status.nodes, options),

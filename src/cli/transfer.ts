@@ -1,5 +1,7 @@
 /** What the commands that move a whole data set share: import, export and backup. */
 
+import { Flags } from '@oclif/core';
+import { RkvError } from '../api/errors.js';
 import type { BackupFile } from '../tools/backup/backup.js';
 import { durationFlag } from './client-command.js';
 import { CLEAR_LINE, drawStatusLine } from './output.js';
@@ -78,3 +80,16 @@ export function describeBackup(file: BackupFile): string {
   const contents = [count(keys, 'key'), count(users, 'user'), formatSize(bytes)].join(', ');
   return `backup ${id} of cluster '${cluster}' at ${createdAt} (${contents})`;
 }
+
+export const allowIncompleteFlag = Flags.boolean({
+  description: 'Continue although an online restore is unfinished',
+});
+
+export const INCOMPLETE_WARNING =
+  'warning: this copy was taken during an online restore, so it may lack keys';
+
+/** The error of a backup or an export without `--allow-incomplete`. */
+export const partlyRestored = (): RkvError =>
+  new RkvError('CONFLICT', 'an online restore is unfinished, so the cluster may lack keys', {
+    hint: "finish that restore, end it with 'rkv backup restore --abort', or add --allow-incomplete",
+  });

@@ -5,7 +5,7 @@ import { RkvError } from '../api/errors.js';
 import { PROBE_DATABASE } from '../api/limits.js';
 import { replyOf, unwrapReply } from '../api/reply.js';
 import type { Command } from '../api/request.js';
-import type { Topology } from '../api/status.js';
+import { type ClusterStatus, isCritical, type Topology } from '../api/status.js';
 import type { Balancer } from '../cluster/balancer/balancer.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { JobService } from '../cluster/jobs/job-service.js';
@@ -24,6 +24,7 @@ import type { Admin } from '../server/admin.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
+import { usesLeases } from './limits.js';
 import { removeNode } from './remove-node.js';
 
 const TRANSFER_POLL_MS = 20;
@@ -53,14 +54,7 @@ export function createAdmin(
   cluster.raftStore.heartbeats.onClockTrusted(onChange);
 
   return {
-    async status(timeoutMs) {
-      const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
-      const { metadata, clusterVersion } = cluster.meta;
-      const status = clusterStatus(cluster.clusterId, { ...metadata, clusterVersion }, reports);
-      const { options } = cluster;
-      const findings = diagnose({ status, reports, options, isPaused: !metadata.balancing });
-      return findings.length === 0 ? status : { ...status, findings };
-    },
+    status: (timeoutMs) => diagnosedStatus(cluster, timeoutMs),
     topology,
     watchTopology(watcher) {
       watchers.add(watcher);
@@ -84,6 +78,25 @@ export function createAdmin(
     removeNode: (node, timeoutMs) => removeNode(cluster, node, timeoutMs),
     localRead: (database, key) => localRead(cluster, database, key),
   };
+}
+
+async function diagnosedStatus(cluster: ClusterContext, timeoutMs: number): Promise<ClusterStatus> {
+  const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
+  const { options, meta, raftStore } = cluster;
+  const metadata = { ...meta.metadata, clusterVersion: meta.clusterVersion };
+  const status = clusterStatus(cluster.clusterId, metadata, reports);
+  const findings = diagnose({
+    status,
+    metadata,
+    reports,
+    options,
+    usesLeases: usesLeases(options, meta.bootstrapVersion),
+    now: raftStore.clusterClock.now() + raftStore.clusterClock.wallOffsetMs,
+  });
+  if (findings.length === 0) return status;
+  const isDegraded = status.cluster.health === 'ok' && findings.some(isCritical);
+  const health = isDegraded ? 'degraded' : status.cluster.health;
+  return { ...status, cluster: { ...status.cluster, health }, findings };
 }
 
 function buildTopology(cluster: ClusterContext, version: number): Topology {

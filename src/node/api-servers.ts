@@ -139,6 +139,7 @@ export async function startApiServers(
       memoryPlan: environment.planMemory(options),
       metrics,
       history,
+      admin: services.admin,
       longCommands: services.longCommands,
       wal: local.storage.log,
       storeStats: () => local.storage.state.stats(),

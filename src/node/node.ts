@@ -52,6 +52,7 @@ import { readAdminPassword, startAccessControl } from './access-control.js';
 import { createAdmin } from './admin.js';
 import { startApiServers } from './api-servers.js';
 import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
+import { createConditionMeter } from './conditions.js';
 import type { NodeContext } from './context.js';
 import { DelayMonitor } from './delay-monitor.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
@@ -200,6 +201,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     () => shardRouter.spans.counts,
     storage.state.tables?.reads,
   );
+  const report = localReport(context, raftStore, local, memoryStatus, load);
   const cluster: ClusterContext = {
     node: self,
     clusterId,
@@ -211,7 +213,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     meta,
     metaClient: new MetaClient(clock, raftStore, messenger),
     peers,
-    localReport: localReport(context, raftStore, local, memoryStatus, load),
+    localReport: () => ({ ...report(), conditions: conditions() }),
   };
   const settings = new ClusterSettings({ ...context, cluster, messenger, store: storage.state });
   const { randomBytes } = environment;
@@ -250,6 +252,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     memory,
   );
   const { operations } = shardRouter;
+  const restore = new RestoreService({ ...cluster, router, operations });
+  const conditions = createConditionMeter(context, cluster, longCommands, restore);
   const writeFence = new WriteFence(clock);
   const blocking = new BlockingService({
     ...cluster,
@@ -301,7 +305,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     users: auth.users,
   });
   closers.push(() => backup.close());
-  const restore = new RestoreService({ ...cluster, router, operations });
   const diagnostics = new Diagnostics(cluster, messenger, context.auditLogger);
   const admin = createAdmin(cluster, router, balancer, {
     backup,

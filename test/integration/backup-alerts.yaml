@@ -54,6 +54,10 @@ tests:
         values: 1+0x12 stale
       - series: rkv_restore_unfinished{job="interrupted", kind="online"}
         values: 1+0x40
+      - series: rkv_findings{job="abandoned", kind="importer-stopped"}
+        values: 1+0x40
+      - series: rkv_findings{job="following", kind="importing"}
+        values: 1+0x40
       - series: rkv_restore_unfinished{job="finished", kind="full"}
         values: 1 1 0+0x38
     promql_expr_test:
@@ -62,3 +66,4 @@ tests:
         exp_samples:
           - { labels: '{alertname="RkvKeyCountDropped", job="flushed"}', value: 1 }
           - { labels: '{alertname="RkvRestoreUnfinished", job="interrupted"}', value: 1 }
+          - { labels: '{alertname="RkvImportStalled", job="abandoned"}', value: 1 }

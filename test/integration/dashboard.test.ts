@@ -356,6 +356,7 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await region('Redis clients').getByText('node 3 did not respond').waitFor();
     await page.keyboard.press('1');
     await row('Node 3').getByText('down').waitFor();
+    await page.getByText('rkv node replace 3').waitFor();
     await row('Node 3').getByText('Did not respond').waitFor();
     await health('degraded');
   });

@@ -52,6 +52,43 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     expect(await rkv.import('--abort')).toMatchObject(failed(1, 'not following'));
   });
 
+  it('allows a rolling restart, and reports an importer that has died', async () => {
+    const { redis, from } = await rkv.startRedis();
+    const importer = await rkv.startFollowing(from);
+    const { name, nodes } = rkv.cluster;
+    for (const { id, addresses } of nodes) {
+      const restart = rkv.sandbox.rkv(['cluster', 'restart', `${id}`, '--name', name]);
+      await count(redis);
+      expect(await restart).toMatchObject({ code: 0 });
+      // The checks of the Helm chart and of the deploy script.
+      await waitFor('readiness', async () => (await fetch(`http://${addresses.http}/readyz`)).ok);
+      const health = await rkv.sandbox.rkv([
+        'health',
+        '--wait',
+        '30s',
+        '--endpoints',
+        addresses.grpc!,
+      ]);
+      expect(health).toMatchObject({ code: 0, stdout: expect.stringMatching(/^(ok|degraded): /) });
+    }
+    const health = async () => (await rkv.cluster.rkv('health')).stdout;
+    await importer.until(async () => (await health()).startsWith('ok: read-only'));
+    // Later tests signal the nodes.
+    for (const { id, pid } of (await rkv.client.admin.status()).nodes)
+      Object.assign(nodes[id - 1]!, { pid });
+
+    await importer.kill();
+    const finding = async () =>
+      (await rkv.client.admin.status()).findings?.find(({ kind }) => kind === 'importer-stopped');
+    await expect
+      .poll(finding, { timeout: 60_000, interval: 500 })
+      .toMatchObject({ remedy: expect.stringContaining('`rkv import --from URL --follow` again') });
+    expect(await health()).toContain('degraded: no importer has been active');
+    const resumed = await rkv.startFollowing(from);
+    expect(await finding()).toBeUndefined();
+    await rkv.finish(resumed, from);
+  });
+
   it('keeps all received writes when the importer dies and Redis restarts empty', async () => {
     const { redis, from, port, stop } = await rkv.startRedis();
     await count(redis);

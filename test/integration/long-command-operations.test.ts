@@ -86,6 +86,9 @@ it('shows a runaway script in the CLI and the metrics, and lets an admin cancel 
   expect((await cluster.rkv('command', 'cancel', id, '--user', 'ann')).code).toBe(4);
   expect((await http(1, 'ann', `/v1/commands/${id}/cancel`, 'POST')).status).toBe(403);
 
+  await waitFor('the advice to cancel it', async () =>
+    (await cluster.rkv('status')).stdout.includes(`\`rkv command cancel ${id}\``),
+  );
   expect(await cluster.rkv('command', 'cancel', id)).toMatchObject({ code: 0, stderr: '' });
   expect(await reply).toBe('ERR the command was canceled by an operator; nothing was written');
   expect(await redis(1, 'ann').exists('canceled')).toBe(0);

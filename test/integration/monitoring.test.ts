@@ -26,7 +26,7 @@ const panelQueries = panels.flatMap(({ targets = [] }) => targets.map(({ expr })
 
 it('has a runbook entry for every alert', () => {
   const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
-  expect(runbook.match(/(?<=^## ).*/gm)).toEqual(rules.map(({ alert }) => alert));
+  expect(runbook.match(/(?<=^## )Rkv.*/gm)).toEqual(rules.map(({ alert }) => alert));
 });
 
 describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {

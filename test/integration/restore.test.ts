@@ -1,13 +1,18 @@
 /** Interrupts both kinds of restore at each of their requests, and does what the command then advises. */
-import { readFileSync } from 'node:fs';
+
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import BackupRestore from '../../commands/backup/restore.js';
+import Health from '../../commands/health.js';
+import Status from '../../commands/status.js';
 import { RkvError } from '../../src/api/errors.js';
 import { MAX_MEMBER_BYTES } from '../../src/api/limits.js';
 import type { Command } from '../../src/api/request.js';
+import type { Finding } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
+import { planPrune } from '../../src/tools/backup/prune.js';
 import { type CommandResult, runCommand } from '../cli/support/run.js';
 import { type LocalCluster, PROJECT, useSandbox } from './support.js';
 
@@ -163,6 +168,54 @@ it('refuses an online restore while another is unfinished, until the suggested a
     await succeed(file, '--existing', 'keep');
     await expectData('old');
   }
+});
+
+const findings = async (): Promise<Finding[]> =>
+  JSON.parse((await runCommand(Status, endpoints())).stdout).findings ?? [];
+const findingOf = async (kind: Finding['kind']) =>
+  (await findings()).find((it) => it.kind === kind);
+
+it('reports an interrupted online restore, and copies that cluster only on request', async () => {
+  await interrupt(13, [file, '--existing', 'keep']);
+  expect(await runCommand(Health, endpoints())).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('degraded: an online restore is unfinished'),
+  });
+  const metrics = async () => (await fetch(`http://${address('http')}/metrics`)).text();
+  const before = await metrics();
+  expect(before).toContain('rkv_findings{kind="partly-restored",severity="critical"} 1');
+
+  const warned = { code: 0, stderr: expect.stringContaining('may lack keys') };
+  const partial = sandbox.path('partial.rkvb');
+  for (const args of [
+    ['backup', 'create', partial],
+    ['export', sandbox.path('partial.ndjson')],
+  ]) {
+    const { code, stderr } = await cluster.rkv(...args);
+    expect([code, existsSync(args.at(-1)!)]).toEqual([7, false]);
+    expect(await cluster.rkv(...args, /add (--[a-z-]+)/.exec(stderr)![1]!)).toMatchObject(warned);
+  }
+  expect(await metrics()).toContain(/^rkv_backup_last_completed.*/m.exec(before)![0]);
+  expect(await sandbox.rkv(['backup', 'verify', partial])).toMatchObject(warned);
+  expect(await planPrune([file, partial], 1, Infinity)).toContainEqual({
+    file,
+    action: 'keep',
+    reason: 'recent',
+  });
+
+  await succeed(...suggested((await findingOf('partly-restored'))!.remedy.split('`')[1]!));
+  expect(await metrics()).toContain('rkv_findings{kind="partly-restored",severity="critical"} 0');
+  expect(await cluster.rkv('backup', 'create', partial, '--force')).toMatchObject({ code: 0 });
+});
+
+it('reports an interrupted full restore, until the suggested abort', async () => {
+  await interrupt(3, [file]);
+  expect(await runCommand(Health, endpoints())).toMatchObject({
+    code: 5,
+    stdout: expect.stringContaining('unavailable: the restore'),
+  });
+  await succeed(...suggested((await findingOf('restore-unfinished'))!.remedy.split('`')[1]!));
+  expect(await findingOf('restore-unfinished')).toBeUndefined();
 });
 
 it('starts an online restore over after a second FLUSHALL', async () => {

@@ -84,5 +84,5 @@ it('follows a failover, and takes the replica of the failed node', async () => {
   expect(await connect(spare.redis).get('k')).toBe('v');
   expect(await cluster.rkv('node', 'remove', leader)).toMatchObject({ code: 0 });
   await expect.poll(status).toMatchObject({ cluster: { health: 'ok' } });
-  expect(await status()).not.toHaveProperty('findings');
+  await expect.poll(status).not.toHaveProperty('findings');
 });

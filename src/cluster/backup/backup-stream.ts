@@ -101,7 +101,10 @@ export async function writeBackup(
   source: BackupSource,
   clock: Clock,
   write: (bytes: Buffer) => Promise<void>,
-  options: TransferOptions & { readonly compress?: boolean },
+  options: TransferOptions & {
+    readonly compress?: boolean;
+    readonly onChunk?: (chunk: Uint8Array) => void;
+  },
 ): Promise<OpenedBackup & { readonly bytes: number }> {
   const level = options.compress === false ? constants.Z_NO_COMPRESSION : constants.Z_BEST_SPEED;
   const hash = createHash('sha256');
@@ -125,6 +128,7 @@ export async function writeBackup(
   const header = [MAGIC, Buffer.of(formatOf(manifest)), await toFrame(JSON.stringify(manifest))];
   try {
     for await (const { chunk, userKeys } of mergeParts(source, opened, clock, options.timeoutMs)) {
+      options.onChunk?.(chunk);
       await append(Buffer.concat([...header.splice(0), await toFrame(chunk)]));
       keys += userKeys;
       options.onProgress?.({ keys, bytes, fraction: keys / Math.max(manifest.keys, 1) });

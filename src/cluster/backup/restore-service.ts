@@ -143,9 +143,19 @@ function validate({ backupId, streamId = '', revision, wallOffsetMs }: StartRest
 
 export class RestoreService {
   readonly #deps: RestoreServiceDeps;
+  #polledAt: number;
 
   constructor(deps: RestoreServiceDeps) {
     this.#deps = deps;
+    this.#polledAt = deps.clock.monotonic();
+  }
+
+  /**
+   * Milliseconds since the last `get`, or since the node started. An importer calls that every second
+   * in all phases, which serves as its heartbeat.
+   */
+  get pollAgeMs(): number {
+    return this.#deps.clock.monotonic() - this.#polledAt;
   }
 
   /**
@@ -239,6 +249,7 @@ export class RestoreService {
 
   /** Returns the latest restore, or null if there has been none. Linearizable. */
   get(timeoutMs: number): Promise<RestoreState | null> {
+    this.#polledAt = this.#deps.clock.monotonic();
     return this.#readRestore(this.#deadline(timeoutMs));
   }
 

@@ -3,8 +3,12 @@
  * the balancer's own tests of the workload, so that the advice agrees with what the balancer does.
  */
 
-import type { ClusterStatus, Finding, NodeStatus, Slowness } from '../../api/status.js';
-import type { Options } from '../../config/options.js';
+import {
+  FINDING_SEVERITY,
+  type Finding,
+  type NodeStatus,
+  type Slowness,
+} from '../../api/status.js';
 import { META_GROUP } from '../../shard/ids.js';
 import {
   gainsFromSharding,
@@ -16,16 +20,10 @@ import {
 import { mayVote } from '../metadata/cluster-metadata.js';
 import { sharesHost } from '../metadata/failure-domains.js';
 import { includesNode } from '../metadata/shards.js';
+import { failureFindings } from './failure-findings.js';
+import { ids, type Observations, stoppedBalancer, subject } from './observations.js';
+import { procedureFindings } from './procedure-findings.js';
 import { dataBytesOf, type NodeLoadReport, type NodeReport } from './reports.js';
-
-export interface Observations {
-  readonly status: Pick<ClusterStatus, 'nodes' | 'shards'>;
-  /** By node ID, for the nodes that responded. */
-  readonly reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'load' | 'tables'>>;
-  readonly options: Pick<Options, 'balanceMs' | 'leaderZone' | 'redisOrder' | 'splitLoad'>;
-  /** Whether an operator has paused the balancer. */
-  readonly isPaused: boolean;
-}
 
 type MeasuredNode = NodeStatus & Pick<NodeReport, 'groups' | 'load'>;
 
@@ -42,14 +40,7 @@ const DISK_WAIT_PERCENT = 15;
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const percent = (share: number): string => `${Math.min(100, Math.round(100 * share))}%`;
-const ids = (nodes: readonly NodeStatus[]): number[] => nodes.map(({ id }) => id);
 const requestRate = (load: NodeLoadReport): number => load.requests + load.followingRequests;
-
-/** The start of a sentence, such as "Node 4 has" or "Nodes 4, 5 have". */
-const subject = (nodes: readonly NodeStatus[], singular: string, plural: string): string =>
-  nodes.length === 1
-    ? `Node ${ids(nodes)} ${singular}`
-    : `Nodes ${ids(nodes).join(', ')} ${plural}`;
 
 /** Names a quota below one core, because charts of CPU usage then look far from saturation. */
 function atCpuLimit(nodes: readonly MeasuredNode[]): string {
@@ -58,8 +49,20 @@ function atCpuLimit(nodes: readonly MeasuredNode[]): string {
   return `${subject(nodes, 'is at its', 'are at their')} CPU limit${quota}`;
 }
 
-/** Returns findings in the order in which to address them: node problems, bottlenecks, placement. */
-export const diagnose = (observed: Observations): Finding[] => [
+/** Returns all findings, in the order in which to address them. */
+export function diagnose(observed: Observations): Finding[] {
+  const all = [
+    ...failureFindings(observed),
+    ...procedureFindings(observed),
+    ...capacityFindings(observed),
+  ];
+  return ['critical', 'warning', 'info'].flatMap((severity) =>
+    all.filter(({ kind }) => FINDING_SEVERITY[kind] === severity),
+  );
+}
+
+/** Slow nodes first, then bottlenecks, then placement. */
+export const capacityFindings = (observed: Observations): Finding[] => [
   ...observed.status.nodes.flatMap(slowNode),
   ...observed.status.nodes.flatMap((node) => stockLevelDb(node, observed)),
   ...bottlenecks(observed),
@@ -271,12 +274,6 @@ function canUseMoreLeaders(nodes: readonly MeasuredNode[], { status }: Observati
     nodes.some(({ id, load }) => includesNode(voters, id) && isNearlyIdle(load)) ||
     nodes.length - voters.length >= voters.length / shards.length
   );
-}
-
-/** How to start the balancer, or null if it runs. */
-function stoppedBalancer({ isPaused, options }: Observations): string | null {
-  if (isPaused) return 'The balancer is paused. Run `rkv balance resume`.';
-  return options.balanceMs === 0 ? 'The balancer is off. Run `rkv config set balanceMs 5s`.' : null;
 }
 
 function saturatedNonLeaders(nodes: readonly MeasuredNode[]): Finding[] {

@@ -94,10 +94,33 @@ export interface NodeLoadReport {
   };
 }
 
+/** What a node reports only for the findings. */
+export interface NodeConditions {
+  /** The nodes from which no heartbeats arrive. */
+  readonly silentPeers: readonly number[];
+  readonly isDiskStalled: boolean;
+  readonly meanSyncMs: number;
+  /** Requests that admission control refuses. */
+  readonly shedPerSecond: number;
+  readonly holdsVersion: boolean;
+  readonly ignoredSettings: readonly string[];
+  /** Only the leader of the checkpoint's shard reports these two; see checkpoints.ts. */
+  readonly hasOnlineRestore: boolean;
+  readonly importAppliedUntil: number;
+  /** See `RestoreService.pollAgeMs`. */
+  readonly restorePollAgeMs: number;
+  /** The oldest long command that has left the queue. */
+  readonly oldestCommand?: { readonly id: number; readonly name: string; readonly ageMs: number };
+  /** `expiresAt` is in Unix milliseconds. */
+  readonly tls?: { readonly expiresAt: number; readonly hasReloadFailed: boolean };
+}
+
 export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
   readonly load: NodeLoadReport;
+  /** 1.0.0-rc.3 omits it. */
+  readonly conditions?: NodeConditions;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
   /** The fraction of the node's retained log that one second of writes fills. 1.0.0-rc.3 omits it. */
@@ -324,7 +347,11 @@ function clusterHealth(
     group.members.every((member) => member.state === 'replicate' && member.quarantined !== true),
   );
   const nodesHealthy = nodes.every(
-    (node) => node.state !== 'down' && node.nearlyFull === undefined && node.slow === undefined,
+    (node) =>
+      node.state !== 'down' &&
+      node.state !== 'joining' &&
+      node.nearlyFull === undefined &&
+      node.slow === undefined,
   );
   return replicasHealthy && nodesHealthy ? 'ok' : 'degraded';
 }

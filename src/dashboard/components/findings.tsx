@@ -1,12 +1,12 @@
-import type { Finding } from '../../api/status.js';
+import { FINDING_SEVERITY, type Finding } from '../../api/status.js';
 import { Banner } from './ui.js';
 
 /** Renders the parts between backticks as code. */
 const withCode = (text: string) =>
   text.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>));
 
-export const FindingBanner = ({ summary, remedy, hotKey }: Finding) => (
-  <Banner tone="warn">
+export const FindingBanner = ({ kind, summary, remedy, hotKey }: Finding) => (
+  <Banner tone={FINDING_SEVERITY[kind] === 'critical' ? 'bad' : 'warn'}>
     <p>
       <strong>{summary}</strong>{' '}
       {hotKey && (

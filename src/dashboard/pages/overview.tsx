@@ -1,10 +1,9 @@
-import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import { type ClusterStatus, FINDING_SEVERITY, type NodeStatus } from '../../api/status.js';
 import type { History, NodeResources } from '../../common/metrics.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
 import { FindingBanner, FindingNote } from '../components/findings.js';
 import { ShardMap } from '../components/shard-map.js';
-import { Badge, Banner, Card, ErrorBanner, Table } from '../components/ui.js';
+import { Badge, Card, ErrorBanner, Table } from '../components/ui.js';
 import {
   formatBytes,
   formatCompact,
@@ -59,41 +58,6 @@ const Stat = ({ label, value, detail }: Record<'label' | 'value' | 'detail', str
     <span class="muted">{detail}</span>
   </section>
 );
-
-const ImportBanner = () => (
-  <Banner tone="warn">
-    <p>
-      <strong>The cluster is read-only while it follows a Redis server.</strong> End the import with{' '}
-      <code>rkv import --from URL</code> and <code>--cutover</code> or <code>--abort</code>.
-    </p>
-  </Banner>
-);
-
-function HealthBanner({ cluster, meta, nodes, shards }: ClusterStatus) {
-  if (cluster.health === 'ok') return null;
-  const leaderless = shards.filter(({ leader }) => leader === null).length;
-  const causes = [
-    ...(cluster.restoring && cluster.restoring !== IMPORT_BACKUP_ID
-      ? [`Keys are unavailable until backup ${cluster.restoring} is fully restored.`]
-      : []),
-    ...nodes.filter(({ state }) => state === 'down').map(({ id }) => `Node ${id} is down.`),
-    ...nodes
-      .filter(({ nearlyFull }) => nearlyFull)
-      .map(({ id }) => `Node ${id} is out of disk space.`),
-    ...nodes.filter(({ slow }) => slow).map(({ id }) => `Node ${id} is slow.`),
-    ...(meta.leader === null ? ['The metadata group has no leader.'] : []),
-  ];
-  return (
-    <Banner tone={cluster.health === 'degraded' ? 'warn' : 'bad'}>
-      <p>
-        <strong>{causes.join(' ') || 'Some replicas are not in sync.'}</strong>{' '}
-        {leaderless === 0
-          ? 'Every shard still has a leader.'
-          : `${plural(leaderless, 'shard')} cannot serve requests until a majority of replicas elects a leader.`}
-      </p>
-    </Banner>
-  );
-}
 
 function ResourceCells({ cpuPercent, residentBytes, limitBytes, availableBytes }: NodeResources) {
   return (
@@ -160,8 +124,6 @@ export function OverviewPage({ status }: Cluster) {
   const serving = shards.filter(({ state }) => state !== 'no-leader' && state !== 'frozen').length;
   return (
     <>
-      <HealthBanner {...status} />
-      {status.cluster.restoring === IMPORT_BACKUP_ID && <ImportBanner />}
       {error?.code !== 'UNREACHABLE' && <ErrorBanner error={error} />}
       {warnings.map((finding) => (
         <FindingBanner key={finding.summary} {...finding} />

@@ -1,19 +1,19 @@
 /** Every exported metric and how to read it. docs/reference/metrics.md is generated from this. */
 
-import { IMPORT_BACKUP_ID, isUnfinished, RESTORE_PROGRESS_KEY } from '../../api/backup.js';
+import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
 import { ERRORS } from '../../api/errors.js';
-import { USER_DATABASES } from '../../api/limits.js';
+import { FINDING_SEVERITY, type Finding } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
+import { hasOnlineRestore } from '../../cluster/status/checkpoints.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
 import { API_NAMES, type LatencyHistogram, type NodeMetrics } from '../../common/metrics.js';
 import type { MemoryPlan } from '../../config/memory.js';
 import { RELEASE } from '../../config/release.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
-import { contains } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId, nodeId } from '../../shard/ids.js';
-import { keyBucket } from '../../shard/slot.js';
 import type { StoreStats } from '../../storage/store/node-state.js';
 import type { Log } from '../../storage/wal/log.js';
+import type { Admin } from '../admin.js';
 import type { ClientMemory } from '../client-pool.js';
 import type { CertificateStore } from '../tls/certificate-store.js';
 import type { MetricsHistory } from './history.js';
@@ -25,6 +25,7 @@ export interface MetricSources extends ClusterContext {
   readonly metrics: NodeMetrics;
   readonly history: MetricsHistory;
   readonly longCommands: LongCommands;
+  readonly admin: Pick<Admin, 'status'>;
   readonly wal: Log;
   readonly storeStats: () => StoreStats;
   /** Free disk bytes above the reserve, or null for the memory engine. */
@@ -34,6 +35,7 @@ export interface MetricSources extends ClusterContext {
 }
 
 export interface Scrape extends MetricSources {
+  readonly findings: readonly Finding[];
   readonly eventLoopDelay: LatencyHistogram;
   /** Null for a peer that did not respond. */
   readonly roundTripsMs: ReadonlyMap<NodeId, number | null>;
@@ -83,21 +85,6 @@ const replicaGauge = perReplica('gauge');
 function hasFullRestore({ meta }: Scrape): boolean {
   const { restore } = meta.metadata;
   return restore !== undefined && restore.backupId !== IMPORT_BACKUP_ID && isUnfinished(restore);
-}
-
-function hasOnlineRestore({ group, stateMachine, unavailable }: Replica): boolean {
-  if (group === META_GROUP || !stateMachine || unavailable) return false;
-  const { state } = stateMachine;
-  const bucket = keyBucket(Buffer.from(RESTORE_PROGRESS_KEY));
-  if (!contains(state.descriptor.range, bucket)) return false;
-  try {
-    return USER_DATABASES.some(
-      (database) => state.keyRecord({ bucket, database, key: RESTORE_PROGRESS_KEY }) !== null,
-    );
-  } catch {
-    // A damaged store must not fail the scrape that reports it.
-    return false;
-  }
 }
 
 const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector => ({
@@ -388,6 +375,18 @@ const METRICS_BY_NAME = {
   rkv_backup_last_completed_timestamp_seconds: gauge(
     'Unix time at which a backup of the cluster was last written in full, or 0 if none was.',
     ({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0),
+  ),
+  rkv_findings: gauge(
+    'Findings of `rkv status` for the whole cluster, as this node sees it. The severity is `critical`, `warning` or `info`.',
+    {
+      labels: ['kind', 'severity'],
+      collect: ({ findings }) =>
+        Object.entries(FINDING_SEVERITY).map(([kind, severity]) => [
+          findings.filter((finding) => finding.kind === kind).length,
+          kind,
+          severity,
+        ]),
+    },
   ),
   rkv_restore_unfinished: gauge(
     '1 while a `full` or `online` restore is running or interrupted. Only the replicas of one shard report an online one.',

@@ -1,6 +1,7 @@
 /** Samples a node's metrics, and renders them for Prometheus. */
 
 import { type Metric, Registry } from 'prom-client';
+import { PEER_TIMEOUT_FRACTION } from '../../cluster/peers/fan-out.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import { LATENCY_BOUNDS_MS, type LatencyHistogram } from '../../common/metrics.js';
 import { type NodeId, nodeId } from '../../shard/ids.js';
@@ -31,8 +32,12 @@ export async function renderMetrics(
   const { node, meta } = sources;
   const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
   const pings = peers.map(async (peer) => [peer, await roundTripMs(sources, peer)] as const);
-  const roundTripsMs = new Map(await Promise.all(pings));
-  const scrape = { ...sources, roundTripsMs, eventLoopDelay };
+  const [roundTrips, { findings = [] }] = await Promise.all([
+    Promise.all(pings),
+    sources.admin.status(PING_TIMEOUT_MS / PEER_TIMEOUT_FRACTION),
+  ]);
+  const roundTripsMs = new Map(roundTrips);
+  const scrape = { ...sources, roundTripsMs, findings, eventLoopDelay };
   // A registry per scrape drops the series of shards that have left this node.
   const registry = new Registry();
   for (const definition of METRICS) {

@@ -1,8 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { type BackupManifest, revisionAfterRollback } from '../../api/backup.js';
+import {
+  type BackupManifest,
+  RESTORE_PROGRESS_KEY,
+  revisionAfterRollback,
+} from '../../api/backup.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
-import { PROBE_DATABASE } from '../../api/limits.js';
+import { MAX_USER_DATABASE, PROBE_DATABASE } from '../../api/limits.js';
 import type { AdminClient } from '../../client/admin.js';
 import {
   BackupReader,
@@ -22,18 +26,21 @@ import {
   encodeChunk,
   parseChunk,
 } from '../../rpc/codec/backup-chunk.js';
+import { keyBucket } from '../../shard/slot.js';
 import { createOutputFile, fileError } from '../output-file.js';
 import type { LibraryRestore } from './libraries.js';
 import type { UserRestore } from './users.js';
 
 type OnProgress = TransferOptions['onProgress'];
 
-/** A complete, undamaged backup. */
+/** An undamaged backup. */
 export interface BackupFile {
   /** `-` for stdin or stdout. */
   readonly path: string;
   readonly manifest: BackupManifest;
   readonly bytes: number;
+  /** Set by `verifyBackup` if the backup was taken during an online restore. */
+  readonly isIncomplete?: boolean;
 }
 
 interface RestoreOptions extends TransferOptions {
@@ -49,6 +56,22 @@ interface RestoreOptions extends TransferOptions {
 const MAX_CHUNKS_IN_FLIGHT = 12;
 const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024;
 
+const PROGRESS_BUCKET = keyBucket(Buffer.from(RESTORE_PROGRESS_KEY));
+
+/** Whether the chunk shows that an online restore was unfinished at the moment of the backup. */
+const hasRestoreCheckpoint = (chunk: Uint8Array): boolean =>
+  decodeChunkHeader(chunk).bucket === PROGRESS_BUCKET &&
+  parseChunk(chunk).keys.some(
+    ({ key, database }) => key === RESTORE_PROGRESS_KEY && database <= MAX_USER_DATABASE,
+  );
+
+interface CreateOptions extends TransferOptions {
+  readonly overwrite?: boolean;
+  readonly compress?: boolean;
+  /** Called if an online restore was unfinished. The backup fails if this throws. */
+  readonly onIncomplete?: () => void;
+}
+
 /**
  * Backs up a running cluster to a path, which is left as it was on failure, or through a function.
  *
@@ -57,8 +80,12 @@ const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024;
 export async function createBackup(
   cluster: AdminClient['backup'],
   output: string | ((bytes: Buffer) => Promise<void>),
-  options: TransferOptions & { readonly overwrite?: boolean; readonly compress?: boolean },
+  { onIncomplete, ...transfer }: CreateOptions,
 ): Promise<BackupFile & { readonly pausedMs: number }> {
+  const onChunk = (chunk: Uint8Array): void => {
+    if (onIncomplete && hasRestoreCheckpoint(chunk)) onIncomplete();
+  };
+  const options = { ...transfer, onChunk };
   if (typeof output !== 'string')
     return { ...(await writeBackup(cluster, systemClock, output, options)), path: '-' };
   const backup = await createOutputFile(output, options.overwrite ?? false, (file) =>
@@ -164,10 +191,15 @@ function unfinished(cause: RkvError): RkvError {
  *
  * @throws {RkvError} `CORRUPT` if it is truncated or altered; `USAGE` if it cannot be read.
  */
-export function verifyBackup(path: string, onProgress?: OnProgress): Promise<BackupFile> {
-  return readBackup(path, async (reader, manifest) => {
-    for await (const { chunk } of readChunks(reader, manifest, onProgress)) parseChunk(chunk);
+export async function verifyBackup(path: string, onProgress?: OnProgress): Promise<BackupFile> {
+  let isIncomplete = false;
+  const backup = await readBackup(path, async (reader, manifest) => {
+    for await (const { chunk } of readChunks(reader, manifest, onProgress)) {
+      parseChunk(chunk);
+      isIncomplete ||= hasRestoreCheckpoint(chunk);
+    }
   });
+  return isIncomplete ? { ...backup, isIncomplete } : backup;
 }
 
 /** Reads only the start of a backup, so its checksum is not verified. Throws like `verifyBackup`. */

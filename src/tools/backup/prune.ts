@@ -42,6 +42,12 @@ export async function planPrune(
     return null;
   };
 
+  const isUsable = async (file: string): Promise<boolean> => {
+    const backup = await verifyBackup(file).catch(keepIfDamaged(file));
+    if (backup?.isIncomplete) keepFile(file, 'not counted: taken during an online restore');
+    return backup !== null && !backup.isIncomplete;
+  };
+
   const backups: { file: string; manifest: BackupManifest }[] = [];
   for (const file of files) {
     const manifest = await readManifest(file).catch(keepIfDamaged(file));
@@ -59,7 +65,7 @@ export async function planPrune(
     // The other name may be a symbolic link to this file.
     else if (newer.some(({ id }) => id === manifest.id)) keepFile(file, 'not counted: a duplicate');
     else if (!isRecent && !precedesLoss) decisions.push({ file, action: 'delete', reason: 'old' });
-    else if ((await verifyBackup(file).catch(keepIfDamaged(file))) !== null) {
+    else if (await isUsable(file)) {
       verified.push(manifest);
       keepFile(file, isRecent ? 'recent' : 'every newer backup has less than half of its keys');
     }

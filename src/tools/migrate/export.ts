@@ -9,7 +9,7 @@ import { readLibraries } from './libraries.js';
 import { writeNdjson } from './ndjson.js';
 import { type RdbOptions, writeRdb } from './rdb-file.js';
 import type { KeyRecord, Totals } from './records.js';
-import { ifAllowed, withCompleteKeys } from './target.js';
+import { ifAllowed, isPartlyRestored, withCompleteKeys } from './target.js';
 
 export interface ExportOptions {
   /** Default: all databases. */
@@ -19,6 +19,8 @@ export interface ExportOptions {
   readonly rdb?: RdbOptions | undefined;
   readonly write: (chunk: string | Uint8Array) => Promise<void>;
   readonly warn: (message: string) => void;
+  /** Called once if an online restore is unfinished at the start or the end. The export fails if this throws. */
+  readonly onIncomplete: () => void;
   readonly report: (totals: Totals) => void;
 }
 
@@ -64,7 +66,11 @@ export async function* scanCluster(
 export async function exportKeys(client: Client, options: ExportOptions): Promise<Totals> {
   if (!options.rdb && !options.prefix && (await ifAllowed(readLibraries(client)))?.length)
     options.warn('the function libraries are not exported; --format rdb includes them');
-  return withCompleteKeys(client, options.warn, () => writeKeys(client, options));
+  const wasIncomplete = await isPartlyRestored(client, options.database);
+  if (wasIncomplete) options.onIncomplete();
+  const totals = await withCompleteKeys(client, options.warn, () => writeKeys(client, options));
+  if (!wasIncomplete && (await isPartlyRestored(client, options.database))) options.onIncomplete();
+  return totals;
 }
 
 async function writeKeys(

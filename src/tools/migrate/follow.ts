@@ -472,7 +472,7 @@ export class Follower {
       await session.retry(() => this.#client.admin.backup.abortRestore(id));
   }
 
-  /** Notices the loss of the import even while there is nothing to write. */
+  /** Notices the loss of the import even while there is nothing to write. The status takes these calls as a heartbeat. */
   async #watchImport(signal: AbortSignal): Promise<never> {
     for (;;) {
       await sleepOrThrow(POLL_MS, signal);

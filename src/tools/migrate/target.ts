@@ -1,5 +1,7 @@
 /** Checks of the cluster, for commands that a user with access to only a few keys may run. */
+import { RESTORE_PROGRESS_KEY } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
+import { USER_DATABASES } from '../../api/limits.js';
 import type { Client } from '../../client/client.js';
 import { readCheckpoint } from './checkpoint.js';
 
@@ -14,6 +16,17 @@ export const ifAllowed = <T>(call: Promise<T>): Promise<T | undefined> =>
 
 export async function readClusterVersion(client: Client): Promise<number | undefined> {
   return (await ifAllowed(client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS })))?.cluster.version;
+}
+
+/** Whether an online restore of the database, or by default of any, is unfinished. */
+export async function isPartlyRestored(client: Client, only?: number): Promise<boolean> {
+  const lookups = (only === undefined ? USER_DATABASES : [only]).map((database) =>
+    client.call('EXISTS', [RESTORE_PROGRESS_KEY], { database }),
+  );
+  const counts = await ifAllowed(Promise.all(lookups));
+  if (counts !== undefined) return counts.includes(1);
+  const status = await ifAllowed(client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS }));
+  return status?.findings?.some(({ kind }) => kind === 'partly-restored') ?? false;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** What `rkv status` and the dashboard say about bottlenecks and placement. */
 import { describe, expect, it } from 'vitest';
 import type { NodeStatus } from '../../../src/api/status.js';
-import { diagnose } from '../../../src/cluster/status/findings.js';
+import { capacityFindings } from '../../../src/cluster/status/findings.js';
 import {
   clusterStatus,
   type GroupReport,
@@ -49,9 +49,11 @@ function findings(
     ...options
   }: Partial<Options & { shardCount: number; isPaused: boolean }> = {},
 ) {
-  const { nodes, shards } = clusterStatus('c', newMetadata(specs.length, shardCount), new Map());
-  return diagnose({
+  const metadata = { ...newMetadata(specs.length, shardCount), balancing: !isPaused };
+  const { nodes, shards, ...rest } = clusterStatus('c', metadata, new Map());
+  return capacityFindings({
     status: {
+      ...rest,
       nodes: nodes.map((node, i) => ({ ...node, state: 'up', ...specs[i]?.status })),
       shards: shards.map((shard) => ({ ...shard, leader: 1 })),
     },
@@ -59,7 +61,9 @@ function findings(
       specs.flatMap((spec, i) => (spec.status?.state === 'down' ? [] : [[i + 1, report(spec)]])),
     ),
     options: defaultOptions(options),
-    isPaused,
+    metadata,
+    usesLeases: true,
+    now: 0,
   });
 }
 
@@ -182,13 +186,16 @@ it.each([
   [{ isPatched: false, isCompressed: false }, 501, [/stock LevelDB.*slow/]],
   [{ isPatched: false, isCompressed: true }, 0, [/stock LevelDB.*miss damage/]],
 ])('checks for the stock LevelDB with %o and %d bytes of data', (tables, bytes, summaries) => {
-  const { nodes, shards } = clusterStatus('c', newMetadata(1, 1), new Map());
+  const metadata = newMetadata(1, 1);
+  const { nodes, ...rest } = clusterStatus('c', metadata, new Map());
   const groups = [{ bytes } as GroupReport];
-  const found = diagnose({
-    status: { nodes: [{ ...nodes[0], memory: { limitBytes: 1000 } } as NodeStatus], shards },
+  const found = capacityFindings({
+    status: { nodes: [{ ...nodes[0], memory: { limitBytes: 1000 } } as NodeStatus], ...rest },
     reports: new Map([[1, { ...report({}), groups, tables: { ...tables, compressionRatio: 1 } }]]),
     options: defaultOptions(),
-    isPaused: false,
+    metadata,
+    usesLeases: true,
+    now: 0,
   });
   expect(found).toMatchObject(summaries.map((text) => ({ summary: expect.stringMatching(text) })));
 });

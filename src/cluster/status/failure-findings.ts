@@ -1,0 +1,235 @@
+/** Findings about failed or failing nodes, disks, links and replicas. */
+
+import {
+  type Finding,
+  groupName,
+  type MemberStatus,
+  type NodeStatus,
+  type ShardStatus,
+} from '../../api/status.js';
+import { mayVote } from '../metadata/cluster-metadata.js';
+import { includesNode } from '../metadata/shards.js';
+import {
+  aboutNodes,
+  conditionsOf,
+  type Observations,
+  seconds,
+  stoppedBalancer,
+  subject,
+} from './observations.js';
+
+const MAX_NAMED_GROUPS = 5;
+/** Far above any SSD or network volume, so that a burst of large writes does not reach it. */
+const SLOW_SYNC_MS = 100;
+const LONG_COMMAND_MS = 1000;
+/** As for the alert RkvCertificateExpiring. */
+const CERTIFICATE_NOTICE_MS = 14 * 24 * 3_600_000;
+
+export const failureFindings = (observed: Observations): Finding[] => [
+  ...leaderlessGroups(observed),
+  ...unhealthyReplicas(observed),
+  ...observed.status.nodes.flatMap((node) =>
+    [
+      ...reachability(node, observed),
+      ...diskProblems(node, observed),
+      ...requestProblems(node, observed),
+      ...setupProblems(node, observed),
+    ].map((finding) => ({ ...finding, nodes: [node.id] })),
+  ),
+  ...underReplicated(observed),
+];
+
+type NodeFindings = Iterable<Omit<Finding, 'nodes'>>;
+
+const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role === 'voter');
+const missingVoters = (group: ShardStatus) =>
+  votersOf(group).filter(({ state }) => state === 'down');
+const nodesOf = (members: readonly MemberStatus[], { status }: Observations): NodeStatus[] =>
+  status.nodes.filter(({ id }) => includesNode(members, id));
+
+function groupNames(groups: readonly ShardStatus[]): string {
+  const named = groups.slice(0, MAX_NAMED_GROUPS).map(({ id }) => groupName(id));
+  const omitted = groups.length - named.length;
+  return named.join(', ') + (omitted > 0 ? ` and ${omitted} more` : '');
+}
+
+function leaderlessGroups(observed: Observations): Finding[] {
+  const { meta, shards } = observed.status;
+  const leaderless = [meta, ...shards].filter(({ leader }) => leader === null);
+  // A node that responds may just not have created its replica yet, as after a split.
+  const silentVoters = (group: ShardStatus) =>
+    missingVoters(group).filter(({ node }) => !observed.reports.has(node));
+  const lost = leaderless.filter(
+    (group) => 2 * silentVoters(group).length >= votersOf(group).length,
+  );
+  const electing = leaderless.filter((group) => !lost.includes(group));
+  const missing = nodesOf(lost.flatMap(silentVoters), observed);
+  return [
+    ...aboutNodes(missing, {
+      kind: 'quorum-lost',
+      summary: `${subject(missing, 'does', 'do')} not respond, which leaves no quorum for ${groupNames(lost)}.`,
+      remedy:
+        'Start the missing nodes or repair the network, which loses nothing. If they are running, ask them with `rkv status --endpoints ADDRESS`, because this node may be the one that is cut off. ' +
+        'Only if their disks are gone for good, stop all nodes and run `rkv recover plan DIR... --out FILE`, or restore a backup. Both can lose writes.',
+    }),
+    ...aboutNodes(nodesOf(electing.flatMap(votersOf), observed), {
+      kind: 'no-leader',
+      summary: `There is no leader for ${groupNames(electing)}, although most voters respond.`,
+      remedy:
+        'An election takes a few seconds. If this lasts, resolve the findings about disks, replicas and links.',
+    }),
+  ];
+}
+
+function unhealthyReplicas(observed: Observations): Finding[] {
+  const { meta, shards } = observed.status;
+  const find = (matches: (member: MemberStatus, group: ShardStatus) => boolean) => {
+    const matching = (group: ShardStatus) =>
+      group.members.filter((member) => matches(member, group));
+    const groups = [meta, ...shards].filter((group) => matching(group).length > 0);
+    return { nodes: nodesOf(groups.flatMap(matching), observed), groups: groupNames(groups) };
+  };
+  const halted = find(({ applyFailure }) => applyFailure !== undefined);
+  const damaged = find(({ quarantined, applyFailure }) => quarantined === true && !applyFailure);
+  const behind = find(
+    ({ node, state, quarantined }, { leader }) =>
+      leader !== null && state !== 'replicate' && !quarantined && observed.reports.has(node),
+  );
+  return [
+    ...aboutNodes(halted.nodes, {
+      kind: 'replica-halted',
+      summary: `${subject(halted.nodes, 'has', 'have')} halted at a log entry of ${halted.groups} that cannot be applied.`,
+      remedy:
+        'Keep the data directories. Restart with a fixed rkv to lose nothing, or stop all nodes and run `rkv recover plan DIR... --out FILE`.',
+    }),
+    ...aboutNodes(damaged.nodes, {
+      kind: 'replica-quarantined',
+      summary: `${subject(damaged.nodes, 'has', 'have')} a damaged replica of ${damaged.groups}.`,
+      remedy:
+        "It is rebuilt from a healthy replica. Without one, restore a backup. The node's log gives the reason; check its disk and memory.",
+    }),
+    ...aboutNodes(behind.nodes, {
+      kind: 'replica-catching-up',
+      summary: `${subject(behind.nodes, 'is', 'are')} catching up on ${behind.groups}.`,
+      remedy: 'Run `rkv health --wait 5m` before you stop another node.',
+    }),
+  ];
+}
+
+function* reachability(node: NodeStatus, observed: Observations): NodeFindings {
+  const { id, state } = node;
+  if (state === 'down')
+    yield {
+      kind: 'node-down',
+      summary: `Node ${id} is down.`,
+      // Membership changes need a quorum.
+      remedy: [observed.status.meta, ...observed.status.shards].some(
+        ({ leader }) => leader === null,
+      )
+        ? 'Read the end of its log, and start it.'
+        : `Read the end of its log, and start it. If its disk is lost, run \`rkv node replace ${id}\`. If it will not return, add another and run \`rkv node remove ${id}\`.`,
+    };
+  if (state === 'joining')
+    yield {
+      kind: 'replacement-missing',
+      summary: `Node ${id} is being replaced, and has not joined with a new disk.`,
+      remedy: `Start it with an empty data directory and \`--node-id ${id} --join ADDRESS\`.`,
+    };
+  const { silentPeers = [] } = conditionsOf(node, observed);
+  const running = silentPeers.filter((peer) => observed.reports.has(peer));
+  if (running.length > 0)
+    yield {
+      kind: 'peer-unreachable',
+      summary: `Node ${id} gets no heartbeats from running ${running.length === 1 ? 'node' : 'nodes'} ${running.join(', ')}.`,
+      remedy: 'Check `--advertise-peer`, and that the peer ports are open in both directions.',
+    };
+}
+
+function* diskProblems(node: NodeStatus, observed: Observations): NodeFindings {
+  const { id, nearlyFull, slow } = node;
+  const { isDiskStalled, meanSyncMs = 0 } = conditionsOf(node, observed);
+  if (nearlyFull)
+    yield {
+      kind: 'disk-full',
+      summary: `Node ${id} is out of disk space, and rejects writes that add data.`,
+      remedy: 'Grow the volume or delete keys. Never delete files from the data directory.',
+    };
+  if (isDiskStalled)
+    yield {
+      kind: 'disk-stalled',
+      summary: `Node ${id} has a disk write that does not complete.`,
+      remedy: `Check the kernel log and the volume. If the device has failed, stop the node and run \`rkv node replace ${id}\`.`,
+    };
+  // `slow` compares a node with its peers, and so misses a single node, or disks that are all slow.
+  else if (meanSyncMs >= SLOW_SYNC_MS && slow?.cause !== 'disk')
+    yield {
+      kind: 'slow-sync',
+      summary: `Node ${id} takes ${Math.round(meanSyncMs)} ms per disk sync. Every write waits for a sync on most of its replicas.`,
+      remedy: 'Look for other users of its disk or an exhausted IOPS quota, or use a faster disk.',
+    };
+}
+
+function* requestProblems(node: NodeStatus, observed: Observations): NodeFindings {
+  const { shedPerSecond = 0, oldestCommand: command } = conditionsOf(node, observed);
+  if (command && command.ageMs >= LONG_COMMAND_MS)
+    yield {
+      kind: 'long-command',
+      summary: `Node ${node.id} has been running ${command.name.toUpperCase()} for ${seconds(command.ageMs)}. Requests for the keys that it has locked may wait.`,
+      remedy: `See it with \`rkv command list\`. \`rkv command cancel ${node.id}-${command.id}\` stops it and discards its writes.`,
+    };
+  if (shedPerSecond > 0)
+    yield {
+      kind: 'shedding-load',
+      summary: `Node ${node.id} refuses ${shedPerSecond} requests per second because of overload.`,
+      remedy:
+        'Find the source with `rkv shard list --hot` and `rkv slowlog`. Make clients back off, or add capacity.',
+    };
+}
+
+function* setupProblems(node: NodeStatus, observed: Observations): NodeFindings {
+  const { id, clockSkewMs } = node;
+  const { tls, ignoredSettings = [] } = conditionsOf(node, observed);
+  if (clockSkewMs !== undefined)
+    yield {
+      kind: 'clock-skew',
+      summary: `The clock of node ${id} is off by ${seconds(Math.abs(clockSkewMs))}. Key expiry relies on most clocks being right.`,
+      remedy: 'Repair time synchronization on its host, while the cluster is running.',
+    };
+  if (tls && tls.expiresAt - observed.now < CERTIFICATE_NOTICE_MS)
+    yield {
+      kind: 'certificate-expiring',
+      summary: `The certificate of node ${id}, or its CA, is valid only until ${new Date(tls.expiresAt).toISOString()}.`,
+      remedy: 'Replace the files with renewed ones. No restart is needed.',
+    };
+  if (tls?.hasReloadFailed)
+    yield {
+      kind: 'tls-reload-failed',
+      summary: `Node ${id} has invalid TLS files. It uses its previous certificate, but would not start again.`,
+      remedy: 'Repair the files. The log line "TLS reload failed" gives the reason.',
+    };
+  if (ignoredSettings.length > 0)
+    yield {
+      kind: 'setting-ignored',
+      summary: `Node ${id} ignores the cluster's value of ${ignoredSettings.join(', ')}.`,
+      remedy: `\`rkv config get\` gives the reason. Set another value, or run \`rkv config reset ${ignoredSettings.join(' ')}\`.`,
+    };
+}
+
+function underReplicated(observed: Observations): Finding[] {
+  const { nodes, removedNodes, replicationFactor } = observed.metadata;
+  // A cluster that has only ever had one node is not meant to survive its failure.
+  if (nodes.length + removedNodes.length === 1) return [];
+  const shards = observed.status.shards.filter(
+    (shard) => votersOf(shard).length < replicationFactor,
+  );
+  const voting = nodes.filter((node) => mayVote(node) && node.lifecycle !== 'draining');
+  return aboutNodes(nodesOf(shards.flatMap(votersOf), observed), {
+    kind: 'under-replicated',
+    summary: `There are fewer than ${replicationFactor} voting replicas of ${groupNames(shards)}, so fewer failures are tolerated.`,
+    remedy:
+      voting.length < replicationFactor
+        ? `Add nodes until ${replicationFactor} can vote.`
+        : (stoppedBalancer(observed) ??
+          'Replicas are added once enough nodes are up. `rkv job list` shows the progress.'),
+  });
+}

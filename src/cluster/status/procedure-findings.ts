@@ -1,0 +1,138 @@
+/** Findings about procedures that an operator has begun and must finish: restores, imports, upgrades and pauses. */
+
+import { IMPORT_BACKUP_ID } from '../../api/backup.js';
+import type { Finding } from '../../api/status.js';
+import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
+import { findNode, SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
+import {
+  aboutNodes,
+  conditionsOf,
+  type Observations,
+  seconds,
+  stoppedBalancer,
+  subject,
+} from './observations.js';
+
+/** An importer asks for the state of its import every second. */
+const IMPORTER_SILENCE_MS = 10_000;
+/** Without writes, only the source's ping moves the checkpoint, by default every 10 s. */
+const IMPORT_LAG_MS = 60_000;
+const HOUR_MS = 3_600_000;
+/** As for the alert RkvBackupTooOld. */
+const BACKUP_AGE_MS = 26 * HOUR_MS;
+
+type ClusterFinding = Omit<Finding, 'nodes'>;
+
+export const procedureFindings = (observed: Observations): Finding[] => [
+  ...unfinishedUpgrade(observed),
+  ...[...restores(observed), ...suspendedFeatures(observed)].map((finding) => ({
+    ...finding,
+    nodes: [],
+  })),
+];
+
+function* restores(observed: Observations): Iterable<ClusterFinding> {
+  const { restoring } = observed.status.cluster;
+  if (restoring === IMPORT_BACKUP_ID) yield importFinding(observed);
+  else if (restoring !== undefined)
+    yield {
+      kind: 'restore-unfinished',
+      summary: `Keys are unavailable until backup ${restoring} is fully restored.`,
+      remedy:
+        'If the restore has stopped, run it again. `rkv backup restore --abort` gives up, and deletes its keys.',
+    };
+  else if ([...observed.reports.values()].some(({ conditions }) => conditions?.hasOnlineRestore))
+    yield {
+      kind: 'partly-restored',
+      summary:
+        'An online restore is unfinished, so keys may be missing. Backups and exports are refused.',
+      remedy:
+        'If the restore has stopped, run it again with the same backup and flags. `rkv backup restore --abort` gives up, and keeps its keys.',
+    };
+}
+
+function importFinding({ status, metadata, reports, now }: Observations): ClusterFinding {
+  const conditions = [...reports.values()].map((report) => report.conditions);
+  const appliedUntil = Math.max(0, ...conditions.map((it) => it?.importAppliedUntil ?? 0));
+  const lagMs = now - appliedUntil;
+  // The importer may use a node of 1.0.0-rc.3, which does not report its calls.
+  const silenceMs = Math.min(lagMs, ...conditions.map((it) => it?.restorePollAgeMs ?? 0));
+  // During an outage, a running importer is silent too.
+  const isServing = [status.meta, ...status.shards].every(({ leader }) => leader !== null);
+  if (isServing && silenceMs >= IMPORTER_SILENCE_MS)
+    return {
+      kind: 'importer-stopped',
+      summary: `No importer has been active for ${seconds(silenceMs)}. The cluster is read-only, and gets no writes from Redis.`,
+      remedy:
+        metadata.restore?.phase === 'aborting'
+          ? 'An abort was interrupted. Run `rkv import --abort` again.'
+          : 'Run `rkv import --from URL --follow` again with the same flags. `rkv import --abort` gives up, and deletes the imported keys.',
+    };
+  if (appliedUntil > 0 && lagMs >= IMPORT_LAG_MS)
+    return {
+      kind: 'import-behind',
+      summary: `The cluster is read-only, and ${seconds(lagMs)} behind the Redis server that it follows.`,
+      remedy:
+        "The importer's output says whether it is catching up or cannot reach Redis. If Redis is lost for good, run `rkv import --from URL --cutover --without-source`.",
+    };
+  return {
+    kind: 'importing',
+    summary: 'The cluster is read-only while it follows a Redis server.',
+    remedy:
+      'End the import with `rkv import --from URL --cutover`, or discard it with `rkv import --abort`.',
+  };
+}
+
+function unfinishedUpgrade(observed: Observations): Finding[] {
+  const { cluster, nodes } = observed.status;
+  if (cluster.version >= SUPPORTED_VERSIONS.max) return [];
+  const holding = nodes.filter((node) => conditionsOf(node, observed).holdsVersion);
+  const outdated = nodes.filter(
+    (node) =>
+      !holding.includes(node) &&
+      (findNode(observed.metadata, node.id)?.versions.max ?? 0) < SUPPORTED_VERSIONS.max,
+  );
+  const effect = `the cluster at version ${cluster.version}, so the features of version ${SUPPORTED_VERSIONS.max} are off`;
+  return [
+    ...aboutNodes(outdated, {
+      kind: 'upgrade-unfinished',
+      summary: `${subject(outdated, 'keeps', 'keep')} ${effect}.`,
+      remedy: 'Restart each with the new release, and run `rkv health --wait 5m` in between.',
+    }),
+    ...aboutNodes(holding, {
+      kind: 'version-held',
+      summary: `${subject(holding, 'holds', 'hold')} ${effect}.`,
+      remedy:
+        'Once you no longer need to roll back, restart each without `--hold-cluster-version`.',
+    }),
+  ];
+}
+
+function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
+  const { status, metadata, options, usesLeases, now } = observed;
+  const remedy = stoppedBalancer(observed);
+  if (remedy !== null)
+    yield {
+      kind: metadata.balancing ? 'balancer-off' : 'balancer-paused',
+      summary: 'Shards are not split or moved, and the replicas of a failed node are not replaced.',
+      remedy,
+    };
+  if (
+    !usesLeases &&
+    options.leaderLeases === 'auto' &&
+    status.cluster.version >= LEASE_CLUSTER_VERSION
+  )
+    yield {
+      kind: 'leases-off',
+      summary: 'An upgrade has left leader leases off, so reads wait for a quorum round trip.',
+      remedy:
+        'If the drift of the clocks is bounded, run `rkv config set leaderLeases on`. To keep quorum reads, run `rkv config set leaderLeases off`.',
+    };
+  const backupAgeMs = now - (metadata.lastBackupAt ?? now);
+  if (backupAgeMs > BACKUP_AGE_MS)
+    yield {
+      kind: 'backup-old',
+      summary: `The last backup was completed ${Math.floor(backupAgeMs / HOUR_MS)} hours ago.`,
+      remedy: 'Check the job that takes backups, or run `rkv backup create FILE`.',
+    };
+}

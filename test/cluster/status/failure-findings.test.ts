@@ -1,0 +1,104 @@
+/** Findings from given reports. test/sim/scenarios/findings.test.ts injects real faults. */
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { FINDING_SEVERITY } from '../../../src/api/status.js';
+import {
+  type ClusterMetadata,
+  SUPPORTED_VERSIONS,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
+import { diagnose } from '../../../src/cluster/status/findings.js';
+import {
+  clusterStatus,
+  type GroupReport,
+  type NodeConditions,
+  type NodeReport,
+} from '../../../src/cluster/status/reports.js';
+import { defaultOptions } from '../../../src/config/options.js';
+import { nodeId } from '../../../src/shard/ids.js';
+import { newMetadata } from '../metadata/support.js';
+
+const DAY_MS = 86_400_000;
+const NOW = 100 * DAY_MS;
+const HEALTHY = { ...newMetadata(3, 1), clusterVersion: SUPPORTED_VERSIONS.max };
+
+/** `group` and `conditions` apply to node 1, which leads. The others report no conditions, like 1.0.0-rc.3. */
+interface Fault {
+  readonly metadata?: Partial<ClusterMetadata>;
+  readonly group?: Partial<GroupReport>;
+  readonly conditions?: Partial<NodeConditions>;
+}
+
+function findings(fault: Fault): string {
+  const metadata = { ...HEALTHY, ...fault.metadata };
+  const { members } = metadata.shards[0]!;
+  const progress = members.map(({ replica }) => ({ replica, state: 'replicate' }));
+  const report = (id: number) =>
+    ({
+      node: { id, labels: {} },
+      load: { requests: 0, followingRequests: 0 },
+      groups: [0, 1].map((group) => ({
+        group,
+        members,
+        progress,
+        hottest: [],
+        ...(id === 1 && { isLeader: true, ...fault.group }),
+      })),
+      ...(id === 1 && { conditions: fault.conditions }),
+    }) as unknown as NodeReport;
+  const reports = new Map(metadata.nodes.map(({ id }) => [nodeId(id), report(id)]));
+  const status = clusterStatus('c', metadata, reports);
+  return diagnose({
+    status,
+    metadata,
+    reports,
+    options: defaultOptions(),
+    usesLeases: true,
+    now: NOW,
+  })
+    .map(({ kind, nodes }) => `${kind} ${nodes}`.trim())
+    .join('; ');
+}
+
+const tls = (days: number, hasReloadFailed = false) => ({
+  conditions: { tls: { expiresAt: NOW + days * DAY_MS, hasReloadFailed } },
+});
+const restoring = (backupId: string) => ({
+  restore: { id: 1, backupId, phase: 'loading', revision: 0, timeShiftMs: 0 } as const,
+});
+const oneOldNode = HEALTHY.nodes.map((node) => ({
+  ...node,
+  versions: { min: 10, max: node.id === 2 ? 10 : SUPPORTED_VERSIONS.max },
+}));
+
+it.each<[string, Fault]>([
+  ['no-leader 1,2,3', { group: { isLeader: false } }],
+  ['replica-quarantined 1', { group: { quarantined: true } }],
+  [
+    'replica-halted 1',
+    { group: { quarantined: true, applyFailure: { shard: 1, index: 2, reason: '' } } },
+  ],
+  ['replica-catching-up 1,2,3', { group: { progress: [] } }],
+  ['under-replicated 1,2,3', { metadata: { replicationFactor: 5 } }],
+  ['peer-unreachable 1', { conditions: { silentPeers: [2] } }],
+  ['shedding-load 1', { conditions: { shedPerSecond: 5 } }],
+  ['setting-ignored 1', { conditions: { ignoredSettings: ['future'] } }],
+  ['certificate-expiring 1', tls(13)],
+  ['tls-reload-failed 1', tls(15, true)],
+  ['upgrade-unfinished 2', { metadata: { clusterVersion: 10, nodes: oneOldNode } }],
+  ['backup-old', { metadata: { lastBackupAt: NOW - 2 * DAY_MS } }],
+  ['restore-unfinished', { metadata: restoring('ab') }],
+  ['importing', { metadata: restoring('import'), conditions: { restorePollAgeMs: DAY_MS } }],
+])('reports %s', (expected, fault) => {
+  expect(findings(fault)).toBe(expected);
+});
+
+it('reports nothing for a daily backup or a command that has just begun', () => {
+  const conditions = { oldestCommand: { id: 1, name: 'eval', ageMs: 200 } };
+  expect(findings({ conditions, metadata: { lastBackupAt: NOW - DAY_MS } })).toBe('');
+});
+
+it('has a row in the runbook for every kind, with its severity', () => {
+  const runbook = readFileSync(new URL('../../../docs/guide/runbook.md', import.meta.url), 'utf8');
+  const rows = runbook.matchAll(/^\| `([a-z-]+)` \| (critical|warning|info) \|/gm);
+  expect(Object.fromEntries([...rows].map((row) => row.slice(1)))).toEqual(FINDING_SEVERITY);
+});
