@@ -279,8 +279,12 @@ export class Pipeline implements Requester {
     silent: boolean,
   ): boolean {
     const { auth } = this.#context;
-    if (!auth.isEnabled) return true;
     const client = this.#client;
+    if (!auth.isEnabled) {
+      if (request !== null && !(request instanceof RkvError) && client.transaction === null)
+        auth.auditRequest(client.caller, client.address, request, null);
+      return true;
+    }
     const denial = authorize(client.caller, entry, args, request);
     // EXEC audits the commands that were queued.
     if (denial !== null || client.transaction === null)

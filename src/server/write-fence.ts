@@ -137,13 +137,11 @@ const isBlockingPop = (work: Request): boolean =>
 const heapBytes = ({ routed: { work } }: Write): number =>
   work.bytes + work.argumentCount * ROUTED_ARGUMENT_BYTES;
 
-/** A group is one `Routed`, so its members cannot have their own request IDs or callbacks. */
-function isGroupable({ work, requestId, onKeyReport, onAudit }: Routed): boolean {
+/** A group is one `Routed`, so its members cannot have their own request IDs or key reports. */
+function isGroupable({ work, requestId, onKeyReport }: Routed): boolean {
   if (requestId !== null || onKeyReport !== undefined) return false;
   if (work.bytes > MAX_GROUP_BYTES || isImportBatch(work)) return false;
-  return [...commandsOf(work)].every(
-    ({ spec }) => spec.plan === undefined && (spec.group !== 'scripting' || onAudit === undefined),
-  );
+  return [...commandsOf(work)].every(({ spec }) => spec.plan === undefined);
 }
 
 /**
@@ -376,7 +374,15 @@ export class WriteFence {
     const onLong = (): void => {
       for (const { routed } of writes) routed.onLong?.();
     };
-    first.router.execute({ ...first.routed, work, onLong, openSink: undefined }, (response) => {
+    const origins = writes.flatMap(({ routed }) =>
+      membersOf(routed.work).map((_, index) => ({ routed, index })),
+    );
+    const onAudit: Routed['onAudit'] = (payload, wasDenied, member) => {
+      const { routed, index } = origins[member]!;
+      routed.onAudit?.(payload, wasDenied, index);
+    };
+    const grouped = { ...first.routed, work, onLong, onAudit, openSink: undefined };
+    first.router.execute(grouped, (response) => {
       const isError = response instanceof RkvError;
       if (
         isError &&

@@ -248,3 +248,14 @@ it("orders a connection's write after one that it has given up on", () => {
   send('set a 2', { requester });
   expect(inFlight()).toEqual([['1']]);
 });
+
+it('audits a grouped script for the client that sent it', () => {
+  const { send, respond, held, inFlight } = setUp();
+  const audited: string[] = [];
+  for (const client of ['a', 'b', 'c'])
+    send(`eval return 1 k ${client}`, { onAudit: () => audited.push(client) }).leave();
+  respond();
+  expect(inFlight()).toEqual([['b', 'c']]);
+  held[0]!.routed.onAudit!('flushall', false, 1);
+  expect(audited).toEqual(['c']);
+});

@@ -235,7 +235,7 @@ export class ShardRouter implements Router {
       messages.map((message) => {
         if (message.length === 3) return this.#pubsub.publish(message);
         const [, , payload, detail] = message;
-        if (typeof detail === 'boolean') onAudit?.(toByteKey(payload), detail);
+        if (typeof detail === 'boolean') onAudit?.(toByteKey(payload), detail, indexInGroup);
         else this.#scriptLog(detail, payload, user);
         return 0;
       }),

@@ -76,8 +76,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly requester?: Requester | undefined;
   /** Set if the request has waited in the write fence: whether its client was connected before that. */
   wasConnected?: boolean;
-  /** Called after the commit, for each admin command that a script has called or was denied. */
-  readonly onAudit?: ((payload: string, wasDenied: boolean) => void) | undefined;
+  /** Called after the commit, for each admin command that a script has called or was denied. See `onKeyReport` for `member`. */
+  readonly onAudit?: ((payload: string, wasDenied: boolean, member: number) => void) | undefined;
   /** Called whenever the request becomes or waits for a long command, which suspends `deadline`. */
   onLong?: (() => void) | undefined;
   /** Called by each attempt that streams its reply. If absent, the reply must fit in memory. */

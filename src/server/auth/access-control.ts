@@ -217,7 +217,7 @@ export class AccessControl {
   }
 
   /**
-   * Logs an attempt to use the admin right.
+   * Logs an attempt to use the admin right. Without users, logs only FLUSHDB and FLUSHALL.
    *
    * @param action - Must contain no secrets.
    * @param target - The call's parameters, if they have been read. See `auditTarget` for secrets.
@@ -229,22 +229,21 @@ export class AccessControl {
     denial: RkvError | null,
     target?: object,
   ): void {
+    if (!this.isEnabled && action !== 'flushdb' && action !== 'flushall') return;
     // A permitted call runs even if its user has been changed since the check.
-    if (this.isEnabled && (denial === null || caller.isAuthenticated))
+    if (denial === null || caller.isAuthenticated)
       this.#log(caller.user, address, action, denial !== null, target);
   }
 
   /** Like `audit`, for each admin command that a data command is or contains. */
   auditRequest(caller: Caller, address: string, request: Request, denial: RkvError | null): void {
-    if (!this.isEnabled || (request.kind === 'command' && !ADMIN_COMMANDS.has(request.name)))
-      return;
+    if (request.kind === 'command' && !ADMIN_COMMANDS.has(request.name)) return;
     for (const { name, database, args } of adminCommandsIn(request))
       this.audit(caller, address, name, denial, commandTarget(name, database, args));
   }
 
   /** Returns the `onAudit` of a client's request, which logs the admin commands of its scripts. */
   scriptAuditor({ user }: Caller, address: string): Routed['onAudit'] {
-    if (!this.isEnabled) return undefined;
     return (payload, wasDenied) => {
       const { command, database } = parseAuditPayload(payload);
       this.#log(user, address, command, wasDenied, { database });
