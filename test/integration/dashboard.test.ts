@@ -88,12 +88,13 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     expect(await page.locator('html').getAttribute('data-theme')).toBe('light');
   });
 
-  it('charts requests served by another node', async () => {
+  it('charts requests and errors served by another node', async () => {
     const legend = async () => {
-      await fetch(`http://${cluster.nodes[1]!.addresses.http}/v1/kv`);
+      await fetch(`http://${cluster.nodes[1]!.addresses.http}/v1/kv?limit=invalid`);
       return region('Throughput').textContent();
     };
     await expect.poll(legend, WAIT).toMatch(/HTTP (0\.)?[1-9]/);
+    await expect.poll(() => region('Errors').textContent(), WAIT).toMatch(/second (0\.)?[1-9]/);
   });
 
   it("shows each node's CPU, memory and free disk", async () => {

@@ -39,12 +39,18 @@ const LATENCY: ChartSpec = {
   ],
 };
 
+const ERRORS: ChartSpec = {
+  title: 'Errors',
+  format: formatCompact,
+  lines: [{ field: 'errors', label: 'Per second', color: '#e5484d' }],
+};
+
 const resourceChart = (title: string, resource: 'Cpu' | 'Memory'): ChartSpec => ({
   title,
   format: formatPercent,
   lines: [
     { field: `mean${resource}Percent`, label: 'Average', color: '#2b9fe8' },
-    { field: `max${resource}Percent`, label: 'Highest node', color: '#c065e0' },
+    { field: `max${resource}Percent`, label: 'Highest', color: '#c065e0' },
   ],
 });
 
@@ -153,7 +159,7 @@ export function OverviewPage({ status }: Cluster) {
         />
       </div>
       <div class="charts">
-        {[THROUGHPUT, LATENCY, CPU, MEMORY].map((spec) => (
+        {[THROUGHPUT, LATENCY, ERRORS, CPU, MEMORY].map((spec) => (
           <Chart key={spec.title} spec={spec} history={points} />
         ))}
       </div>
