@@ -36,11 +36,22 @@ export type JobRequest =
   /** Rebuilds the replicas of a node that lost its disk and rejoins with an empty one. */
   | { readonly kind: 'replace'; readonly node: number };
 
+export const JOB_KIND_NAMES = [
+  'split',
+  'move',
+  'drain',
+  'replace',
+  'create',
+  'merge',
+  'rebalance',
+] as const;
+export const JOB_STATES = ['queued', 'running', 'done', 'failed', 'cancelled'] as const;
+
 /** State and progress of a job. */
 export interface JobStatus {
   readonly id: number;
-  readonly kind: 'split' | 'move' | 'drain' | 'replace' | 'create' | 'merge' | 'rebalance';
-  readonly state: 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
+  readonly kind: (typeof JOB_KIND_NAMES)[number];
+  readonly state: (typeof JOB_STATES)[number];
   /** Name of the current step. */
   readonly step: string;
   /** Fraction completed, from 0 to 1. */

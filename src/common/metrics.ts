@@ -1,5 +1,5 @@
 /**
- * Plain counters for hot paths. Recording allocates nothing and hashes no labels; server/metrics
+ * Plain counters for hot paths. Recording allocates nothing and builds no labels; server/metrics
  * reads the values when Prometheus scrapes the node.
  */
 
@@ -26,6 +26,14 @@ export class LatencyHistogram {
 /** Bounds label cardinality. Further codes are counted as `OTHER`. */
 const MAX_ERROR_CODES = 128;
 
+/** Counts the client connections of one API. */
+export class ConnectionMetrics {
+  open = 0;
+  accepted = 0;
+  /** Connections and logins that were refused at the connection limit. */
+  rejected = 0;
+}
+
 /** Requests of one client API. Call `observe` once for every request, including failed ones. */
 export class ApiMetrics extends LatencyHistogram {
   /** The part of `count` from clients that send each request to its shard's leader. */
@@ -34,6 +42,18 @@ export class ApiMetrics extends LatencyHistogram {
   droppedWrites = 0;
   /** Error counts by code. */
   readonly errors = new Map<string, number>();
+  readonly commands = new Map<string, { calls: number; sumMs: number }>();
+  readonly connections = new ConnectionMetrics();
+
+  /** @param name - Becomes a label, so it must be a name that the server defines. */
+  countCommand(name: string, elapsedMs: number): void {
+    const totals = this.commands.get(name);
+    if (totals === undefined) this.commands.set(name, { calls: 1, sumMs: elapsedMs });
+    else {
+      totals.calls++;
+      totals.sumMs += elapsedMs;
+    }
+  }
 
   countError(code: string): void {
     const label = this.errors.size < MAX_ERROR_CODES || this.errors.has(code) ? code : 'OTHER';

@@ -184,7 +184,7 @@ export function writeExecResult(
   out?.array(replies.length);
   for (const [i, { fullName }] of queued.entries()) {
     const entry = context.registry.getRunnable(fullName);
-    entry.stats.calls++;
+    context.stats.onExecMember(entry);
     writeResult(context, entry, replies[i] as Reply, out);
   }
 }
@@ -199,7 +199,7 @@ export function* writeExecResultInSteps(
   out.array(replies.length);
   for (const [i, { fullName }] of queued.entries()) {
     const entry = context.registry.getRunnable(fullName);
-    entry.stats.calls++;
+    context.stats.onExecMember(entry);
     yield* writeResultInSteps(context, entry, replies[i] as Reply, out);
     yield;
   }

@@ -243,7 +243,12 @@ export function createContext(
     pause: new ClientPause(clock),
     inputQuota: new InputQuota(atIterationEnd),
     largeRequests: new Semaphore(() => clock.monotonic(), LARGE_REQUEST_LIMITS),
-    pool: new ClientPool(limits, limits.anonymousBufferBytes, options.clientMemory),
+    pool: new ClientPool(
+      limits,
+      limits.anonymousBufferBytes,
+      options.clientMemory,
+      metrics.connections,
+    ),
     spools: new SpoolPool(options.clientMemory, options.spoolSpace),
     startedAt: clock.monotonic(),
     draining: false,

@@ -78,6 +78,7 @@ export class Slowlog {
     const now = this.#clock.monotonic();
     const microseconds = (now - arrivedAt) * 1000;
     this.#metrics.observe(now - arrivedAt);
+    this.#metrics.countCommand(entry.fullName, now - arrivedAt);
     if (client.mode === 'cluster') this.#metrics.followingRequests++;
     entry.stats.calls++;
     entry.stats.microseconds += microseconds;

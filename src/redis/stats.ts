@@ -95,6 +95,12 @@ export class RespStats {
     else this.keyspaceHits++;
   }
 
+  /** Counts a command of a transaction. Its duration is attributed to EXEC. */
+  onExecMember({ fullName, stats }: CommandInfo): void {
+    stats.calls++;
+    this.#metrics.countCommand(fullName, 0);
+  }
+
   /** Counts a command that failed without running. */
   onRejected(text: string): void {
     this.#metrics.observe(0);

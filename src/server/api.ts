@@ -32,8 +32,14 @@ export interface ApiDeps {
 }
 
 /** Records a finished key-value request. A missing key or an unmet condition is not an error. */
-export function recordRequest(metrics: ApiMetrics, outcome: string, elapsedMs: number): void {
+export function recordRequest(
+  metrics: ApiMetrics,
+  name: string,
+  outcome: string,
+  elapsedMs: number,
+): void {
   metrics.observe(elapsedMs);
+  metrics.countCommand(name, elapsedMs);
   if (outcome !== 'OK' && outcome !== 'NOT_FOUND' && outcome !== 'CONDITION_FALSE') {
     metrics.countError(outcome);
   }

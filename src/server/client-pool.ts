@@ -8,6 +8,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
+import { ConnectionMetrics } from '../common/metrics.js';
 import { MAX_HEAP_BYTES, type MemoryBudget } from '../memory/budget.js';
 
 /**
@@ -155,6 +156,7 @@ export class ClientPool {
   readonly limits: PoolLimits;
   readonly memory: ClientMemory;
   readonly anonymousBytes: number;
+  readonly metrics: ConnectionMetrics;
   /** Outlives a user's connections, so that reconnecting does not hide the requests that still run. */
   readonly #transferQuotas = new Map<string, TransferQuota>();
 
@@ -162,10 +164,16 @@ export class ClientPool {
    * @param limits - May change. Lowering a limit closes no connection.
    * @param anonymousBytes - Total memory of the clients that have not logged in.
    */
-  constructor(limits: PoolLimits, anonymousBytes: number, memory: ClientMemory) {
+  constructor(
+    limits: PoolLimits,
+    anonymousBytes: number,
+    memory: ClientMemory,
+    metrics = new ConnectionMetrics(),
+  ) {
     this.limits = limits;
     this.anonymousBytes = memory.budget.scaled(anonymousBytes);
     this.memory = memory;
+    this.metrics = metrics;
   }
 
   get fullError(): RkvError {
@@ -192,6 +200,7 @@ export class ClientPool {
     if (this.hosts.connections < Math.min(room, anonymousConnections)) return true;
     const [oldest] = this.hosts.largest()?.slots ?? [];
     oldest?.evict('not logged in, and there are too many connections');
+    if (oldest === undefined) this.metrics.rejected++;
     return oldest !== undefined;
   }
 }
@@ -223,6 +232,7 @@ export class ClientSlot {
     this.#pool = pool;
     this.#host = stripPort(address);
     this.#close = close;
+    pool.metrics.accepted++;
     this.#join();
   }
 
@@ -251,7 +261,10 @@ export class ClientSlot {
     const { users, limits } = this.#pool;
     if (user !== null && this.user === null && users.connections >= limits.connections) {
       const { slots } = users.largest()!;
-      if (slots.size - 1 < (users.byName.get(user)?.slots.size ?? 0) + 1) return false;
+      if (slots.size - 1 < (users.byName.get(user)?.slots.size ?? 0) + 1) {
+        this.#pool.metrics.rejected++;
+        return false;
+      }
       [...slots]
         .at(-1)!
         .evict(`its user has the most connections, and ${this.#pool.fullError.message}`);
@@ -303,6 +316,7 @@ export class ClientSlot {
   /** Idempotent. */
   release(): void {
     if (this.#account === null) return;
+    this.#pool.metrics.open--;
     this.unshare(0);
     this.#count(-this.bytes);
     this.#accounts.remove(this.user ?? this.#host, this);
@@ -316,6 +330,7 @@ export class ClientSlot {
   }
 
   #join(): void {
+    this.#pool.metrics.open++;
     this.#account = this.#accounts.add(this.user ?? this.#host, this);
     if (this.user !== null) this.#nodeAccount = this.#pool.memory.users.add(this.user, this);
     this.#count(this.bytes);

@@ -6,7 +6,9 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { type Client, connect } from '../../src/index.js';
 import { METRICS } from '../../src/server/metrics/definitions.js';
+import { command } from '../kv/support/memory-keyspace.js';
 import { canRun } from '../support/dependencies.js';
 import {
   type LocalCluster,
@@ -33,11 +35,13 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
   const sandbox = useSandbox('all');
   let cluster: LocalCluster;
   let redis: Redis;
+  let client: Client;
   let prometheus: ChildProcess | undefined;
   let basePort: number;
 
-  const scrape = async () =>
-    (await fetch(`http://${cluster.nodes[0]!.addresses.http}/metrics`)).text();
+  const scrape = async (node = cluster.nodes[0]!) =>
+    (await fetch(`http://${node.addresses.http}/metrics`)).text();
+  const scrapeAll = async () => (await Promise.all(cluster.nodes.map(scrape))).join('');
 
   async function query(expression: string): Promise<number[]> {
     const response = await fetch(
@@ -54,6 +58,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
   beforeAll(async () => {
     cluster = await sandbox.up(['--shards', '2']);
     redis = new Redis(`redis://${cluster.nodes[0]!.addresses.redis}`);
+    client = await connect({ endpoints: [cluster.nodes[0]!.addresses.grpc!] });
     basePort = await reserveBasePort();
     const config = readConfig('prometheus.yaml');
     config.global = { scrape_interval: '1s', evaluation_interval: '1s' };
@@ -73,6 +78,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
 
   afterAll(async () => {
     redis?.disconnect();
+    await client?.close();
     if (prometheus?.kill('SIGKILL')) await once(prometheus, 'exit');
     releaseBasePort(basePort);
   });
@@ -106,6 +112,33 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     await eventually('sum(rkv_shard_keys{shard!="0"})').toEqual([3]);
   });
 
+  it('counts known commands by name', async () => {
+    await redis.multi().strlen('a').strlen('a').exec();
+    await redis.config('RESETSTAT');
+    await expect(redis.call('bogus')).rejects.toThrow();
+    await client.execute(command('bogus')).catch(() => undefined);
+    await eventually('sum by (api) (rkv_commands_total{command=~".*incr.*"})').toEqual([1, 1, 1]);
+    await eventually('count(rkv_command_seconds_total{command=~".*incr.*"} > 0)').toEqual([3]);
+    const text = await scrapeAll();
+    expect(text).toContain('rkv_commands_total{api="resp",command="strlen"} 2\n');
+    expect(text).not.toContain('bogus');
+  });
+
+  it('counts connections', async () => {
+    const second = redis.duplicate();
+    await second.ping();
+    expect(await scrape()).toContain('rkv_connections{api="resp"} 2\n');
+    second.disconnect();
+    await expect.poll(scrape, WAIT).toContain('rkv_connections{api="resp"} 1\n');
+    expect(await scrape()).toContain('rkv_connections_accepted_total{api="resp"} 2\n');
+    await eventually('count(sum by (api) (rkv_connections) > 0)').toEqual([3]);
+  });
+
+  it('counts jobs', async () => {
+    await cluster.rkv('shard', 'split', '3');
+    await expect.poll(scrape, WAIT).toContain('rkv_jobs{kind="split",state="done"} 1\n');
+  });
+
   it('reports memory by component', async () => {
     await eventually('count(0 < rkv_memory_used_bytes{component="wal_cache"})').toEqual([3]);
     await eventually('count(rkv_memory_used_bytes <= rkv_memory_budget_bytes)').toEqual([18]);
@@ -130,6 +163,39 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     expect(await scrape()).toContain('rkv_request_errors_total{api="resp",code="NOT_INTEGER"} 2');
   });
 
+  it('logs each flush once, although there are no users', async () => {
+    const flushes = () =>
+      cluster.nodes
+        .flatMap(({ log }) => readFileSync(log, 'utf8').split('\n'))
+        .filter((line) => line.includes('admin action'));
+    const script = "redis.call('flushdb')";
+    await redis.function(
+      'LOAD',
+      `#!lua name=l\nredis.register_function('f', function() ${script} end)`,
+    );
+    await redis.script('FLUSH');
+    await redis.pipeline([['multi'], ['flushall'], ['discard']]).exec();
+    const routes = [
+      () => redis.flushall(),
+      () => redis.flushdb('ASYNC'),
+      () => redis.multi().flushdb().exec(),
+      () => redis.multi().client('ID').flushall().exec(),
+      () => redis.eval(script, 0),
+      () => expect(redis.eval(`${script} error('late')`, 0)).rejects.toThrow('late'),
+      () => redis.fcall('f', 0),
+      () => client.execute(command('flushall')),
+      () => client.execute(command('rkv.exec', 0, 0, 'flushdb', 0)),
+      () => client.execute(command('eval', script, 0)),
+    ];
+    for (const [i, flush] of routes.entries()) {
+      await flush();
+      await expect
+        .poll(flushes, { ...WAIT, interval: 20, message: `${flush}` })
+        .toHaveLength(i + 1);
+    }
+    for (const line of flushes()) expect(line).toMatch(/127\.0\.0\.1:\d+.*flush(db|all)/);
+  });
+
   it('alerts when the quorum is lost, and not for a single failure', async () => {
     await eventually('ALERTS{severity="critical"}').toEqual([]);
     await cluster.rkv('shard', 'transfer', '1', '--to', '2');
@@ -139,7 +205,7 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     expect(await query('ALERTS{alertname="RkvQuorumLost"}')).toEqual([]);
 
     await sandbox.rkv(['cluster', 'kill', '3', '--name', cluster.name]);
-    // Both shards and the metadata group.
-    await eventually('count(ALERTS{alertname="RkvQuorumLost",alertstate="firing"})').toEqual([3]);
+    // Three shards and the metadata group.
+    await eventually('count(ALERTS{alertname="RkvQuorumLost",alertstate="firing"})').toEqual([4]);
   });
 });

@@ -61,3 +61,16 @@ describe('shared output', () => {
     expect(closed).toEqual(['stopped']);
   });
 });
+
+it('counts a connection once across its login and eviction, and counts refusals', () => {
+  const pool = new ClientPool({ connections: 1 }, MIB, setUp().memory);
+  const [first, second] = [1, 2].map(
+    (port) => new ClientSlot(pool, `host:${port}`, () => undefined),
+  );
+  expect([first!.setUser('ann'), second!.setUser('ann')]).toEqual([true, false]);
+  expect(pool.metrics).toEqual({ open: 2, accepted: 2, rejected: 1 });
+  second!.evict('test');
+  second!.release();
+  expect(pool.makeRoom(false)).toBe(false);
+  expect(pool.metrics).toEqual({ open: 1, accepted: 2, rejected: 2 });
+});

@@ -273,8 +273,7 @@ async function writeExecReply(
     }
     // A queued HELLO may have changed the protocol.
     out.protocol = client.protocol;
-    // Count the call only; its duration is attributed to EXEC.
-    if (typeof item.command !== 'string') entry.stats.calls++;
+    if (typeof item.command !== 'string') context.stats.onExecMember(entry);
     if (item.command === null) {
       if (localReplyBytes > MAX_REPLY_BYTES) out.error(TOO_LONG);
       else localReplyBytes += await runLocal({ ...call, out, args: item.args }, entry);

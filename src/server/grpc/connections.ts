@@ -151,7 +151,12 @@ export class Connections {
     const { limits } = options;
     this.options = options;
     this.log = new RateLimitedLog(options.clock, options.logger);
-    this.pool = new ClientPool(limits, limits.anonymousBytes, options.clientMemory);
+    this.pool = new ClientPool(
+      limits,
+      limits.anonymousBytes,
+      options.clientMemory,
+      options.metrics.connections,
+    );
   }
 
   accept(socket: Socket, inject: (socket: Socket, settings: Settings) => ServerHttp2Session): void {

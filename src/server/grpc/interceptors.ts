@@ -12,6 +12,8 @@ import { type CallGuard, guardOf } from './call-guard.js';
 import { CODE_TRAILER, toGrpcStatus } from './status.js';
 import type { GrpcServerOptions } from './types.js';
 
+const KV_PREFIX = '/rkv.v1.Kv/';
+
 /**
  * Logs every call, and records those of the Kv service in the metrics. The Session stream carries
  * many requests and counts them itself.
@@ -25,8 +27,8 @@ export function observeCalls({ clock, logger, metrics }: GrpcServerOptions): Ser
     const onCancel = (): void => {
       const durationMs = clock.monotonic() - startedAt;
       // The lifetime of a watch is not a latency.
-      if (path.startsWith('/rkv.v1.Kv/') && path !== WATCH_METHOD.path)
-        recordRequest(metrics, code, durationMs);
+      if (path.startsWith(KV_PREFIX) && path !== WATCH_METHOD.path)
+        recordRequest(metrics, path.slice(KV_PREFIX.length).toLowerCase(), code, durationMs);
       logger.debug({ method: path, code, durationMs }, 'gRPC call');
     };
     return new ServerInterceptingCall(call, {

@@ -235,13 +235,14 @@ export class SessionStream {
     const requestId = request.sequence === 0 ? null : toRequestId(session, request);
     const deadline = (arrivedAt + timeoutMs) as MonoMs;
     let isWrite = false;
+    let parsedName: string | null = null;
     const onLong = (): void => {
       if (!this.#closed) this.#write(encodeLongRequest(id));
     };
     const done = (result: ReplyOrError): void => {
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
-      this.#observeLatency(arrivedAt);
+      this.#observeLatency(arrivedAt, parsedName);
       this.#client.memory.charge(-heapBytes);
       this.#onResult(request, isWrite, result);
       release(frame);
@@ -255,6 +256,7 @@ export class SessionStream {
       else if (work instanceof RkvError) done(work);
       else {
         isWrite = work.isWrite;
+        parsedName = command.name;
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
         else
@@ -274,9 +276,11 @@ export class SessionStream {
     }
   }
 
-  #observeLatency(arrivedAt: number): void {
+  #observeLatency(arrivedAt: number, parsedName: string | null): void {
     const { metrics, clock } = this.#options;
-    metrics.observe(clock.monotonic() - arrivedAt);
+    const elapsedMs = clock.monotonic() - arrivedAt;
+    metrics.observe(elapsedMs);
+    if (parsedName !== null) metrics.countCommand(parsedName, elapsedMs);
     metrics.followingRequests++;
   }
 

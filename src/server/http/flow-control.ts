@@ -87,7 +87,12 @@ export class Connections {
   constructor(options: HttpServerOptions) {
     this.#options = options;
     this.#log = new RateLimitedLog(options.clock, options.logger);
-    this.#pool = new ClientPool(options.limits, ANONYMOUS_BYTES, options.clientMemory);
+    this.#pool = new ClientPool(
+      options.limits,
+      ANONYMOUS_BYTES,
+      options.clientMemory,
+      options.metrics.connections,
+    );
   }
 
   /** Unlike `maxConnections`, this also counts the connections to `::1`. */

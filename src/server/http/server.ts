@@ -171,7 +171,8 @@ function reportOutcomes(app: App, { logger, metrics }: HttpServerOptions): void 
 
   app.addHook('onResponse', (request, { outcome: code, elapsedTime: durationMs }, done) => {
     const { url: route, schema } = request.routeOptions;
-    if (schema?.tags?.includes(KV_TAG)) recordRequest(metrics, code, durationMs);
+    if (schema?.tags?.includes(KV_TAG))
+      recordRequest(metrics, schema.operationId!.toLowerCase(), code, durationMs);
     logger.debug({ method: request.method, route, code, durationMs }, 'HTTP request');
     done();
   });

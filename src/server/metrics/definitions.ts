@@ -2,11 +2,18 @@
 
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
 import { ERRORS } from '../../api/errors.js';
+import { JOB_KIND_NAMES, JOB_STATES } from '../../api/jobs.js';
 import { FINDING_SEVERITY, type Finding } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
+import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
 import { hasOnlineRestore } from '../../cluster/status/checkpoints.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
-import { API_NAMES, type LatencyHistogram, type NodeMetrics } from '../../common/metrics.js';
+import {
+  API_NAMES,
+  type ApiMetrics,
+  type LatencyHistogram,
+  type NodeMetrics,
+} from '../../common/metrics.js';
 import type { MemoryPlan } from '../../config/memory.js';
 import { RELEASE } from '../../config/release.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
@@ -92,9 +99,17 @@ const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector =
   collect: (scrape) => [...scrape.roundTripsMs.keys()].map((peer) => [read(peer, scrape), peer]),
 });
 
-const perApi = (read: (requests: LatencyHistogram) => Series[0]): Collector => ({
+const perApi = (read: (metrics: ApiMetrics) => Series[0]): Collector => ({
   labels: ['api'],
   collect: ({ metrics }) => API_NAMES.map((api) => [read(metrics.api[api]), api]),
+});
+
+const perCommand = (read: (totals: { calls: number; sumMs: number }) => Series[0]): Collector => ({
+  labels: ['api', 'command'],
+  collect: ({ metrics }) =>
+    API_NAMES.flatMap((api) =>
+      Array.from(metrics.api[api].commands, ([name, totals]): Series => [read(totals), api, name]),
+    ),
 });
 
 /** One series per property. The label's value is the property's name in snake case. */
@@ -160,6 +175,26 @@ const METRICS_BY_NAME = {
           return [...counts].map(([code, count]): Series => [count, api, code]);
         }),
     },
+  ),
+  rkv_commands_total: counter(
+    'Commands, RPCs and HTTP operations by lowercase name, including failed ones. Unknown commands and the calls of scripts are left out.',
+    perCommand(({ calls }) => calls),
+  ),
+  rkv_command_seconds_total: counter(
+    'Total time from the arrival of commands to their results. The time of a MULTI block counts for `exec`.',
+    perCommand(({ sumMs }) => seconds(sumMs)),
+  ),
+  rkv_connections: gauge(
+    'Open client connections. `resp` covers both Redis ports and the Sentinel port.',
+    perApi(({ connections }) => connections.open),
+  ),
+  rkv_connections_accepted_total: counter(
+    'Client connections accepted.',
+    perApi(({ connections }) => connections.accepted),
+  ),
+  rkv_connections_rejected_total: counter(
+    'Connections and logins refused because of `maxConnections`.',
+    perApi(({ connections }) => connections.rejected),
   ),
   rkv_shed_requests_total: counter(
     'Requests that admission control refused under overload. A refused pipeline counts once.',
@@ -371,6 +406,19 @@ const METRICS_BY_NAME = {
   rkv_peer_round_trip_seconds: gauge(
     'Duration of an empty RPC during this scrape. Absent if the peer did not respond.',
     perPeer((peer, { roundTripsMs }) => seconds(roundTripsMs.get(peer) ?? null)),
+  ),
+  rkv_jobs: gauge(
+    `The cluster's unfinished jobs and its last ${MAX_FINISHED_JOBS} finished ones. Every node reports all of them.`,
+    {
+      labels: ['kind', 'state'],
+      collect: ({ meta }) =>
+        JOB_KIND_NAMES.flatMap((kind) => {
+          const jobs = meta.metadata.jobs.filter((job) => job.kind === kind);
+          return JOB_STATES.map(
+            (state): Series => [jobs.filter((job) => job.state === state).length, kind, state],
+          );
+        }),
+    },
   ),
   rkv_backup_last_completed_timestamp_seconds: gauge(
     'Unix time at which a backup of the cluster was last written in full, or 0 if none was.',

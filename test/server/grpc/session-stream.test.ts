@@ -1,6 +1,7 @@
 /** Slicing and flow control of large frames. */
 
 import { describe, expect, it } from 'vitest';
+import { ApiMetrics } from '../../../src/common/metrics.js';
 import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
@@ -79,7 +80,7 @@ function open(
     clock: loop,
     limits: { ...DEFAULT_GRPC_LIMITS, ...limits },
     scheduler: new RequestScheduler(loop),
-    metrics: { observe: () => undefined, countError: () => clock.advance(costMs) } as never,
+    metrics: Object.assign(new ApiMetrics(), { countError: () => clock.advance(costMs) }),
     router: {
       execute({ work }, done) {
         clock.advance(costMs);

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/api/users.js';
 import { systemClock } from '../../../src/common/clock.js';
+import { ApiMetrics } from '../../../src/common/metrics.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
 import { Caller } from '../../../src/server/auth/caller.js';
 import { ClientMemory } from '../../../src/server/client-pool.js';
@@ -32,6 +33,7 @@ it('shares one timeout among the steps of a resize', async () => {
   }));
   const caller = new Caller('default', ALL_GRANTS);
   const server = await startHttpServer({
+    metrics: new ApiMetrics(),
     clock: { ...systemClock, monotonic: () => now },
     listen: '127.0.0.1:0',
     allowedHosts: [],

@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/api/users.js';
 import { systemClock } from '../../../src/common/clock.js';
+import { ApiMetrics } from '../../../src/common/metrics.js';
 import { MemoryBudget } from '../../../src/memory/budget.js';
 import { Caller } from '../../../src/server/auth/caller.js';
 import { ClientMemory } from '../../../src/server/client-pool.js';
@@ -23,6 +24,7 @@ it('logs no error when a client leaves before the first byte of a streamed respo
   const caller = new Caller('default', ALL_GRANTS);
   const stored = { value: Buffer.alloc(1 << 20), revision: 1, expiresAt: null };
   const server = await startHttpServer({
+    metrics: new ApiMetrics(),
     clock: systemClock,
     listen: '127.0.0.1:0',
     allowedHosts: [],
