@@ -4,7 +4,8 @@ import { ClientCommand, idArg } from '../../src/cli/client-command.js';
 export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   static override summary = 'Transfer the leadership of a shard to another replica';
   static override description =
-    'Waits until the target node is the leader. Exits with 1 if the shard or node does not ' +
+    'Waits until the target node is the leader. The leader stays pinned there, despite the leader ' +
+    'zone, until `rkv shard unpin`. Exits with 1 if the shard or node does not ' +
     'exist, or 6 if the transfer is still pending at the timeout.';
   static override examples = ['<%= config.bin %> shard transfer 1 --to 2'];
   static override args = {

@@ -84,6 +84,8 @@ export interface ShardStatus {
   readonly state: ShardStateName;
   /** Node ID of the leader, or null if none is known. */
   readonly leader: number | null;
+  /** The node to which a transfer has pinned the leader. Absent if the balancer chooses. */
+  readonly pinnedTo?: number;
   readonly term: number;
   /** Raft commit index. */
   readonly commit: number;
@@ -138,6 +140,8 @@ export interface NodeStatus {
   readonly state: 'up' | 'down' | 'draining' | 'joining';
   /** What requested the node's drain, also if that is queued or the node is down. Needs cluster version 10. */
   readonly drainedBy?: 'operator' | 'resize';
+  /** Set while the node is cordoned for maintenance, also if it is down. */
+  readonly cordoned?: boolean;
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
   /** Number of Raft groups this node leads. */

@@ -158,7 +158,7 @@ export function nodesTable(nodes: readonly NodeStatus[], { wide }: TableOptions)
   ).filter(([name]) => wide || name === 'HOST');
   return tableOf(nodes, {
     NODE: ({ id }) => id,
-    STATE: ({ state }) => state,
+    STATE: ({ state, cordoned }) => (cordoned ? `${state},cordoned` : state),
     ...Object.fromEntries(addressColumns),
     CPU: ({ cpuPercent }) => (cpuPercent === undefined ? null : `${cpuPercent}%`),
     'FREE DISK': ({ availableBytes: bytes }) => (bytes === undefined ? null : formatSize(bytes)),
@@ -191,6 +191,9 @@ export function shardsTable(shards: readonly ShardStatus[], { wide }: TableOptio
     SLOTS: ({ id, slots }) => (id === 0 ? '-' : `${slots[0]}-${slots[1]}`),
     STATE: ({ state }) => state,
     LEADER: ({ leader }) => leader,
+    ...(shards.some(({ pinnedTo }) => pinnedTo !== undefined) && {
+      'PINNED TO': ({ pinnedTo }: ShardStatus) => pinnedTo ?? null,
+    }),
     ...(wide && {
       TERM: ifReported(({ term }) => term),
       COMMIT: ifReported(({ commit }) => commit),

@@ -170,14 +170,24 @@ export class AdminClient {
   }
 
   /**
-   * Transfers leadership of a shard to its replica on `toNode`.
+   * Transfers leadership of a shard to its replica on `toNode`, and pins it there until `unpinLeader`.
    *
-   * @throws {RkvError} `NOT_FOUND` for an unknown shard; `CONFLICT` if the node has no voting
-   *   replica; `NOT_READY` if it is down; `OUTCOME_UNKNOWN` if the transfer may still complete.
+   * @throws {RkvError} `NOT_FOUND` for an unknown shard; `CONFLICT` if the node is slow, cordoned or
+   *   has no voting replica; `NOT_READY` if it is down; `OUTCOME_UNKNOWN` if the transfer may still
+   *   complete.
    * @see Raft dissertation, section 3.10
    */
   async transferLeader(shard: number, toNode: number, options: AdminOptions = {}): Promise<void> {
     await this.#mutate(ADMIN_METHODS.transferLeader, { shard, toNode }, options);
+  }
+
+  /**
+   * Lets the balancer choose the shard's leader again. Does nothing if the leader is not pinned.
+   *
+   * @throws {RkvError} `NOT_FOUND` for an unknown shard.
+   */
+  async unpinLeader(shard: number, options: AdminOptions = {}): Promise<void> {
+    await this.#mutate(ADMIN_METHODS.unpinLeader, { shard }, options);
   }
 
   /** @internal Performs a write and a linearizable read on every shard, and returns the shard IDs. */
@@ -302,6 +312,27 @@ export class AdminClient {
   /** Undoes a drain, making the node eligible for replicas again. */
   async undrainNode(node: number, options: AdminOptions = {}): Promise<void> {
     await this.#mutate(ADMIN_METHODS.undrainNode, { node }, options);
+  }
+
+  /**
+   * Prepares a node for maintenance: it hands over its leaders, keeps its replicas, and is not
+   * replaced while it is down. Resolves once it is safe to stop, in about 3 seconds. Idempotent.
+   *
+   * @throws {RkvError} `NOT_FOUND` for an unknown node; `CONFLICT` if a shard or the metadata group
+   *   depends on the node, or below cluster version 11; `OUTCOME_UNKNOWN` if the node may be
+   *   cordoned, but is not yet safe to stop.
+   */
+  async cordonNode(node: number, options: AdminOptions = {}): Promise<void> {
+    await this.#mutate(ADMIN_METHODS.cordonNode, { node }, options);
+  }
+
+  /**
+   * Undoes `cordonNode`. Does nothing if the node is not cordoned.
+   *
+   * @throws {RkvError} `NOT_FOUND` for an unknown node.
+   */
+  async uncordonNode(node: number, options: AdminOptions = {}): Promise<void> {
+    await this.#mutate(ADMIN_METHODS.uncordonNode, { node }, options);
   }
 
   /** Permanently removes a drained node from the cluster. Idempotent. */

@@ -10,6 +10,7 @@ import type { Balancer } from '../cluster/balancer/balancer.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { JobService } from '../cluster/jobs/job-service.js';
 import { findNode, findShard } from '../cluster/metadata/cluster-metadata.js';
+import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
 import { PEER_TIMEOUT_FRACTION } from '../cluster/peers/fan-out.js';
 import { executeCommand, type Router } from '../cluster/router/types.js';
@@ -25,6 +26,7 @@ import { type BucketRange, contains } from '../shard/descriptor.js';
 import { type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
 import { usesLeases } from './limits.js';
+import { cordonNode, uncordonNode } from './cordon.js';
 import { removeNode } from './remove-node.js';
 
 const TRANSFER_POLL_MS = 20;
@@ -62,6 +64,7 @@ export function createAdmin(
       return () => watchers.delete(watcher);
     },
     transferLeader: (shard, toNode, timeoutMs) => transfer(cluster, shard, toNode, timeoutMs),
+    unpinLeader: (shard, timeoutMs) => unpin(cluster, shard, timeoutMs),
     probe: (timeoutMs) =>
       probe(cluster, router, timeoutMs).catch((thrown: unknown) => {
         throw cluster.raftStore.health.acceptsAppends
@@ -75,6 +78,8 @@ export function createAdmin(
     async undrainNode(node, timeoutMs) {
       accepted(await cluster.metaClient.propose({ op: 'undrain-node', node }, timeoutMs));
     },
+    cordonNode: (node, timeoutMs) => cordonNode(cluster, node, timeoutMs),
+    uncordonNode: (node, timeoutMs) => uncordonNode(cluster, node, timeoutMs),
     removeNode: (node, timeoutMs) => removeNode(cluster, node, timeoutMs),
     localRead: (database, key) => localRead(cluster, database, key),
   };
@@ -156,6 +161,18 @@ async function transfer(
     else if (leader !== null) void cluster.peers.transfer(leader, { group, to: nodeId(to) });
     await sleep(cluster.clock, TRANSFER_POLL_MS);
   }
+}
+
+/** Keeps the preferred node, so that the leader moves only if the balancer has a reason to move it. */
+async function unpin(cluster: ClusterContext, id: number, timeoutMs: number): Promise<void> {
+  const { clock, metaClient } = cluster;
+  const deadline = clock.monotonic() + timeoutMs;
+  const shard = findShard(await readLatestMetadata(cluster, timeoutMs), id);
+  if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
+  if (shard.preferredLeader?.by !== 'operator') return;
+  const preference = { node: shard.preferredLeader.node, by: 'balancer' } as const;
+  const command = { op: 'set-preferred-leader', shard: id, preference } as const;
+  accepted(await metaClient.propose(command, deadline - clock.monotonic()));
 }
 
 /** The TTL cleans up after a probe that times out before deleting its key. */

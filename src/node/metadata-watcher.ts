@@ -94,6 +94,7 @@ export class MetadataWatcher {
       members.flatMap(({ node, role }) => (role === 'voter' ? nodeId(node) : [])),
     );
     raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum, shardVoters);
+    raftStore.heartbeats.setCordoned(new Set(metadata.cordonedNodes?.map(nodeId)));
     raftStore.setDesiredState(desiredState(raftStore, metadata));
   }
 }

@@ -78,6 +78,7 @@ export class PreferredLeaders {
   readonly #policy = new LeaderTransferPolicy();
   #nextCheckAt = 0;
   #wasImpaired = false;
+  #wasCordoned = false;
 
   constructor(context: RaftStoreContext) {
     this.#context = context;
@@ -86,14 +87,17 @@ export class PreferredLeaders {
   onTick(now: MonoMs): void {
     if (now < this.#nextCheckAt) return;
     this.#nextCheckAt = now + CHECK_INTERVAL_MS;
-    const { health } = this.#context;
-    const isImpaired = health.diskSpaceLow || health.slowness !== null;
-    if (isImpaired && !this.#wasImpaired) this.#policy.resetBackoff();
+    const { health, heartbeats } = this.#context;
+    const isCordoned = heartbeats.isCordoned(this.#context.node);
+    const isImpaired = health.diskSpaceLow || health.slowness !== null || isCordoned;
+    if ((isImpaired && !this.#wasImpaired) || (isCordoned && !this.#wasCordoned))
+      this.#policy.resetBackoff();
     this.#wasImpaired = isImpaired;
+    this.#wasCordoned = isCordoned;
     for (const [group, replica] of this.#context.replicas) {
       if (!replica.isLeader || replica.stateMachine === null) continue;
       const isReady = (node: NodeId): boolean =>
-        this.#canTakeOver(replica, node) && !this.#context.heartbeats.isBehind(node, group);
+        this.#canTakeOver(replica, node) && !heartbeats.isBehind(node, group);
       const unready = replica.descriptor.members.filter(({ node }) => !isReady(node));
       replica.raft.setAvoidedSuccessors(unready.map((member) => member.replica));
       const to = this.#policy.pickTransferee(
@@ -112,16 +116,20 @@ export class PreferredLeaders {
 
   /** Writes stop until the transferee has the whole log, and even a few entries can be large. */
   #canTakeOver(replica: Replica, node: NodeId): boolean {
-    const { health, heartbeats, limits } = this.#context;
+    const { health, heartbeats, limits, node: self } = this.#context;
     const { progress, commit } = replica.view();
     const member = progress.find((peer) => peer.replica === replica.replicaOnNode(node));
     const lagBytes = replica.raft.logBytes(member?.match ?? commit, commit);
     if (member?.state !== 'replicate' || lagBytes > limits.maxInflightBytes) return false;
-    // A slow leader is better than one that refuses writes.
-    return health.diskSpaceLow ? heartbeats.isEligible(node) : heartbeats.acceptsLeadership(node);
+    // From best to worst, a leader is healthy, slow, cordoned, or so low on disk space that it refuses
+    // writes. An impaired leader hands over only to a better node, so leadership cannot bounce.
+    if (health.diskSpaceLow) return heartbeats.isEligible(node);
+    if (heartbeats.isCordoned(self))
+      return heartbeats.isEligible(node) && !heartbeats.isCordoned(node);
+    return heartbeats.acceptsLeadership(node);
   }
 
-  /** A node that is slow or low on disk space prefers any other voter, despite pins and zones. */
+  /** A node that is slow, cordoned or low on disk space prefers another voter, despite pins and zones. */
   #pickOtherVoter(replica: Replica): NodeId | null {
     const { desired, heartbeats, node: self } = this.#context;
     const preferred = desired.leader(replica.group);
@@ -130,6 +138,7 @@ export class PreferredLeaders {
       .filter((node) => this.#canTakeOver(replica, node));
     // The lowest ID keeps the leaders together, and with the next Sentinel master.
     const rank = (node: NodeId) => [
+      Number(heartbeats.isCordoned(node)),
       Number(heartbeats.isSlow(node)),
       Number(heartbeats.isBehind(node, replica.group)),
       Number(node !== preferred),

@@ -35,6 +35,7 @@ export class NodeHeartbeats {
   readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   readonly #slow = new Set<NodeId>();
+  #cordoned = NO_NODES;
   readonly #behindGroups = new Map<NodeId, NodeHeartbeat['behindGroups']>();
   /** For nodes that are down, the time at which they were last seen. */
   readonly #silentSince = new Map<NodeId, number>();
@@ -167,9 +168,18 @@ export class NodeHeartbeats {
     return node === self ? health.slowness !== null : this.#slow.has(node);
   }
 
+  setCordoned(nodes: ReadonlySet<NodeId>): void {
+    this.#cordoned = nodes;
+  }
+
+  /** Whether the node is under maintenance, according to this node's copy of the metadata. */
+  isCordoned(node: NodeId): boolean {
+    return this.#cordoned.has(node);
+  }
+
   /** Whether the node is a good target for a leadership transfer. */
   acceptsLeadership(node: NodeId): boolean {
-    return this.isEligible(node) && !this.isSlow(node);
+    return this.isEligible(node) && !this.isSlow(node) && !this.isCordoned(node);
   }
 
   /** Whether the node is alive and could take over from a leader that cannot continue. */

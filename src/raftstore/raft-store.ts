@@ -148,9 +148,10 @@ export class RaftStore {
     this.lifecycle.start();
     this.#context.ticker.start();
     this.heartbeats.start();
+    const isCordoned = this.heartbeats.isCordoned(this.node);
     for (const [group, replica] of this.replicas) {
       const chosen = this.#context.desired.leader(group);
-      if (preferredLeader(replica.descriptor.members, chosen) === this.node)
+      if (!isCordoned && preferredLeader(replica.descriptor.members, chosen) === this.node)
         this.#campaigns.start(group, true);
       this.scheduler.wake(group);
     }

@@ -9,6 +9,7 @@
 import type { ClusterContext } from '../cluster/context.js';
 import {
   findNode,
+  isCordoned,
   mayVote,
   type NodeRecord,
   type SentinelMaster,
@@ -34,7 +35,7 @@ export interface SentinelView {
   readonly isAvailable: boolean;
   /** Whether this node has had no quorum for an election timeout, or for `MAX_FAILED_PROBES` probes. */
   readonly isCutOff: boolean;
-  /** Nodes that are reachable, have a Redis port and are not draining. */
+  /** Nodes that are reachable, have a Redis port and are neither draining nor cordoned. */
   readonly serving: readonly number[];
 }
 
@@ -124,7 +125,8 @@ export class Sentinel {
   #health(node: NodeRecord | undefined): number {
     const { heartbeats } = this.#cluster.raftStore;
     if (!node?.addresses.redis || !heartbeats.isAlive(nodeId(node.id))) return HEALTH.down;
-    if (node.lifecycle !== 'serving') return HEALTH.draining;
+    if (node.lifecycle !== 'serving' || isCordoned(this.#cluster.meta.metadata, node.id))
+      return HEALTH.draining;
     return heartbeats.acceptsLeadership(nodeId(node.id)) ? HEALTH.healthy : HEALTH.impaired;
   }
 

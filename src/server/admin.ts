@@ -42,6 +42,8 @@ export interface Admin {
   /** Calls `onChange` immediately and on every change. Returns an unsubscribe function. */
   watchTopology(onChange: (topology: Topology) => void): () => void;
   transferLeader(shard: number, toNode: number, timeoutMs: number): Promise<void>;
+  /** Lets the balancer choose the shard's leader again. */
+  unpinLeader(shard: number, timeoutMs: number): Promise<void>;
   /** A linearizable write and read through every shard, in the reserved database. */
   probe(timeoutMs: number): Promise<{ readonly shards: readonly number[] }>;
   readonly jobs: JobsAdmin;
@@ -53,6 +55,9 @@ export interface Admin {
   balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */
   undrainNode(node: number, timeoutMs: number): Promise<void>;
+  /** Prepares a node for maintenance, and resolves once it is safe to stop. */
+  cordonNode(node: number, timeoutMs: number): Promise<void>;
+  uncordonNode(node: number, timeoutMs: number): Promise<void>;
   /** Removes a node permanently. Rejects with `CONFLICT` while it is still serving. */
   removeNode(node: number, timeoutMs: number): Promise<void>;
   /** This node's effective configuration. */

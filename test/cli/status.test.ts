@@ -87,6 +87,15 @@ describe('status', () => {
     expect((await run(Status, '-o', 'json')).stdout).toBe(result.stdout);
   });
 
+  it('shows cordons and pins', async () => {
+    const pinned = status({ pinnedTo: 3 });
+    node.setStatus({ ...pinned, nodes: [{ ...pinned.nodes[0]!, cordoned: true }] });
+    const { stdout, code } = await run(Status, '-o', 'table');
+    expect(code).toBe(0);
+    expect(stdout).toMatch(/^1 +up,cordoned /m);
+    expect(stdout).toMatch(/LEADER +PINNED TO.*8191 +serving +1 +3 /s);
+  });
+
   it('prints tables with -o table', async () => {
     const { stdout, code } = await run(Status, '-o', 'table');
     expect(code).toBe(0);

@@ -55,6 +55,9 @@ describe('administration', () => {
         () => admin.cancelJob(id),
         () => admin.watchJob(id, 1),
         () => admin.undrainNode(id),
+        () => admin.unpinLeader(id),
+        () => admin.cordonNode(id),
+        () => admin.uncordonNode(id),
         () => admin.removeNode(id),
         () => admin.localRead(id, Buffer.from('k'), { node: 1 }),
       ];

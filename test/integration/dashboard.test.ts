@@ -290,6 +290,11 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     const target = await page.getByLabel('New leader').inputValue();
     await confirm('Transfer leadership');
     await row('Shard 1').getByText(`Node ${target}`).waitFor();
+    const pin = row('Shard 1').getByText(`pinned to ${target}`);
+    await pin.waitFor();
+    await row('Shard 1').getByText('Unpin').click();
+    await confirm('Unpin leader');
+    await pin.waitFor({ state: 'detached' });
   });
 
   it('redraws the map after a split and lists the job', async () => {

@@ -13,7 +13,7 @@ function setup(listed: string | null, peer: string | null = 'old:1') {
   const meta = new MetadataState({ ...metadata, nodes });
   const ignore = () => undefined;
   const raftStore = {
-    heartbeats: { expectNode: ignore, setPeers: ignore },
+    heartbeats: { expectNode: ignore, setPeers: ignore, setCordoned: ignore },
     setDesiredState: ignore,
   };
   const context = {

@@ -23,6 +23,7 @@ import {
   type ClusterView,
   isAutomaticJob,
   type NodeView,
+  PlannerIndex,
   type ShardStats,
 } from './cluster-view.js';
 import { explainLeaders } from './explain-leaders.js';
@@ -286,13 +287,13 @@ export class Balancer {
   }
 
   /** Shards whose leader is about to move to the preferred node. */
-  #pendingTransfers({ metadata, nodes }: ClusterView): readonly number[] {
+  #pendingTransfers(view: ClusterView): readonly number[] {
+    const index = new PlannerIndex(view);
     const { leaders } = this.#cluster.raftStore;
-    return metadata.shards
+    return view.metadata.shards
       .filter((shard) => {
         const preferred = preferredLeaderNode(shard);
-        const node = preferred === null ? undefined : nodes.get(preferred);
-        if (node?.state !== 'up' || node.isSlow) return false;
+        if (preferred === null || !index.acceptsLeadership(preferred)) return false;
         return leaders.get(shardId(shard.id)) !== preferred;
       })
       .map(({ id }) => id);

@@ -88,21 +88,25 @@ const UNKNOWN_NODE: NodeView = { state: 'unreachable', availableBytes: null };
 
 /** Precomputed node and shard lookups for the planner. */
 export class PlannerIndex {
-  /** Nodes over which voters are balanced; see `canKeepVoter`. */
+  /** Nodes over which voters are balanced; see `canKeepVoter`. Excludes cordoned nodes. */
   readonly eligibleNodes: readonly number[];
   readonly #nodes = new Map<number, NodeRecord & NodeView>();
+  readonly #cordoned: ReadonlySet<number>;
   readonly #busyShards = new Set<number>();
   readonly #storedBytes = new Map<number, number>();
 
   constructor(view: ClusterView) {
-    const { nodes, shards, jobs } = view.metadata;
+    const { nodes, shards, jobs, cordonedNodes } = view.metadata;
+    this.#cordoned = new Set(cordonedNodes);
     for (const { id, members } of shards) {
       for (const { node } of members)
         this.#storedBytes.set(node, this.storedBytes(node) + shardStats(view, id).bytes);
     }
     for (const node of nodes)
       this.#nodes.set(node.id, { ...node, ...(view.nodes.get(node.id) ?? UNKNOWN_NODE) });
-    this.eligibleNodes = nodes.map(({ id }) => id).filter((id) => this.canKeepVoter(id));
+    this.eligibleNodes = nodes
+      .map(({ id }) => id)
+      .filter((id) => this.canKeepVoter(id) && !this.isCordoned(id));
     for (const job of jobs) {
       if (!isFinished(job)) for (const shard of job.shards) this.#busyShards.add(shard);
       // If an operator cancels a balancer job, skip its shard while the job remains in the history.
@@ -131,14 +135,23 @@ export class PlannerIndex {
     return this.#nodes.get(node)?.isSlow === true;
   }
 
+  isCordoned(node: number): boolean {
+    return this.#cordoned.has(node);
+  }
+
+  /** Whether the node is up, and would not hand a leadership over again. */
+  acceptsLeadership(node: number): boolean {
+    return this.isUp(node) && !this.isSlow(node) && !this.isCordoned(node);
+  }
+
   hasQuorum({ members }: ShardRecord): boolean {
     const voters = members.filter(({ role }) => role === 'voter');
     return 2 * voters.filter(({ node }) => this.isUp(node)).length > voters.length;
   }
 
-  /** Whether the node has been down for too long to wait for it. */
+  /** Whether the node has been down for too long to wait for it. A cordoned node is always expected back. */
   isDead(node: number): boolean {
-    return this.#nodes.get(node)?.state === 'lost';
+    return this.#nodes.get(node)?.state === 'lost' && !this.isCordoned(node);
   }
 
   /** False while a node is unreachable: the cluster is already degraded, and the node may soon return. */
@@ -163,13 +176,13 @@ export class PlannerIndex {
   /** Whether the node may vote and is neither draining nor lost. */
   canKeepVoter(node: number): boolean {
     const info = this.#nodes.get(node);
-    return info?.lifecycle === 'serving' && mayVote(info) && info.state !== 'lost';
+    return info?.lifecycle === 'serving' && mayVote(info) && !this.isDead(node);
   }
 
-  /** Whether the node is up, serving, and has more than twice `bytes` available. */
+  /** Whether the node is up, serving, not cordoned, and has more than twice `bytes` available. */
   hasCapacity(node: number, bytes: number): boolean {
     const info = this.#nodes.get(node);
-    if (info?.lifecycle !== 'serving' || info.state !== 'up') return false;
+    if (info?.lifecycle !== 'serving' || info.state !== 'up' || this.isCordoned(node)) return false;
     return info.availableBytes === null || info.availableBytes > 2 * bytes;
   }
 

@@ -17,6 +17,7 @@ export function explainLeaders(view: ClusterView): readonly NodeLeadership[] {
 function describe(view: ClusterView, loads: LeaderLoads, node: NodeLoad): string {
   const nodes = [...loads.nodes.values()];
   const { leaderZone } = view.policy;
+  if (loads.index.isCordoned(node.id)) return 'cordoned';
   if (!loads.index.isUp(node.id)) return 'not responding';
   if (!loads.index.canAcceptVoter(node.id, 0)) return 'draining, full or not voting';
   if (loads.index.isSlow(node.id)) return 'slow';

@@ -108,11 +108,11 @@ export class LeaderLoads {
     return this.gainsFromSharding && leader?.isSaturated === true && !this.isClientBound(leader);
   }
 
-  /** The preferred node, or the node that has taken over while the preferred one is down or slow. */
+  /** The preferred node, or the node that has taken over while the preferred one is down, slow or cordoned. */
   leaderOf(shard: ShardRecord): NodeLoad | undefined {
     const preferred = preferredLeaderNode(shard) ?? 0;
     const elected = shardStats(this.#view, shard.id).leader?.node ?? 0;
-    const isImpaired = !this.index.isUp(preferred) || this.index.isSlow(preferred);
+    const isImpaired = !this.index.acceptsLeadership(preferred);
     const hasFailedOver = isImpaired && !isPinned(shard) && hasVoterOn(shard, elected);
     const current = this.nodes.get(hasFailedOver ? elected : preferred);
     // A node that only the balancer cannot reach may still be leading.

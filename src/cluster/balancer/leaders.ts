@@ -104,6 +104,7 @@ function gatherLeader(loads: LeaderLoads, shard: ShardRecord, leader: NodeLoad):
   if (isPinned(shard)) return [];
   // `to` may be the current leader. If a failover elected it, the step makes it the preferred one.
   const to = gatherTarget(loads, shard, leader) ?? leader;
+  if (loads.index.isCordoned(to.id)) return [];
   return transfer(shard, to, movesTowardClients(loads, leader, to) ? 'follow' : 'gather');
 }
 

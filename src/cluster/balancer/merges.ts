@@ -127,7 +127,9 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
       index.isAvailable(merge.target) &&
       index.isAvailable(merge.source) &&
       // A merge blocks writes until every replica has caught up.
-      ![...merge.target.members, ...merge.source.members].some(({ node }) => index.isSlow(node)) &&
+      ![...merge.target.members, ...merge.source.members].some(
+        ({ node }) => index.isSlow(node) || index.isCordoned(node),
+      ) &&
       // An operator's choice of leader would disappear with the source.
       merge.source.preferredLeader?.by !== 'operator' &&
       !hasExhaustedAttempts(merge),

@@ -99,6 +99,7 @@ export function spreadReplicas(view: ClusterView): readonly BalanceStep[] {
   if (!index.mayRebalance) return [];
   const items = view.metadata.shards.flatMap((shard) =>
     shard.members
+      .filter(({ node }) => !index.isCordoned(node))
       // Include voters on non-voting nodes, because they must be moved off.
       .filter(
         ({ node, role }) => role === 'voter' && (index.canKeepVoter(node) || !index.mayVote(node)),

@@ -15,6 +15,7 @@ import {
   findShard,
   findShards,
   isBeingReplaced,
+  isCordoned,
   type JobArgsByKind,
   type JobKind,
   type JobPlan,
@@ -51,6 +52,7 @@ function checkTarget(metadata: ClusterMetadata, { node: id, role }: Placement): 
   if (node === undefined) return notFound(`node ${id}`);
   if (node.lifecycle === 'lost') return conflict(`node ${id} has lost its disk`);
   if (node.lifecycle === 'draining') return conflict(`node ${id} is being drained`);
+  if (isCordoned(metadata, id)) return conflict(`node ${id} is cordoned; uncordon it first`);
   if (role === 'learner' || mayVote(node)) return null;
   return conflict(`node ${id} cannot host a voting replica because it is labeled votes=no`);
 }
@@ -283,8 +285,7 @@ const drain: JobHandler<'drain'> = {
           pickTargetNode(metadata, shard, id) === null && !hasReadReplicaOn(metadata, shard, id),
       );
     if (stuck === undefined) return null;
-    const unreachable = otherUnreachableNodes(metadata, id);
-    const remedy = unreachable.length === 0 ? 'add a node' : `start node ${unreachable.join(', ')}`;
+    const remedy = drainRemedy(metadata, stuck, id) ?? 'add a node';
     return conflict(`no other node can take shard ${stuck.id} from node ${id}: ${remedy} first`);
   },
   shards: (metadata, { node }) => establishedShardsOn(metadata, node).map((shard) => shard.id),
@@ -301,9 +302,17 @@ const drain: JobHandler<'drain'> = {
     if (hasReadReplicaOn(metadata, shard, node))
       return placementStep(metadata, shard, placementWithout(shard, node));
     const reason = `no other node can take shard ${shard.id}`;
-    return { do: otherUnreachableNodes(metadata, node).length === 0 ? 'fail' : 'wait', reason };
+    return { do: drainRemedy(metadata, shard, node) === null ? 'fail' : 'wait', reason };
   },
 };
+
+/** How an existing node could become able to take the shard from `node`, or null if none could. */
+function drainRemedy(metadata: ClusterMetadata, shard: ShardRecord, node: number): string | null {
+  const cordoned = metadata.cordonedNodes?.find((id) => !includesNode(shard.members, id));
+  if (cordoned !== undefined) return `uncordon node ${cordoned}`;
+  const unreachable = otherUnreachableNodes(metadata, node);
+  return unreachable.length === 0 ? null : `start node ${unreachable.join(', ')}`;
+}
 
 /** Excludes the drained node, since starting it would not provide a target. */
 export const otherUnreachableNodes = (metadata: ClusterMetadata, node: number): readonly number[] =>
@@ -426,6 +435,11 @@ const rebalance: JobHandler<'rebalance'> = {
     if (shard === undefined) return notFound(`shard ${id}`);
     if (!desired.some(({ role }) => role === 'voter'))
       return conflict(`shard ${id} needs at least one voting replica`);
+    // The balancer may have planned this move before the cordon.
+    const kept = shard.members.find(
+      ({ node }) => isCordoned(metadata, node) && !includesNode(desired, node),
+    );
+    if (kept !== undefined) return conflict(`node ${kept.node} is cordoned`);
     const added = desired.filter(({ node }) => !includesNode(shard.members, node));
     return checkTargets(metadata, added);
   },

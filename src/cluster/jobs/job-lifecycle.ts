@@ -19,6 +19,7 @@ import {
   findNodeJob,
   findShard,
   findShards,
+  isCordoned,
   isFinished,
   isRejection,
   type JobPlan,
@@ -107,6 +108,12 @@ export function replaceDisk(
     return reject('NOT_READY', `node ${id} is no longer down with the same disk`);
   if (node.lifecycle === 'draining')
     return reject('NOT_READY', `node ${id} is drained; remove it, or undo the drain`);
+  // During maintenance, an empty data directory may only mean that the disk is not mounted.
+  if (isCordoned(metadata, id) && findNodeJob(metadata, 'replace', id) === undefined)
+    return reject(
+      'NOT_READY',
+      `node ${id} is cordoned; if its disk is lost, run: rkv node uncordon ${id}`,
+    );
   const plan = { kind: 'replace', args: { node: id } } as const;
   return startJob(metadata, `replace-${diskId}-${metadata.nextJob}`, plan);
 }

@@ -156,6 +156,8 @@ export interface ClusterMetadata {
   readonly unreachableNodes: readonly number[];
   /** Nodes whose latest drain, which may have been undone since, was requested by a resize. */
   readonly resizeDrains?: readonly number[];
+  /** Nodes under maintenance. They hand over their leaders, and neither gain nor lose replicas. */
+  readonly cordonedNodes?: readonly number[];
   /** Configured voters per shard. The effective number is lower if there are too few nodes. */
   readonly replicationFactor: number;
   /** Unfinished jobs and the last `MAX_FINISHED_JOBS` finished ones, sorted by ID. */
@@ -197,6 +199,9 @@ export const mayVote = ({ labels }: Pick<NodeRecord, 'labels'>): boolean => labe
 
 export const findNode = (metadata: ClusterMetadata, id: number): NodeRecord | undefined =>
   metadata.nodes.find((node) => node.id === id);
+
+export const isCordoned = ({ cordonedNodes }: ClusterMetadata, id: number): boolean =>
+  cordonedNodes?.includes(id) ?? false;
 
 export const findShard = (metadata: ClusterMetadata, id: number): ShardRecord | undefined =>
   metadata.shards.find((shard) => shard.id === id);

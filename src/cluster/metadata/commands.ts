@@ -33,7 +33,15 @@ import {
   type ShardReport,
   settingsVersion,
 } from './cluster-metadata.js';
-import { findByDisk, joinNode, registerNode, removeNode, reportUnreachable } from './nodes.js';
+import {
+  cordonNode,
+  findByDisk,
+  joinNode,
+  registerNode,
+  removeNode,
+  reportUnreachable,
+  uncordonNode,
+} from './nodes.js';
 import { reportShard, setPreferredLeader } from './shards.js';
 
 type SettingPairs = readonly (readonly [name: string, value: string | null])[];
@@ -51,6 +59,10 @@ export type MetaCommand =
   | { readonly op: 'replace-disk'; readonly node: number; readonly diskId: string | null }
   /** Cancels or reverses a drain, so that the node receives replicas again. */
   | { readonly op: 'undrain-node'; readonly node: number }
+  /** Needs `CORDON_CLUSTER_VERSION`. Rejected if another node was cordoned since `ifCordoned` was read. */
+  | { readonly op: 'cordon-node'; readonly node: number; readonly ifCordoned: readonly number[] }
+  /** Needs `CORDON_CLUSTER_VERSION`. */
+  | { readonly op: 'uncordon-node'; readonly node: number }
   /** The nodes that the metadata leader cannot reach, ascending. */
   | { readonly op: 'report-unreachable'; readonly nodes: readonly number[] }
   /** Removes a node permanently. Rejected while it hosts replicas. */
@@ -143,6 +155,10 @@ function execute(
       return replaceDisk(metadata, command.node, command.diskId);
     case 'undrain-node':
       return undrainNode(metadata, command.node);
+    case 'cordon-node':
+      return cordonNode(metadata, command.node, command.ifCordoned);
+    case 'uncordon-node':
+      return uncordonNode(metadata, command.node);
     case 'report-unreachable':
       return reportUnreachable(metadata, command.nodes);
     case 'remove-node':

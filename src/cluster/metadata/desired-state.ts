@@ -50,13 +50,17 @@ export const desiredState = (raftStore: RaftStore, metadata: ClusterMetadata): D
   },
 });
 
-function desiredMetaGroupPlacement(raftStore: RaftStore, { nodes }: ClusterMetadata) {
+function desiredMetaGroupPlacement(
+  raftStore: RaftStore,
+  { nodes, cordonedNodes }: ClusterMetadata,
+) {
   const members = raftStore.replicas.get(META_GROUP)?.descriptor.members ?? [];
-  return metaGroupPlacement(nodes, {
+  const health: NodeHealth = {
     isVoter: (id) => members.some(({ node, role }) => node === id && role === 'voter'),
     isAlive: (node) => raftStore.heartbeats.isAlive(nodeId(node)),
     isDead: (node) => raftStore.heartbeats.isDead(nodeId(node)),
-  });
+  };
+  return metaGroupPlacement(nodes, health, cordonedNodes);
 }
 
 /** Whether a quorum of the metadata group may depend on the node, as far as the local replica knows. */
@@ -112,6 +116,7 @@ export interface NodeHealth {
 export function metaGroupPlacement(
   allNodes: readonly NodeRecord[],
   health: NodeHealth,
+  cordoned: readonly number[] = [],
 ): Placement[] {
   const nodes = allNodes.filter(({ lifecycle }) => lifecycle !== 'lost');
   const staying = allNodes.filter(({ lifecycle }) => lifecycle !== 'draining');
@@ -125,28 +130,37 @@ export function metaGroupPlacement(
     preferredCount,
     effectiveReplicationFactor(possibleVoters, MIN_FAULT_TOLERANT_VOTERS),
   );
-  const voters = new Set(chooseVoters(nodes, health, count).map(({ id }) => id));
+  const voters = new Set(chooseVoters(nodes, health, cordoned, count).map(({ id }) => id));
   return nodes.map(({ id }) => ({ node: id, role: voters.has(id) ? 'voter' : 'learner' }));
 }
 
 function chooseVoters(
   nodes: readonly NodeRecord[],
   health: NodeHealth,
+  cordoned: readonly number[],
   count: number,
 ): readonly NodeRecord[] {
   const { isVoter, isAlive, isDead } = health;
   const serving = nodes.filter((node) => node.lifecycle === 'serving' && mayVote(node));
-  const eligible = serving.filter(({ id }) => (isVoter(id) ? !isDead(id) : isAlive(id)));
+  const eligible = serving.filter(({ id }) =>
+    isVoter(id) ? !isDead(id) || cordoned.includes(id) : isAlive(id),
+  );
   const currentVoters = nodes.filter(({ id }) => isVoter(id));
   // With too few candidates, keeping the current voters is safer.
   if (eligible.length < count) return currentVoters;
   // When shrinking, prefer live nodes. Otherwise the smaller group might have no quorum.
   const isShrinking = eligible.filter(({ id }) => isVoter(id)).length > count;
+  // A cordoned node keeps its vote unless the group shrinks, and is the last to gain one.
+  const cordonRank = (id: number): number => {
+    if (!cordoned.includes(id)) return 0;
+    return isVoter(id) && !isShrinking ? -1 : 1;
+  };
   const chosen: NodeRecord[] = [];
   while (chosen.length < count) {
     const remaining = eligible.filter((node) => !chosen.includes(node));
     const best = minBy(remaining, ({ id, labels }) => [
       isShrinking && !isAlive(id) ? 1 : 0,
+      cordonRank(id),
       chosen.filter((voter) => (voter.labels.zone ?? '') === (labels.zone ?? '')).length,
       chosen.filter((voter) => sharesHost(voter.labels, labels)).length,
       isVoter(id) ? 0 : 1,

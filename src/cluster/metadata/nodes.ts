@@ -4,6 +4,7 @@ import {
   conflict,
   findNode,
   isBeingReplaced,
+  isCordoned,
   type MetaResult,
   type NodeInfo,
   type NodeRecord,
@@ -159,6 +160,29 @@ export function reportUnreachable(metadata: ClusterMetadata, nodes: readonly num
   return { ...metadata, unreachableNodes };
 }
 
+/**
+ * @param ifCordoned - The cordons that the caller's quorum check assumed. Two concurrent requests
+ *   could otherwise each count on the other's node.
+ */
+export function cordonNode(
+  metadata: ClusterMetadata,
+  id: number,
+  ifCordoned: readonly number[],
+): MetaResult {
+  if (findNode(metadata, id) === undefined) return notFound(`node ${id}`);
+  if (isCordoned(metadata, id)) return metadata;
+  const { cordonedNodes = [] } = metadata;
+  const other = cordonedNodes.find((node) => !ifCordoned.includes(node));
+  if (other !== undefined) return reject('CONDITION_FALSE', `node ${other} has just been cordoned`);
+  return { ...metadata, cordonedNodes: [...cordonedNodes, id] };
+}
+
+export function uncordonNode(metadata: ClusterMetadata, id: number): ClusterMetadata {
+  const { cordonedNodes } = metadata;
+  if (!cordonedNodes?.includes(id)) return metadata;
+  return { ...metadata, cordonedNodes: cordonedNodes.filter((node) => node !== id) };
+}
+
 /** The node must be drained first. */
 export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
   if (metadata.removedNodes.includes(id)) return metadata;
@@ -169,7 +193,7 @@ export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
   if (hosted.length > 0)
     return conflict(`node ${id} holds replicas of shards ${hosted.join(', ')}; drain it first`);
   return {
-    ...metadata,
+    ...uncordonNode(metadata, id),
     nodes: metadata.nodes.filter((node) => node.id !== id),
     removedNodes: [...metadata.removedNodes, id].sort((a, b) => a - b),
   };

@@ -13,6 +13,7 @@ import {
   findNode,
   findShard,
   isBeingReplaced,
+  isCordoned,
   type LeaderPreference,
   type MetaResult,
   mayVote,
@@ -142,9 +143,9 @@ export const currentReplicationFactor = (metadata: ClusterMetadata): number =>
 /**
  * Picks the node to take over the replica on `from`, or null if there is none.
  *
- * Candidates are serving, reachable and not yet members: voting nodes for a voter, non-voting nodes
- * for a read replica. They are ranked by not being nearly full, an unused zone and host, fewest
- * replicas, and lowest ID.
+ * Candidates are serving, reachable, not cordoned and not yet members: voting nodes for a voter,
+ * non-voting nodes for a read replica. They are ranked by not being nearly full, an unused zone and
+ * host, fewest replicas, and lowest ID.
  */
 export function pickTargetNode(
   metadata: ClusterMetadata,
@@ -165,7 +166,7 @@ export function pickTargetNode(
       : Number(remaining.some((member) => sharesZone(labels, labelsOf(member))));
   const candidates = metadata.nodes
     .filter((node) => node.lifecycle === 'serving' && mayVote(node) !== needsReadReplica)
-    .filter(({ id }) => !metadata.unreachableNodes.includes(id))
+    .filter(({ id }) => !metadata.unreachableNodes.includes(id) && !isCordoned(metadata, id))
     .filter(({ id }) => id !== from && !includesNode(remaining, id));
   const best = minBy(candidates, ({ id, nearlyFull, labels }) => [
     nearlyFull ? 1 : 0,
@@ -249,6 +250,8 @@ export function setPreferredLeader(
     return conflict(
       `node ${preference.node} has no voting replica of shard ${id}; move one there first`,
     );
+  if (preference?.by === 'operator' && isCordoned(metadata, preference.node))
+    return conflict(`node ${preference.node} is cordoned; uncordon it first`);
   const { preferredLeader } = shard;
   if (preferredLeader?.node === preference?.node && preferredLeader?.by === preference?.by)
     return metadata;

@@ -27,6 +27,7 @@ import { findMerge } from '../jobs/merges.js';
 import {
   type ClusterMetadata,
   drainedBy,
+  isCordoned,
   type NodeRecord,
   type ShardMember,
   type ShardRecord,
@@ -364,13 +365,20 @@ export function clusterStatus(
   const meta = groupStatus(META_GROUP, [0, 0], metaMembers(reports), 'serving', reports);
   const shards = metadata.shards.map((shard) => {
     const slots = slotRange(shard.range);
-    return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
+    const activity = shardActivity(metadata, shard);
+    const status = groupStatus(shard.id, slots, shard.members, activity, reports);
+    const preference = shard.preferredLeader;
+    return preference?.by === 'operator' ? { ...status, pinnedTo: preference.node } : status;
   });
   const nodes = metadata.nodes.map((node) => {
     const status = nodeStatus(node, reports.get(node.id as NodeId), [meta, ...shards]);
     const origin = drainedBy(metadata, node.id);
     const isKnown = origin !== null && metadata.clusterVersion >= DRAINED_BY_CLUSTER_VERSION;
-    return isKnown ? { ...status, drainedBy: origin } : status;
+    return {
+      ...status,
+      ...(isKnown && { drainedBy: origin }),
+      ...(isCordoned(metadata, node.id) && { cordoned: true }),
+    };
   });
   const { restore } = metadata;
   const isRestoring = restore !== undefined && isUnfinished(restore);

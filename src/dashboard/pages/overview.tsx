@@ -97,6 +97,7 @@ function NodeRow({ node, shards, resources }: NodeRowProps) {
       </th>
       <td>
         <Badge state={node.nearlyFull ? 'disk-full' : node.state} />
+        {node.cordoned && <span class="tag">cordoned</span>}
       </td>
       {resources && node.uptimeMs !== null ? (
         <ResourceCells {...resources} />

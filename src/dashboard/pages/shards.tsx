@@ -89,8 +89,8 @@ const TransferDialog = ({ shard }: { shard: ShardStatus }) => (
     onConfirm={(fields) => post(`shards/${shard.id}/transfer`, { to: Number(fields.get('to')) })}
   >
     <p class="muted">
-      Node {shard.leader} is the leader. Writes pause briefly during the transfer, and the new node
-      becomes the shard's preferred leader.
+      Node {shard.leader} is the leader. Writes pause briefly during the transfer, and the leader
+      stays pinned to the new node until you unpin it.
     </p>
     <label>
       New leader
@@ -123,6 +123,18 @@ function FigureCells(shard: ShardStatus) {
   );
 }
 
+const UnpinDialog = ({ shard }: { shard: ShardStatus }) => (
+  <ConfirmDialog
+    title={`Unpin the leader of shard ${shard.id}?`}
+    action="Unpin leader"
+    onConfirm={() => post(`shards/${shard.id}/unpin`, {})}
+  >
+    <p class="muted">
+      The balancer may then move the leader, for example into the leader zone or toward the clients.
+    </p>
+  </ConfirmDialog>
+);
+
 export function ShardsPage({ status }: Cluster) {
   const [, selected] = useRoute();
   const [dialog, openDialog] = useDialog();
@@ -145,7 +157,12 @@ export function ShardsPage({ status }: Cluster) {
                 <Badge state={shard.state} />
               </td>
               <td class="muted">{shard.slots.join('–')}</td>
-              <td>{shard.leader === null ? '–' : `Node ${shard.leader}`}</td>
+              <td>
+                {shard.leader === null ? '–' : `Node ${shard.leader}`}
+                {shard.pinnedTo !== undefined && (
+                  <span class="tag">pinned to {shard.pinnedTo}</span>
+                )}
+              </td>
               <FigureCells {...shard} />
               <td class="actions">
                 <Button
@@ -160,6 +177,9 @@ export function ShardsPage({ status }: Cluster) {
                 >
                   Transfer
                 </Button>
+                {shard.pinnedTo !== undefined && (
+                  <Button onClick={() => openDialog(<UnpinDialog shard={shard} />)}>Unpin</Button>
+                )}
               </td>
             </tr>
           ))}

@@ -86,10 +86,12 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
     '/:id/merge',
     '/:id/move',
     '/:id/transfer',
+    '/:id/unpin',
   ]),
   ...rules('admin', 'POST /v1/', ['nodes/:id/drain', 'jobs/:id/cancel', 'commands/:id/cancel']),
   ...rules('admin', '', ['POST /v1/nodes/resize', 'GET /v1/settings', 'POST /v1/settings']),
   ...rules('admin', 'DELETE /v1/', ['nodes/:id', 'nodes/:id/drain']),
+  ...rules('admin', '', ['POST /v1/nodes/:id/cordon', 'DELETE /v1/nodes/:id/cordon']),
 ]);
 
 /** The data commands that appear in the audit log, like those in the category `@admin`. */

@@ -46,12 +46,15 @@ function unaryHandlers(
     status: async (_, timeoutMs, caller) => visibleStatus(caller, await admin.status(timeoutMs)),
     transferLeader: ({ shard, toNode }, timeoutMs) =>
       admin.transferLeader(shard, toNode, timeoutMs),
+    unpinLeader: ({ shard }, timeoutMs) => admin.unpinLeader(shard, timeoutMs),
     probe: async (_, timeoutMs) => (await admin.probe(timeoutMs)).shards,
     options: async () => admin.options(),
     listSettings: (_, timeoutMs) => settings.list(timeoutMs),
     changeSettings: (change, timeoutMs, { user }) => settings.change(user, change, timeoutMs),
     balance: ({ verb }, timeoutMs) => admin.balance(parseBalanceAction(verb), timeoutMs),
     undrainNode: ({ node }, timeoutMs) => admin.undrainNode(node, timeoutMs),
+    cordonNode: ({ node }, timeoutMs) => admin.cordonNode(node, timeoutMs),
+    uncordonNode: ({ node }, timeoutMs) => admin.uncordonNode(node, timeoutMs),
     removeNode: ({ node }, timeoutMs) => admin.removeNode(node, timeoutMs),
     async localRead({ database, key }, _timeoutMs, caller) {
       // The hidden databases hold the stored replies of all users.

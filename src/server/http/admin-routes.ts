@@ -39,6 +39,7 @@ const Node = Type.Object({
   ...fields(nullable(Type.Integer()), 'pid', 'uptimeMs'),
   state: Type.String(),
   drainedBy: Type.Optional(Type.String()),
+  cordoned: Type.Optional(Type.Boolean()),
   version: nullable(Type.String()),
   addresses: Type.Object(
     fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster', 'sentinel'),
@@ -63,6 +64,7 @@ const Shard = Type.Object({
   slots: Type.Array(Type.Integer()),
   state: Type.String(),
   leader: nullable(Type.Integer()),
+  pinnedTo: Type.Optional(Type.Integer()),
   members: Type.Array(Member),
 });
 const Finding = Type.Object({
@@ -271,6 +273,18 @@ export function addAdminRoutes(app: App, { admin, clock, limits }: HttpServerOpt
     },
   });
 
+  const ShardId = Type.Object({ shard: Type.Integer() });
+  app.post('/v1/shards/:id/unpin', {
+    schema: {
+      ...operation('unpinLeader', 'Let the balancer choose the leader of a shard again', ShardId),
+      params: IdParams,
+    },
+    async handler({ params, query }) {
+      await admin.unpinLeader(params.id, timeout(query));
+      return { shard: params.id };
+    },
+  });
+
   app.get('/v1/nodes', {
     schema: operation('listNodes', 'List the nodes', Type.Pick(Status, ['nodes'])),
     handler: async ({ query }) => ({ nodes: (await status(query)).nodes }),
@@ -292,6 +306,28 @@ export function addAdminRoutes(app: App, { admin, clock, limits }: HttpServerOpt
     },
     async handler({ params, query }) {
       await admin.undrainNode(params.id, timeout(query));
+      return { node: params.id };
+    },
+  });
+
+  app.post('/v1/nodes/:id/cordon', {
+    schema: {
+      ...operation('cordonNode', 'Prepare a node for maintenance', NodeId),
+      params: IdParams,
+    },
+    async handler({ params, query }) {
+      await admin.cordonNode(params.id, timeout(query));
+      return { node: params.id };
+    },
+  });
+
+  app.delete('/v1/nodes/:id/cordon', {
+    schema: {
+      ...operation('uncordonNode', 'End the maintenance of a node', NodeId),
+      params: IdParams,
+    },
+    async handler({ params, query }) {
+      await admin.uncordonNode(params.id, timeout(query));
       return { node: params.id };
     },
   });

@@ -150,6 +150,7 @@ function recoverMetadata(plan: RecoveryPlan, replays: readonly Replay[]): Cluste
       (a, b) => a - b,
     ),
     unreachableNodes: [],
+    ...(metadata.cordonedNodes && { cordonedNodes: [] }),
     shards: plan.shards
       .toSorted((a, b) => a.id - b.id)
       .map((shard) => ({

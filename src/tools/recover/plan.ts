@@ -239,7 +239,7 @@ function repairRestore(metadata: ClusterMetadata, locks: readonly LockTable[]): 
 }
 
 function* findWarnings(
-  { users, restore, settings, nodes }: ClusterMetadata,
+  { users, restore, settings, cordonedNodes = [], nodes }: ClusterMetadata,
   isMetadataComplete: boolean,
   locks: readonly LockTable[],
 ): Generator<string> {
@@ -253,6 +253,7 @@ function* findWarnings(
     yield 'Recent changes to cluster settings may be undone. Check them with `rkv config get`.';
   if (nodes.some(({ lifecycle }) => lifecycle === 'draining'))
     yield 'Surviving nodes that were drained return to service. Drain them again before you stop them.';
+  if (cordonedNodes.length > 0) yield 'Surviving nodes that were cordoned are uncordoned.';
   if (restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore))
     yield restore.phase === 'finishing'
       ? 'A cutover is unfinished. Run `rkv import --from URL --cutover` again, then --verify.'

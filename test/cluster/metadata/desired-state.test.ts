@@ -51,6 +51,17 @@ describe('the voters of the metadata group', () => {
     expect(chosenVoters(nodes(9), health([2, 3, 4]))).toEqual([1, 2, 3, 4, 5]);
   });
 
+  it('gain a cordoned node last, and lose it first when they shrink', () => {
+    const voters = (count: number, current: number[], cordoned: number) =>
+      metaGroupPlacement(nodes(count), health(current), [cordoned]).flatMap(({ node, role }) =>
+        role === 'voter' ? node : [],
+      );
+    expect(voters(4, [1], 2)).toEqual([1, 3, 4]);
+    expect(voters(3, [1], 2)).toEqual([1, 2, 3]);
+    expect(voters(4, [1, 2, 3], 2)).toEqual([1, 2, 3]);
+    expect(voters(4, [1, 2, 3, 4], 2)).toEqual([1, 3, 4]);
+  });
+
   it('exclude nodes labeled votes=no', () => {
     const all = nodes(4).map((record) =>
       record.id === 2 ? { ...record, labels: { votes: 'no' } } : record,

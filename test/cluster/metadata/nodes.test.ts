@@ -102,6 +102,16 @@ describe('a node with an ordinal', () => {
     expect(applyMetaCommand(drained, replace).reply).toMatchObject(refused);
   });
 
+  it('is replaced only on request while it is cordoned', () => {
+    const cordoned = applyAll(joined(), down, { op: 'cordon-node', node: 4, ifCordoned: [] });
+    expect(applyMetaCommand(cordoned, replace).reply).toMatchObject(refused);
+    expect(applyAll(cordoned, { op: 'uncordon-node', node: 4 }, replace).jobs).toHaveLength(1);
+    const plan = { kind: 'replace', args: { node: 4 } } as const;
+    const lost = applyAll(cordoned, { op: 'start-job', request: 'replace', plan });
+    const rejoined = applyAll(lost, { ...withDisk('new'), id: 4 });
+    expect(rejoined).toMatchObject({ jobs: [{ state: 'done' }], cordonedNodes: [4] });
+  });
+
   it('is replaced once if the command is repeated or delayed', () => {
     const lost = applyAll(joined(), down, replace, replace);
     expect(lost.jobs).toHaveLength(1);

@@ -59,6 +59,28 @@ function apisOf(node: number): Record<string, Api> {
   };
 }
 
+it('maintains a node by the runbook, and unpins its leader', async () => {
+  const cli = (line: string) =>
+    sandbox.json([...line.split(/ +/), `--endpoints=${address(1, 'grpc')}`]);
+  const shard = async () => (await http(1, 'GET /v1/shards')).json.shards[0];
+  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
+  const [cordon, health, uncordon] = runbook
+    .split('### Planned maintenance')[1]!
+    .match(/(?<=^rkv )[\w -]+\w/gm)!;
+  await cli('shard transfer 1 --to 2');
+  expect(await cli(`${cordon} --timeout 30s`)).toEqual({ node: 2, cordoned: true });
+  expect(await shard()).toMatchObject({ leader: 1, pinnedTo: 2 });
+  expect((await http(1, 'POST /v1/nodes/2/cordon?timeout=30s')).json).toEqual({ node: 2 });
+  await cli('shard unpin 1');
+  await waitFor('the pin is gone', async () => (await shard()).pinnedTo === undefined);
+  await sandbox.json(['cluster', 'restart', '2', '--name', cluster.name]);
+  await cli(health!);
+  await cli(uncordon!);
+  expect((await http(1, 'POST /v1/shards/1/transfer?timeout=30s', { to: 1 })).status).toBe(200);
+  expect((await http(1, 'POST /v1/shards/1/unpin')).json).toEqual({ shard: 1 });
+  expect((await http(1, 'DELETE /v1/nodes/2/cordon')).json).toEqual({ node: 2 });
+});
+
 it('moves replicas, then drains and removes a node', async () => {
   const finish = async ({ id }: { id: number }) =>
     expect((await http(1, `GET /v1/jobs/${id}?wait=60s`)).json.job.state).toBe('done');
@@ -150,7 +172,7 @@ it('tells an unknown outcome from a refusal when quorum is lost', async () => {
   const grpc = grpcClient(address(1, 'grpc'));
   expect((await http(1, 'POST /v1/shards/1/transfer?timeout=30s', { to: 2 })).status).toBe(200);
   // A frozen leader keeps its connections, so node 1 forwards writes and gets no reply.
-  process.kill(cluster.nodes[1]!.pid!, 'SIGSTOP');
+  process.kill((await http(2, 'GET /v1/nodes')).json.nodes[1].pid, 'SIGSTOP');
   const put = () =>
     Promise.all([
       http(1, 'PUT /v1/kv/b?timeout=500ms'),

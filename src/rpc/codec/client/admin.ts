@@ -98,6 +98,7 @@ type Named = { readonly name: string };
 export const ADMIN_METHODS = {
   status: adminMethod<Timed, ClusterStatus>('Status'),
   transferLeader: adminMethod<Timed<'shard' | 'toNode'>>('TransferLeader'),
+  unpinLeader: adminMethod<Timed<'shard'>>('UnpinLeader'),
   probe: adminMethod<Timed, readonly number[]>('Probe'),
   options: adminMethod<object, Readonly<Record<string, string | number | boolean | null>>>(
     'Options',
@@ -125,6 +126,8 @@ export const ADMIN_METHODS = {
   getRestore: adminMethod<object, { restore: RestoreSummary | null }>('GetRestore'),
   balance: adminMethod<Timed & { verb: string }, BalanceStatus>('Balance'),
   undrainNode: adminMethod<Timed<'node'>>('UndrainNode'),
+  cordonNode: adminMethod<Timed<'node'>>('CordonNode'),
+  uncordonNode: adminMethod<Timed<'node'>>('UncordonNode'),
   removeNode: adminMethod<Timed<'node'>>('RemoveNode'),
   listUsers: adminMethod<object, readonly User[]>('ListUsers'),
   addUser: adminMethod<Named & UserChange, User>('AddUser'),

@@ -72,6 +72,7 @@ const shard: Complete<ClusterStatus['meta']> = {
       applyFailure: { shard: 1, index: 5, reason: 'a bug' },
     },
   ],
+  pinnedTo: 2,
   hottest: [
     { key: 'k', database: 1, requestsPerSecond: 30 },
     { keyBase64: '/w==', database: 2, requestsPerSecond: 20 },
@@ -93,6 +94,7 @@ const status: Complete<ClusterStatus> = {
       id: 1,
       state: 'up',
       drainedBy: 'resize',
+      cordoned: true,
       addresses: {
         grpc: 'h:1',
         redis: 'h:2',
@@ -261,6 +263,9 @@ const SAMPLES: {
     },
   ],
   undrainNode: [{ node: 1, ...timed }, undefined],
+  unpinLeader: [{ shard: 1, ...timed }, undefined],
+  cordonNode: [{ node: 1, ...timed }, undefined],
+  uncordonNode: [{ node: 1, ...timed }, undefined],
   removeNode: [{ node: 1, ...timed }, undefined],
   listUsers: [{}, [user]],
   addUser: [change, user],

@@ -1,0 +1,187 @@
+/** Cordons and uncordons a node, for the admin API. See docs/internals/sharding.md. */
+
+import { RkvError } from '../api/errors.js';
+import { type ClusterStatus, groupName, type ShardStatus } from '../api/status.js';
+import type { ClusterContext } from '../cluster/context.js';
+import { findMerge } from '../cluster/jobs/merges.js';
+import {
+  type ClusterMetadata,
+  findNode,
+  isCordoned,
+} from '../cluster/metadata/cluster-metadata.js';
+import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
+import { accepted } from '../cluster/metadata/meta-client.js';
+import { includesNode, shardsOnOrMovingTo } from '../cluster/metadata/shards.js';
+import { collectReports } from '../cluster/status/collect-reports.js';
+import { clusterStatus } from '../cluster/status/reports.js';
+import { sleep } from '../common/clock.js';
+import { nodeId } from '../shard/ids.js';
+
+/** Older replicas of the metadata group cannot apply the commands. */
+const CORDON_CLUSTER_VERSION = 11;
+const POLL_MS = 200;
+
+/** The cluster at one moment, with the node that is being cordoned. */
+interface Observation {
+  readonly node: number;
+  readonly isAlive: boolean;
+  readonly metadata: ClusterMetadata;
+  readonly status: ClusterStatus;
+}
+
+/** Why the node is not safe to stop. */
+interface Blocker {
+  readonly reason: string;
+  readonly hint: string;
+}
+
+/**
+ * Cordons the node, and waits until it is safe to stop. Idempotent.
+ *
+ * @throws {RkvError} `CONFLICT` if a group depends on the node, which changes nothing.
+ *   `OUTCOME_UNKNOWN` if the handover is unfinished after `timeoutMs`, which leaves the cordon set.
+ */
+export async function cordonNode(
+  cluster: ClusterContext,
+  node: number,
+  timeoutMs: number,
+): Promise<void> {
+  const { clock } = cluster;
+  const deadline = clock.monotonic() + timeoutMs;
+  await checkAndCordon(cluster, node, deadline);
+  let blocker: Blocker = { reason: 'the metadata group has no leader', hint: 'rkv status' };
+  do {
+    // The metadata group changes its leader too, so a failed read is repeated.
+    const observed = await observe(cluster, node, deadline).catch(() => null);
+    if (observed !== null) {
+      if (!isCordoned(observed.metadata, node))
+        throw new RkvError('CONFLICT', `another request has uncordoned node ${node}`);
+      const found = findDependentGroup(observed) ?? findPendingHandover(observed);
+      if (found === null) return;
+      blocker = found;
+    }
+    await sleep(clock, POLL_MS);
+  } while (clock.monotonic() + POLL_MS < deadline);
+  const message = `node ${node} is cordoned, but ${blocker.reason}`;
+  throw new RkvError('OUTCOME_UNKNOWN', message, { hint: blocker.hint });
+}
+
+/** Does not wait for leaders to return, since only pins and the balancer decide whether they do. */
+export async function uncordonNode(
+  cluster: ClusterContext,
+  node: number,
+  timeoutMs: number,
+): Promise<void> {
+  const { clock, metaClient } = cluster;
+  const deadline = clock.monotonic() + timeoutMs;
+  // An existing cordon implies `CORDON_CLUSTER_VERSION`.
+  if (!isCordoned(await readMetadataWithNode(cluster, node, deadline), node)) return;
+  accepted(await metaClient.propose({ op: 'uncordon-node', node }, deadline - clock.monotonic()));
+}
+
+async function checkAndCordon(cluster: ClusterContext, node: number, deadline: number) {
+  const { clock, meta, metaClient, options } = cluster;
+  // Healthy followers are briefly not replicating after a change of leader.
+  const refuseAt = Math.min(clock.monotonic() + options.electionMs, deadline - 2 * POLL_MS);
+  for (;;) {
+    const observed = await observe(cluster, node, deadline);
+    const { clusterVersion, cordonedNodes: ifCordoned = [] } = observed.metadata;
+    if (Math.max(clusterVersion, meta.clusterVersion) < CORDON_CLUSTER_VERSION) {
+      const message = `cordons need cluster version ${CORDON_CLUSTER_VERSION}, but the cluster is at ${clusterVersion}`;
+      const hint = 'upgrade all nodes, and turn off holdClusterVersion';
+      throw new RkvError('CONFLICT', message, { hint });
+    }
+    const blocker = findDependentGroup(observed);
+    if (blocker === null) {
+      const command = { op: 'cordon-node', node, ifCordoned } as const;
+      const reply = await metaClient.propose(command, deadline - clock.monotonic());
+      if (reply.ok) return;
+      if (reply.code !== 'CONDITION_FALSE') throw new RkvError(reply.code, reply.message);
+    } else if (clock.monotonic() >= refuseAt) {
+      const message = `node ${node} is not safe to stop: ${blocker.reason}`;
+      throw new RkvError('CONFLICT', message, { hint: blocker.hint });
+    }
+    await sleep(clock, POLL_MS);
+  }
+}
+
+async function readMetadataWithNode(cluster: ClusterContext, node: number, deadline: number) {
+  const metadata = await readLatestMetadata(cluster, deadline - cluster.clock.monotonic());
+  if (findNode(metadata, node) === undefined)
+    throw new RkvError('NOT_FOUND', `there is no node ${node}`);
+  return metadata;
+}
+
+async function observe(
+  cluster: ClusterContext,
+  node: number,
+  deadline: number,
+): Promise<Observation> {
+  const { clock, clusterId, options, raftStore } = cluster;
+  const metadata = await readMetadataWithNode(cluster, node, deadline);
+  const remainingMs = Math.max(POLL_MS, deadline - clock.monotonic());
+  const reports = await collectReports(cluster, Math.min(options.electionMs, remainingMs));
+  const isAlive = raftStore.heartbeats.isAlive(nodeId(node));
+  return { node, isAlive, metadata, status: clusterStatus(clusterId, metadata, reports) };
+}
+
+const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role === 'voter');
+
+const groupsWithVoter = ({ node, status }: Observation): ShardStatus[] =>
+  [...status.shards, status.meta].filter((group) => includesNode(votersOf(group), node));
+
+/** Finds a group that could not accept writes if this node and all cordoned ones stopped. */
+function findDependentGroup(observed: Observation): Blocker | null {
+  const { node, isAlive, metadata, status } = observed;
+  // Cordoning a node that is already down takes nothing away.
+  if (!isAlive) return null;
+  const fullNodes = status.nodes.flatMap(({ id, nearlyFull }) => (nearlyFull ? id : []));
+  for (const group of groupsWithVoter(observed)) {
+    const name = groupName(group.id);
+    const voters = votersOf(group);
+    const others = voters.filter((voter) => voter.node !== node);
+    const uncordoned = others.filter((voter) => !isCordoned(metadata, voter.node));
+    const healthy = uncordoned.filter(
+      ({ state, quarantined }) => state === 'replicate' && !quarantined,
+    );
+    if (2 * healthy.length <= voters.length) {
+      const reason = `${name} would lose its quorum`;
+      const missing = others.find((voter) => !healthy.includes(voter))?.node;
+      if (missing === undefined)
+        return { reason, hint: `add nodes, or move its replicas with: rkv node drain ${node}` };
+      if (isCordoned(metadata, missing))
+        return {
+          reason: `${reason} while node ${missing} is cordoned`,
+          hint: `rkv node uncordon ${missing}`,
+        };
+      return {
+        reason: `${reason} while node ${missing} is down or catching up`,
+        hint: 'rkv status',
+      };
+    }
+    if (healthy.every((voter) => fullNodes.includes(voter.node)))
+      return { reason: `the other voters of ${name} are low on disk space`, hint: 'rkv status' };
+  }
+  return null;
+}
+
+function findPendingHandover(observed: Observation): Blocker | null {
+  const { node, metadata, status } = observed;
+  const hint = `to keep waiting, repeat: rkv node cordon ${node}`;
+  // A node that is cut off reports no leaderships, so another node must claim each of them.
+  const led = groupsWithVoter(observed).find(({ leader }) => leader === null || leader === node);
+  if (led !== undefined) return { reason: `no other node leads ${groupName(led.id)} yet`, hint };
+
+  const hasOtherMaster = status.nodes.some(
+    ({ id, state, addresses }) => state === 'up' && addresses.redis && !isCordoned(metadata, id),
+  );
+  if (metadata.sentinelMaster?.node === node && hasOtherMaster)
+    return { reason: 'it is still the Sentinel master', hint };
+
+  // A move changes the quorum that was checked, and a merge blocks writes until every replica responds.
+  const changing = shardsOnOrMovingTo(metadata, node).find(
+    ({ id, desired }) => desired !== null || findMerge(metadata, id) !== undefined,
+  );
+  if (changing === undefined) return null;
+  return { reason: `a job is still moving or merging shard ${changing.id}`, hint };
+}
