@@ -205,6 +205,8 @@ export const FINDING_SEVERITY = {
   'upgrade-unfinished': 'warning',
   'version-held': 'warning',
   'balancer-paused': 'warning',
+  'node-cordoned': 'warning',
+  'pinned-outside-zone': 'warning',
   'clock-skew': 'warning',
   'certificate-expiring': 'warning',
   'tls-reload-failed': 'warning',

@@ -25,8 +25,8 @@ import type { Admin } from '../server/admin.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import { type NodeId, nodeId, shardId } from '../shard/ids.js';
 import { keyBucket } from '../shard/slot.js';
-import { usesLeases } from './limits.js';
 import { cordonNode, uncordonNode } from './cordon.js';
+import { usesLeases } from './limits.js';
 import { removeNode } from './remove-node.js';
 
 const TRANSFER_POLL_MS = 20;

@@ -250,6 +250,7 @@ function leaderRemedy(nodes: readonly MeasuredNode[], observed: Observations): s
   const { leaderZone, splitLoad } = observed.options;
   const mayLead = (node: NodeStatus): boolean =>
     node.state === 'up' &&
+    !node.cordoned &&
     mayVote(node) &&
     (leaderZone === null || node.labels.zone === leaderZone);
   const where = leaderZone === null ? '' : ` in the leader zone, ${leaderZone},`;
@@ -356,6 +357,8 @@ function whyNoReplicas(
       reason: 'because of a drain',
       remedy: 'Run `rkv node remove ID`, or `rkv node drain ID --undo`.',
     };
+  if (node.cordoned)
+    return { reason: 'and a cordon keeps new ones away', remedy: 'Run `rkv node uncordon ID`.' };
   if (node.nearlyFull)
     return { reason: 'for lack of disk space', remedy: 'Free some space, or grow the volume.' };
   const seePlan =

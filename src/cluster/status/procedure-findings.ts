@@ -1,7 +1,7 @@
-/** Findings about procedures that an operator has begun and must finish: restores, imports, upgrades and pauses. */
+/** Findings about procedures that an operator has begun and must finish: restores, imports, upgrades, maintenance and pauses. */
 
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
-import type { Finding } from '../../api/status.js';
+import type { Finding, NodeStatus } from '../../api/status.js';
 import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
 import { findNode, SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 import {
@@ -25,6 +25,8 @@ type ClusterFinding = Omit<Finding, 'nodes'>;
 
 export const procedureFindings = (observed: Observations): Finding[] => [
   ...unfinishedUpgrade(observed),
+  ...observed.status.nodes.flatMap(cordonedNode),
+  ...pinsOutsideZone(observed),
   ...[...restores(observed), ...suspendedFeatures(observed)].map((finding) => ({
     ...finding,
     nodes: [],
@@ -106,6 +108,35 @@ function unfinishedUpgrade(observed: Observations): Finding[] {
         'Once you no longer need to roll back, restart each without `--hold-cluster-version`.',
     }),
   ];
+}
+
+function cordonedNode({ id, cordoned, state }: NodeStatus): Finding[] {
+  if (!cordoned) return [];
+  const summary =
+    state === 'down'
+      ? `Node ${id} is cordoned and down. Its replicas are not replaced, and their shards do not split.`
+      : `Node ${id} is cordoned. It avoids leading, gets no new replicas, and is not replaced if it fails.`;
+  const remedy = `When its maintenance is over, run \`rkv node uncordon ${id}\`.`;
+  return [{ kind: 'node-cordoned', nodes: [id], summary, remedy }];
+}
+
+/** Omits shards without a voter in the zone, because unpinning them would change nothing. */
+function pinsOutsideZone({ status, metadata, options: { leaderZone } }: Observations): Finding[] {
+  const isInZone = (id: number): boolean => findNode(metadata, id)?.labels.zone === leaderZone;
+  const shards = status.shards.filter(
+    ({ pinnedTo, members }) =>
+      pinnedTo !== undefined &&
+      !isInZone(pinnedTo) &&
+      members.some(({ node, role }) => role === 'voter' && isInZone(node)),
+  );
+  const nodes = status.nodes.filter(({ id }) => shards.some(({ pinnedTo }) => pinnedTo === id));
+  const names = shards.map(({ id }) => id).join(', ');
+  const isOne = shards.length === 1;
+  return aboutNodes(nodes, {
+    kind: 'pinned-outside-zone',
+    summary: `${isOne ? `The leader of shard ${names} is` : `The leaders of shards ${names} are`} pinned outside the leader zone, ${leaderZone}.`,
+    remedy: isOne ? `Run \`rkv shard unpin ${names}\`.` : 'Run `rkv shard unpin ID` for each.',
+  });
 }
 
 function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {

@@ -62,10 +62,14 @@ it('an unpinned leader moves straight into the leader zone', async () => {
   await s.advance(10_000);
   const pinned = await status();
   expect(pinned.shards).toMatchObject([{ leader: 3, pinnedTo: 3 }]);
+  expect(pinned.findings).toMatchObject([
+    { kind: 'pinned-outside-zone', nodes: [3], remedy: 'Run `rkv shard unpin 1`.' },
+  ]);
   await call((admin) => admin.unpinLeader(1, TIMEOUT_MS));
   await s.until('the leader is in its zone', () => s.leader()?.id === 2);
   const unpinned = await status();
   expect(unpinned.shards[0]!.pinnedTo).toBeUndefined();
+  expect(unpinned.findings ?? []).not.toContainEqual(pinned.findings![0]);
   expect(unpinned.shards[0]!.term).toBe(pinned.shards[0]!.term + 1);
   await expect(call((admin) => admin.unpinLeader(9, TIMEOUT_MS))).rejects.toThrow('no shard 9');
 });
@@ -88,7 +92,10 @@ describe('a cordoned node', () => {
     await s.start(1, 2, 3);
     await s.advance(10_000);
     expect(leaders()).not.toContain(1);
-    expect(await status()).toMatchObject({ cluster: { health: 'ok' } });
+    expect(await status()).toMatchObject({
+      cluster: { health: 'ok' },
+      findings: [{ kind: 'node-cordoned', nodes: [1] }],
+    });
     expect(await call((admin) => admin.balance('plan', TIMEOUT_MS))).toMatchObject({
       steps: [],
       leaving: [],

@@ -132,6 +132,15 @@ it('removes lost nodes even if the metadata group kept its quorum', async () => 
     expect(await metadataOf(node)).toMatchObject({ removedNodes: [3, 4], balancing: false });
 });
 
+it('uncordons the survivors, and says so', async () => {
+  await bootstrap([1], 3);
+  await append(1, META_GROUP, command({ op: 'cordon-node', node: 1, ifCordoned: [] }));
+  const plan = await planRecovery([nodeDir(1)]);
+  expect(plan.warnings.join()).toContain('uncordoned');
+  await applyPlan(plan);
+  expect((await metadataOf(1)).cordonedNodes).toEqual([]);
+});
+
 it('stops before an entry that cannot be decoded', async () => {
   await bootstrap([1], 1);
   for (const payload of [
