@@ -18,6 +18,18 @@ import { kill, waitFor } from './support.js';
 describe.skipIf(!REDIS_SERVER)('following Redis', () => {
   const rkv = new FollowFixture(3);
 
+  /** The highest value of each import metric among the nodes. */
+  async function importMetrics() {
+    const texts = await Promise.all(
+      rkv.cluster.nodes.map(async ({ addresses }) =>
+        (await fetch(`http://${addresses.http}/metrics`)).text(),
+      ),
+    );
+    const max = (name: string) =>
+      Math.max(...texts.map((text) => Number(text.match(`\nrkv_import_${name} (.*)`)![1])));
+    return { open: max('open'), following: max('following'), lag: max('lag_seconds') };
+  }
+
   it('applies every write command, and opens the cluster once the source is paused', async () => {
     const { redis, from } = await rkv.startRedis();
     await redis.set('copied', 1);
@@ -34,6 +46,7 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
 
     // While the importer is frozen, no cutover can succeed, however long it waits.
     importer.child.kill('SIGSTOP');
+    const frozenAt = Date.now();
     let acknowledged = await redis.incr('hot');
     const cutOver = () => rkv.import(...from, '--cutover', '--wait-timeout', '1ms');
     expect(await cutOver()).toMatchObject(failed(5, 'did not catch up'));
@@ -45,11 +58,20 @@ describe.skipIf(!REDIS_SERVER)('following Redis', () => {
     await expect
       .poll(cutOver, { timeout: 120_000 })
       .toMatchObject(failed(5, 'still being written to'));
+    const frozenSeconds = (Date.now() - frozenAt) / 1000;
+    await expect.poll(importMetrics, { timeout: 30_000 }).toEqual({
+      open: 1,
+      following: 1,
+      lag: expect.toSatisfy((lag) => lag >= frozenSeconds && lag < process.uptime()),
+    });
     importer.child.kill('SIGCONT');
     const { pausedUntil } = await rkv.finish(importer, from, '--pause', '10m');
     expect(Date.parse(pausedUntil!)).toBeGreaterThan(Date.now());
     expect(await rkv.target.incr('hot')).toBe(acknowledged + 1);
     expect(await rkv.import('--abort')).toMatchObject(failed(1, 'not following'));
+    await expect
+      .poll(importMetrics, { timeout: 30_000 })
+      .toEqual({ open: 0, following: 0, lag: 0 });
   });
 
   it('allows a rolling restart, and reports an importer that has died', async () => {

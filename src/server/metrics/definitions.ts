@@ -6,7 +6,7 @@ import { JOB_KIND_NAMES, JOB_STATES } from '../../api/jobs.js';
 import { FINDING_SEVERITY, type Finding } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
 import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
-import { hasOnlineRestore } from '../../cluster/status/checkpoints.js';
+import { hasOnlineRestore, importAppliedUntil } from '../../cluster/status/checkpoints.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
 import {
   API_NAMES,
@@ -92,6 +92,20 @@ const replicaGauge = perReplica('gauge');
 function hasFullRestore({ meta }: Scrape): boolean {
   const { restore } = meta.metadata;
   return restore !== undefined && restore.backupId !== IMPORT_BACKUP_ID && isUnfinished(restore);
+}
+
+function openImportId({ meta }: Scrape): number | null {
+  const { restore } = meta.metadata;
+  return restore?.backupId === IMPORT_BACKUP_ID && isUnfinished(restore) ? restore.id : null;
+}
+
+/** Null unless the copy is complete and this node leads the checkpoint's shard. A follower would add its own lag. */
+function importLagMs(scrape: Scrape): number | null {
+  const id = openImportId(scrape);
+  if (id === null) return null;
+  const leaders = replicas(scrape).filter(({ isLeader }) => isLeader);
+  const appliedUntil = Math.max(0, ...leaders.map((replica) => importAppliedUntil(replica, id)));
+  return appliedUntil === 0 ? null : Math.max(0, scrape.clock.wall() - appliedUntil);
 }
 
 const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector => ({
@@ -445,6 +459,18 @@ const METRICS_BY_NAME = {
         [Number(replicas(scrape).some(hasOnlineRestore)), 'online'],
       ],
     },
+  ),
+  rkv_import_open: gauge(
+    '1 from the start of `rkv import --follow` until its cutover or abort.',
+    (scrape) => Number(openImportId(scrape) !== null),
+  ),
+  rkv_import_following: gauge(
+    '1 on the leader of slot 0 while the open import has a complete copy of its source.',
+    (scrape) => Number(importLagMs(scrape) !== null),
+  ),
+  rkv_import_lag_seconds: gauge(
+    "Age of the imported data, or 0 where `rkv_import_following` is 0. With an idle source, it rises until Redis's next ping, by default for 10 s.",
+    (scrape) => seconds(importLagMs(scrape) ?? 0),
   ),
   rkv_clock_offset_seconds: gauge(
     "This node's wall clock minus the time that the cluster agrees on.",
