@@ -30,7 +30,7 @@ it('is ready and healthy, and the status says why it is empty', async () => {
   await expect.poll(status).toMatchObject({
     cluster: { health: 'ok' },
     shards: [{ id: 1 }],
-    findings: [{ kind: 'no-replicas', nodes: [4] }],
+    findings: [{ kind: 'balancer-off' }, { kind: 'no-replicas', nodes: [4] }],
   });
 });
 
@@ -84,5 +84,5 @@ it('follows a failover, and takes the replica of the failed node', async () => {
   expect(await connect(spare.redis).get('k')).toBe('v');
   expect(await cluster.rkv('node', 'remove', leader)).toMatchObject({ code: 0 });
   await expect.poll(status).toMatchObject({ cluster: { health: 'ok' } });
-  await expect.poll(status).not.toHaveProperty('findings');
+  await expect.poll(status).toMatchObject({ findings: [{ kind: 'balancer-off' }] });
 });
