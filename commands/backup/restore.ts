@@ -188,6 +188,7 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
     const { OnlineRestore } = await import('../../src/tools/backup/online-restore.js');
     const { existing, 'dry-run': isDryRun = false } = this.flags;
     const { backup, bytes } = await this.#index(path);
+    if (backup.isIncomplete) this.note(INCOMPLETE_WARNING);
     const { manifest } = backup;
     await this.withClient(async (client) => {
       await this.#checkServing(client);

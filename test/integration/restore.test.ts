@@ -205,6 +205,7 @@ it('reports an interrupted online restore, and copies that cluster only on reque
 
   await succeed(...suggested((await findingOf('partly-restored'))!.remedy.split('`')[1]!));
   expect(await metrics()).toContain('rkv_findings{kind="partly-restored",severity="critical"} 0');
+  expect(await restore(partial, '--existing', 'keep')).toMatchObject(warned);
   expect(await cluster.rkv('backup', 'create', partial, '--force')).toMatchObject({ code: 0 });
 });
 

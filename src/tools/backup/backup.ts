@@ -59,7 +59,7 @@ const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024;
 const PROGRESS_BUCKET = keyBucket(Buffer.from(RESTORE_PROGRESS_KEY));
 
 /** Whether the chunk shows that an online restore was unfinished at the moment of the backup. */
-const hasRestoreCheckpoint = (chunk: Uint8Array): boolean =>
+export const hasRestoreCheckpoint = (chunk: Uint8Array): boolean =>
   decodeChunkHeader(chunk).bucket === PROGRESS_BUCKET &&
   parseChunk(chunk).keys.some(
     ({ key, database }) => key === RESTORE_PROGRESS_KEY && database <= MAX_USER_DATABASE,

@@ -17,7 +17,7 @@ import { type BackupKey, decodeChunk, parseChunk } from '../../rpc/codec/backup-
 import { isStagingKey } from '../migrate/key-writer.js';
 import type { Totals } from '../migrate/records.js';
 import type { SeekableFile } from '../migrate/seekable-file.js';
-import { readChunks } from './backup.js';
+import { hasRestoreCheckpoint, readChunks } from './backup.js';
 
 export interface KeySelection {
   /** Null selects all databases. */
@@ -51,6 +51,8 @@ export class IndexedBackup {
   libraries: readonly StoredLibrary[] = [];
   /** The number of selected keys. */
   keyCount = 0;
+  /** Whether the backup was taken during an online restore. */
+  isIncomplete = false;
   /** Those of `selection.keys` that no selected database has. */
   readonly missingKeys: Set<ByteKey>;
   readonly #file: SeekableFile;
@@ -82,6 +84,7 @@ export class IndexedBackup {
     for await (const { chunk, ...position } of readChunks(reader, backup.manifest, report)) {
       const { keys } = parseChunk(chunk);
       functionStore.push(...(keys.find(isFunctionStore)?.elements ?? []));
+      backup.isIncomplete ||= hasRestoreCheckpoint(chunk);
       backup.#index(position, keys);
     }
     for (const frames of backup.#frames.values()) frames.sort((a, b) => a.bucket - b.bucket);
