@@ -1,6 +1,7 @@
 /** The slow logs and Redis connections of a whole cluster, as the admin API reports them. */
 
 export const DEFAULT_SLOWLOG_LIMIT = 128;
+export const SLOWEST_PER_PHASE = 3;
 export const DEFAULT_CLIENT_LIMIT = 1000;
 export const CLIENT_TYPES = ['normal', 'blocked', 'pubsub', 'monitor'] as const;
 export const CLIENT_ORDERS = ['id', 'age', 'idle', 'memory'] as const;
@@ -19,7 +20,7 @@ export interface NodeFilter {
 /** `limit` defaults to 128. */
 export type SlowlogQuery = NodeFilter & { readonly limit?: number | undefined };
 
-/** A slow command, and the address, name and user of its client. */
+/** A slow request, and the address, name and user of its client. */
 export interface SlowlogEntry extends Pick<ClientStatus, 'node' | 'address' | 'name' | 'user'> {
   /** Unique on its node. */
   readonly id: number;
@@ -28,11 +29,33 @@ export interface SlowlogEntry extends Pick<ClientStatus, 'node' | 'address' | 'n
   readonly durationMs: number;
   /** Truncated and redacted as in Redis. Backslashes and unprintable bytes appear as `\xNN`. */
   readonly command: readonly string[];
+  readonly api: 'redis' | 'grpc' | 'http';
+  /**
+   * Milliseconds by phase, such as `diskRead` or `fsync`. Empty for a node of 1.0.0-rc.3 or older.
+   *
+   * @see docs/guide/runbook.md, "Why was a request slow?"
+   */
+  readonly phasesMs: Readonly<Record<string, number>>;
+  /** The shard that the request used. Of several, the one that it waited for longest. */
+  readonly shard?: number | undefined;
+  /** The node whose replica of `shard` served the request. */
+  readonly servedBy?: number | undefined;
 }
 
-/** The newest entries first. `omitted` counts those that exceed the limit or the reply's size. */
-export type SlowlogList = Coverage &
-  Readonly<{ entries: readonly SlowlogEntry[]; omitted: number }>;
+export interface SlowlogList extends Coverage {
+  /** Newest first. */
+  readonly entries: readonly SlowlogEntry[];
+  /** The number of `entries` that exceed the limit or the reply's size. */
+  readonly omitted: number;
+  /** The three slowest requests of the last hour for each main (longest) phase, slowest first. */
+  readonly slowest: readonly SlowlogEntry[];
+}
+
+/** The phases that took at least a twentieth of the request's time, longest first. */
+export const mainPhases = ({ phasesMs, durationMs }: SlowlogEntry): [name: string, ms: number][] =>
+  Object.entries(phasesMs)
+    .filter(([, ms]) => ms >= durationMs / 20)
+    .sort(([, a], [, b]) => b - a);
 
 /** Selects the connections that match every given field. */
 export interface ClientFilter extends NodeFilter {

@@ -6,6 +6,7 @@
 import { RkvError } from '../api/errors.js';
 import { replyError, replyOf, type ScanReply, type WalkReply } from '../api/reply.js';
 import { createPrng } from '../common/prng.js';
+import { Phase } from '../common/trace.js';
 import { type BucketRange, contains } from '../shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import type { AppliedState } from './apply.js';
@@ -79,6 +80,7 @@ export class Reader {
   read(work: ShardWork, time: ReadTime): ReadResult | Promise<ReadResult> {
     const seed = requestSeed(time.now, this.#requestCount++);
     if (isRangeRead(work)) {
+      time.trace?.enter(Phase.scan);
       const asOf = 'asOf' in work ? work.asOf : undefined;
       return this.#readRange(work, toScanTime(this.#state, time, asOf), seed);
     }
@@ -128,10 +130,13 @@ export class Reader {
     const attempt = (): ReadResult | Interruption => {
       if (this.#state.detached)
         throw new RkvError('NOT_READY', 'the replica was replaced during the read');
+      time.trace?.enter(Phase.execution);
       return this.#attempt(source, time);
     };
     while (result.kind === 'loading') {
+      time.trace?.enter(Phase.diskRead);
       await this.#loadBefore(time.deadline ?? Infinity, result.load);
+      time.trace?.enter(Phase.queue);
       result = await (time.runCommand?.(attempt) ?? attempt());
     }
     return result;

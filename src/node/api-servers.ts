@@ -67,10 +67,11 @@ export async function startApiServers(
   const { options, clock, logger, raftStore } = cluster;
   const { blocking, pubsub, auth, scheduler, admin, watches, readiness, local } = services;
   const clientMemory = new ClientMemory(cluster.memory);
-  const shared = { clientMemory, auth, scheduler, clock, logger };
+  const { slowRequests } = services.diagnostics;
+  const shared = { clientMemory, slowRequests, auth, scheduler, clock, logger };
   const admission = new AdmissionControl({ ...services, logger, metrics, memory: cluster.memory });
   const router = services.writeFence.guard(admission);
-  const kv = new KvService(router, clock);
+  const kv = new KvService(router, clock, slowRequests);
   const api = { ...shared, kv, watches, admin, isReady: () => readiness.isReady };
   const { tls } = environment;
 

@@ -45,6 +45,7 @@ import { RaftStore } from '../raftstore/raft-store.js';
 import { Diagnostics } from '../redis/diagnostics.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import { RequestScheduler } from '../server/scheduler.js';
+import { SlowRequests } from '../server/slow-requests.js';
 import { WatchApi } from '../server/watch-api.js';
 import { WriteFence } from '../server/write-fence.js';
 import { type GroupId, nodeId } from '../shard/ids.js';
@@ -283,7 +284,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   environment.observer?.watch?.(watch);
   const registration = new Registration(context, cluster, transport);
   const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
-  serveForwards(messenger, raftStore, clock, scheduler, routing.forward);
+  serveForwards(messenger, raftStore, clock, scheduler, routing.forward, routing.clusterVersion);
   link.messenger = messenger;
   link.onJoin = (request) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, request);
   closers.push(async () => {
@@ -305,7 +306,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     users: auth.users,
   });
   closers.push(() => backup.close());
-  const diagnostics = new Diagnostics(cluster, messenger, context.auditLogger);
+  const slowRequests = new SlowRequests(clock, context.liveOptions);
+  const diagnostics = new Diagnostics(cluster, messenger, slowRequests, context.auditLogger);
   const admin = createAdmin(cluster, router, balancer, {
     backup,
     restore,

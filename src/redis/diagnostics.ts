@@ -13,7 +13,9 @@ import {
   type ClientStatus,
   DEFAULT_CLIENT_LIMIT,
   DEFAULT_SLOWLOG_LIMIT,
+  mainPhases,
   type NodeFilter,
+  SLOWEST_PER_PHASE,
   type SlowlogEntry,
   type SlowlogList,
   type SlowlogQuery,
@@ -25,17 +27,20 @@ import { jsonCodec, type Messenger, type RemoteCall } from '../cluster/peers/mes
 import type { Logger } from '../common/logging/logger.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import type { RedisDiagnostics } from '../server/admin.js';
+import { phasesOf, type SlowRequest, type SlowRequests } from '../server/slow-requests.js';
 import type { NodeId } from '../shard/ids.js';
 import { type Client, clientFlags, nodeOfClient } from './client.js';
-import type { SlowCommand } from './slowlog.js';
 import type { RespServer } from './types.js';
 
 /** Divided among the nodes, so that the cost of merging does not grow with the cluster. */
 const MAX_LISTING_BYTES = 8 * 1024 * 1024;
 
 type PageRequest = ClientQuery & { readonly limit: number; readonly maxBytes: number };
-type Page<Row> = { readonly rows: Row[]; readonly total: number };
+type Page<Row> = { readonly rows: Row[]; readonly total: number; readonly slowest?: Row[] };
 type Order<Row> = (a: Row, b: Row) => number;
+
+/** Defaults for the fields that a node of 1.0.0-rc.3 omits. */
+const UNTRACED = { api: 'redis', phasesMs: {} } as const;
 
 const ORDERS: Record<(typeof CLIENT_ORDERS)[number], Order<ClientStatus>> = {
   id: (a, b) => a.id - b.id,
@@ -51,24 +56,36 @@ const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b
 export class Diagnostics implements RedisDiagnostics {
   /** Set once the RESP server has started. A node may have none. */
   redis: RespServer | undefined;
+  readonly slowRequests: SlowRequests;
   readonly #cluster: ClusterContext;
   readonly #getSlowlog: RemoteCall<PageRequest, Page<SlowlogEntry>>;
   readonly #resetSlowlog: RemoteCall<null, number>;
   readonly #listClients: RemoteCall<PageRequest, Page<ClientStatus>>;
   readonly #killClients: RemoteCall<{ filter: ClientFilter; user: string }, number>;
 
-  constructor(cluster: ClusterContext, messenger: Messenger, auditLogger: Logger) {
+  constructor(
+    cluster: ClusterContext,
+    messenger: Messenger,
+    slowRequests: SlowRequests,
+    auditLogger: Logger,
+  ) {
     this.#cluster = cluster;
+    this.slowRequests = slowRequests;
     const { node, clock } = cluster;
     const define = <Request, Response>(name: string, handler: (request: Request) => Response) =>
       messenger.defineWith(name, jsonCodec<Request>(), jsonCodec<Response>(), handler);
     const select = (filter: ClientFilter, now: number) =>
       this.redis?.clients().filter((client) => matches(client, filter, now)) ?? [];
 
-    this.#getSlowlog = define('getSlowlog', (request) =>
-      firstPage(this.redis?.slowlog.entries ?? [], request, (entry) => slowlogEntry(node, entry)),
+    const toEntry = (request: SlowRequest) => slowlogEntry(node, request);
+    this.#getSlowlog = define(
+      'getSlowlog',
+      (request): Page<SlowlogEntry> => ({
+        ...firstPage(slowRequests.newest, request, toEntry),
+        slowest: slowestByPhase(slowRequests.slowest.map(toEntry)),
+      }),
     );
-    this.#resetSlowlog = define('resetSlowlog', () => this.redis?.slowlog.reset() ?? 0);
+    this.#resetSlowlog = define('resetSlowlog', () => slowRequests.reset());
     this.#listClients = define('listClients', (request) => {
       const now = clock.monotonic();
       const search = request.search?.toLowerCase();
@@ -87,8 +104,18 @@ export class Diagnostics implements RedisDiagnostics {
 
   async slowlog(query: SlowlogQuery, timeoutMs: number): Promise<SlowlogList> {
     const request = { ...query, limit: query.limit ?? DEFAULT_SLOWLOG_LIMIT };
-    const { rows, ...rest } = await this.#merge(this.#getSlowlog, request, newestFirst, timeoutMs);
-    return { entries: rows, ...rest };
+    const { rows, pages, ...rest } = await this.#merge(
+      this.#getSlowlog,
+      request,
+      newestFirst,
+      timeoutMs,
+    );
+    const entries = rows.map((row) => ({ ...UNTRACED, ...row }));
+    return {
+      entries,
+      slowest: slowestByPhase(pages.flatMap((page) => page.slowest ?? [])),
+      ...rest,
+    };
   }
 
   async resetSlowlog(filter: NodeFilter, timeoutMs: number) {
@@ -101,8 +128,13 @@ export class Diagnostics implements RedisDiagnostics {
     validate(query);
     const request = { ...query, limit: query.limit ?? DEFAULT_CLIENT_LIMIT };
     const order = ORDERS[query.sort ?? 'id'];
-    const { rows, ...rest } = await this.#merge(this.#listClients, request, order, timeoutMs);
-    return { clients: rows, ...rest };
+    const { rows, omitted, unreachable } = await this.#merge(
+      this.#listClients,
+      request,
+      order,
+      timeoutMs,
+    );
+    return { clients: rows, omitted, unreachable };
   }
 
   /** @param user - The requesting user, for the audit log of each node. */
@@ -130,7 +162,8 @@ export class Diagnostics implements RedisDiagnostics {
     const { responses, unreachable } = await fanOut(this.#cluster, call, request, timeoutMs, nodes);
     const merged = responses.flatMap((page) => page.rows).sort(order);
     const rows = merged.slice(0, query.limit);
-    return { rows, omitted: sum(responses.map(({ total }) => total)) - rows.length, unreachable };
+    const omitted = sum(responses.map(({ total }) => total)) - rows.length;
+    return { rows, omitted, unreachable, pages: responses };
   }
 
   /** The nodes that can have a match. The failure of another node does not affect the result. */
@@ -208,11 +241,32 @@ function clientStatus(node: number, client: Client, now: number): ClientStatus {
   };
 }
 
-function slowlogEntry(node: number, entry: SlowCommand): SlowlogEntry {
-  const { id, wallMs, microseconds, tokens, address, name, user } = entry;
-  const time = new Date(wallMs).toISOString();
-  const command = tokens.map(escapeToken);
-  return { node, id, time, durationMs: microseconds / 1000, command, address, name, user };
+function slowlogEntry(node: number, request: SlowRequest): SlowlogEntry {
+  const { id, wallMs, microseconds, tokens, origin, trace } = request;
+  return {
+    node,
+    id,
+    time: new Date(wallMs).toISOString(),
+    durationMs: microseconds / 1000,
+    command: tokens.map(escapeToken),
+    ...origin,
+    phasesMs: phasesOf(request),
+    shard: trace.shard,
+    servedBy: trace.servedBy,
+  };
+}
+
+/** Keeps the slowest entries of each main phase, slowest first. */
+function slowestByPhase(entries: readonly SlowlogEntry[]): SlowlogEntry[] {
+  const counts = new Map<string | undefined, number>();
+  return entries
+    .toSorted((a, b) => b.durationMs - a.durationMs)
+    .filter((entry) => {
+      const [phase] = mainPhases(entry)[0] ?? [];
+      const rank = counts.get(phase) ?? 0;
+      counts.set(phase, rank + 1);
+      return rank < SLOWEST_PER_PHASE;
+    });
 }
 
 /** Makes latin1-encoded bytes safe for a terminal. JSON alone leaves C1 and bidi controls intact. */

@@ -6,6 +6,7 @@
  */
 
 import type { RoutedResponse } from '../cluster/router/types.js';
+import type { Trace } from '../common/trace.js';
 import type { Args } from '../kv/commands/spec.js';
 import {
   isPublishRequest,
@@ -72,6 +73,8 @@ export class PendingCommand {
   resultBytes = 0;
   /** Monotonic milliseconds. */
   arrivedAt: number;
+  /** Shared with the rest of the last group in which the command was routed. */
+  trace: Trace | null = null;
 
   constructor(entry: RegisteredCommand, args: Args, size: number, arrivedAt: number) {
     this.entry = entry;

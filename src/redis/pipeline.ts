@@ -21,6 +21,7 @@ import { LINEARIZABLE, type ReadMode } from '../api/request.js';
 import { Waiter } from '../cluster/blocking/waiter.js';
 import type { Requester, Routed, RoutedResponse } from '../cluster/router/types.js';
 import type { MonoMs } from '../common/time.js';
+import { Phase, Trace } from '../common/trace.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';
 import { acceptRepeatedChange } from '../kv/commands/functions.js';
 import type { Args } from '../kv/commands/spec.js';
@@ -529,10 +530,17 @@ export class Pipeline implements Requester {
       done(denial);
       return;
     }
-    for (const command of commands) command.isRouted = true;
     const { router, clock, limits, auth } = this.#context;
+    const now = clock.monotonic();
+    // A local command can send several requests. A data command that is resent has waited for others.
+    const trace = (first.request === null && first.trace) || new Trace(clock, Phase.admission, now);
+    trace.enter(Phase.admission, now);
+    for (const command of commands) {
+      command.isRouted = true;
+      command.trace = trace;
+    }
     // The timeout starts now, so waiting for earlier commands does not count against it.
-    const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
+    const deadline = (now + limits.timeoutMs) as MonoMs;
     const { caller, address } = this.#client;
     const onAudit = auth.scriptAuditor(caller, address);
     // A local command's handler reads the replies of its requests, so they cannot be spooled.
@@ -545,6 +553,7 @@ export class Pipeline implements Requester {
       onAudit,
       requester: this,
       openSink,
+      trace,
     });
     router.execute(
       this.#client.tracker === null ? routed : withKeyReports(routed, commands),
@@ -614,6 +623,7 @@ export class Pipeline implements Requester {
    * @param isInReplyQueue - Whether the command has waited as the barrier, and so heads the queue.
    */
   #runLocal(pending: PendingCommand, spec: LocalSpec, isInReplyQueue: boolean): void {
+    if (isInReplyQueue) pending.trace = new Trace(this.#context.clock, Phase.execution);
     // A reply that is due next goes straight to the connection. Any other is buffered or discarded.
     const writesDirectly = (isInReplyQueue || this.idle) && !pending.silent;
     const out = writesDirectly ? this.#out : new ReplyWriter(this.#out.protocol);
@@ -698,12 +708,14 @@ export class Pipeline implements Requester {
 
   async #runBlocking(pending: PendingCommand, plan: WaitPlan): Promise<void> {
     const client = this.#client;
+    pending.trace = new Trace(this.#context.clock, Phase.admission);
     const waiter = this.#context.blocking.start(
       pending.request as CommandRequest,
       plan,
       client.caller.user,
       () => client.caller,
       this,
+      pending.trace,
     );
     if (!(waiter instanceof Waiter)) return this.#completeAndContinue(pending, waiter);
     client.waiter = waiter;
@@ -711,7 +723,10 @@ export class Pipeline implements Requester {
     client.waiter = null;
     // Time spent blocked counts as neither idle time nor latency.
     client.lastActiveAt = this.#context.clock.monotonic();
-    if (waiter.isBlocked) pending.arrivedAt = client.lastActiveAt;
+    if (waiter.isBlocked) {
+      pending.arrivedAt = client.lastActiveAt;
+      pending.trace = null;
+    }
     if (result === ABANDONED) this.#abandonBlocking(pending);
     else this.#completeAndContinue(pending, result);
   }

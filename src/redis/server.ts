@@ -14,6 +14,7 @@ import { RateLimitedLog } from '../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../common/metrics.js';
 import { Semaphore } from '../common/semaphore.js';
 import { ClientPool } from '../server/client-pool.js';
+import { SlowRequests } from '../server/slow-requests.js';
 import { AclLog } from './acl-log.js';
 import { Clients, MAX_CLIENTS_ERROR, type Mode } from './client.js';
 import { notifySentinelClients } from './commands/sentinel.js';
@@ -170,7 +171,6 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
       address: await listen(options.listen, 'standalone', 'Redis'),
       clusterAddress: await listen(options.listenCluster, 'cluster', 'Redis cluster'),
       sentinelAddress: await listen(options.listenSentinel, 'sentinel', 'Sentinel'),
-      slowlog: dataContext.slowlog,
       clients: () => contexts.flatMap(({ clients }) => clients.all()),
       close,
     };
@@ -190,7 +190,7 @@ function createSentinelContext(options: RespServerOptions, data: RespContext): R
   const keyChanges = { follow: async () => undefined, unfollow: () => undefined };
   return {
     ...createContext(
-      { ...options, keyChanges, metrics: new ApiMetrics() },
+      { ...options, keyChanges, metrics: new ApiMetrics(), slowRequests: undefined },
       SENTINEL_PORT_SPECS,
       data.clients,
     ),
@@ -220,6 +220,7 @@ export function createContext(
   };
   const { liveOptions } = node.settings;
   const limits = liveOptions.derive(() => ({ ...DEFAULT_RESP_LIMITS, ...options.limits }));
+  const { slowRequests = new SlowRequests(clock, liveOptions) } = options;
   const clients = new Clients(node.nodeId, sibling);
   const tracking = new Tracking({
     ...options,
@@ -238,7 +239,7 @@ export function createContext(
     monitors: new Set(),
     tracking,
     settings: new Settings(limits, node.settings),
-    slowlog: new Slowlog(clock, liveOptions, metrics),
+    slowlog: new Slowlog(clock, liveOptions, metrics, slowRequests),
     aclLog: new AclLog(clock, liveOptions.values),
     pause: new ClientPause(clock),
     inputQuota: new InputQuota(atIterationEnd),

@@ -1,27 +1,17 @@
 /**
- * Collects this node's SLOWLOG entries and per-second LATENCY samples. Durations run from arrival
+ * Feeds Redis commands to the node's slow log, and collects LATENCY samples. Durations run from arrival
  * to completion, so they include replication and fsync.
  */
-import { asBuffer } from '../common/bytes.js';
 import type { Clock } from '../common/clock.js';
 import type { ApiMetrics } from '../common/metrics.js';
+import { Phase, Trace } from '../common/trace.js';
 import type { LiveOptions } from '../config/live-options.js';
 import type { Options } from '../config/options.js';
 import type { Args } from '../kv/commands/spec.js';
+import type { Request } from '../kv/request.js';
+import type { SlowRequests } from '../server/slow-requests.js';
 import type { Client } from './client.js';
 import type { CommandInfo } from './stats.js';
-
-export interface SlowCommand {
-  readonly id: number;
-  /** Unix time in milliseconds. */
-  readonly wallMs: number;
-  readonly microseconds: number;
-  /** Command name and arguments, truncated as in Redis. */
-  readonly tokens: readonly string[];
-  readonly address: string;
-  readonly name: string;
-  readonly user: string;
-}
 
 interface LatencySample {
   /** Unix time in seconds. */
@@ -34,47 +24,32 @@ interface CompletedCommand {
   readonly args: Args;
   /** Monotonic milliseconds. */
   readonly arrivedAt: number;
+  readonly trace: Trace | null;
+  readonly request: Request | null;
 }
 
-const MAX_TOKENS = 32;
-const MAX_TOKEN_LENGTH = 128;
 const MAX_SAMPLES = 160;
-
-function truncateCommand(entry: CommandInfo, args: readonly Uint8Array[]): string[] {
-  const tokens = entry.fullName.split('|');
-  const capacity = MAX_TOKENS - tokens.length;
-  const shown = args.length > capacity ? capacity - 1 : args.length;
-  for (let i = 0; i < shown; i++) {
-    const arg = args[i] as Uint8Array;
-    const text = asBuffer(arg).toString('latin1', 0, MAX_TOKEN_LENGTH);
-    const omitted = arg.length - MAX_TOKEN_LENGTH;
-    tokens.push(omitted > 0 ? `${text}... (${omitted} more bytes)` : text);
-  }
-  if (shown < args.length) tokens.push(`... (${args.length - shown} more arguments)`);
-  return tokens;
-}
 
 export class Slowlog {
   readonly #clock: Clock;
   readonly #metrics: ApiMetrics;
   readonly #options: Options;
-  /** Oldest first. Grows to twice the configured length to amortize trimming. */
-  #entries: SlowCommand[] = [];
-  #nextId = 0;
+  readonly requests: SlowRequests;
   /** At most one per second, oldest first. */
   samples: LatencySample[] = [];
   /** The maximum since LATENCY RESET. */
   maxLatencyMs = 0;
 
-  constructor(clock: Clock, options: LiveOptions, metrics: ApiMetrics) {
+  constructor(clock: Clock, options: LiveOptions, metrics: ApiMetrics, requests: SlowRequests) {
     this.#metrics = metrics;
     this.#clock = clock;
     this.#options = options.values;
-    options.watch(['slowlogMaxLength'], () => this.#trim());
+    this.requests = requests;
   }
 
   /** Updates the command's stats and logs it if it was slow. Returns the current monotonic time. */
-  onCompleted(client: Client, { entry, args, arrivedAt }: CompletedCommand): number {
+  onCompleted(client: Client, command: CompletedCommand): number {
+    const { entry, arrivedAt } = command;
     const now = this.#clock.monotonic();
     const microseconds = (now - arrivedAt) * 1000;
     this.#metrics.observe(now - arrivedAt);
@@ -83,31 +58,21 @@ export class Slowlog {
     entry.stats.calls++;
     entry.stats.microseconds += microseconds;
     entry.stats.histogram[32 - Math.clz32(microseconds)]!++;
-    const { latencyThresholdMs, slowlogThresholdUs, slowlogMaxLength } = this.#options;
+    const { latencyThresholdMs } = this.#options;
     if (latencyThresholdMs > 0 && microseconds >= latencyThresholdMs * 1000)
       this.#sample(Math.floor(this.#clock.wall() / 1000), microseconds / 1000);
-    if (microseconds >= slowlogThresholdUs && slowlogThresholdUs >= 0 && slowlogMaxLength > 0)
-      this.#log(client, truncateCommand(entry, redactSecrets(entry, args)), microseconds);
+    if (this.requests.isSlow(now - arrivedAt)) this.#log(client, command, now);
     return now;
   }
 
-  /** Newest first. */
-  get entries(): readonly SlowCommand[] {
-    this.#trim();
-    return [...this.#entries].reverse();
-  }
-
-  #log({ address, name, caller }: Client, tokens: string[], microseconds: number): void {
-    this.#entries.push({
-      id: this.#nextId++,
-      wallMs: this.#clock.wall(),
-      microseconds: Math.round(microseconds),
-      tokens,
-      address,
-      name,
-      user: caller.user,
-    });
-    if (this.#entries.length >= 2 * this.#options.slowlogMaxLength) this.#trim();
+  #log({ address, name, caller }: Client, command: CompletedCommand, now: number): void {
+    const { entry, args, arrivedAt, request } = command;
+    // Without a trace, a local command has run at once, and a data command has only waited.
+    const trace =
+      command.trace ?? new Trace(this.#clock, Phase.execution, request === null ? arrivedAt : now);
+    const redacted = { name: entry.fullName, args: redactSecrets(entry, args) };
+    const origin = { api: 'redis', address, name, user: caller.user } as const;
+    this.requests.add(origin, redacted, trace, now, arrivedAt);
   }
 
   #sample(timestamp: number, ms: number): void {
@@ -116,15 +81,6 @@ export class Slowlog {
     if (last?.timestamp === timestamp) last.ms = Math.max(last.ms, ms);
     else this.samples.push({ timestamp, ms });
     if (this.samples.length > MAX_SAMPLES) this.samples.shift();
-  }
-
-  #trim(): void {
-    this.#entries.splice(0, this.#entries.length - this.#options.slowlogMaxLength);
-  }
-
-  /** Returns the number of entries removed. */
-  reset(): number {
-    return Math.min(this.#entries.splice(0).length, this.#options.slowlogMaxLength);
   }
 
   resetLatency(): number {

@@ -15,12 +15,12 @@ import type { Options } from '../config/options.js';
 import type { AccessControl } from '../server/auth/access-control.js';
 import type { ClientMemory } from '../server/client-pool.js';
 import type { RequestScheduler } from '../server/scheduler.js';
+import type { SlowRequests } from '../server/slow-requests.js';
 import type { Client } from './client.js';
 import type { PeerClients } from './client-commands.js';
 import type { RequestLimits } from './codec/request-parser.js';
 import type { Sentinel } from './sentinel.js';
 import type { SlotMaps } from './slot-maps.js';
-import type { Slowlog } from './slowlog.js';
 import type { Topology } from './topology.js';
 
 export interface RespLimits extends RequestLimits {
@@ -151,6 +151,8 @@ export interface RespServerOptions {
   readonly scheduler: RequestScheduler;
   readonly clock: Clock;
   readonly metrics?: ApiMetrics;
+  /** The slow log that all APIs share. By default, the server has its own. */
+  readonly slowRequests?: SlowRequests | undefined;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly node: RespNodeView;
   readonly slotMaps: SlotMaps;
@@ -168,7 +170,6 @@ export interface RespServer {
   readonly address: string | null;
   readonly clusterAddress: string | null;
   readonly sentinelAddress: string | null;
-  readonly slowlog: Pick<Slowlog, 'entries' | 'reset'>;
   /** The connections of the data ports and the Sentinel port. */
   clients(): Client[];
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */

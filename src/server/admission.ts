@@ -30,6 +30,7 @@ import type { Timer } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';
 import type { MonoMs } from '../common/time.js';
+import { Phase } from '../common/trace.js';
 import { isPublishRequest, namedKeys, type Request } from '../kv/request.js';
 import type { MemoryBudget } from '../memory/budget.js';
 import type { GroupId } from '../shard/ids.js';
@@ -204,6 +205,7 @@ class Limiter {
     const { router, routing, scheduler } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
     extendDeadline(routed, waitedMs);
+    routed.trace?.enter(Phase.routing, routedAt);
     const inFlightAtStart = ++this.#inFlight;
     router.execute(routed, (response) => {
       const now = routing.clock.monotonic();
@@ -409,6 +411,7 @@ export class AdmissionControl implements Router {
     // Waiting for an election is not overload.
     if (!requester || !route || routing.leader(route.group) === null) {
       extendDeadline(routed, now - arrivedAt);
+      routed.trace?.enter(Phase.routing, now);
       router.execute(routed, done);
       return;
     }

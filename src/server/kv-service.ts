@@ -32,7 +32,9 @@ import type { Clock, Timer } from '../common/clock.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
 import type { MonoMs } from '../common/time.js';
+import { Phase, Trace } from '../common/trace.js';
 import type { Caller } from './auth/caller.js';
+import type { SlowRequests } from './slow-requests.js';
 import { checkReplySize, parseRequest } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
@@ -41,6 +43,9 @@ export const MAX_BATCH_KEYS = 10_000;
 /** Settings common to all operations. */
 export interface CallContext {
   readonly caller: Caller;
+  readonly api: 'grpc' | 'http';
+  /** The client's host:port. */
+  readonly address: string;
   readonly requester?: Requester | undefined;
   readonly database: number;
   readonly timeoutMs: number;
@@ -97,10 +102,12 @@ export function toReadMode(kind: ReadMode['kind'], maxStalenessMs: number | unde
 export class KvService {
   readonly #router: Router;
   readonly #clock: Clock;
+  readonly #slowRequests: SlowRequests | undefined;
 
-  constructor(router: Router, clock: Clock) {
+  constructor(router: Router, clock: Clock, slowRequests?: SlowRequests) {
     this.#router = router;
     this.#clock = clock;
+    this.#slowRequests = slowRequests;
   }
 
   /** See {@link Router.abandon}. */
@@ -331,7 +338,8 @@ export class KvService {
     if (work instanceof RkvError) throw work;
     const denial = checkRequestSize(work.bytes) ?? caller.checkRequest(work);
     if (denial !== null) throw denial;
-    const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
+    const trace = new Trace(this.#clock, Phase.admission);
+    const deadline = (trace.startedAt + timeoutMs) as MonoMs;
     const response = await new Promise<RoutedResponse>((resolve) => {
       const { requester } = context;
       let timer: Timer | undefined;
@@ -343,12 +351,25 @@ export class KvService {
           resolve(stillRunning(work.isWrite));
         });
       };
-      const routed = caller.scope({ work, requestId: null, read, deadline, onLong, requester });
+      const routed = caller.scope({
+        work,
+        requestId: null,
+        read,
+        deadline,
+        onLong,
+        requester,
+        trace,
+      });
       this.#router.execute(routed, (result) => {
         timer?.cancel();
         resolve(result);
       });
     });
+    const now = this.#clock.monotonic();
+    if (this.#slowRequests?.isSlow(now - trace.startedAt)) {
+      const origin = { api: context.api, address: context.address, name: '', user: caller.user };
+      this.#slowRequests.add(origin, { name, args }, trace, now);
+    }
     const reply = unwrapReply<never>(response);
     const tooLarge = checkReplySize(reply, MAX_API_REPLY_BYTES, work.isWrite);
     if (tooLarge !== null) throw tooLarge;

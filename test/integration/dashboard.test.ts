@@ -345,7 +345,13 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await culprit.config('SET', 'slowlog-log-slower-than', '0');
     await culprit.set('slow', '<b>');
     await page.keyboard.press('6');
-    await page.getByRole('row', { name: /set slow <b> 2 .* culprit default/i }).waitFor();
+    await region('Newest slow requests')
+      .getByRole('row', { name: /on node \d set slow <b> 2 .* culprit default/i })
+      .waitFor();
+    await region('Slowest of the last hour')
+      .getByText(/^(fsync|replication|forwarding) \d/)
+      .first()
+      .waitFor();
     await page.keyboard.press('7');
     await region('Redis clients').getByText('bystander').waitFor();
     await page.getByRole('searchbox').fill('ulpri');

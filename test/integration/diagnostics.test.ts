@@ -162,7 +162,7 @@ it('merges and resets the slow logs, without passwords or terminal escapes', asy
     await client.set('é\x1b[2J\u009b\u202e\n\\', Buffer.of(0xff, 0x9b, 0x61));
   }
   const command = ['set', String.raw`é\x1b[2J\xc2\x9b\xe2\x80\xae\x0a\x5c`, String.raw`\xff\x9ba`];
-  const { entries } = await json<SlowlogList>('GET slowlog');
+  const { entries, slowest } = await json<SlowlogList>('GET slowlog');
   expect(entries.filter((entry) => entry.command[0] === 'set')).toEqual(
     [3, 2, 1].map((node) => ({
       node,
@@ -170,6 +170,10 @@ it('merges and resets the slow logs, without passwords or terminal escapes', asy
       time: expect.stringMatching(/^2.*Z$/),
       durationMs: expect.any(Number),
       command,
+      api: 'redis',
+      phasesMs: expect.any(Object),
+      shard: 1,
+      servedBy: expect.any(Number),
       address: expect.any(String),
       name: 'ops',
       user: 'admin',
@@ -177,6 +181,7 @@ it('merges and resets the slow logs, without passwords or terminal escapes', asy
   );
   expect(await json('GET slowlog?limit=1')).toEqual({
     entries: [entries[0]],
+    slowest,
     omitted: entries.length - 1,
     unreachable: [],
   });
@@ -188,7 +193,20 @@ it('merges and resets the slow logs, without passwords or terminal escapes', asy
   expect((await rkv('slowlog --reset --node 2')).code).toBe(0);
   const cleared = entries.filter(({ node }) => node !== 2).length;
   expect(await json('DELETE slowlog')).toEqual({ cleared, unreachable: [] });
-  expect(await json('GET slowlog')).toMatchObject({ entries: [] });
+  expect(await json('GET slowlog')).toMatchObject({ entries: [], slowest: [] });
+});
+
+it('logs HTTP and gRPC requests with their phases', async () => {
+  await rkv('config set slowlogThresholdUs 0');
+  await http('DELETE kv/traced');
+  await rkv('set traced 1');
+  const { entries } = JSON.parse((await rkv('slowlog --json')).stdout) as SlowlogList;
+  const traced = entries.filter(({ command }) => command.includes('traced'));
+  const address = expect.stringMatching(/^127.0.0.1:\d+$/);
+  expect(traced).toMatchObject(['grpc', 'http'].map((api) => ({ api, address, user: 'admin' })));
+  for (const { phasesMs, durationMs } of traced)
+    expect(Object.values(phasesMs).reduce((a, b) => a + b)).toBeCloseTo(durationMs, 1);
+  expect((await rkv('slowlog -o table')).stdout).toMatch(/Slowest.*\dms +1 on node \d +grpc/s);
 });
 
 it('requires the admin right and the matching Redis command', async () => {

@@ -22,7 +22,7 @@ describe('inspect', () => {
     };
     const caller = memoryAccessControl().auth.anonymous();
     const { type, revision, contents } = await new KvService(router, manualClock()).inspect(
-      { caller, database: 0, timeoutMs: 1000 },
+      { caller, api: 'http', address: '', database: 0, timeoutMs: 1000 },
       Buffer.from('k'),
       '0',
     );

@@ -4,6 +4,7 @@ import { type ErrorReply, errorReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import { DEFAULT_USER } from '../../api/users.js';
 import type { Steps } from '../../common/steps.js';
+import type { Trace } from '../../common/trace.js';
 import { MAX_WAIT_KEYS, type WaitPlan } from '../../kv/commands/blocking.js';
 import { type MemoryBudget, UserQuota } from '../../memory/budget.js';
 import type { Authority, Requester } from '../router/types.js';
@@ -56,6 +57,7 @@ export class BlockingService {
     user = DEFAULT_USER,
     authority?: () => Authority,
     requester?: Requester,
+    trace?: Trace,
   ): Waiter | ErrorReply {
     if (plan.conditions.length > MAX_WAIT_KEYS) return TOO_MANY_KEYS;
     let bytes = 0;
@@ -76,6 +78,7 @@ export class BlockingService {
       plan,
       authority,
       requester,
+      trace,
     });
     this.#waiters.set(waiterId, waiter);
     void waiter.result.finally(() => {

@@ -14,6 +14,7 @@ import { Backoff } from '../../common/backoff.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { mapInSteps, runSliced } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import type { Trace } from '../../common/trace.js';
 import { planWait, type WaitCondition, type WaitPlan } from '../../kv/commands/blocking.js';
 import { resolveLastIds } from '../../kv/commands/stream-reads.js';
 import { findSpec } from '../../kv/commands/table.js';
@@ -68,6 +69,7 @@ interface BlockingRequest {
   readonly plan: WaitPlan;
   readonly authority: (() => Authority) | undefined;
   readonly requester: Requester | undefined;
+  readonly trace?: Trace | undefined;
 }
 
 /** A registration with one leader. */
@@ -306,8 +308,8 @@ export class Waiter {
   #execute(command: Command): Promise<RoutedResponse> {
     const { clock, router, options } = this.#deps;
     const deadline = (clock.monotonic() + ATTEMPT_TIMEOUTS * options.requestTimeoutMs) as MonoMs;
-    const { user, authority, requester } = this.#request;
-    return executeCommand(router, command, deadline, user, authority?.(), requester);
+    const { user, authority, requester, trace } = this.#request;
+    return executeCommand(router, command, deadline, user, authority?.(), requester, trace);
   }
 
   #leaderOf(key: Uint8Array): NodeId | null {

@@ -6,6 +6,7 @@ import { LEASE, LINEARIZABLE, type ReadConsistency } from '../../api/request.js'
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { EpochMs } from '../../common/time.js';
+import type { PhaseTimes } from '../../common/trace.js';
 import { isFunctionCall } from '../../kv/commands/functions.js';
 import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
@@ -336,7 +337,8 @@ function readMode(reader: ByteReader, kind: number): ReadConsistency {
   throw new MalformedRecord(`forward kind ${kind}`);
 }
 
-export function encodeForwardResponse(response: RouteResult): Buffer {
+/** @param times - Where the request's time went on this node. They follow the result, in microseconds. */
+export function encodeForwardResponse(response: RouteResult, times?: PhaseTimes): Buffer {
   writer.reset();
   writer.byte(RESPONSE_KINDS.indexOf(response.kind));
   if (response.kind === 'reply') writeReply(writer, toRecorded(response));
@@ -345,11 +347,25 @@ export function encodeForwardResponse(response: RouteResult): Buffer {
     writer.bytes(Buffer.from(response.code, 'latin1'));
     writer.bytes(Buffer.from(response.message ?? ''));
   }
+  if (times !== undefined) for (const ms of times) writer.varint(Math.floor(ms * 1000));
   return writer.finish();
 }
 
-export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
+export interface ForwardResponse {
+  readonly result: RouteResult;
+  readonly times: PhaseTimes | undefined;
+}
+
+export function decodeForwardResponse(bytes: Uint8Array): ForwardResponse {
   const reader = new ByteReader(bytes);
+  const result = readResult(reader);
+  if (reader.remaining === 0) return { result, times: undefined };
+  const times: number[] = [];
+  while (reader.remaining > 0) times.push(reader.varint() / 1000);
+  return { result, times };
+}
+
+function readResult(reader: ByteReader): RouteResult {
   const kind = RESPONSE_KINDS[reader.byte()];
   switch (kind) {
     case undefined:

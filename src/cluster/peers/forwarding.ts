@@ -7,6 +7,7 @@ import { replyBytes, toRecorded } from '../../api/reply.js';
 import type { Clock } from '../../common/clock.js';
 import type { StepRunner } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import { Phase, type PhaseTimes, Trace } from '../../common/trace.js';
 import { UnknownEntryError } from '../../kv/entry/errors.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import type { FunctionLibrary } from '../../kv/handler/txn.js';
@@ -22,6 +23,7 @@ import {
   decodeForwardResponse,
   encodeForward,
   encodeForwardResponse,
+  type ForwardResponse,
   UNKNOWN_LIBRARY,
 } from './forward-codec.js';
 import { type Messenger, methodId } from './messenger.js';
@@ -29,12 +31,17 @@ import { type Messenger, methodId } from './messenger.js';
 const FORWARD = 'forward';
 const FORWARD_ID = methodId(FORWARD);
 
+/** Adds the receiver's phases to the response. */
+const REMOTE_PHASES_CLUSTER_VERSION = 11;
+/** A faster response omits its phases, and the sender counts all of its time as forwarding. */
+const MIN_REPORTED_MS = 2;
+
 /** Sends a request to a node. `done` runs exactly once. */
 export type Forward = (
   to: NodeId,
   forward: ForwardRequest,
   timeoutMs: number,
-  done: (response: RouteResult) => void,
+  done: (response: RouteResult, remoteTimes?: PhaseTimes) => void,
 ) => void;
 
 const UNREACHABLE: RouteResult = { kind: 'unreachable' };
@@ -45,7 +52,7 @@ const lostResponse = ({ kind }: ForwardRequest): RouteResult =>
   kind === 'read' ? UNREACHABLE : OUTCOME_UNKNOWN;
 
 /** Returns null if the response is undecodable, which leaves the request's outcome unknown. */
-function tryDecodeResponse(body: Uint8Array): RouteResult | null {
+function tryDecodeResponse(body: Uint8Array): ForwardResponse | null {
   try {
     return decodeForwardResponse(body);
   } catch (error) {
@@ -76,8 +83,10 @@ export function forwardOver(transport: Pick<Transport, 'request'>): Forward {
     transport.request(to, FORWARD_ID, body, timeoutMs, (failure, response) => {
       const decoded = failure === null ? tryDecodeResponse(response) : null;
       // The node may lack a library, so the retry carries its source.
-      if (decoded?.kind === 'unreachable' && sentByNode.get(to) === sent) sentByNode.delete(to);
-      done(decoded ?? (failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward)));
+      if (decoded?.result.kind === 'unreachable' && sentByNode.get(to) === sent)
+        sentByNode.delete(to);
+      if (decoded !== null) done(decoded.result, decoded.times);
+      else done(failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward));
     });
   };
 }
@@ -115,8 +124,8 @@ export function forwardToLeaders(clock: Clock, leaders: LeaderCache, send: Forwa
     const request = { to, forward, done };
     const pending = pendingByGroup.get(forward.group) ?? new Set();
     pendingByGroup.set(forward.group, pending.add(request));
-    send(to, forward, timeoutMs, (response) => {
-      if (pending.delete(request)) done(response);
+    send(to, forward, timeoutMs, (response, remoteTimes) => {
+      if (pending.delete(request)) done(response, remoteTimes);
     });
   };
 }
@@ -137,15 +146,16 @@ const dataBytes = (result: Replied | Completed): number =>
 function respondToForward(
   kind: ForwardRequest['kind'],
   result: RouteResult,
+  times: PhaseTimes | undefined,
   respond: Respond,
 ): void {
   const isWrite = kind === 'write';
   const hasData = result.kind === 'reply' || result.kind === 'completed';
-  if (!hasData) respond(encodeForwardResponse(result));
+  if (!hasData) respond(encodeForwardResponse(result, times));
   else if (dataBytes(result) > MAX_FORWARDED_REPLY_BYTES) {
     respond(isWrite ? RETRY_WRITE : TOO_LARGE);
   } else {
-    const body = encodeForwardResponse(result);
+    const body = encodeForwardResponse(result, times);
     if (body.length <= SMALL_RESPONSE_BYTES) respond(body, body);
     else respond(body, isWrite ? RETRY_WRITE : OVERLOADED);
   }
@@ -174,6 +184,7 @@ export function serveForwards(
   clock: Clock,
   scheduler: StepRunner,
   relay: Forward,
+  clusterVersion: () => number,
 ): void {
   const libraries = newLibraryCache();
 
@@ -183,20 +194,29 @@ export function serveForwards(
     respond: Respond,
   ): void {
     const deadline = (receivedAt + timeoutMs) as MonoMs;
-    const done = (result: RouteResult) => respondToForward(forward.kind, result, respond);
+    const trace = new Trace(clock, Phase.queue, receivedAt);
+    const done = (result: RouteResult, relayedTimes?: PhaseTimes): void => {
+      if (relayedTimes !== undefined) trace.attribute(relayedTimes);
+      const now = clock.monotonic();
+      trace.stop(now);
+      const reportsTimes =
+        now - receivedAt >= MIN_REPORTED_MS && clusterVersion() >= REMOTE_PHASES_CLUSTER_VERSION;
+      respondToForward(forward.kind, result, reportsTimes ? trace.times : undefined, respond);
+    };
     const replica = raftStore.replicas.get(forward.group);
     const leader = raftStore.leaders.get(forward.group);
     if (forward.kind === 'write' && forward.relay && leader !== null && leader !== raftStore.node) {
       const { relay: _relay, ...write } = forward;
+      trace.enter(Phase.forwarding);
       relay(leader, write, deadline - clock.monotonic(), done);
     } else if (replica === undefined) {
       done({ kind: 'not-leader' });
     } else if (forward.kind === 'write') {
       const { work, requestId, waitingSince } = forward;
-      replica.write({ work, requestId, waitingSince, deadline, done });
+      replica.write({ work, requestId, waitingSince, deadline, trace, done });
     } else {
       const { work, mode, rangeEpoch } = forward;
-      replica.read({ work, mode, rangeEpoch, deadline, done });
+      replica.read({ work, mode, rangeEpoch, deadline, trace, done });
     }
   }
 

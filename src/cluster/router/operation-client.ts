@@ -5,6 +5,7 @@ import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.j
 import { Semaphore } from '../../common/semaphore.js';
 import { forEachInSteps, runSliced, type StepRunner, type Steps } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import type { Trace } from '../../common/trace.js';
 import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Operation, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
@@ -26,6 +27,8 @@ type Item = ItemOperation['items'][number];
 export interface SendOptions<Op extends ItemOperation> {
   readonly deadline: MonoMs;
   readonly read?: ReadMode;
+  /** The trace of the request that waits for the operation. */
+  readonly trace?: Trace | undefined;
   /** See `Routed.prefersLeader`. */
   readonly prefersLeader?: boolean;
   /** Visits the shards one at a time, in bucket order, and stops at the first error. */
@@ -160,9 +163,11 @@ export class OperationClient {
       const local = options.tryLocally?.(work) ?? null;
       if (local !== null) return onResult(local);
       const { deadline, read = LINEARIZABLE, prefersLeader } = options;
-      const routed = { work, requestId: null, read, prefersLeader, deadline };
+      const trace = options.trace?.fork();
+      const routed = { work, requestId: null, read, prefersLeader, deadline, trace };
       const buckets = work.items.map(({ bucket }) => bucket);
       const onResponse = (response: ShardResponse): void => {
+        options.trace?.join(trace);
         if (request.mayBeApplied) options.onLostResponse?.();
         if (response instanceof RkvError) reject(response);
         else if (response.kind === 'handover') {

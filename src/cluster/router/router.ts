@@ -31,6 +31,7 @@ import {
   type Steps,
 } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import { Phase } from '../../common/trace.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
 import { ATOMIC } from '../../kv/commands/transaction.js';
@@ -107,7 +108,7 @@ export class ShardRouter implements Router {
     const finish: OnResult = (result) => this.#finish(routed, result, done);
     const tooNew = checkNewCommands(work, this.#context.routing);
     if (tooNew !== null) done(tooNew);
-    else if (isPublishRequest(work)) void this.#publishNow(work).then(done);
+    else if (isPublishRequest(work)) void this.#publishNow(routed, work).then(done);
     else if (work.kind === 'command' && work.spec.plan !== undefined)
       this.#executeKeyspaceWide(routed, work, done);
     else if (work.kind === 'group' && work.members.some(isPublishRequest)) {
@@ -173,7 +174,7 @@ export class ShardRouter implements Router {
     let next = 0;
     for (const member of membersOf(routed.work)) {
       if (isPublishRequest(member)) {
-        replies.push(this.#publishNow(member));
+        replies.push(this.#publishNow(routed, member));
         continue;
       }
       const own = memberResults[next++];
@@ -214,7 +215,8 @@ export class ShardRouter implements Router {
     );
   }
 
-  async #publishNow({ name, args }: CommandRequest): Promise<Reply> {
+  async #publishNow({ trace }: Routed, { name, args }: CommandRequest): Promise<Reply> {
+    trace?.enter(Phase.publish);
     try {
       return await this.#pubsub.publish(parseMessage(name, args));
     } catch (error) {
@@ -225,12 +227,13 @@ export class ShardRouter implements Router {
 
   /** Passes on the key report and messages, and returns the reply. For a batch, fills in the result of each PUBLISH. */
   async #publishCommitted(
-    { onAudit, onKeyReport, user }: Routed,
+    { onAudit, onKeyReport, user, trace }: Routed,
     request: Request,
     indexInGroup: number,
     { reply, messages = [], keyReport }: SingleResult,
   ): Promise<Reply> {
     if (keyReport !== undefined) onKeyReport?.(keyReport, indexInGroup);
+    trace?.enter(Phase.publish);
     const counts = await Promise.all(
       messages.map((message) => {
         if (message.length === 3) return this.#pubsub.publish(message);

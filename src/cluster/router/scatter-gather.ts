@@ -2,6 +2,7 @@
 
 import { RkvError } from '../../api/errors.js';
 import type { Semaphore, SemaphoreLimits } from '../../common/semaphore.js';
+import { Phase } from '../../common/trace.js';
 import { isRequest, type ShardWork } from '../../kv/operation.js';
 import type { Completed, Replied } from '../../kv/routing.js';
 import type { BucketRange } from '../../shard/descriptor.js';
@@ -45,6 +46,7 @@ export function scatterGather(
     sendToAll(context, routed, done);
     return;
   }
+  routed.trace?.enter(Phase.admission);
   const accepted = scans.acquire({
     deadline: routed.deadline,
     onAcquired: () =>
@@ -83,8 +85,10 @@ function sendToAll(context: RoutingContext, routed: Routed<RangeWork>, done: Don
     const shared = handover && { ...handover, end: () => void (--unfinished || handover.end()) };
     const { deadline } = handover ?? routed;
     for (const buckets of parts) {
-      const part = { ...routed, deadline, work: { ...work, buckets } };
+      const trace = routed.trace?.fork();
+      const part = { ...routed, deadline, trace, work: { ...work, buckets } };
       new ShardRequest(context, part, buckets.first, [], shared, (response) => {
+        routed.trace?.join(trace);
         if (!(response instanceof RkvError)) {
           if (response.kind === 'handover') return send(buckets, response);
           responses.push(response);

@@ -10,6 +10,7 @@ import { DEFAULT_USER } from '../../api/users.js';
 import { unreachable } from '../../common/assert.js';
 import type { Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import { Phase, type PhaseTimes } from '../../common/trace.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
 import {
   BUSY_AFTER_MS,
@@ -229,6 +230,7 @@ export class ShardRequest {
     const { heldWrites, writeWindow, routing } = this.#context;
     const held = heldWrites.size > 0 && requestId !== null && heldWrites.get(requestId.session);
     if (held) {
+      this.#routed.trace?.enter(Phase.admission);
       const timeout = routing.clock.after(Math.max(0, deadline - routing.clock.monotonic()), () => {
         held.delete(this);
         this.#finish(this.#deadlineError());
@@ -241,6 +243,7 @@ export class ShardRequest {
     const laterWrites = new Map<ShardRequest, Timer>();
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
     const queuedAt = routing.clock.monotonic();
+    this.#routed.trace?.enter(Phase.admission, queuedAt);
     // A disconnected client's write gets no extra time: later writes to its keys are waiting.
     window.acquire(
       work.bytes,
@@ -295,35 +298,49 @@ export class ShardRequest {
 
   #write(route: ShardRoute): void {
     const { routing } = this.#context;
-    const { work, deadline } = this.#routed;
+    const { work, deadline, trace } = this.#routed;
     const requestId = this.#requestId(route.group);
     const waitingSince = this.#waitingSince;
     const local = routing.local(route.group);
     if (local !== null && isLeading(local)) {
-      local.write({ work, requestId, waitingSince, deadline, done: this.#onResponse });
+      this.#traceTry(Phase.queue, route.group, routing.node);
+      local.write({ work, requestId, waitingSince, deadline, trace, done: this.#onResponse });
       return;
     }
     const node = routing.leader(route.group);
-    const timeoutMs = deadline - routing.clock.monotonic();
     const forward = { kind: 'write', group: route.group, work, requestId, waitingSince } as const;
     if (node === null) this.#relay(route, { ...forward, relay: true });
     else if (node === routing.node) this.#retry();
-    else routing.forward(node, forward, timeoutMs, this.#onResponse);
+    else this.#forward(node, forward);
+  }
+
+  #forward(node: NodeId, forward: ForwardRequest, done = this.#onResponse): void {
+    const { routing } = this.#context;
+    const now = routing.clock.monotonic();
+    this.#traceTry(Phase.forwarding, forward.group, node, now);
+    routing.forward(node, forward, this.#routed.deadline - now, done);
+  }
+
+  #traceTry(phase: Phase, group: GroupId, node: NodeId, now?: MonoMs): void {
+    const { trace } = this.#routed;
+    if (trace === undefined) return;
+    trace.enter(phase, now);
+    trace.shard = group;
+    trace.servedBy = node;
   }
 
   /** Sends the request through another node, which may know the leader. */
   #relay(route: ShardRoute, forward: ForwardRequest): void {
-    const { routing, relays } = this.#context;
+    const { relays } = this.#context;
     const node = relays.next(route);
     if (node === null) {
       this.#retry();
       return;
     }
-    const timeoutMs = this.#routed.deadline - routing.clock.monotonic();
-    routing.forward(node, forward, timeoutMs, (response) => {
+    this.#forward(node, forward, (response, remoteTimes) => {
       const reachedLeader = ['reply', 'completed', 'refused'].includes(response.kind);
       relays.onResponse(route.group, node, reachedLeader);
-      this.#onResponse(response);
+      this.#onResponse(response, remoteTimes);
     });
   }
 
@@ -349,7 +366,7 @@ export class ShardRequest {
 
   #read(route: ShardRoute): void {
     const { routing } = this.#context;
-    const { deadline, read, work } = this.#routed;
+    const { deadline, read, work, trace } = this.#routed;
     // A leader of 1.0.0-rc.2 would spend two rounds on a lease read, or rely on its longer lease.
     const isLeaseTooNew = read.kind === 'lease' && routing.clusterVersion() < LEASE_CLUSTER_VERSION;
     const mode = read.kind === 'follower' || isLeaseTooNew ? LINEARIZABLE : read;
@@ -366,9 +383,10 @@ export class ShardRequest {
       if (!waitsUntilDeadline)
         this.#waitUntil = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
-      local.read({ work, mode, rangeEpoch, deadline, waitUntil, done: this.#onResponse });
+      this.#traceTry(Phase.queue, route.group, node);
+      local.read({ work, mode, rangeEpoch, deadline, waitUntil, trace, done: this.#onResponse });
     } else {
-      routing.forward(node, forward, deadline - routing.clock.monotonic(), this.#onResponse);
+      this.#forward(node, forward);
     }
   }
 
@@ -409,7 +427,8 @@ export class ShardRequest {
     return (prefersLeader === true && read.kind === 'lease') || routing.isSlow(routing.node);
   }
 
-  readonly #onResponse = (response: RouteResult): void => {
+  readonly #onResponse = (response: RouteResult, remoteTimes?: PhaseTimes): void => {
+    if (remoteTimes !== undefined) this.#routed.trace?.attribute(remoteTimes);
     switch (response.kind) {
       case 'reply':
         this.#recordProgress();
@@ -549,6 +568,7 @@ export class ShardRequest {
   }
 
   #retry(): void {
+    this.#routed.trace?.enter(Phase.routing);
     this.#releaseWindow?.();
     this.#releaseWindow = null;
     if (this.#waitUntil === 0) {

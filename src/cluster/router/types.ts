@@ -5,6 +5,7 @@ import type { NameRange } from '../../api/key-range.js';
 import type { ErrorReply, KeyReport, Reply, ReplyPart } from '../../api/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
 import type { MonoMs } from '../../common/time.js';
+import type { Trace } from '../../common/trace.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
 
@@ -74,6 +75,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly authority?: Authority | undefined;
   /** If absent, the request is exempt from admission control and the write fence. */
   readonly requester?: Requester | undefined;
+  /** Records where the time goes, for the slow log. Absent for the node's own requests. */
+  readonly trace?: Trace | undefined;
   /** Set if the request has waited in the write fence: whether its client was connected before that. */
   wasConnected?: boolean;
   /** Called after the commit, for each admin command that a script has called or was denied. See `onKeyReport` for `member`. */
@@ -112,6 +115,7 @@ export const executeCommand = (
   user?: string,
   authority?: Authority,
   requester?: Requester,
+  trace?: Trace,
 ): Promise<RoutedResponse> =>
   executeAsync(router, {
     work: commandRequest(command),
@@ -121,4 +125,5 @@ export const executeCommand = (
     user,
     authority,
     requester,
+    trace,
   });

@@ -25,6 +25,7 @@ import { sleep } from '../../common/clock.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import { Phase } from '../../common/trace.js';
 import { fenceRole } from '../../kv/evaluation/fence.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
 import {
@@ -397,6 +398,7 @@ export class Attempt {
       outcome = { kind: 'unknown', identity };
     // An ID that an earlier try has left in doubt stays in use until some attempt commits.
     else if (outcome.kind === 'committed' || identity !== this.#txn.identity) identity?.release();
+    this.#txn.request.trace?.enter(Phase.replication);
     // Applying chunks takes long, and the client's next command would only wait for these keys.
     if (this.#isLong) await resolved;
     return outcome;
@@ -451,10 +453,12 @@ export class Attempt {
     this.hasStartedQuery = true;
     const { deadline, onListed } = this.#options;
     const filter = new ExpiryFilter(this.#clock.now);
+    this.#txn.request.trace?.enter(Phase.scan);
     const result = await runQuery(this.#deps.operations, query, filter, deadline, (keys) => {
       onListed(keys);
       return this.failure === null;
     });
+    this.#txn.request.trace?.enter(Phase.execution);
     if (!this.#ignoresExpiry) this.#clock.onListing(filter.expiries);
     return { listed: { ...result, expiresAt: filter.expiries.firstListed } };
   }
@@ -598,7 +602,10 @@ export class Attempt {
         lockTimes?.push(this.#lockedSince(answer));
         collect(own, this.#onLocked(answer, own, access));
       };
-      await this.#send(lock, onAnswer, { isSequential: lock.waits });
+      // A renewal runs in the background, so its time is not the request's.
+      const isRenewal = access === 'reread' && keys.length === 0;
+      const trace = isRenewal ? undefined : this.#txn.request.trace;
+      await this.#send(lock, onAnswer, { isSequential: lock.waits, trace });
     } else if (ranges.length > 0) {
       // Validation cannot detect a phantom, so a query needs locks.
       this.fail(CONFLICT);
@@ -767,9 +774,16 @@ export class Attempt {
   ): Promise<void> {
     const isCanceled = (): boolean => this.failure !== null;
     if (isCanceled()) return;
+    const { trace } = this.#txn.request;
     const deadline = this.#options.deadline();
     try {
-      await this.#deps.operations.send(operation, { deadline, isCanceled, onResult, ...options });
+      await this.#deps.operations.send(operation, {
+        deadline,
+        trace,
+        isCanceled,
+        onResult,
+        ...options,
+      });
     } catch (thrown) {
       this.#onError(thrown);
     }

@@ -11,6 +11,7 @@ import type { Result } from '../../api/reply.js';
 import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
 import { mapInSteps, runSliced } from '../../common/steps.js';
+import { Phase } from '../../common/trace.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { declaredLocks } from '../../kv/participant/declared-locks.js';
 import type { Handover } from '../router/shard-request.js';
@@ -88,6 +89,7 @@ export class Coordinator {
     hasClientId: boolean,
     firstTurn: Turn | null = null,
   ): Promise<Result | RkvError> {
+    const { trace } = txn.request;
     let turn = firstTurn;
     let worker: WorkerRunner | null = null;
     for (;;) {
@@ -95,6 +97,7 @@ export class Coordinator {
       const id = this.#attemptIdPrefix + (this.#sequence++).toString(36);
       let outcome: Outcome | null = null;
       if (txn.mode.kind === 'locking' && turn === null) {
+        trace?.enter(Phase.locks);
         const waited = await this.#queue.wait(txn);
         if (waited.kind === 'turn') turn = waited;
         else outcome = waited;
@@ -102,6 +105,7 @@ export class Coordinator {
         worker ??= new WorkerRunner(this.#deps, txn, hasClientId);
         outcome = await worker.attempt(id).catch(toFailure);
       }
+      trace?.enter(Phase.execution);
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
       const endsTurn = leavesQueue(txn, outcome);
@@ -114,6 +118,7 @@ export class Coordinator {
         if (txn.identity.kind === 'in-doubt') txn.identity.release();
         return worker?.finish(transition.response) ?? transition.response;
       }
+      trace?.enter(outcome.kind === 'busy' ? Phase.blockedByLongCommand : Phase.locks);
       if (transition.delayMs > 0) await sleep(this.#deps.routing.clock, transition.delayMs);
     }
   }

@@ -387,7 +387,8 @@ export class TransactionQueue {
     };
     const work = groupRequest(requests);
     const requester = groupRequester(members.map(({ txn }) => txn.request.requester));
-    const request = { ...first.request, work, deadline: first.deadline, requester, onLong };
+    const trace = first.request.trace?.fork();
+    const request = { ...first.request, work, deadline: first.deadline, requester, onLong, trace };
     const group = new Transaction(this.#routing, request, NO_ID, first.seed, memberIds);
     group.footprint = { keys: members.flatMap(({ txn }) => txn.footprint.keys), queries: [] };
     group.sharesLocks = members.every(({ txn }) => txn.sharesLocks);
@@ -397,6 +398,7 @@ export class TransactionQueue {
     // another group, that inherits the mark, or its members could be queued again forever.
     group.isContended = members.some(({ txn }) => txn.isContended);
     const response = await this.#runGroup(group, turn);
+    for (const { txn } of members) txn.request.trace?.join(trace);
     for (const [i, { txn, resolve }] of members.entries())
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));
   }

@@ -6,12 +6,15 @@ import {
   type ClientList,
   type ClientStatus,
   type Coverage,
+  mainPhases,
+  type SlowlogEntry,
   type SlowlogList,
 } from '../../api/diagnostics.js';
 import { post } from '../api.js';
 import { Icon } from '../components/icon.js';
 import {
   Button,
+  Card,
   ConfirmDialog,
   EmptyState,
   NodeListing,
@@ -28,37 +31,64 @@ const QUERY = 'limit=100&timeout=4s';
 const describeCount = (shown: number, omitted: number): string =>
   `Showing ${shown} of ${formatCount(shown + omitted)}`;
 
+function SlowRequestTable({ entries }: { entries: readonly SlowlogEntry[] }) {
+  return (
+    <Table columns={['Time', 'Duration', 'Phases', 'Shard', 'Command', 'Node', 'Client', 'User']}>
+      {entries.map((entry) => (
+        <tr key={`${entry.node}-${entry.id}`}>
+          <td class="muted">{new Date(entry.time).toLocaleString()}</td>
+          <th>{formatLatency(entry.durationMs)}</th>
+          <td>
+            {mainPhases(entry).map(([name, ms], i) => (
+              <div key={name} class={i === 0 ? undefined : 'muted'}>
+                {name} {formatLatency(ms)}
+              </div>
+            ))}
+          </td>
+          <td>{entry.shard === undefined ? '–' : `${entry.shard} on node ${entry.servedBy}`}</td>
+          <td class="mono wrap wide">{entry.command.join(' ')}</td>
+          <td>{entry.node}</td>
+          <td>
+            {entry.address}{' '}
+            <div class="muted">
+              {entry.api} {entry.name}
+            </div>
+          </td>
+          <td>{entry.user}</td>
+        </tr>
+      ))}
+    </Table>
+  );
+}
+
 export function SlowlogPage() {
   const { data, error } = useResource<SlowlogList>(`slowlog?${QUERY}`, REFRESH_MS);
-  const { entries = [], omitted = 0 } = data ?? {};
+  const { entries = [], slowest = [], omitted = 0 } = data ?? {};
   return (
-    <NodeListing
-      title="Slow log"
-      note={describeCount(entries.length, omitted)}
-      list={data}
-      error={error}
-    >
-      {entries.length === 0 ? (
-        <EmptyState icon="slowlog" title="No slow commands">
-          Redis commands that exceed <code>slowlog-log-slower-than</code> appear here.
-        </EmptyState>
-      ) : (
-        <Table columns={['Time', 'Duration', 'Command', 'Node', 'Client', 'User']}>
-          {entries.map(({ node, id, time, durationMs, command, address, name, user }) => (
-            <tr key={`${node}-${id}`}>
-              <td class="muted">{new Date(time).toLocaleString()}</td>
-              <th>{formatLatency(durationMs)}</th>
-              <td class="mono wrap wide">{command.join(' ')}</td>
-              <td>{node}</td>
-              <td>
-                {address} <span class="muted">{name}</span>
-              </td>
-              <td>{user}</td>
-            </tr>
-          ))}
-        </Table>
+    <>
+      {slowest.length > 0 && (
+        <Card
+          title="Slowest of the last hour"
+          aside={<span class="muted">See “Why was a request slow?” in the runbook</span>}
+        >
+          <SlowRequestTable entries={slowest} />
+        </Card>
       )}
-    </NodeListing>
+      <NodeListing
+        title="Newest slow requests"
+        note={describeCount(entries.length, omitted)}
+        list={data}
+        error={error}
+      >
+        {entries.length === 0 ? (
+          <EmptyState icon="slowlog" title="No slow requests">
+            Requests that exceed <code>slowlog-log-slower-than</code> appear here.
+          </EmptyState>
+        ) : (
+          <SlowRequestTable entries={entries} />
+        )}
+      </NodeListing>
+    </>
   );
 }
 

@@ -13,6 +13,7 @@ import { replyError } from '../../api/reply.js';
 import { assert, must } from '../../common/assert.js';
 import type { RunCommand } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import type { Trace } from '../../common/trace.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
 import type { Cached, KeyRecord, KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
@@ -99,6 +100,7 @@ export interface ReadTime extends RunContext {
   readonly deadline: MonoMs | undefined;
   /** Paces the runs that follow a load. By default they start at once. */
   readonly runCommand?: RunCommand;
+  readonly trace?: Trace | undefined;
 }
 
 export type ReadResult =

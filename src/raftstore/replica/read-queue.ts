@@ -15,6 +15,7 @@
 
 import { RkvError } from '../../api/errors.js';
 import type { MonoMs } from '../../common/time.js';
+import { Phase } from '../../common/trace.js';
 import type { ReadResult } from '../../kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { Lock } from '../../kv/participant/lock-table.js';
@@ -178,9 +179,15 @@ export class ReadQueue {
       return;
     }
     this.leaseReadCount += reads.length;
+    if (lease.index > this.#replica.applied) this.#enterPhase(reads, Phase.applyLag);
     this.#confirmed.push({ index: lease.index, reads, startedAt: NO_ROUND });
     // Every round renews the lease, even one without reads.
     if (lease.shouldRenew && this.#rounds.size === 0) this.#startRound();
+  }
+
+  #enterPhase(reads: readonly PendingRead[], phase: Phase): void {
+    const now = this.#context.clock.monotonic();
+    for (const { trace } of reads) trace?.enter(phase, now);
   }
 
   #startRound(): void {
@@ -190,6 +197,7 @@ export class ReadQueue {
     const context = this.#nextContext++;
     const startedAt = clock.monotonic();
     const leaseStart = this.#lease.beginRound();
+    this.#enterPhase(reads, Phase.replication);
     scheduler.readBatcher.onStarted(reads.length);
     this.#rounds.set(context, { reads, startedAt, leaseStart, size: reads.length });
     this.#replica.raft.readIndex(context, 'confirmed');
@@ -209,7 +217,9 @@ export class ReadQueue {
     }
     if (leaseStart !== null) this.#lease.onConfirmed(leaseStart);
     const confirmed = { index: state.index, reads, startedAt };
-    if (state.index <= this.#replica.applied) this.#runAll([confirmed]);
+    const isApplied = state.index <= this.#replica.applied;
+    this.#enterPhase(reads, isApplied ? Phase.queue : Phase.applyLag);
+    if (isApplied) this.#runAll([confirmed]);
     else this.#confirmed.push(confirmed);
   }
 
@@ -241,6 +251,8 @@ export class ReadQueue {
       read.done({ kind: 'refused', code: 'OVERLOADED' });
     else {
       if (lockWaits === 1) this.#replica.lockWaits++;
+      const isLong = locks.some((lock) => stateMachine.locks.isLong(lock));
+      read.trace?.enter(isLong ? Phase.blockedByLongCommand : Phase.locks);
       // Pins the shard's range, so that `#finish` answers `moved` after a merge. The merged buckets
       // could have locks that the read has not waited for.
       const rangeEpoch = read.rangeEpoch ?? stateMachine.state.descriptor.rangeEpoch;
@@ -295,6 +307,7 @@ export class ReadQueue {
       read.done({ kind: 'moved' });
       return;
     }
+    read.trace?.enter(Phase.execution);
     let result: ReadResult | Promise<ReadResult>;
     try {
       result = stateMachine.read(read.work, {
@@ -306,6 +319,7 @@ export class ReadQueue {
         logTimeSynced: logTimeSynced,
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,
+        trace: read.trace,
         runCommand: this.#context.scheduler.runCommand,
       });
     } catch (error) {
@@ -345,6 +359,7 @@ export class ReadQueue {
       read.done({ kind: 'not-leader' });
       return;
     }
+    read.trace?.enter(Phase.replication);
     this.#internal.addReadNeedingTime(read);
     this.#replica.wake();
   }

@@ -398,6 +398,8 @@ export class Replica implements ReplicaHandle {
   #onDurable(inFlight: PendingReady): void {
     if (this.#stopped) return;
     this.#entryCache.onDurable(inFlight.ready.entries, this.#context.store.saturated);
+    const lastEntry = inFlight.ready.entries.at(-1);
+    if (lastEntry !== undefined) this.requests.writes?.onDurable(lastEntry.index);
     const durable = (): void => this.#completeReady(inFlight);
     // If the snapshot's data is corrupt, the replica is quarantined but its log must keep
     // advancing.

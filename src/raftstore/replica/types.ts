@@ -2,6 +2,7 @@
 
 import type { ReadConsistency } from '../../api/request.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import type { Trace } from '../../common/trace.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
 import type { WriteRequest } from '../../kv/evaluation/evaluator.js';
 import type { ShardWork } from '../../kv/operation.js';
@@ -27,6 +28,7 @@ export interface PendingWrite extends WriteRequest {
   /** See `ForwardRequest.waitingSince`. */
   readonly waitingSince?: EpochMs | undefined;
   readonly deadline: MonoMs;
+  readonly trace?: Trace | undefined;
   readonly done: ResultCallback;
 }
 
@@ -40,6 +42,7 @@ export interface PendingRead {
   readonly waitUntil?: MonoMs;
   /** How often the read has waited for locks on this replica. */
   readonly lockWaits?: number;
+  readonly trace?: Trace | undefined;
   readonly done: ResultCallback;
 }
 

@@ -23,6 +23,7 @@ import { toByteKey } from '../../common/bytes.js';
 import { NameSet } from '../../common/map-key.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
+import { Phase } from '../../common/trace.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
 import {
   ENTRY_VERSION,
@@ -99,6 +100,8 @@ interface WriteEntry {
   id: EntryId | null;
   /** Monotonic time. 0 while `id` is null. */
   proposedAt: number;
+  /** Whether the leader's own WAL has synced the entry. */
+  isDurable: boolean;
 }
 
 interface QueuedWrite extends PendingWrite {
@@ -250,8 +253,8 @@ export class WriteQueue {
   add(pending: PendingWrite): boolean {
     const mustWait = this.#isThrottled(pending.work);
     if (isTxnOperation(pending.work) && !mustWait && this.#mayOvertake) {
-      const { work, requestId, deadline, done } = pending;
-      this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
+      const { work, requestId, deadline, trace, done } = pending;
+      this.#waiting.unshift({ work, requestId, deadline, trace, done, isOvertaking: true });
       try {
         this.evaluate('overtaking');
       } catch (error) {
@@ -345,6 +348,7 @@ export class WriteQueue {
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
       if (pending.blocked === undefined && newWritesLeft-- === 0) return;
       if (isTurn && this.#isHeadThrottled) return;
+      pending.trace?.enter(Phase.execution);
       const evaluation = this.#evaluateWrite(pending, time);
       this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
       if (evaluation.kind !== 'loading') this.#leaveKeyOrder(pending);
@@ -387,12 +391,23 @@ export class WriteQueue {
       if (!proposal.ok) return false;
       entry.id = proposal;
       entry.proposedAt = this.#context.clock.monotonic();
+      for (const pending of entry.requests) pending?.trace?.enter(Phase.fsync, entry.proposedAt);
       this.#unproposed.shift();
       this.#inFlight.push(entry);
       this.#context.scheduler.writeBatcher.onStarted(entry.awaitedRequests);
       if (endsWithClear(entry)) this.setBarrier(proposal.index);
     }
     return true;
+  }
+
+  /** Call when this node's WAL has synced the entries up to `index`. Only affects traces. */
+  onDurable(index: LogIndex): void {
+    const now = this.#context.clock.monotonic();
+    for (const entry of this.#inFlight) {
+      if (entry.isDurable || (entry.id as EntryId).index > index) continue;
+      entry.isDurable = true;
+      for (const pending of entry.requests) pending?.trace?.enter(Phase.replication, now);
+    }
   }
 
   onApplied(index: LogIndex, term: Term): void {
@@ -539,6 +554,9 @@ export class WriteQueue {
       return;
     }
     if (pending.blocked === undefined && this.#pauseCount === 0) this.#replica.lockWaits++;
+    pending.trace?.enter(
+      this.evaluator.isBlockedByLongCommand(blocked) ? Phase.blockedByLongCommand : Phase.locks,
+    );
     const { work, requestId, blockedAt = this.#context.clock.monotonic() } = pending;
     const firstTryAt = work.kind === 'lock' ? work.waitingSince : requestId?.firstAttemptAt;
     const since = pending.waitingSince ?? firstTryAt ?? now;
@@ -591,6 +609,7 @@ export class WriteQueue {
         encoded: null,
         id: null,
         proposedAt: 0,
+        isDurable: false,
       };
       this.#unproposed.push(entry);
     }
@@ -601,6 +620,7 @@ export class WriteQueue {
     if (work.kind !== 'resolve' && work.kind !== 'forget')
       entry.awaitedRequests += requestCount(work);
     for (const batch of batches) entry.batches.push(batch);
+    pending.trace?.enter(Phase.queue);
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
     entry.bytes += bytes;
@@ -621,6 +641,7 @@ export class WriteQueue {
       return;
     }
     if (isFirstLoad) this.#keyOrder.add(pending, orderedKeys(pending.work));
+    pending.trace?.enter(Phase.diskRead);
     this.#loading.set(pending, 'disk');
     this.#loadingBytes += requestBytes(pending);
     load().then(
@@ -642,6 +663,7 @@ export class WriteQueue {
 
   /** Continues the turn in which the write was set aside, or each of its loads would cost a Raft round trip. */
   #resume(pending: QueuedWrite): void {
+    pending.trace?.enter(Phase.queue);
     this.#loading.delete(pending);
     this.#loadingBytes -= requestBytes(pending);
     this.#waiting.unshift(pending);

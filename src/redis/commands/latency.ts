@@ -16,9 +16,9 @@ function slowlogGet({ args, context }: LocalCall): Reply {
   const requested = args.length === 0 ? 10n : parseInteger(arg(args, 0));
   if (requested === null || requested < -1n)
     return failure('ERR count should be greater than or equal to -1');
-  const { entries } = context.slowlog;
+  const entries = context.slowlog.requests.newest;
   const found = requested === -1n ? entries : entries.slice(0, Number(requested));
-  return found.map(({ id, wallMs, microseconds, tokens, address, name }) => {
+  return found.map(({ id, wallMs, microseconds, tokens, origin: { address, name } }) => {
     const seconds = Math.floor(wallMs / 1000);
     return [id, seconds, microseconds, tokens.map(bulk), text(address), bulk(name)];
   });
@@ -58,18 +58,18 @@ export const SLOWLOG = container({
       summary: 'Returns slow log entries, newest first.',
       differs:
         `${NODE_LOCAL_NOTE} Durations include replication and fsync. A transaction is logged as one ` +
-        'EXEC.',
+        'EXEC. Also lists gRPC and HTTP requests.',
       handle: slowlogGet,
     },
     len: {
       complexity: 'O(1)',
       summary: 'Returns the number of slow log entries.',
-      handle: ({ context }) => context.slowlog.entries.length,
+      handle: ({ context }) => context.slowlog.requests.newest.length,
     },
     reset: {
       summary: 'Clears the slow log.',
       handle({ context }) {
-        context.slowlog.reset();
+        context.slowlog.requests.reset();
         return OK;
       },
     },

@@ -142,7 +142,8 @@ export class Caller implements Authority {
   }
 
   /** Confines a request to the user's script permissions, idempotency keys and quotas. */
-  scope({ work, requestId, read, deadline, onAudit, onLong, requester, openSink }: Routed): Routed {
+  scope(routed: Routed): Routed {
+    const { work, requestId, read, deadline, onAudit, onLong, requester, openSink, trace } = routed;
     const user = this.user === DEFAULT_USER ? undefined : this.user;
     const { isUnrestricted, encoded } = this.#permissions;
     // Listing the fields is faster than a spread, and every request passes through here.
@@ -155,6 +156,7 @@ export class Caller implements Authority {
       onLong,
       requester,
       openSink,
+      trace,
       user,
       scriptPermissions: isUnrestricted ? undefined : encoded,
       authority: this,

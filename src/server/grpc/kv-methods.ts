@@ -63,14 +63,14 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.serverStream(
     method('Kv/Scan', v1.ScanRequest, v1.ScanReply),
-    async function* (request, timeout, _ended, caller) {
+    async function* (request, timeout, _ended, caller, address) {
       const { prefix, start: from, end: to, reverse, keysOnly } = request;
       let remaining = request.limit || Number.POSITIVE_INFINITY;
       let cursor: Uint8Array | null = request.after ?? null;
       do {
         const pageSize = Math.min(remaining, SCAN_PAGE_KEYS);
         const query: ScanParameters = { prefix, from, to, reverse, keysOnly, pageSize, cursor };
-        const page = await kv.scan(toContext(request, timeout, caller), query);
+        const page = await kv.scan(toContext(request, timeout, caller, undefined, address), query);
         yield* toScanReplies(page.items);
         remaining -= page.items.length;
         cursor = page.cursor;
@@ -90,14 +90,24 @@ function toContext(
   request: CommonFields,
   timeout: Timeout,
   caller: Caller,
-  requester?: Requester,
+  requester: Requester | undefined,
+  address: string,
 ): CallContext {
   const kind = READ_MODES[request.read ?? 0];
   if (kind === undefined) throw new RkvError('USAGE', `unknown read mode ${request.read}`);
   const read = toReadMode(kind, request.maxStalenessMs ?? undefined);
   const idempotencyKey = request.idempotencyKey || undefined;
   const { database } = request;
-  return { caller, requester, database, timeoutMs: timeout(), read, idempotencyKey };
+  return {
+    caller,
+    api: 'grpc',
+    address,
+    requester,
+    database,
+    timeoutMs: timeout(),
+    read,
+    idempotencyKey,
+  };
 }
 
 function toCondition({ ifAbsent, ifPresent, ifRevision }: rkv.v1.PutRequest) {

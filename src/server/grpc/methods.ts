@@ -91,6 +91,7 @@ export class MethodRegistry {
       timeout: Timeout,
       caller: Caller,
       requester: Requester,
+      address: string,
     ) => Promise<NoInfer<Response>>,
   ): void {
     const { scheduler } = this.#options;
@@ -105,6 +106,7 @@ export class MethodRegistry {
             this.#timeout(call.getDeadline()),
             guard.caller,
             guard,
+            guard.connection.peer,
           ),
         );
         await scheduler.runTimed(() => {
@@ -127,6 +129,7 @@ export class MethodRegistry {
       timeout: Timeout,
       ended: AbortSignal,
       caller: Caller,
+      address: string,
     ) => AsyncIterable<NoInfer<Response>>,
   ): void {
     const { scheduler } = this.#options;
@@ -143,7 +146,8 @@ export class MethodRegistry {
           this.#accept(spec, call.request, guardOf(call)),
         );
         if (call.destroyed) return;
-        for await (const message of run(request, timeout, ended.signal, guardOf(call).caller)) {
+        const { caller, connection } = guardOf(call);
+        for await (const message of run(request, timeout, ended.signal, caller, connection.peer)) {
           const bytes = await scheduler.runTimed(() => spec.response.encode(message));
           if (call.destroyed) return;
           await new Promise<void>((resolve) => {

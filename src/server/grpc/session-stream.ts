@@ -10,10 +10,11 @@
 
 import { RkvError } from '../../api/errors.js';
 import { isErrorReply } from '../../api/reply.js';
-import { checkRequestSize, type RequestId, requestBytes } from '../../api/request.js';
+import { type Command, checkRequestSize, type RequestId, requestBytes } from '../../api/request.js';
 import type { Topology } from '../../api/status.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { MonoMs } from '../../common/time.js';
+import { Phase, Trace } from '../../common/trace.js';
 import { normalizeCommand } from '../../kv/commands/table.js';
 import type { Request } from '../../kv/request.js';
 import { scopeSession } from '../../kv/sessions/owner.js';
@@ -235,14 +236,15 @@ export class SessionStream {
     const requestId = request.sequence === 0 ? null : toRequestId(session, request);
     const deadline = (arrivedAt + timeoutMs) as MonoMs;
     let isWrite = false;
-    let parsedName: string | null = null;
+    /** Set once the request has been parsed. */
+    let trace: Trace | undefined;
     const onLong = (): void => {
       if (!this.#closed) this.#write(encodeLongRequest(id));
     };
     const done = (result: ReplyOrError): void => {
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
-      this.#observeLatency(arrivedAt, parsedName);
+      this.#observeLatency(arrivedAt, command, trace);
       this.#client.memory.charge(-heapBytes);
       this.#onResult(request, isWrite, result);
       release(frame);
@@ -256,14 +258,22 @@ export class SessionStream {
       else if (work instanceof RkvError) done(work);
       else {
         isWrite = work.isWrite;
-        parsedName = command.name;
+        trace = new Trace(this.#options.clock, Phase.admission, arrivedAt);
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
-        else
-          router.execute(
-            caller.scope({ work, requestId, read, deadline, onLong, onAudit, requester: this }),
-            done,
-          );
+        else {
+          const routed = {
+            work,
+            requestId,
+            read,
+            deadline,
+            onLong,
+            onAudit,
+            requester: this,
+            trace,
+          };
+          router.execute(caller.scope(routed), done);
+        }
       }
     };
     const tooLarge = checkRequestSize(bytes);
@@ -276,12 +286,16 @@ export class SessionStream {
     }
   }
 
-  #observeLatency(arrivedAt: number, parsedName: string | null): void {
-    const { metrics, clock } = this.#options;
-    const elapsedMs = clock.monotonic() - arrivedAt;
-    metrics.observe(elapsedMs);
-    if (parsedName !== null) metrics.countCommand(parsedName, elapsedMs);
+  #observeLatency(arrivedAt: number, command: Command, trace: Trace | undefined): void {
+    const { metrics, clock, slowRequests } = this.#options;
+    const now = clock.monotonic();
+    metrics.observe(now - arrivedAt);
     metrics.followingRequests++;
+    if (trace === undefined) return;
+    metrics.countCommand(command.name, now - arrivedAt);
+    if (!slowRequests?.isSlow(now - arrivedAt)) return;
+    const { caller, address } = this.#client;
+    slowRequests.add({ api: 'grpc', address, name: '', user: caller.user }, command, trace, now);
   }
 
   #onResult({ id, sequence }: WireRequest, isWrite: boolean, result: ReplyOrError): void {

@@ -4,6 +4,7 @@ import { MAX_API_REPLY_BYTES } from '../../api/limits.js';
 import type { Router } from '../../cluster/router/types.js';
 import { MIB } from '../../config/units.js';
 import type { ApiDeps } from '../api.js';
+import type { SlowRequests } from '../slow-requests.js';
 
 /** Smaller messages never wait for memory, and are never refused for lack of it. */
 export const LARGE_MESSAGE_BYTES = 64 * 1024;
@@ -44,6 +45,8 @@ export type GrpcServerLimits = Readonly<typeof DEFAULT_GRPC_LIMITS>;
 
 export interface GrpcServerOptions extends ApiDeps {
   readonly router: Router;
+  /** If absent, slow requests are not logged. */
+  readonly slowRequests?: SlowRequests;
   /** Whether to serve the reflection service. */
   readonly reflection: boolean;
   /** May change while the server runs. */

@@ -120,9 +120,12 @@ const unreachable = Type.Array(Type.Integer(), { description: 'Nodes that did no
 const omitted = Type.Integer({ description: 'Rows that exceed the limit or the size of a reply.' });
 const SlowlogEntry = Type.Object({
   ...fields(Type.Integer(), 'node', 'id'),
-  ...fields(Type.String(), 'time', 'address', 'name', 'user'),
+  ...fields(Type.String(), 'time', 'api', 'address', 'name', 'user'),
   durationMs: Type.Number(),
   command: Type.Array(Type.String()),
+  phasesMs: Type.Record(Type.String(), Type.Number()),
+  shard: Type.Optional(Type.Integer()),
+  servedBy: Type.Optional(Type.Integer()),
 });
 const Client = Type.Object({
   ...fields(Type.Integer(), 'node', 'id', 'database', 'subscriptions'),
@@ -454,10 +457,15 @@ export function addAdminRoutes(app: App, { admin, clock, limits }: HttpServerOpt
     }),
   });
 
-  const Slowlog = Type.Object({ entries: Type.Array(SlowlogEntry), omitted, unreachable });
+  const Slowlog = Type.Object({
+    entries: Type.Array(SlowlogEntry),
+    slowest: Type.Array(SlowlogEntry),
+    omitted,
+    unreachable,
+  });
   app.get('/v1/slowlog', {
     schema: {
-      ...operation('getSlowlog', 'List the slow Redis commands of all nodes', Slowlog),
+      ...operation('getSlowlog', 'List the slow requests of all nodes', Slowlog),
       querystring: strict({ ...NODE_FILTER, limit }),
     },
     handler: ({ query }) => admin.diagnostics.slowlog(query, timeout(query)),

@@ -2,12 +2,14 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { Type } from '@sinclair/typebox';
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RkvError } from '../../api/errors.js';
 import type { BytesPreview, KeyDetails, KeyList } from '../../api/key-details.js';
 import { decodeCursor, encodeCursor } from '../../api/kv-json.js';
 import { asBuffer } from '../../common/bytes.js';
+import { peerAddress } from '../../common/listener.js';
 import { PACKAGE_ROOT } from '../../config/release.js';
+import type { CallContext } from '../kv-service.js';
 import { type App, strict } from './schema.js';
 import type { HttpServerOptions } from './types.js';
 
@@ -59,6 +61,17 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
     handler: ({ params }, reply) => sendFile(reply, params.name),
   });
 
+  const contextOf = (
+    { caller, socket }: Pick<FastifyRequest, 'caller' | 'socket'>,
+    database: number,
+  ): CallContext => ({
+    caller,
+    api: 'http',
+    address: peerAddress(socket),
+    database,
+    timeoutMs: limits.defaultTimeoutMs,
+  });
+
   app.get('/v1/browse', {
     schema: {
       hide: true,
@@ -68,8 +81,8 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
         cursor: Type.String(),
       }),
     },
-    async handler({ caller, query: { prefix, database, cursor } }): Promise<KeyList> {
-      const context = { caller, database, timeoutMs: limits.defaultTimeoutMs };
+    async handler({ caller, socket, query: { prefix, database, cursor } }): Promise<KeyList> {
+      const context = contextOf({ caller, socket }, database);
       const page = await kv.scan(context, {
         prefix: Buffer.from(prefix, 'latin1'),
         keysOnly: true,
@@ -91,8 +104,8 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
       hide: true,
       querystring: strict({ key: Type.String(), database: Type.Integer(), cursor: Type.String() }),
     },
-    async handler({ caller, query: { key, database, cursor } }): Promise<KeyDetails> {
-      const context = { caller, database, timeoutMs: limits.defaultTimeoutMs };
+    async handler({ caller, socket, query: { key, database, cursor } }): Promise<KeyDetails> {
+      const context = contextOf({ caller, socket }, database);
       const name = Buffer.from(key, 'latin1');
       const { type, revision, ttlMs, contents } = await kv.inspect(context, name, cursor);
       const { storedBytes } = await kv.size(context, name, type);

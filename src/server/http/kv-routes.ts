@@ -18,6 +18,7 @@ import {
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../api/limits.js';
 import { LINEARIZABLE } from '../../api/request.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { peerAddress } from '../../common/listener.js';
 import { READ_MODES } from '../../rpc/codec/client/request.js';
 import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
 import { listPayload } from './flow-control.js';
@@ -123,6 +124,8 @@ type Origin = Pick<FastifyRequest, 'caller' | 'socket'> & {
 export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
   const context = ({ caller, socket, query }: Origin): CallContext => ({
     caller,
+    api: 'http',
+    address: peerAddress(socket),
     requester: app.connections.requesterOf(socket),
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),

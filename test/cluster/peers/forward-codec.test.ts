@@ -131,7 +131,11 @@ describe('forward codec', () => {
       { kind: 'unreachable' },
     ];
     for (const response of responses)
-      expect(decodeForwardResponse(encodeForwardResponse(response))).toEqual(response);
+      for (const times of [undefined, [0, 1.5, 60_000]])
+        expect(decodeForwardResponse(encodeForwardResponse(response, times))).toEqual({
+          result: response,
+          times,
+        });
   });
 
   it('throws only decoding errors on random input', () => {

@@ -77,18 +77,28 @@ describe('a forwarded request', () => {
 const clock = { monotonic: () => 0, wall: () => 0 } as unknown as Clock;
 
 /** Serves a call on a replica that replies with `reply`. Returns the arguments of `respond`. */
-function serve(body: Uint8Array, reply: Reply) {
+function serve(body: Uint8Array, reply: Reply, elapsedMs = 0, clusterVersion = 11) {
+  const clock = { monotonic: vi.fn(() => elapsedMs).mockReturnValueOnce(0) } as unknown as Clock;
   const run = ({ done }: { done(result: RouteResult): void }) => done({ kind: 'reply', reply });
   const raftStore = {
     replicas: new Map([[group, { read: run, write: run }]]),
     leaders: new Map(),
   } as unknown as RaftStore;
   const messenger = new Messenger(nodeId(1), { call: vi.fn() });
-  serveForwards(messenger, raftStore, clock, {} as StepRunner, vi.fn());
+  serveForwards(messenger, raftStore, clock, {} as StepRunner, vi.fn(), () => clusterVersion);
   const results: (Uint8Array | undefined)[] = [];
   messenger.serve(methodId('forward'), body, (...bodies) => void results.push(...bodies));
   return results;
 }
+
+it.each([
+  [11, 5, true],
+  [11, 1, false],
+  [10, 5, false],
+])('at cluster version %i, a response after %i ms has phases: %s', (version, ms, hasPhases) => {
+  const [body] = serve(encodeForward(READ, 1000), 7, ms, version);
+  expect(decodeForwardResponse(body!).times?.includes(ms) ?? false).toBe(hasPhases);
+});
 
 it("sends a function's library to a node once, and again if the node has lost it", () => {
   const library = { sha: 'digest', source: new Uint8Array(10_000) };
@@ -102,7 +112,14 @@ it("sends a function's library to a node once, and again if the node has lost it
       done({ kind: 'reply', reply: work.library?.source.length ?? null });
     const raftStore = { replicas: new Map([[group, { write }]]), leaders: new Map() };
     const messenger = new Messenger(nodeId(1), { call: vi.fn() });
-    serveForwards(messenger, raftStore as unknown as RaftStore, clock, {} as StepRunner, vi.fn());
+    serveForwards(
+      messenger,
+      raftStore as unknown as RaftStore,
+      clock,
+      {} as StepRunner,
+      vi.fn(),
+      () => 11,
+    );
     return messenger;
   };
   let peer = start();
@@ -137,7 +154,9 @@ describe('the response to a forwarded request', () => {
 
   /** Returns the response and its fallback for a full send queue. */
   const serveForward = (forward: ForwardRequest, reply: Reply) =>
-    serve(encodeForward(forward, 1000), reply).map((body) => body && decodeForwardResponse(body));
+    serve(encodeForward(forward, 1000), reply).map(
+      (body) => body && decodeForwardResponse(body).result,
+    );
 
   it('is replaced without being encoded if it is too large', () => {
     // 5 GB exceeds the maximum buffer size.

@@ -374,7 +374,6 @@ export class SimNode {
           address: options.listen === SIMULATED_REDIS_PORT ? `sim-${this.id}:5` : null,
           clusterAddress,
           sentinelAddress: null,
-          slowlog: { entries: [], reset: () => 0 },
           clients: () => [],
           close: async () => undefined,
         };

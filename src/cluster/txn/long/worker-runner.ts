@@ -18,6 +18,7 @@ import {
 import { must } from '../../../common/assert.js';
 import { createPrng, type Prng } from '../../../common/prng.js';
 import type { MonoMs } from '../../../common/time.js';
+import { Phase } from '../../../common/trace.js';
 import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
 import type { KeyId } from '../../../kv/participant/intent.js';
 import { lockMemory } from '../../../kv/participant/lock-table.js';
@@ -101,11 +102,13 @@ export class WorkerRunner {
     let request: Uint8Array | null = null;
     if (!command.worker?.isUsable) {
       this.#workerBytes = MIN_WORKER_BYTES;
+      this.#txn.request.trace?.enter(Phase.workerWait);
       const worker = await longCommands.acquire(command);
       this.#txn.waitingSince ??= routing.clusterNow();
       if (worker) request = await scheduler.runSteps(encodeRequestInSteps(this.#member));
     }
     if (command.stoppedBy !== null) return { kind: 'stopped', reply: command.stoppedBy };
+    this.#txn.request.trace?.enter(Phase.execution);
     const outcome = await this.#run(id, request);
     if (outcome.kind === 'key-expired') longCommands.renewTimeLimit(command);
     if (outcome.kind !== 'committed') {

@@ -189,6 +189,10 @@ const slowCommand = {
   ...peer,
   time: '2026-01-01T00:00:00.000Z',
   durationMs: 0.5,
+  api: 'http' as const,
+  phasesMs: { diskRead: 0.5 },
+  shard: 1,
+  servedBy: 2,
   command: ['get'],
 };
 const connection = {
@@ -229,7 +233,7 @@ const SAMPLES: {
   cancelLongCommand: [{ id: '2-17', ...timed }, longCommand],
   getSlowlog: [
     { node: 1, limit: 0 },
-    { entries: [slowCommand], omitted: 1, unreachable: [3] },
+    { entries: [slowCommand], slowest: [slowCommand], omitted: 1, unreachable: [3] },
   ],
   resetSlowlog: [{ node: 1 }, { cleared: 2, unreachable: [3] }],
   listClients: [
