@@ -33,6 +33,26 @@ const NO_PATH = error('does not exist');
 
 const MIXED = '{"n":4,"f":1.5,"s":"h\xc3\xa9\\n","b":true,"a":[7,8,7],"o":{"n":5,"z":null}}';
 
+it.each([
+  'GET k FORMAT STRING $.a',
+  'GET missing $.a format EXPAND',
+  'SET k $ 1 FORMAT JSON',
+  'MERGE k $ 1 FORMAT JSON',
+  'ARRPOP k FORMAT EXPAND $.a',
+  'ARRPOP k $.a 0 FORMAT EXPAND',
+  'STRAPPEND k $.s "a" "b"',
+  'DEL k $.n KEEPROOT $.a',
+  ...'DEL,FORGET,CLEAR,TOGGLE,TYPE,STRLEN,ARRLEN,OBJLEN,OBJKEYS,RESP,DEBUG MEMORY'
+    .split(',')
+    .map((name) => `${name} k $.n $.a`),
+])('refuses the unsupported syntax of JSON.%s', (line) => {
+  const keyspace = keyspaceWith('{"n":1,"a":[1],"s":""}');
+  expect(run(keyspace, `JSON.${line}`)).toEqual(
+    error('(syntax|FORMAT option|number of arguments)'),
+  );
+  expect(run(keyspace, 'JSON.GET k')).toBe('{"n":1,"a":[1],"s":""}');
+});
+
 describe('reads', () => {
   it.each<[line: string, reply: unknown]>([
     ['JSON.GET k', MIXED],
@@ -63,7 +83,6 @@ describe('reads', () => {
     ['JSON.STRLEN missing $', NO_KEY],
     ['JSON.ARRLEN k $.*', [null, null, null, null, 3, null]],
     ['JSON.ARRLEN k .a', 3],
-    ['JSON.ARRLEN k .a surplus', 3],
     ['JSON.OBJLEN k', 6],
     ['JSON.OBJLEN k .x', null],
     ['JSON.OBJLEN k $.x', []],
