@@ -24,8 +24,6 @@ const ENCODING = { tree: 0, indexedText: 2, text: 3, cbor: 4 } as const;
 
 /** The cost of decoding and writing one token. */
 const TOKEN_STEPS = 30;
-/** The cost of searching for the shortest decimal form of a float. */
-const SHORTENING_STEPS = 400;
 
 /** Builds JSON text within the limits of a document. It does not validate strings. */
 class TextBuilder {
@@ -154,33 +152,15 @@ function decodeHalf(bits: number, { exponentBits, fractionBits }: FloatFormat): 
   return sign * significand * 2 ** (Math.max(exponent, 1) - bias);
 }
 
-/** Redis shows an element of a narrow type with the fewest digits that identify it: 0.3, not 0.30000001. */
-function shorten(value: number, roundsToValue: (candidate: number) => boolean): number {
-  for (let digits = 1; digits <= 9 && value !== 0; digits++) {
-    const candidate = Number(value.toPrecision(digits));
-    if (roundsToValue(candidate)) return candidate;
-  }
-  return value;
-}
-
-const shortenSingle = (value: number): number =>
-  shorten(value, (candidate) => Math.fround(candidate) === value);
-
-function shortenHalf(bits: number, format: FloatFormat): number {
-  const value = decodeHalf(bits, format);
-  if (Number.isInteger(value)) return value;
-  const neighbors = [decodeHalf(bits - 1, format), decodeHalf(bits + 1, format)];
-  return shorten(value, (candidate) =>
-    neighbors.every((neighbor) => Math.abs(candidate - value) < Math.abs(candidate - neighbor)),
-  );
-}
-
 interface ElementType {
   readonly size: number;
   read(bytes: Buffer, offset: number): JsonNumber;
 }
 
-/** The little-endian typed arrays of RFC 8746, by tag. The last tag is RedisJSON's own. */
+/**
+ * The little-endian typed arrays of RFC 8746, by tag. The last tag is RedisJSON's own. Redis picks a
+ * narrow type whenever that holds the elements exactly, so they must not be rounded to fewer digits.
+ */
 const TYPED_ARRAYS: Readonly<Record<number, ElementType>> = {
   64: { size: 1, read: (bytes, at) => BigInt(bytes.readUInt8(at)) },
   69: { size: 2, read: (bytes, at) => BigInt(bytes.readUInt16LE(at)) },
@@ -190,10 +170,10 @@ const TYPED_ARRAYS: Readonly<Record<number, ElementType>> = {
   77: { size: 2, read: (bytes, at) => BigInt(bytes.readInt16LE(at)) },
   78: { size: 4, read: (bytes, at) => BigInt(bytes.readInt32LE(at)) },
   79: { size: 8, read: (bytes, at) => bytes.readBigInt64LE(at) },
-  84: { size: 2, read: (bytes, at) => shortenHalf(bytes.readUInt16LE(at), FLOAT16) },
-  85: { size: 4, read: (bytes, at) => shortenSingle(bytes.readFloatLE(at)) },
+  84: { size: 2, read: (bytes, at) => decodeHalf(bytes.readUInt16LE(at), FLOAT16) },
+  85: { size: 4, read: (bytes, at) => bytes.readFloatLE(at) },
   86: { size: 8, read: (bytes, at) => bytes.readDoubleLE(at) },
-  65536: { size: 2, read: (bytes, at) => shortenHalf(bytes.readUInt16LE(at), BFLOAT16) },
+  65536: { size: 2, read: (bytes, at) => decodeHalf(bytes.readUInt16LE(at), BFLOAT16) },
 };
 
 /** Reads the head of an item of the given major type. Redis writes no indefinite lengths. */
@@ -227,11 +207,7 @@ function convertTypedArray(input: RdbReader, text: TextBuilder): void {
   const { size, read } = wellFormed(TYPED_ARRAYS[Number(readArgument(input, MAJOR.tag))]);
   const bytes = readString(input, MAJOR.bytes);
   if (bytes.length % size !== 0) throw BAD_FORMAT;
-  text.array(bytes.length / size, (index) => {
-    const value = read(bytes, index * size);
-    if (typeof value === 'number') text.meter.charge(SHORTENING_STEPS);
-    text.number(value);
-  });
+  text.array(bytes.length / size, (index) => text.number(read(bytes, index * size)));
 }
 
 function convertCbor(input: RdbReader, text: TextBuilder): void {

@@ -1,9 +1,11 @@
 /** Compares one key in Redis and in rkv, in memory that does not depend on the size of a collection. */
+
 import { createHash, hash } from 'node:crypto';
 import { RkvError } from '../../api/errors.js';
 import { decodeBytesField } from '../../api/kv-json.js';
 import { decodeRegisters, isHyperLogLog } from '../../kv/encodings/hyperloglog.js';
 import { JsonNode, UNMETERED } from '../../kv/json/node.js';
+import { isSameJson } from './compare-json.js';
 import { type KeyInfo, parseScore, readKeys, type SourceDatabase } from './key-reader.js';
 import { fromJsonBytes, type HashField, type KeyRecord, parseTime } from './records.js';
 import { toDocument } from './write-plan.js';
@@ -146,7 +148,10 @@ async function isSameDocument(source: KeyCopy, target: KeyCopy): Promise<boolean
   if (expected === null || actual === null) return expected === actual;
   if (expected.equals(actual)) return true;
   try {
-    return JsonNode.root(toDocument(expected), UNMETERED).equals(JsonNode.root(actual, UNMETERED));
+    return isSameJson(
+      JsonNode.root(toDocument(expected), UNMETERED),
+      JsonNode.root(actual, UNMETERED),
+    );
   } catch (error) {
     // rkv cannot store the source's document, so it has a different one.
     if (error instanceof RkvError) return false;

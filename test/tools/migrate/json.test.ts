@@ -101,7 +101,12 @@ describe('RDB encodings', () => {
     [
       'float arrays',
       cbor('84 d85446cd3448c2ff7b d855489a99993e00000080 d856489a9999999999b93f da00010000429a3e'),
-      '[[0.3,-3.14,65504.0],[0.3,-0.0],[0.1],[0.3]]',
+      '[[0.300048828125,-3.140625,65504.0],[0.30000001192092896,-0.0],[0.1],[0.30078125]]',
+    ],
+    [
+      'floats with more digits than identify them',
+      cbor('83 d85442af5c da00010000424342 d85544ffff7f4a'),
+      '[[299.75],[48.75],[4194303.75]]',
     ],
     ['128 levels', cbor(`${'81'.repeat(127)}80`), '['.repeat(128) + ']'.repeat(128)],
   ])('imports and restores %s', async (_, hex, expected) => {
@@ -167,20 +172,32 @@ describe('RDB encodings', () => {
   });
 });
 
-it.each([
+it.each<[source: string, difference: string | null, target?: string]>([
   ['{"a":1.0,"b":[1,2]}', null],
   ['{"b":[1,2],"\\u0061":1.00}', null],
   ['{"a":1,"b":[1,2]}', 'value'],
   ['{"a":1.0,"b":[2,1]}', 'value'],
   ['{"a":1e999,"b":[1,2]}', 'value'],
-])('verifies against the source %s: %s', async (source, difference) => {
-  const copy = (json: string): KeyCopy => ({
-    key: Buffer.from('k'),
-    type: 'ReJSON-RL',
-    expiresAt: null,
-    bytes: 0,
-    server: { database: 0, hasFieldExpiry: true, call: (async () => Buffer.from(json)) as Call },
-  });
-  const tolerance = { ttlMs: 0, lagMs: 0 };
-  expect(await compareKey(copy(source), copy('{"a":1.0,"b":[1,2]}'), tolerance)).toBe(difference);
-});
+  ['{"a":1.0}', 'value'],
+  ['{"a":[299.8,0.3,0.0]}', null, '{"a":[299.75,0.300048828125,0.0]}'],
+  ['[[48.8],[0.3],[6e-8]]', null, '[[48.75],[0.30000001192092896],[5.960464477539063e-8]]'],
+  ['[299.75]', 'value', '[299.8]'],
+  ['[299.76]', 'value', '[299.75]'],
+  ['[1.501]', 'value', '[1.5]'],
+  ['[1e-60]', 'value', '[0.0]'],
+  ['[299.8,1]', 'value', '[299.75,1]'],
+  ['{"a":299.8}', 'value', '{"a":299.75}'],
+])(
+  'verifies against the source %s: %s',
+  async (source, difference, target = '{"a":1.0,"b":[1,2]}') => {
+    const copy = (json: string): KeyCopy => ({
+      key: Buffer.from('k'),
+      type: 'ReJSON-RL',
+      expiresAt: null,
+      bytes: 0,
+      server: { database: 0, hasFieldExpiry: true, call: (async () => Buffer.from(json)) as Call },
+    });
+    const tolerance = { ttlMs: 0, lagMs: 0 };
+    expect(await compareKey(copy(source), copy(target), tolerance)).toBe(difference);
+  },
+);
