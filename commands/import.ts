@@ -13,7 +13,9 @@ import {
   withTransferProgress,
 } from '../src/cli/transfer.js';
 import { rkvHome } from '../src/launcher/home.js';
+import type { Caveats } from '../src/tools/migrate/checkpoint.js';
 import type { FollowOptions } from '../src/tools/migrate/follow.js';
+import { describeOmission } from '../src/tools/migrate/omissions.js';
 import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
 import type { RedisOptions } from '../src/tools/migrate/redis-source.js';
 
@@ -115,6 +117,11 @@ export default class Import extends ClientCommand<typeof Import> {
         'Cut over even if received data is lost or cannot be applied, or a master is up and has keys',
       dependsOn: ['without-source'],
     }),
+    'accept-uncertain': Flags.boolean({
+      description:
+        "Cut over although rkv may have replayed some of Valkey's JSON writes differently. Verify first.",
+      dependsOn: ['cutover'],
+    }),
     pause: durationFlag({
       description:
         "Block the writes to all of the source's databases for this long. Move its clients before that ends.",
@@ -142,6 +149,7 @@ export default class Import extends ClientCommand<typeof Import> {
   protected override readonly outlastsOutages = true;
 
   #skipped = 0;
+  readonly #omitted = new Set<string>();
 
   async run(): Promise<void> {
     const { from, follow, verify, cutover, abort } = this.flags;
@@ -211,12 +219,19 @@ export default class Import extends ClientCommand<typeof Import> {
         `warning: rkv lacks any writes after replication offset ${offsets}: those since ${receivedUntil}, and earlier ones that Redis had not sent yet`,
       );
     for (const problem of result.problems) this.note(`warning: ${problem}`);
-    this.#warnOfSkipped(result.skipped);
+    this.#warnOfCaveats(result);
   }
 
-  #warnOfSkipped(keys: number): void {
-    if (keys > 0)
-      this.note(`warning: rkv lacks ${count(keys, 'skipped key')}, which the importer has listed`);
+  #warnOfCaveats({ skipped, omitted, uncertainWrites }: Caveats): void {
+    for (const omission of omitted) this.note(`warning: ${describeOmission(omission)}`);
+    if (uncertainWrites !== null)
+      this.note(
+        `warning: rkv may have replayed ${count(uncertainWrites.count, 'JSON write')} differently, first ${uncertainWrites.first}`,
+      );
+    if (skipped > 0)
+      this.note(
+        `warning: rkv lacks ${count(skipped, 'skipped key')}, which the importer has listed`,
+      );
   }
 
   async #verify(source: RedisOptions): Promise<void> {
@@ -252,6 +267,7 @@ export default class Import extends ClientCommand<typeof Import> {
         targetDatabase: this.flags.database,
         pauseMs,
         timeoutMs,
+        acceptsUncertain: this.flags['accept-uncertain'],
         onWait: (message) => this.note(message),
       }),
     );
@@ -260,7 +276,7 @@ export default class Import extends ClientCommand<typeof Import> {
       { cutover: true, ...result, pausedUntil },
       { text: () => 'cut over: rkv accepts writes' },
     );
-    this.#warnOfSkipped(result.skipped);
+    this.#warnOfCaveats(result);
     if (result.alreadyCutOver)
       this.note('warning: an earlier command cut over; rkv lacks any writes to Redis since then');
     if (pausedUntil)
@@ -315,6 +331,7 @@ export default class Import extends ClientCommand<typeof Import> {
       hasTargetDatabase: database !== undefined,
       onUnsupported,
       onLibrary,
+      onOmitted: this.#reportOmission,
     });
     const { keys, bytes } = await this.withClient(async (client) => {
       const clusterVersion = await readClusterVersion(client);
@@ -357,6 +374,13 @@ export default class Import extends ClientCommand<typeof Import> {
     printAboveProgress(
       this.structured ? JSON.stringify({ skipped: error.message }) : `skipped ${error.message}`,
     );
+  };
+
+  readonly #reportOmission = (omission: string): void => {
+    if (this.#omitted.has(omission)) return;
+    this.#omitted.add(omission);
+    const warning = describeOmission(omission);
+    printAboveProgress(this.structured ? JSON.stringify({ warning }) : `warning: ${warning}`);
   };
 
   async #openInput(): Promise<Input> {

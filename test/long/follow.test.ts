@@ -9,6 +9,7 @@ import { keySlot } from '../../src/shard/slot.js';
 import { cutOver } from '../../src/tools/migrate/cutover.js';
 import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
 import {
+  advice,
   count,
   FollowFixture,
   failed,
@@ -61,7 +62,93 @@ describe('versions', () => {
     });
 });
 
+describe('caveats', () => {
+  it.skipIf(!canRun('valkey-server-9', ['--version']))(
+    'cuts over after an uncertain JSON write only if told to',
+    async () => {
+      const { redis, from } = await rkv.startRedis(
+        ['--enable-debug-command', 'yes'],
+        'valkey-server-9',
+      );
+      const first = await rkv.startFollowing(from);
+      // The server has no JSON module, so the commands are only put into its replication stream.
+      await redis.call('DEBUG', 'REPLICATE', 'JSON.SET', 'k', '$', '{"o":{"w":3}}');
+      await redis.call('DEBUG', 'REPLICATE', 'JSON.NUMINCRBY', 'k', '$.o[?(@.w>2)].w', 1);
+      await first.prints('another result for JSON.NUMINCRBY');
+      await first.kill();
+      await rkv.startFollowing(from);
+      const refusal = await rkv.import(...from, '--cutover', '--pause', '10m');
+      expect(refusal).toMatchObject(failed(7, 'JSON.NUMINCRBY of key "k"'));
+      await redis.set('unpaused', 1);
+      expect(
+        await rkv.import(...from, ...advice(refusal, /--cutover --accept-uncertain/)),
+      ).toMatchObject(failed(0, '1 JSON write differently'));
+      expect(await rkv.target.incr('unpaused')).toBe(2);
+    },
+  );
+
+  it.skipIf(!canRun('redis-server-8.8', ['--version']))(
+    'names what it does not carry over',
+    async () => {
+      const { redis, from } = await rkv.startRedis([], 'redis-server-8.8');
+      await redis.call('XADD', 's', 'IDMP', 'producer', 'message', '*', 'f', 'v');
+      await redis.acl('SETUSER', 'app');
+      await redis.script('LOAD', 'return 1');
+      await redis.call(
+        'CONFIG',
+        'SET',
+        'notify-keyspace-events',
+        'Ex',
+        'maxmemory',
+        '1gb',
+        'maxmemory-policy',
+        'allkeys-lru',
+      );
+      const importer = await rkv.startFollowing(from);
+      for (const { code, stderr } of [
+        await rkv.import(...from, '--cutover'),
+        await importer.exited,
+        await rkv.import(...from),
+      ]) {
+        expect(code, stderr).toBe(0);
+        expect(stderr).toMatch(
+          /ACL users.*cached scripts.*maxmemory-policy.*keyspace-events.*IDMP/s,
+        );
+        expect(stderr.match(/not carried over/g)).toHaveLength(5);
+      }
+    },
+  );
+});
+
 describe.skipIf(!REDIS_SERVER)('topologies', () => {
+  it('resumes and aborts after the loss of the Sentinel in the URL', async () => {
+    const master = await rkv.startRedis();
+    const startSentinel = async () => {
+      const port = await freePort();
+      const config = rkv.sandbox.path(`sentinel-${port}.conf`);
+      await writeFile(
+        config,
+        `bind 127.0.0.1\nport ${port}\nsentinel monitor main 127.0.0.1 ${master.port} 2\n`,
+      );
+      const child = execa({ reject: false })`redis-server ${config} --sentinel`;
+      const stop = () => child.kill() && child;
+      rkv.cleanups.push(stop);
+      return { port, stop, redis: rkv.connect(port) };
+    };
+    const { port, stop, redis } = await startSentinel();
+    await startSentinel();
+    await waitFor('the peer', async () => (await redis.info('sentinel')).includes('sentinels=2'));
+    const from = ['--from', `redis://127.0.0.1:${port}`, '--from-sentinel', 'main'];
+    await (await rkv.startFollowing(from)).kill();
+    await stop();
+    await count(master.redis);
+    await rkv.follow(from).until(has('n', 100));
+    expect(await rkv.import(...from, '--abort')).toMatchObject({ code: 0 });
+    expect(await rkv.import(...from)).toMatchObject({
+      stderr: expect.stringContaining('name another node'),
+    });
+  });
+
   it('follows one database over TLS as an ACL user', async () => {
     const port = await freePort();
     const { redis } = await rkv.startRedis([
@@ -141,6 +228,10 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     await write(replica.redis);
     await importer.until(has('b', 300));
     expect(await rkv.importId()).toBe(id);
+    expect(await rkv.import(...low.from, '--verify')).toMatchObject({ code: 0 });
+    expect(
+      await rkv.import(...low.from, '--cutover', '--without-source', '--allow-incomplete'),
+    ).toMatchObject(failed(7, 'Redis is up'));
 
     const slot = keySlot(Buffer.from('a'));
     await replica.redis.cluster('SETSLOT', slot, 'IMPORTING', high.id);
@@ -153,7 +244,7 @@ describe.skipIf(!REDIS_SERVER)('topologies', () => {
     for (const { redis } of [replica, high])
       await redis.cluster('SETSLOT', slot, 'NODE', replica.id);
     await count(replica.redis, 'a');
-    await rkv.finish(importer, high.from, '--pause', '1m');
+    await rkv.finish(importer, low.from, '--pause', '1m');
     expect(await rkv.target.get('a')).toBe('400');
     expect(await rkv.target.fcall('everywhere', 0)).toBe(1);
   });

@@ -12,15 +12,19 @@ const TAG = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } a
 const NAME_LENGTH = 9;
 const VERSION_MASK = 0x3ff;
 
-/** Skips the remaining fields and their end marker. */
-export function skipModuleFields(reader: RdbReader): void {
+/** Skips the remaining fields and their end marker. Returns whether any is not the integer 0. */
+export function skipModuleFields(reader: RdbReader): boolean {
+  let hasData = false;
   for (let tag = reader.number(); tag !== TAG.end; tag = reader.number()) {
-    if (tag === TAG.signed || tag === TAG.unsigned) reader.uint64();
-    else if (tag === TAG.float) reader.take(4);
+    if (tag === TAG.signed || tag === TAG.unsigned) {
+      if (reader.uint64() === 0n) continue;
+    } else if (tag === TAG.float) reader.take(4);
     else if (tag === TAG.double) reader.take(8);
     else if (tag === TAG.string) for (const _ of reader.longString().pieces);
     else throw BAD_FORMAT;
+    hasData = true;
   }
+  return hasData;
 }
 
 /** Reads the ID, and then one field per call. Throws `BAD_FORMAT` if a field has another tag. */

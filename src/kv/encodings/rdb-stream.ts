@@ -309,6 +309,7 @@ function skipProducers(reader: RdbReader): void {
   reader.uint64();
   reader.uint64();
   for (let producers = reader.number(); producers > 0; producers--) {
+    reader.skippedProducers++;
     reader.txn?.charge(PENDING_STEPS);
     reader.string();
     for (let left = reader.number(); left > 0; left--) {

@@ -82,6 +82,8 @@ export interface ByteSource {
 export class RdbReader {
   /** The transaction that pays for the decoding, if any. */
   readonly txn: Pick<Txn, 'charge' | 'checkSize'> | undefined;
+  /** How many IDMP producers of streams the decoding has discarded. */
+  skippedProducers = 0;
   readonly #source: ByteSource;
   /** The part of the source that is in memory, and where it starts. */
   #window: Buffer = Buffer.alloc(0);

@@ -19,6 +19,8 @@ import {
 const POLL_MS = 20;
 const RESAMPLE_MS = 250;
 const SLOW_MS = 1000;
+/** A frozen server must not delay the switch to another one for long. */
+export const MAX_SOURCE_TIMEOUT_MS = 5000;
 
 export const HISTORY_LOST =
   'Redis no longer has the replication history that rkv followed, so rkv may have the only copy of its data';
@@ -34,6 +36,8 @@ export interface Position {
   readonly offset: number;
 }
 
+type Address = Pick<RedisOptions, 'host' | 'port'>;
+
 export interface MasterCheckpoint extends Position {
   /** The database that the stream has selected. */
   readonly database: number;
@@ -44,13 +48,24 @@ export interface MasterCheckpoint extends Position {
   /** The offset after the last write to an imported database. Pings and messages do not move it. */
   readonly writeOffset?: number;
   readonly isRedis6?: boolean;
+  readonly isValkey?: boolean;
   readonly keepsEmptyDocuments?: boolean;
-  readonly server?: Pick<RedisOptions, 'host' | 'port'> | undefined;
+  readonly server?: Address | undefined;
 }
 
 export interface SpoolLocation {
   readonly host: string;
   readonly path: string;
+}
+
+/** How rkv's copy may differ from the source although it has caught up. */
+export interface Caveats {
+  /** How many of the source's keys rkv lacks because of `--skip-unsupported`. */
+  readonly skipped: number;
+  /** See `OMISSIONS`. */
+  readonly omitted: readonly string[];
+  /** Valkey's JSON writes since the snapshot that may have had another effect in rkv. */
+  readonly uncertainWrites: { readonly count: number; readonly first: string } | null;
 }
 
 /** Stored as JSON, and opaque to the server. Version 1.0.0-rc.2 wrote none of the optional fields. */
@@ -78,6 +93,10 @@ export interface Checkpoint {
   readonly successor?: number | undefined;
   /** `host:port`, from the URL. */
   readonly sourceAddress?: string;
+  /** Some other Sentinels or nodes of the Redis Cluster, which can also name the masters. */
+  readonly peers?: readonly Address[];
+  readonly omitted?: Caveats['omitted'];
+  readonly uncertainWrites?: Caveats['uncertainWrites'];
   readonly sourceDatabase: number | null;
   readonly targetDatabase: number | null;
   /** The longest delay of a command with a relative TTL, which expires later by that much. */
@@ -123,6 +142,34 @@ export async function readCheckpoint(client: Client): Promise<OpenImport | null>
 
 export const countSkipped = (checkpoint: Checkpoint | null): number =>
   checkpoint?.masters.reduce((sum, { skipped = 0 }) => sum + skipped, 0) ?? 0;
+
+export const caveatsOf = (checkpoint: Checkpoint | null): Caveats => ({
+  skipped: countSkipped(checkpoint),
+  omitted: checkpoint?.omitted ?? [],
+  uncertainWrites: checkpoint?.uncertainWrites ?? null,
+});
+
+/** The servers that can stand in for the one in the URL. None unless the import followed that URL. */
+export function knownPeers(source: RedisOptions, checkpoint: Checkpoint | null): RedisOptions[] {
+  if (checkpoint?.sourceAddress !== `${source.host}:${source.port}`) return [];
+  const nodes = checkpoint.masters.flatMap(({ slots, server }) => (slots && server ? server : []));
+  return [...nodes, ...(checkpoint.peers ?? [])].map((address) => ({ ...source, ...address }));
+}
+
+/** Returns `source`, unless that cannot name the masters and a peer that the latest import saw can. */
+export async function reachableSource(client: Client, source: RedisOptions): Promise<RedisOptions> {
+  const latest = await latestImport(client);
+  const peers = knownPeers(source, latest && (await effectiveCheckpoint(client, latest.id)));
+  if (peers.length === 0) return source;
+  const timeoutMs = Math.min(source.timeoutMs, MAX_SOURCE_TIMEOUT_MS);
+  const seeds = new Map([source, ...peers].map((seed) => [`${seed.host}:${seed.port}`, seed]));
+  for (const [i, seed] of [...seeds.values()].entries()) {
+    const [master] = await findMasters({ ...seed, timeoutMs }).catch(() => []);
+    // A standalone server may have taken over the address of a former peer.
+    if (master && (i === 0 || master.slots !== '' || seed.sentinel)) return seed;
+  }
+  return source;
+}
 
 /** Whether the source still has every write that the checkpoint covers. */
 export const hasKeptHistory = (checkpoint: Checkpoint, source: readonly MasterState[]): boolean =>

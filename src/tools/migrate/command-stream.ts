@@ -13,9 +13,11 @@ import { findSpec, normalizeCommand } from '../../kv/commands/table.js';
 import { RequestParser } from '../../redis/codec/request-parser.js';
 import { keySlot } from '../../shard/slot.js';
 import type { Checkpoint, MasterCheckpoint } from './checkpoint.js';
+import { OMISSIONS } from './omissions.js';
 import { describeKey } from './records.js';
 import { RecopyNeeded } from './replication.js';
 import type { SkippedKeys } from './skipped-keys.js';
+import { expiryResets, findUncertainty } from './valkey-json.js';
 
 /** A change ends with the command that exceeds this, and must still fit in a request. */
 const MAX_CHANGE_BYTES = MAX_VALUE_BYTES / 2;
@@ -50,11 +52,25 @@ const VARIADIC: Readonly<Record<string, readonly [prefix: number, width: number]
   xack: [2, 1],
 };
 
+/** For JSON writes whose surplus arguments Redis ignores and rkv refuses: how many arguments count. */
+const MAX_JSON_ARGS: Readonly<Record<string, number>> = {
+  'json.del': 2,
+  'json.forget': 2,
+  'json.clear': 2,
+  'json.toggle': 2,
+  'json.strappend': 3,
+  'json.arrpop': 3,
+};
+
 /** What to apply atomically: one command or MULTI block of the source, or a piece of a huge one. */
 export interface Change {
   readonly commands: readonly Command[];
   /** The size of the commands in an RKV.EXEC request. */
   readonly bytes: number;
+  /** What the commands do not reproduce. See `OMISSIONS`. */
+  readonly omitted: readonly string[];
+  /** Describes each write that may have had another effect in Valkey. */
+  readonly uncertain: readonly string[];
   /** Where to resume after the change. */
   readonly end: Required<
     Pick<MasterCheckpoint, 'offset' | 'database' | 'appliedParts' | 'skipped'>
@@ -64,6 +80,7 @@ export interface Change {
 interface StreamInput {
   readonly commands: { read(): Buffer | null };
   readonly isRedis6: boolean;
+  readonly isValkey?: boolean;
   /** Whether the source keeps a key after JSON.DEL has emptied its document, unlike Redis 8 and rkv. */
   readonly keepsEmptyDocuments?: boolean;
 }
@@ -112,6 +129,24 @@ function translateClaim(command: Command, isRedis6: boolean): Command[] {
   // too high forever. SETID makes rkv derive the counter again.
   if (`${deliveries}` === '1' && `${id}` === `${command.args.at(-1)}`) add('xgroup|setid', id);
   return commands;
+}
+
+function withoutSurplus(command: Command): Command {
+  const maxArgs = MAX_JSON_ARGS[command.name];
+  return maxArgs === undefined ? command : { ...command, args: command.args.slice(0, maxArgs) };
+}
+
+function omissionOf({ name, args }: Command): string | null {
+  if (name === 'json.set' && args.slice(3).some((option) => optionToken(option) === 'FPHA'))
+    return OMISSIONS.floatRounding;
+  if (name !== 'xadd' && name !== 'xtrim') return null;
+  for (let i = 1; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'ACKED') return OMISSIONS.ackedTrim;
+    if (/^(MAXLEN|MINID|LIMIT)$/.test(token)) i += /^[=~]$/.test(`${args[i + 1]}`) ? 2 : 1;
+    else if (token !== 'NOMKSTREAM') break;
+  }
+  return null;
 }
 
 /** Deleting the root becomes DEL, so that a skipped key stops being skipped. */
@@ -174,6 +209,9 @@ export class CommandStream {
     maxBulkBytes: MAX_PARSED_BYTES,
     maxRequestBytes: MAX_PARSED_BYTES,
   });
+  /** These two belong to the change that is being read. */
+  readonly #omitted: string[] = [];
+  readonly #uncertain: string[] = [];
   #readOffset: number;
   #database: number;
   #isInMulti = false;
@@ -221,7 +259,13 @@ export class CommandStream {
     let end = position();
     const take = (isPartial: boolean): Change => {
       end = isPartial ? { ...end, appliedParts: end.appliedParts + commands.length } : position();
-      const change = { bytes, end, commands: commands.splice(0) };
+      const change = {
+        bytes,
+        end,
+        commands: commands.splice(0),
+        omitted: this.#omitted.splice(0),
+        uncertain: this.#uncertain.splice(0),
+      };
       bytes = 0;
       return change;
     };
@@ -259,13 +303,15 @@ export class CommandStream {
   }
 
   #translate(original: Command): Command[] {
+    if (original.name === 'script' && optionToken(original.args[0]) === 'LOAD')
+      this.#omitted.push(OMISSIONS.scripts);
     if (WITHOUT_EFFECT.test(original.name)) return [];
     const normalized = normalizeCommand(original);
     // Libraries belong to no database, and every master of a Redis Cluster has the same ones.
     if (original.name === 'function')
       return (this.#slots?.[0]?.[0] ?? 0) === 0 ? [{ ...normalized, database: 0 }] : [];
     this.#checkSlots(normalized);
-    const command = this.#mapDatabase(translateJsonDelete(normalized, this.#input));
+    const command = this.#mapDatabase(translateJsonDelete(withoutSurplus(normalized), this.#input));
     if (command === null) return [];
     const kept = this.#skipped?.filter(command, this.#offset) ?? [command];
     return kept.flatMap((each) => this.#adapt(each, normalized));
@@ -278,8 +324,23 @@ export class CommandStream {
     if (name.startsWith('eval')) this.#reject(normalized, 'scripts must replicate their effects');
     if (database > MAX_USER_DATABASE)
       this.#reject(normalized, `rkv has only databases 0 to ${MAX_USER_DATABASE}`);
+    const omission = omissionOf(command);
+    if (omission !== null) this.#omitted.push(omission);
+    if (this.#input.isValkey && name.startsWith('json.')) return this.#adaptValkeyJson(command);
     if (name === 'xadd' || name === 'xtrim') return [withoutTrimLimit(command)];
     return name === 'xclaim' ? translateClaim(command, this.#input.isRedis6) : [command];
+  }
+
+  #adaptValkeyJson(command: Command): Command[] {
+    const uncertainty = findUncertainty(command);
+    if (uncertainty !== null) {
+      const key = describeKey({
+        database: command.database,
+        ...bytesField('key', uncertainty.key),
+      });
+      this.#uncertain.push(`${command.name.toUpperCase()} of ${key}: ${uncertainty.reason}`);
+    }
+    return [command, ...expiryResets(command)];
   }
 
   /** The streams of different masters have no common order, so each must keep to its own keys. */

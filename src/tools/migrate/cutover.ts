@@ -7,16 +7,18 @@ import { isTransient, retryFor } from '../../api/retry.js';
 import type { Client } from '../../client/client.js';
 import {
   awaitCaughtUp,
+  type Caveats,
   type Checkpoint,
+  caveatsOf,
   checkDatabases,
   checkpointOf,
-  countSkipped,
   effectiveCheckpoint,
   HISTORY_LOST,
   hasKeptHistory,
   hasWrites,
   latestImport,
   type MasterCheckpoint,
+  reachableSource,
   readCheckpoint,
   type SpoolLocation,
   WITHOUT_SOURCE_HINT,
@@ -48,19 +50,19 @@ export interface CutoverOptions {
   /** How long to block the source's writes. Without it, the application must have stopped them. */
   readonly pauseMs?: number | undefined;
   readonly timeoutMs: number;
+  /** Whether to cut over despite `Caveats.uncertainWrites`. */
+  readonly acceptsUncertain?: boolean | undefined;
   /** Called with the reason for which the cutover waits, whenever that changes. */
   readonly onWait?: (message: string) => void;
 }
 
-export interface CutoverResult {
+export interface CutoverResult extends Caveats {
   /** From the last write, or the start of the pause, until rkv accepted writes. */
   readonly waitedMs: number;
   /** Unix milliseconds. */
   readonly pausedUntil: number | null;
   /** An earlier command had decided the cutover, so this one neither paused nor checked the source. */
   readonly alreadyCutOver: boolean;
-  /** How many of the source's keys rkv lacks because of `--skip-unsupported`. */
-  readonly skipped: number;
 }
 
 /** An import's calls are safe to repeat even after the deduplication window. */
@@ -134,7 +136,7 @@ export async function findIntactMasters(
 ): Promise<RedisMaster[]> {
   const checkpoint = (await readCheckpoint(client))?.checkpoint;
   try {
-    const masters = await findMasters(source);
+    const masters = await findMasters(await reachableSource(client, source));
     const states = await Promise.all(masters.map(inspectMaster));
     if (!checkpoint || hasKeptHistory(checkpoint, states)) return masters;
     throw new RkvError('CONFLICT', HISTORY_LOST);
@@ -189,9 +191,22 @@ async function hasLaterWrite(
   return false;
 }
 
+/** A cutover compares no data, and the source stops being a reference once rkv takes writes. */
+function refuseUncertainWrites(checkpoint: Checkpoint | null): void {
+  if (!checkpoint?.uncertainWrites) return;
+  const { count, first } = checkpoint.uncertainWrites;
+  throw new RkvError(
+    'CONFLICT',
+    `rkv may have replayed ${count} of Valkey's JSON writes differently, first ${first}`,
+    {
+      hint: 'stop the writes, compare the data with --verify, and then use --cutover --accept-uncertain',
+    },
+  );
+}
+
 async function drainAndFinish(
   client: Client,
-  { source, targetDatabase, pauseMs, timeoutMs, onWait }: CutoverOptions,
+  { source, targetDatabase, pauseMs, timeoutMs, acceptsUncertain, onWait }: CutoverOptions,
 ): Promise<CutoverResult> {
   const [{ slots }] = (await findMasters(source).catch((error: RkvError) => {
     if (error.code !== 'UNREACHABLE') throw error;
@@ -266,6 +281,7 @@ async function drainAndFinish(
     const sample = await sampleWrites(masters);
     const checkpoint = await (isShared ? awaitQuietDatabase(sample) : awaitQuietServer(sample));
     checkDatabases(checkpoint, source.database, targetDatabase);
+    if (!acceptsUncertain) refuseUncertainWrites(checkpoint);
     if ((await latestImport(client))?.id !== id)
       throw new RkvError('TIMEOUT', 'the import has only just copied the keys');
     if (pausedUntil !== null && pausedUntil - Date.now() < PAUSE_RESERVE_MS)
@@ -319,7 +335,7 @@ async function drainAndFinish(
       'rkv now accepts writes, but the source was written to during the cutover',
       { hint },
     );
-  return { waitedMs, pausedUntil, alreadyCutOver: false, skipped: countSkipped(checkpoint) };
+  return { waitedMs, pausedUntil, alreadyCutOver: false, ...caveatsOf(checkpoint) };
 }
 
 /**
@@ -327,8 +343,8 @@ async function drainAndFinish(
  * It may be run again after any failure.
  *
  * @throws {RkvError} `NOT_FOUND` without an import. `TIMEOUT`, which leaves the import open and the
- *   source unpaused. `CONFLICT` if the import follows other databases, another command ended it, or
- *   the source took a late write.
+ *   source unpaused. `CONFLICT` if the import follows other databases or has uncertain writes,
+ *   another command ended it, or the source took a late write.
  */
 export async function cutOver(client: Client, options: CutoverOptions): Promise<CutoverResult> {
   if ((options.pauseMs ?? Infinity) < 2 * PAUSE_RESERVE_MS)
@@ -337,12 +353,16 @@ export async function cutOver(client: Client, options: CutoverOptions): Promise<
   if (phase === 'aborting' || phase === 'aborted') noImport();
   const checkpoint = await effectiveCheckpoint(client, id);
   checkDatabases(checkpoint, options.source.database, options.targetDatabase);
-  if (phase === 'loading') return drainAndFinish(client, options);
+  if (phase === 'loading') {
+    if (!options.acceptsUncertain) refuseUncertainWrites(checkpoint);
+    const source = await reachableSource(client, options.source);
+    return drainAndFinish(client, { ...options, source });
+  }
   await finishImport(client, id);
   return {
     waitedMs: 0,
     pausedUntil: null,
     alreadyCutOver: true,
-    skipped: countSkipped(checkpoint),
+    ...caveatsOf(checkpoint),
   };
 }

@@ -30,7 +30,9 @@ import type { Client } from '../../client/client.js';
 import { linkSignals, sleepUnlessAborted } from '../../common/abort.js';
 import { Backoff } from '../../common/backoff.js';
 import {
+  type Caveats,
   type Checkpoint,
+  caveatsOf,
   checkDatabases,
   checkpointOf,
   countSkipped,
@@ -38,9 +40,12 @@ import {
   hasKeptHistory,
   hasWrites,
   importClient,
+  knownPeers,
   latestImport,
+  MAX_SOURCE_TIMEOUT_MS,
   type MasterCheckpoint,
   type OpenImport,
+  reachableSource,
   readCheckpoint,
   WITHOUT_SOURCE_HINT,
 } from './checkpoint.js';
@@ -56,10 +61,12 @@ import {
   type Salvage,
   spoolProblems,
 } from './lost-source.js';
+import { describeOmission } from './omissions.js';
 import { readRdb, verifyRdb } from './rdb-file.js';
 import type { KeyName, ReadOptions, Totals } from './records.js';
 import {
   findMasters,
+  findOmissions,
   inspectMaster,
   type MasterState,
   type RedisMaster,
@@ -80,8 +87,10 @@ import { readClusterVersion } from './target.js';
 
 const MAX_BATCH_CHANGES = 1000;
 const MAX_BATCH_BYTES = 256 * 1024;
-/** A frozen server must not delay the switch to its successor for long. */
-const MAX_SOURCE_TIMEOUT_MS = 5000;
+/** Every batch carries the checkpoint, so that lists only some of a large source's nodes. */
+const MAX_STORED_PEERS = 5;
+/** Later uncertain writes are only counted, since an application may send nothing else. */
+const MAX_UNCERTAIN_WARNINGS = 100;
 /** Spaces out repeated copies, since each one makes the masters fork. */
 const RECOPY_BACKOFF = new Backoff(1000, 60_000);
 const IDLE_MS = 10;
@@ -100,7 +109,7 @@ export interface FollowOptions {
   readonly onUnsupported: (error: RkvError) => void;
   /** Called when a key is skipped, also if that is because it got data from a skipped key. */
   readonly onSkipped: (error: RkvError) => void;
-  /** Reports a problem from which the importer recovers by itself. */
+  /** Reports a problem from which the importer recovers by itself, or a caveat of the copy. */
   readonly warn: (message: string) => void;
 }
 
@@ -184,6 +193,8 @@ export class Follower {
   readonly #sourceAddress: string;
   /** The servers that can name the masters, by address. `#findMasters` asks the first one. */
   readonly #seeds = new Map<string, RedisOptions>();
+  /** What this process has reported as not carried over. */
+  readonly #omitted = new Set<string>();
   /** The spool that the links write to. */
   #spool: Spool | null = null;
   #links: ReplicationLink[] = [];
@@ -282,9 +293,12 @@ export class Follower {
     const alreadyCutOver = phase === 'finishing' || phase === 'finished';
     if (!alreadyCutOver) {
       const { checkpoint } = (await readCheckpoint(this.#client)) ?? noImport();
-      const [seed] = this.#seeds.values();
+      const [named] = this.#seeds.values();
+      const seed = await reachableSource(this.#client, named as RedisOptions);
+      this.#seeds.clear();
+      this.#addSeed(seed);
       await this.#checkSourceIsLost(checkpoint);
-      const survivors = await findSurvivors(seed as RedisOptions, checkpoint);
+      const survivors = await findSurvivors(seed, checkpoint);
       let missingSpools: Problem[] = [];
       await this.#claim(target, (stored) => {
         missingSpools = spoolProblems(stored, this.#options.spoolDirectory);
@@ -317,7 +331,7 @@ export class Follower {
     return {
       receivedUntil: spooledUntil || final?.appliedUntil || null,
       masters: final?.masters.map(({ replicationId, offset }) => ({ replicationId, offset })) ?? [],
-      skipped: countSkipped(final),
+      ...caveatsOf(final),
       alreadyCutOver,
       problems: final?.problems ?? [],
     };
@@ -330,6 +344,32 @@ export class Follower {
   readonly #addSeed = (seed: RedisOptions): void => {
     this.#seeds.set(`${seed.host}:${seed.port}`, seed);
   };
+
+  /** What other commands need to know of the source, as an update of the checkpoint. */
+  #sourceFacts(): Pick<Checkpoint, 'peers' | 'omitted'> {
+    const peers = [...this.#seeds]
+      .filter(([address]) => address !== this.#sourceAddress)
+      .slice(-MAX_STORED_PEERS)
+      .map(([, { host, port }]) => ({ host, port }));
+    const { omitted = [] } = this.#session.checkpoint;
+    return { peers, omitted: [...new Set([...omitted, ...this.#omitted])] };
+  }
+
+  readonly #reportOmission = (omission: string): void => {
+    if (!this.#omitted.has(omission)) this.#options.warn(describeOmission(omission));
+    this.#omitted.add(omission);
+  };
+
+  /** Warns of the batch's uncertain writes, and returns the checkpoint's tally with them. */
+  #reportUncertainWrites(batch: readonly BatchItem[]): Caveats['uncertainWrites'] {
+    let tally = this.#session.checkpoint.uncertainWrites ?? null;
+    for (const write of batch.flatMap(({ uncertain }) => uncertain)) {
+      tally = { count: (tally?.count ?? 0) + 1, first: tally?.first ?? write };
+      if (tally.count <= MAX_UNCERTAIN_WARNINGS)
+        this.#options.warn(`rkv may get another result for ${write}; check it with --verify`);
+    }
+    return tally;
+  }
 
   /** After a failure, the next call asks another server. */
   #findMasters(): Promise<RedisMaster[]> {
@@ -373,10 +413,9 @@ export class Follower {
 
   async #checkResumable(open: OpenImport): Promise<void> {
     const [seed] = [...this.#seeds.values()] as [RedisOptions];
-    // The node of a Redis Cluster that the URL names may have failed since the last run.
-    if (open.checkpoint?.sourceAddress === this.#sourceAddress)
-      for (const { slots, server } of open.checkpoint.masters)
-        if (slots !== '') this.#addSeed({ ...seed, ...server });
+    // The Sentinel or cluster node that the URL names may have failed since the last run.
+    for (const peer of knownPeers(seed, open.checkpoint)) this.#addSeed(peer);
+    for (const omission of open.checkpoint?.omitted ?? []) this.#reportOmission(omission);
     const source = await this.#inspectKnownSource(open.checkpoint);
     if (source !== null) this.#checkHistory(open, source);
   }
@@ -531,6 +570,11 @@ export class Follower {
     const masters = await this.#settledMasters(signal);
     this.#checkHistory(this.#session, masters);
     this.#checkMemory(masters);
+    // The links report a source that has just failed, and wait for it.
+    const omissions = await this.#findMasters()
+      .then(findOmissions)
+      .catch(() => []);
+    for (const omission of omissions) this.#reportOmission(omission);
     const options = { spool: await this.#createSpool(), warn: this.#warnOfSource };
     this.#links = masters.map(
       ({ slots }, index) => new ReplicationLink(null, { ...options, index, slots }),
@@ -629,15 +673,16 @@ export class Follower {
     this.#checkHistory(session, origins);
     const spool = this.#spool as Spool;
     await spool.syncNames();
-    const masters = links.map(({ position, isRedis6, keepsEmptyDocuments, server }) => ({
+    const masters = links.map(({ position, isRedis6, isValkey, keepsEmptyDocuments, server }) => ({
       ...position,
       isRedis6,
+      isValkey,
       keepsEmptyDocuments,
       server,
       database: 0,
     }));
     const candidate = { spool: spool.location, masters, appliedUntil: this.#appliedUntil };
-    await session.commit({ candidate, obsoleteSpool: undefined });
+    await session.commit({ ...this.#sourceFacts(), candidate, obsoleteSpool: undefined });
     await this.#checkSnapshots(candidate, signal);
   }
 
@@ -664,7 +709,12 @@ export class Follower {
       for (const index of candidate.masters.keys()) {
         // The function libraries are taken from the first master only.
         const onLibrary = (code: Buffer) => index === 0 && libraries.push(code);
-        const options = { onUnsupported, onLibrary, onChecked: report };
+        const options = {
+          onUnsupported,
+          onLibrary,
+          onOmitted: this.#reportOmission,
+          onChecked: report,
+        };
         await checkRecords(this.#readSnapshot(index, options, signal), {
           onUnsupported,
           report,
@@ -672,7 +722,14 @@ export class Follower {
         });
       }
       await session.commit(
-        { ...candidate, ...this.#spoolAdoption(), phase: 'loading', maxLagMs: 0 },
+        {
+          ...candidate,
+          ...this.#spoolAdoption(),
+          ...this.#sourceFacts(),
+          phase: 'loading',
+          maxLagMs: 0,
+          uncertainWrites: null,
+        },
         [restoreLibraries(libraries, 'FLUSH')],
       );
     } catch (error) {
@@ -836,7 +893,7 @@ export class Follower {
       session.checkpoint.sourceDatabase === null ||
       (await session.retry(() => hasWrites(this.#client, commands)));
     const masters = this.#links.map(
-      ({ replicationId, isRedis6, keepsEmptyDocuments, server }, i) => {
+      ({ replicationId, isRedis6, isValkey, keepsEmptyDocuments, server }, i) => {
         const stored = session.checkpoint.masters[i] as MasterCheckpoint;
         const changes = batch.filter(({ master }) => master === i);
         const lastWrite = changes.findLast((change) => isWrite && change.commands.length > 0);
@@ -846,6 +903,7 @@ export class Follower {
           ...changes.at(-1)?.end,
           replicationId,
           isRedis6,
+          isValkey,
           keepsEmptyDocuments,
           writeOffset,
           ...(server && { server }),
@@ -857,8 +915,17 @@ export class Follower {
     const hasRelativeTtls = commands.length > 0 && this.#links.some((link) => link.isRedis6);
     const maxLagMs = () =>
       Math.max(this.#maxLagMs, hasRelativeTtls ? Date.now() - appliedUntil : 0);
+    for (const omission of batch.flatMap(({ omitted }) => omitted)) this.#reportOmission(omission);
+    const uncertainWrites = this.#reportUncertainWrites(batch);
     await session.commit(
-      { ...this.#spoolAdoption(), masters, appliedUntil, maxLagMs: maxLagMs() },
+      {
+        ...this.#spoolAdoption(),
+        ...this.#sourceFacts(),
+        uncertainWrites,
+        masters,
+        appliedUntil,
+        maxLagMs: maxLagMs(),
+      },
       commands,
     );
     this.#maxLagMs = maxLagMs();

@@ -4,6 +4,7 @@ import { bytesField, formatTimestamp } from '../../api/kv-json.js';
 import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import { toPairs } from '../../api/reply.js';
 import { formatId, MAX_ID, parseId } from '../../kv/types/stream-id.js';
+import { OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
@@ -13,6 +14,7 @@ import {
   type KeyRecord,
   lazyChunks,
   payloadBytes,
+  type ReadOptions,
   type StreamItem,
   toChunks,
   toJsonBytes,
@@ -27,6 +29,7 @@ export interface SourceDatabase {
   readonly database: number;
   readonly call: Call;
   readonly hasFieldExpiry: boolean;
+  readonly onOmitted?: ReadOptions['onOmitted'];
 }
 
 export interface KeyInfo {
@@ -243,6 +246,7 @@ class KeyReader {
     try {
       // Read after the entries, so that the counters cover all of them.
       const info = toProperties(await call('XINFO', 'STREAM', key));
+      if (Number(info['pids-tracked']) > 0) this.#source.onOmitted?.(OMISSIONS.producers);
       const entriesAdded = Number(info['entries-added'] ?? length);
       yield [
         {

@@ -1,19 +1,21 @@
 /** Finds out what a cutover without the source would leave behind. */
 import { RkvError, toRkvError } from '../../api/errors.js';
-import type { Checkpoint, Position } from './checkpoint.js';
-import { countKeys, findMasters, type RedisOptions, withRedis } from './redis-source.js';
+import type { Caveats, Checkpoint, Position } from './checkpoint.js';
+import {
+  countKeys,
+  findMasters,
+  NO_CONNECTION,
+  type RedisOptions,
+  withRedis,
+} from './redis-source.js';
 import { findSpool } from './spool.js';
 
-/** A server that accepts a connection, and then stalls or fails the TLS handshake, is not lost. */
-const NO_CONNECTION = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|ETIMEDOUT/;
-
 /** What rkv has after a cutover without the source. */
-export interface Salvage {
+export interface Salvage extends Caveats {
   /** When every master was last heard from, in Unix milliseconds. Null if unknown. */
   readonly receivedUntil: number | null;
   /** rkv lacks the writes after these positions. */
   readonly masters: readonly Pick<Position, 'replicationId' | 'offset'>[];
-  readonly skipped: number;
   /** An earlier command had decided the cutover, so this one applied nothing. */
   readonly alreadyCutOver: boolean;
   /** Why rkv may lack data that was received, or that a master still has. */

@@ -35,6 +35,7 @@ import {
 } from '../../kv/encodings/rdb-strings.js';
 import { BAD_FORMAT, CommandError } from '../../kv/handler/errors.js';
 import { formatId, parseId } from '../../kv/types/stream-id.js';
+import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
@@ -171,23 +172,32 @@ function readValue(rdbType: number, version: number, reader: RdbReader): RdbValu
   );
 }
 
-/** Skips what follows an opcode that has no effect on the data. Returns false for any other byte. */
-function skipMetadata(opcode: number, version: number, reader: RdbReader): boolean {
+/** Skips what follows an opcode that has no effect on the keys. Returns false for any other byte. */
+function skipMetadata(
+  opcode: number,
+  version: number,
+  reader: RdbReader,
+  { onOmitted }: ReadOptions,
+): boolean {
   if (opcode === FREQUENCY) reader.byte();
   else if (opcode === IDLE) reader.uint64();
-  else if (opcode === AUX) skip([reader.string(), reader.string()]);
-  else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
+  else if (opcode === AUX) {
+    if (toByteKey(reader.string()) === 'lua') onOmitted?.(OMISSIONS.scripts);
+    reader.string();
+  } else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
   else if (opcode === SLOT_INFO) skip([reader.number(), reader.number(), reader.number()]);
   else if (opcode === MODULE_AUX) {
-    // The module's ID precedes its fields.
-    reader.uint64();
-    skipModuleFields(reader);
+    const fields = new ModuleReader(reader);
+    // The first field says whether the data precedes the keys. An unused module may save a count of 0.
+    fields.unsigned();
+    if (skipModuleFields(reader)) onOmitted?.(moduleOmission(fields.typeName));
   } else if (opcode === KEY_METADATA && isValkeyVersion(version))
     throw new RkvError('USAGE', 'the RDB file has partial data of an unfinished slot migration', {
       hint: 'try again with a file that was saved after the migration',
     });
   else if (opcode === KEY_METADATA)
     for (let left = reader.number(); left > 0; left--) {
+      onOmitted?.(OMISSIONS.keyMetadata);
       reader.take(4);
       skipModuleFields(reader);
     }
@@ -333,7 +343,7 @@ export async function* readRdb(
       else if (opcode === EXPIRY_MS) expiry = reader.time() ?? 0;
       else if (opcode === EXPIRY_SECONDS) expiry = 1000 * reader.take(4).readUInt32LE();
       else if (opcode === FUNCTION) options.onLibrary(reader.string());
-      else if (!skipMetadata(opcode, version, reader)) {
+      else if (!skipMetadata(opcode, version, reader, options)) {
         const state = { rdbType: opcode, version, database, expiry };
         expiry = null;
         keys++;
@@ -348,6 +358,7 @@ export async function* readRdb(
         }
       }
     }
+    if (reader.skippedProducers > 0) options.onOmitted?.(OMISSIONS.producers);
     // Redis ignores a checksum that the version does not call for.
     if (!reader.ended && file.length - reader.position > CHECKSUM_BYTES) throw BAD_FORMAT;
   } catch (error) {

@@ -122,6 +122,8 @@ export interface ReadOptions {
   readonly onUnsupported: (error: RkvError, key?: KeyName) => void;
   /** If set, a reader may omit data that is certainly valid, and then reports its own progress. */
   readonly onChecked?: (totals: Totals) => void;
+  /** Called, possibly repeatedly, with each kind of state that is not copied. See `OMISSIONS`. */
+  readonly onOmitted?: ((omission: string) => void) | undefined;
   /** Called with the code of each function library. */
   readonly onLibrary: (code: Buffer) => void;
 }

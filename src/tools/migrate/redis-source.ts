@@ -9,6 +9,7 @@ import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../api/limits.js
 import { toPairs } from '../../api/reply.js';
 import { SLOTS } from '../../shard/slot.js';
 import { type Call, type KeyInfo, readKeys, type SourceDatabase } from './key-reader.js';
+import { moduleOmission, OMISSIONS } from './omissions.js';
 import {
   CHUNK_BYTES,
   CHUNK_ITEMS,
@@ -143,6 +144,9 @@ export class RedisConnection {
   }
 }
 
+/** Excludes a server that accepts a connection, and then stalls or fails the TLS handshake. */
+export const NO_CONNECTION = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|ETIMEDOUT/;
+
 /** Converts a network error or a `ReplyError`. */
 export function sourceError({ host, port, sentinel }: RedisOptions, error: Error): RkvError {
   const { message: reason } = error;
@@ -159,7 +163,9 @@ export function sourceError({ host, port, sentinel }: RedisOptions, error: Error
       message,
     );
   return new RkvError('UNREACHABLE', message, {
-    hint: 'check the address; TLS needs rediss://, and --from-cacert for a private CA',
+    hint: NO_CONNECTION.test(message)
+      ? 'check the address, and that the server is up; with Redis Cluster or Sentinel, try again after the failover, or name another node in --from'
+      : 'check the address; TLS needs rediss://, and --from-cacert for a private CA',
   });
 }
 
@@ -263,6 +269,7 @@ export const inspectMaster = (master: RedisMaster) =>
         maxBacklogBytes: Number(info.repl_backlog_size ?? 0),
         evicts: info.maxmemory_policy !== 'noeviction',
       },
+      isValkey: info.valkey_version !== undefined,
       majorVersion: Number.parseInt(`${info.redis_version}`, 10),
       /** Changes by clients since `lastSave`. Expiry and commands without effect do not count. */
       changes: Number(info.rdb_changes_since_last_save),
@@ -320,6 +327,53 @@ export async function readSourceLibraries(
   });
   // The code is the last field.
   for (const fields of libraries) options.onLibrary(fields.at(-1) as Buffer);
+}
+
+/** Modules whose data is in keys or search indexes, which are reported separately. */
+const KNOWN_MODULES = /^(ReJSON|json|search|bf|timeseries|vectorset|lua)$/;
+
+async function findServerOmissions(connection: RedisConnection): Promise<string[]> {
+  // An ACL or a hosted service may refuse any of these commands.
+  const list = (...command: Parameters<Call>) =>
+    connection.call<Buffer[]>(...command).catch(() => []);
+  const [memory, modules, users, [, events], indexes] = await Promise.all([
+    connection.info('memory'),
+    connection.call('INFO', 'modules').then(String, () => ''),
+    list('ACL', 'USERS'),
+    list('CONFIG', 'GET', 'notify-keyspace-events'),
+    connection.call<Buffer[]>('FT._LIST').then(
+      ({ length }) => length > 0 && OMISSIONS.searchIndexes,
+      ({ code }: RkvError) => code === 'NOT_ALLOWED' && OMISSIONS.unlistedIndexes,
+    ),
+  ]);
+  const moduleNames = modules.match(/(?<=^module:name=)[^,]+/gm) ?? [];
+  return [
+    indexes,
+    ...moduleNames.map((name) => !KNOWN_MODULES.test(name) && moduleOmission(name)),
+    users.length > 1 && OMISSIONS.users,
+    Number(memory.number_of_cached_scripts) > 0 && OMISSIONS.scripts,
+    Number(memory.maxmemory) > 0 && memory.maxmemory_policy !== 'noeviction' && OMISSIONS.eviction,
+    Boolean(events?.length) && OMISSIONS.notifications,
+  ].filter((omission) => omission !== false);
+}
+
+/** Lists what the masters have outside keys and an import does not copy, as far as the user may ask. */
+export async function findOmissions(masters: readonly RedisMaster[]): Promise<string[]> {
+  const omissions = new Set<string>();
+  const copiedLibraries: Buffer[] = [];
+  for (const master of masters)
+    await withRedis(master, async (connection) => {
+      for (const omission of await findServerOmissions(connection)) omissions.add(omission);
+      await readSourceLibraries(connection, {
+        onUnsupported: () => undefined,
+        onLibrary(code) {
+          if (master === masters[0]) copiedLibraries.push(code);
+          else if (!copiedLibraries.some((copied) => copied.equals(code)))
+            omissions.add(OMISSIONS.libraries);
+        },
+      });
+    });
+  return [...omissions];
 }
 
 /** Returns null if the key has disappeared. */
@@ -380,7 +434,7 @@ export async function* scanRedis(call: Call): AsyncGenerator<Buffer[]> {
   } while (cursor !== '0');
 }
 
-async function* readDatabase(source: RedisDatabase, { onUnsupported }: ReadOptions) {
+async function* readDatabase(source: RedisDatabase, { onUnsupported, onOmitted }: ReadOptions) {
   const { call, database, hasExpireTime } = source;
   const isStorable = (info: KeyInfo): boolean => {
     const reason = unsupportedReason(info);
@@ -391,7 +445,10 @@ async function* readDatabase(source: RedisDatabase, { onUnsupported }: ReadOptio
   };
   for await (const names of scanRedis(call)) {
     const keys = await Promise.all(names.map((name) => inspectKey(call, name, hasExpireTime)));
-    yield* readKeys(source, keys.filter((info) => info !== null).filter(isStorable));
+    yield* readKeys(
+      { ...source, onOmitted },
+      keys.filter((info) => info !== null).filter(isStorable),
+    );
   }
 }
 
@@ -411,6 +468,7 @@ export async function* readRedis(options: RedisSourceOptions): AsyncGenerator<So
     const databases = await withRedis(master, (connection) => listDatabases(connection, options));
     for (const database of databases) keyCount += database.keys;
   }
+  for (const omission of await findOmissions(masters)) options.onOmitted?.(omission);
   let keysRead = 0;
   for (const master of masters) {
     const connection = await RedisConnection.open(master);

@@ -161,6 +161,7 @@ export class ReplicationLink {
   /** A diskless master does not announce the size, which is then infinite until the end. */
   snapshotBytes = Infinity;
   isRedis6: boolean;
+  isValkey: boolean;
   keepsEmptyDocuments: boolean;
   readonly #options: LinkOptions;
   /** Null until the first `redirect`. */
@@ -179,6 +180,7 @@ export class ReplicationLink {
     this.#stream = start && options.spool.openStream(options.index, start);
     this.replicationId = this.#stream?.end.replicationId ?? '?';
     this.isRedis6 = start?.isRedis6 ?? false;
+    this.isValkey = start?.isValkey ?? false;
     this.keepsEmptyDocuments = start?.keepsEmptyDocuments ?? false;
     this.#appliedOffset = start?.offset ?? 0;
     this.#arrivals = [start ?? { offset: 0, at: Date.now() }];
@@ -286,6 +288,7 @@ export class ReplicationLink {
     if (kind === '+FULLRESYNC' && this.replicationId !== '?') throw overrun;
     this.replicationId = replicationId;
     this.isRedis6 = majorVersion < 7;
+    this.isValkey = state.isValkey;
     // Every Valkey reports itself as Redis 7.2.
     this.keepsEmptyDocuments = majorVersion < 8;
     this.#backlogEnd = offset;

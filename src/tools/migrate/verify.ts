@@ -22,6 +22,7 @@ import {
   checkDatabases,
   checkpointOf,
   latestImport,
+  reachableSource,
   readCheckpoint,
 } from './checkpoint.js';
 import { compareKey, type DifferenceKind, digestKey, type KeyCopy } from './compare-key.js';
@@ -187,9 +188,10 @@ async function findMissing(target: SourceDatabase, keys: Buffer[]): Promise<Buff
  */
 export async function verifyImport(
   client: Client,
-  redis: RedisOptions,
+  url: RedisOptions,
   options: VerifyOptions,
 ): Promise<Verification> {
+  const redis = await reachableSource(client, url);
   const masters = await findMasters(redis);
   const open = await readCheckpoint(client);
   if (open?.checkpoint?.sourceDatabase !== null)

@@ -21,12 +21,18 @@ function open({
   slots = '',
   appliedParts = 0,
   keepsEmptyDocuments = false,
+  isValkey = false,
   skipped = undefined as SkippedKeys | undefined,
   sourceDatabase = null as number | null,
 } = {}) {
   const chunks: Buffer[] = [];
   const stream = new CommandStream(
-    { commands: { read: () => chunks.shift() ?? null }, isRedis6: false, keepsEmptyDocuments },
+    {
+      commands: { read: () => chunks.shift() ?? null },
+      isRedis6: false,
+      isValkey,
+      keepsEmptyDocuments,
+    },
     { slots, replicationId: 'id', offset: 100, database: 0, appliedParts },
     { sourceDatabase, targetDatabase: sourceDatabase && 5 },
     skipped,
@@ -116,6 +122,68 @@ it.for([true, false])('keeps an emptied document if the source does: %s', (keeps
     keepsEmptyDocuments ? '[]' : null,
     null,
   ]);
+});
+
+const uncertainOf = (script: string, isValkey: boolean) =>
+  open({ isValkey })(encode(script)).flatMap(({ uncertain }) => uncertain);
+
+it.for([
+  'NUMINCRBY k $.o[?(@.w>2)].w 1',
+  'NUMINCRBY k $.n 0.5',
+  'NUMMULTBY k $.n 3',
+  'SET k $.*.a 1',
+  'SET k ..a 1',
+  'SET k $a 1',
+  'SET k $["a/b"] 1',
+  'DEL k $[-9]',
+  'DEL k $[0,1]',
+  'TOGGLE k $[1:]',
+  'CLEAR k $.s',
+  'ARRTRIM k $.a 0 -1',
+  'MERGE k $ {"a":{"b":null}}',
+  'STRAPPEND k "\\u0000"',
+  'MSET a $ 1 k $..a 1',
+  'MSET k $.a {} k $.a.b 1',
+])('reports JSON.%s only from Valkey', (line) => {
+  expect(uncertainOf(`JSON.${line}`, true)).toEqual([expect.stringContaining('key "k"')]);
+  expect(uncertainOf(`JSON.${line}`, false)).toEqual([]);
+});
+
+it.for([
+  'SET k $ {"a":"[?*"}',
+  'SET k a.b_c[0] null NX',
+  'SET k $["a.*"][\'b\'][-1] 1',
+  'MSET a . 1 b .c 2',
+  'DEL k $.a',
+  'NUMINCRBY k $.n -1',
+  'STRAPPEND k "*"',
+  'ARRAPPEND k [0] 1',
+  'ARRPOP k',
+  'ARRTRIM k $.a 0 9',
+  'MERGE k $ {"a":1}',
+])('trusts JSON.%s from Valkey', (line) => expect(uncertainOf(`JSON.${line}`, true)).toEqual([]));
+
+it('drops the expiry of a document that Valkey replaces', () => {
+  const input = encode('JSON.SET a $ 1; JSON.MSET b $.x 1 c . 1');
+  expect(toText(open({ isValkey: true })(input))).toBe(
+    '0 json.set a $ 1; 0 persist a; 0 json.mset b $.x 1 c . 1; 0 persist c',
+  );
+  expect(toText(open()(input))).not.toContain('persist');
+});
+
+it('drops the arguments of JSON writes that Redis has ignored', () => {
+  expect(toText(open()(encode('JSON.DEL k $.a $.b; JSON.STRAPPEND k $ "a" "b"')))).toBe(
+    '0 json.del k $.a; 0 json.strappend k $ "a"',
+  );
+});
+
+it.for([
+  ['XADD s MAXLEN = 5 ACKED 1-1 f v', 1],
+  ['XADD s 1-1 state ACKED', 0],
+  ['JSON.SET k $ [0.3] FPHA FP16', 1],
+  ['SCRIPT LOAD return; PING', 1],
+] as const)('reports what it omits of %s', ([script, count]) => {
+  expect(open()(encode(script)).flatMap(({ omitted }) => omitted)).toHaveLength(count);
 });
 
 function skipKeyS() {

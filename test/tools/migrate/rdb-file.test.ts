@@ -187,3 +187,23 @@ it.each([
   ['partial data of an unfinished slot migration', fileOf('f30161', 'VALKEY080')],
   ['file is damaged or truncated: invalid data near byte 10', fileOf('ff00')],
 ])('reports "%s"', (message, bytes) => expect(load(bytes)).rejects.toThrow(message));
+
+const moduleAux = (type: string, fields: string): string =>
+  `f781${Buffer.from(`${type}AA`, 'base64url').toString('hex')}0202${fields}00`;
+
+it.each([
+  ['RediSearch', moduleAux('ft_index0', '020105026900'), ['search indexes']],
+  ['valkey-search', moduleAux('Vk-Search', '02010201050161'), ['search indexes']],
+  ['an unused RediSearch', moduleAux('ft_index0', '0200') + moduleAux('scdtype00', ''), []],
+  ['another module', moduleAux('GearsType', '050161'), ['module GearsType']],
+  ['key metadata', 'f30100000000020700', ['metadata']],
+  ['a script', 'fa036c75610161fa01610162', ['cached scripts']],
+])('reports what it omits of %s', async (_, hex, expected) => {
+  const omitted: string[] = [];
+  const options = { ...OPTIONS, onOmitted: (omission: string) => omitted.push(omission) };
+  const records = [];
+  for await (const { record } of readRdb(fileOf(`${hex}0001610162`), 'file', options))
+    records.push(record);
+  expect(records).toMatchObject([{ key: 'a' }]);
+  expect(omitted).toEqual(expected.map((text) => expect.stringContaining(text)));
+});

@@ -1,0 +1,32 @@
+/**
+ * Names what a source has besides its keys' values, and an import does not copy. The phrases name no
+ * key, so there are few distinct ones, and a checkpoint can hold them all.
+ */
+
+export const OMISSIONS = {
+  searchIndexes: 'search indexes (rkv has no FT.* commands)',
+  unlistedIndexes: 'any search indexes (FT._LIST was refused)',
+  dictionaries: 'spell-check dictionaries',
+  keyMetadata: 'metadata that modules attach to keys',
+  producers: 'the IDMP state of streams',
+  scripts: 'cached scripts (clients must handle NOSCRIPT)',
+  users: 'ACL users',
+  libraries: 'function libraries that the first master lacks',
+  eviction: 'maxmemory-policy (rkv never evicts keys)',
+  notifications: 'the setting notify-keyspace-events',
+  ackedTrim: 'the exact extent of trims with ACKED',
+  floatRounding: 'the rounding of JSON.SET with FPHA',
+} as const;
+
+/** The data types under which RediSearch and valkey-search save data outside keys. */
+const MODULE_TYPES: Readonly<Record<string, string>> = {
+  ft_index0: OMISSIONS.searchIndexes,
+  'Vk-Search': OMISSIONS.searchIndexes,
+  scdtype00: OMISSIONS.dictionaries,
+};
+
+/** @param name - Of a module, or of one of its data types. */
+export const moduleOmission = (name: string): string =>
+  MODULE_TYPES[name] ?? `any data that the module ${name} keeps outside keys`;
+
+export const describeOmission = (omission: string): string => `not carried over: ${omission}`;
