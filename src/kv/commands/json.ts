@@ -92,13 +92,8 @@ interface Target {
   readonly path: JsonPath;
 }
 
-/**
- * Parses `key [path]`. Redis ignores surplus arguments, but they may be options that rkv lacks.
- *
- * @param maxArgs - How many arguments the command accepts, including these two.
- */
-function targetOf(txn: Txn, args: Args, maxArgs = 2): Target {
-  if (args.length > maxArgs) throw SYNTAX_ERROR;
+/** Parses `key [path]`. As in Redis, most commands ignore surplus arguments. */
+function targetOf(txn: Txn, args: Args): Target {
   return { txn, key: txn.key(arg(args, 0)), path: parsePath(args[1] ?? LEGACY_ROOT, txn) };
 }
 
@@ -248,7 +243,7 @@ function arrayIndex(txn: Txn, args: Args): Reply {
   const wanted = valueArg(txn, args, 2);
   const start = args.length > 3 ? integerArg(args, 3) : 0;
   const stop = args.length > 4 ? integerArg(args, 4) : 0;
-  return describeMatchesOfType(targetOf(txn, args, 5), 'array', (array) => {
+  return describeMatchesOfType(targetOf(txn, args), 'array', (array) => {
     const elements = array.children();
     const { length } = elements;
     const end = stop === 0 ? length : clampIndex(stop, length, length);
@@ -375,15 +370,14 @@ function set(txn: Txn, args: Args): Reply {
     else if (condition === undefined) condition = choiceArg(args, i, ['NX', 'XX'] as const);
     else throw SYNTAX_ERROR;
   }
-  return put(targetOf(txn, args, 6), parseJson(arg(args, 2), txn), 'json.set', condition);
+  return put(targetOf(txn, args), parseJson(arg(args, 2), txn), 'json.set', condition);
 }
 
 /** Whether canonical text of an array or object has nothing between its brackets. */
 const isEmptyContainer = (text: Uint8Array): boolean => text.length === 2;
 
 function deleteMatches(txn: Txn, args: Args): Reply {
-  const keepsRoot = optionToken(args[2]) === 'KEEPROOT';
-  const target = targetOf(txn, args, keepsRoot ? 3 : 2);
+  const target = targetOf(txn, args);
   const { key, path } = target;
   if (!key.holds(JSON_DOCUMENT)) return 0;
   let count = 1;
@@ -395,7 +389,7 @@ function deleteMatches(txn: Txn, args: Args): Reply {
     if (count === 0) return 0;
     const text = editor.finish();
     // As in Redis 8, the key disappears with the last member or element of its root.
-    if (isEmptyContainer(text) && !keepsRoot) key.delete();
+    if (isEmptyContainer(text) && optionToken(args[2]) !== 'KEEPROOT') key.delete();
     else writeDocument(txn, key, text);
   }
   key.notify('json.del');
@@ -484,9 +478,9 @@ function insertElements(target: Target, index: number | null, values: Args): Rep
 }
 
 function popElement(txn: Txn, args: Args): Reply {
-  if (optionToken(args[1]) === 'FORMAT') throw NO_FORMAT;
+  if (args.slice(1, 4).some((token) => optionToken(token) === 'FORMAT')) throw NO_FORMAT;
   const index = args.length > 2 ? integerArg(args, 2) : -1;
-  return updateAndReply(targetOf(txn, args, 3), 'json.arrpop', 'array', (array, editor) => {
+  return updateAndReply(targetOf(txn, args), 'json.arrpop', 'array', (array, editor) => {
     const element = array.element(clampIndex(index, array.count()));
     if (element === null) return null;
     editor.remove([element]);
@@ -496,7 +490,7 @@ function popElement(txn: Txn, args: Args): Reply {
 
 function trimArray(txn: Txn, args: Args): Reply {
   const [start, stop] = [integerArg(args, 2), integerArg(args, 3)];
-  return updateAndReply(targetOf(txn, args, 4), 'json.arrtrim', 'array', (array, editor) => {
+  return updateAndReply(targetOf(txn, args), 'json.arrtrim', 'array', (array, editor) => {
     const elements = array.children();
     const { length } = elements;
     const [first, last] = [clampIndex(start, length, length), clampIndex(stop, length)];
@@ -599,7 +593,7 @@ const arithmeticCommand = (
   ...readAndWrite('write-denyoom'),
   summary,
   handler(txn, args) {
-    const target = targetOf(txn, args, 3);
+    const target = targetOf(txn, args);
     const operand = valueArg(txn, args, 2);
     const updates = updateMatches(target, name, 'number', (match, editor) => {
       if (!hasType(operand, 'number')) throw BAD_OPERAND;
@@ -635,7 +629,7 @@ export const JSON_COMMANDS: readonly CommandSpec[] = [
     arity: 4,
     ...write('write-denyoom'),
     summary: 'Applies a merge patch (RFC 7396) to the values at a path.',
-    handler: (txn, args) => put(targetOf(txn, args, 3), parseJson(arg(args, 2), txn), 'json.merge'),
+    handler: (txn, args) => put(targetOf(txn, args), parseJson(arg(args, 2), txn), 'json.merge'),
   },
   {
     name: 'json.get',
@@ -729,7 +723,7 @@ export const JSON_COMMANDS: readonly CommandSpec[] = [
     arity: -4,
     ...write('write-denyoom'),
     summary: 'Appends values to the arrays at a path.',
-    handler: (txn, args) => insertElements(targetOf(txn, args, Infinity), null, args.slice(2)),
+    handler: (txn, args) => insertElements(targetOf(txn, args), null, args.slice(2)),
   },
   {
     name: 'json.arrindex',
@@ -743,8 +737,7 @@ export const JSON_COMMANDS: readonly CommandSpec[] = [
     arity: -5,
     ...write('write-denyoom'),
     summary: 'Inserts values before an index of the arrays at a path.',
-    handler: (txn, args) =>
-      insertElements(targetOf(txn, args, Infinity), integerArg(args, 2), args.slice(3)),
+    handler: (txn, args) => insertElements(targetOf(txn, args), integerArg(args, 2), args.slice(3)),
   },
   inspectCommand('json.arrlen', 'array', 'Returns the lengths of the arrays at a path.', (match) =>
     match.count(),

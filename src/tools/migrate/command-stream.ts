@@ -52,16 +52,6 @@ const VARIADIC: Readonly<Record<string, readonly [prefix: number, width: number]
   xack: [2, 1],
 };
 
-/** For JSON writes whose surplus arguments Redis ignores and rkv refuses: how many arguments count. */
-const MAX_JSON_ARGS: Readonly<Record<string, number>> = {
-  'json.del': 2,
-  'json.forget': 2,
-  'json.clear': 2,
-  'json.toggle': 2,
-  'json.strappend': 3,
-  'json.arrpop': 3,
-};
-
 /** What to apply atomically: one command or MULTI block of the source, or a piece of a huge one. */
 export interface Change {
   readonly commands: readonly Command[];
@@ -129,11 +119,6 @@ function translateClaim(command: Command, isRedis6: boolean): Command[] {
   // too high forever. SETID makes rkv derive the counter again.
   if (`${deliveries}` === '1' && `${id}` === `${command.args.at(-1)}`) add('xgroup|setid', id);
   return commands;
-}
-
-function withoutSurplus(command: Command): Command {
-  const maxArgs = MAX_JSON_ARGS[command.name];
-  return maxArgs === undefined ? command : { ...command, args: command.args.slice(0, maxArgs) };
 }
 
 function omissionOf({ name, args }: Command): string | null {
@@ -311,7 +296,7 @@ export class CommandStream {
     if (original.name === 'function')
       return (this.#slots?.[0]?.[0] ?? 0) === 0 ? [{ ...normalized, database: 0 }] : [];
     this.#checkSlots(normalized);
-    const command = this.#mapDatabase(translateJsonDelete(withoutSurplus(normalized), this.#input));
+    const command = this.#mapDatabase(translateJsonDelete(normalized, this.#input));
     if (command === null) return [];
     const kept = this.#skipped?.filter(command, this.#offset) ?? [command];
     return kept.flatMap((each) => this.#adapt(each, normalized));

@@ -40,11 +40,6 @@ it.each([
   'MERGE k $ 1 FORMAT JSON',
   'ARRPOP k FORMAT EXPAND $.a',
   'ARRPOP k $.a 0 FORMAT EXPAND',
-  'STRAPPEND k $.s "a" "b"',
-  'DEL k $.n KEEPROOT $.a',
-  ...'DEL,FORGET,CLEAR,TOGGLE,TYPE,STRLEN,ARRLEN,OBJLEN,OBJKEYS,RESP,DEBUG MEMORY'
-    .split(',')
-    .map((name) => `${name} k $.n $.a`),
 ])('refuses the unsupported syntax of JSON.%s', (line) => {
   const keyspace = keyspaceWith('{"n":1,"a":[1],"s":""}');
   expect(run(keyspace, `JSON.${line}`)).toEqual(
@@ -83,6 +78,7 @@ describe('reads', () => {
     ['JSON.STRLEN missing $', NO_KEY],
     ['JSON.ARRLEN k $.*', [null, null, null, null, 3, null]],
     ['JSON.ARRLEN k .a', 3],
+    ['JSON.ARRLEN k .a surplus', 3],
     ['JSON.OBJLEN k', 6],
     ['JSON.OBJLEN k .x', null],
     ['JSON.OBJLEN k $.x', []],

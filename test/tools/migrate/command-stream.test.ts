@@ -171,12 +171,6 @@ it('drops the expiry of a document that Valkey replaces', () => {
   expect(toText(open()(input))).not.toContain('persist');
 });
 
-it('drops the arguments of JSON writes that Redis has ignored', () => {
-  expect(toText(open()(encode('JSON.DEL k $.a $.b; JSON.STRAPPEND k $ "a" "b"')))).toBe(
-    '0 json.del k $.a; 0 json.strappend k $ "a"',
-  );
-});
-
 it.for([
   ['XADD s MAXLEN = 5 ACKED 1-1 f v', 1],
   ['XADD s 1-1 state ACKED', 0],
