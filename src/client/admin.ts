@@ -86,6 +86,8 @@ interface Failure {
   readonly error: RkvError;
   /** True if the request may have reached the node but no response arrived. */
   readonly outcomeUnknown: boolean;
+  /** The node runs a release that lacks the method. */
+  readonly isUnsupported?: boolean;
 }
 
 function toRkvError(error: ServiceError, address: string): RkvError {
@@ -316,7 +318,7 @@ export class AdminClient {
 
   /**
    * Prepares a node for maintenance: it hands over its leaders, keeps its replicas, and is not
-   * replaced while it is down. Resolves once it is safe to stop, in about 3 seconds. Idempotent.
+   * replaced while it is down. Resolves once it is safe to stop, in about a second. Idempotent.
    *
    * @throws {RkvError} `NOT_FOUND` for an unknown node; `CONFLICT` if a shard or the metadata group
    *   depends on the node, or below cluster version 11; `OUTCOME_UNKNOWN` if the node may be
@@ -391,6 +393,11 @@ export class AdminClient {
       if (this.#closed) break;
       const result = await this.#unary(address, call, encoded, deadline);
       if ('response' in result) return result.response;
+      if (result.isUnsupported) {
+        // During an upgrade, another node may already have the method.
+        error = result.error;
+        continue;
+      }
       outcomeUnknown ||= result.outcomeUnknown;
       const mayRepeat = !(outcomeUnknown && NOT_REPEATABLE.has(call));
       if (result.error.code === 'UNREACHABLE' && mayRepeat) continue;
@@ -419,6 +426,11 @@ export class AdminClient {
         (error, response) => {
           this.#activeCalls.delete(activeCall);
           if (error === null) return resolve({ response: response as Response });
+          if (error.code === status.UNIMPLEMENTED) {
+            const message = `the node at ${address} does not support ${call.path}`;
+            const refusal = new RkvError('CONFLICT', message, { hint: 'upgrade the node' });
+            return resolve({ error: refusal, outcomeUnknown: false, isUnsupported: true });
+          }
           const reported = reportedError(error);
           // A call has an auth context only after it was assigned a connection.
           const outcomeUnknown = reported === null && activeCall.getAuthContext() !== null;

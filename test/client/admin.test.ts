@@ -1,6 +1,8 @@
 /** Admin calls with lost responses and closed clients. */
+import { Server } from '@grpc/grpc-js';
 import { expect, it, vi } from 'vitest';
 import type { JobRequest } from '../../src/api/jobs.js';
+import { ADMIN_METHODS } from '../../src/rpc/codec/client/admin.js';
 import type { FakeNode } from './support/fake-node.js';
 import { cleanUpAfterEach, connectTo, fakeNode, twoNodes, until } from './support/harness.js';
 
@@ -57,6 +59,22 @@ it('reports OUTCOME_UNKNOWN for a sent change and UNREACHABLE for an unsent one'
   await node.server.close(0);
   await start;
   await expect(client.admin.startJob(SPLIT)).rejects.toMatchObject({ code: 'UNREACHABLE' });
+});
+
+it('skips a node that lacks the method, and reports that nothing changed if all do', async () => {
+  const register = vi.spyOn(Server.prototype, 'register');
+  const old = await fakeNode();
+  (register.mock.contexts[0] as Server).unregister(ADMIN_METHODS.unpinLeader.path);
+  register.mockRestore();
+  await expect((await connectTo([old])).admin.unpinLeader(1)).rejects.toMatchObject({
+    code: 'CONFLICT',
+    details: { hint: 'upgrade the node' },
+  });
+  const upgraded = await fakeNode();
+  for (const node of [old, upgraded]) node.setTopology(twoNodes(old, upgraded, 1));
+  const unpin = vi.spyOn(upgraded.admin, 'unpinLeader');
+  await (await connectTo([old])).admin.unpinLeader(1);
+  expect(unpin).toHaveBeenCalledOnce();
 });
 
 it('does not repeat a call whose result depends on the first attempt', async () => {
