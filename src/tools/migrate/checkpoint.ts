@@ -156,19 +156,32 @@ export function knownPeers(source: RedisOptions, checkpoint: Checkpoint | null):
   return [...nodes, ...(checkpoint.peers ?? [])].map((address) => ({ ...source, ...address }));
 }
 
-/** Returns `source`, unless that cannot name the masters and a peer that the latest import saw can. */
+/**
+ * Returns `source`, unless that cannot name the masters and a peer that the latest import saw can.
+ * Another deployment may have taken over a peer's address, so peers that name a followed master come first.
+ */
 export async function reachableSource(client: Client, source: RedisOptions): Promise<RedisOptions> {
   const latest = await latestImport(client);
-  const peers = knownPeers(source, latest && (await effectiveCheckpoint(client, latest.id)));
-  if (peers.length === 0) return source;
+  const checkpoint = latest && (await effectiveCheckpoint(client, latest.id));
+  const peers = knownPeers(source, checkpoint);
+  if (checkpoint === null || peers.length === 0) return source;
+  const isFollowed = (master: MasterState): boolean =>
+    (checkpoint.candidate ?? checkpoint).masters.some(({ replicationId }) =>
+      hasHistory(master, replicationId, 0),
+    );
   const timeoutMs = Math.min(source.timeoutMs, MAX_SOURCE_TIMEOUT_MS);
   const seeds = new Map([source, ...peers].map((seed) => [`${seed.host}:${seed.port}`, seed]));
+  let unconfirmed: RedisOptions | undefined;
   for (const [i, seed] of [...seeds.values()].entries()) {
-    const [master] = await findMasters({ ...seed, timeoutMs }).catch(() => []);
-    // A standalone server may have taken over the address of a former peer.
-    if (master && (i === 0 || master.slots !== '' || seed.sentinel)) return seed;
+    const masters = await findMasters({ ...seed, timeoutMs }).catch(() => []);
+    if (i === 0 && masters.length > 0) return source;
+    if (!masters.some(({ slots }) => slots !== '' || seed.sentinel)) continue;
+    const checks = masters.map((master) => inspectMaster(master).then(isFollowed, () => false));
+    if ((await Promise.all(checks)).includes(true)) return seed;
+    // Masters that have restarted have lost their history, but may still have their keys.
+    unconfirmed ??= seed;
   }
-  return source;
+  return unconfirmed ?? source;
 }
 
 /** Whether the source still has every write that the checkpoint covers. */

@@ -1,0 +1,75 @@
+/** Discovery of a source's servers and state, against servers with scripted replies. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { IMPORT_BACKUP_ID } from '../../../src/api/backup.js';
+import type { Client } from '../../../src/client/client.js';
+import { RequestParser } from '../../../src/redis/codec/request-parser.js';
+import { reachableSource } from '../../../src/tools/migrate/checkpoint.js';
+import { OMISSIONS } from '../../../src/tools/migrate/omissions.js';
+import { findOmissions, parseRedisUrl } from '../../../src/tools/migrate/redis-source.js';
+
+const UNKNOWN = '-ERR unknown command\r\n';
+const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
+
+/** @param replies - Returns RESP by command name. */
+async function serve(replies: (port: number) => Record<string, string>) {
+  const server = createServer((socket) => {
+    const parser = new RequestParser({
+      maxInlineBytes: 1024,
+      maxArguments: 1024,
+      maxBulkBytes: 1024,
+      maxRequestBytes: 1024,
+    });
+    socket.on('error', () => socket.destroy());
+    socket.on('data', (bytes: Buffer) => {
+      parser.push(bytes);
+      while (parser.next())
+        socket.write(replies(port)[parser.command.latin1(0).toUpperCase()] ?? UNKNOWN);
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  return { ...parseRedisUrl(`redis://127.0.0.1:${port}`), timeoutMs: 5000, slots: '' };
+}
+
+it.each([
+  [`*1\r\n${bulk('products')}`, [OMISSIONS.searchIndexes]],
+  ['-NOPERM no permissions\r\n', [OMISSIONS.unlistedIndexes]],
+  ['*0\r\n', []],
+  [UNKNOWN, []],
+])(
+  'reports search indexes if the second master answers FT._LIST with %j',
+  async (reply, omitted) => {
+    const INFO = bulk('module:name=search,ver=80000');
+    const masters = [
+      await serve(() => ({ INFO })),
+      await serve(() => ({ INFO, 'FT._LIST': reply })),
+    ];
+    expect(await findOmissions(masters)).toEqual(omitted);
+  },
+);
+
+it("prefers the followed cluster to another one at a former peer's address", async () => {
+  const serveCluster = (history: string) =>
+    serve((port) => ({
+      INFO: bulk(`redis_mode:cluster\r\nrole:master\r\n${history}`),
+      CLUSTER: `*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n${bulk('127.0.0.1')}:${port}\r\n`,
+    }));
+  const failed = await serve(() => ({}));
+  const other = await serveCluster('master_replid:other\r\nmaster_repl_offset:9');
+  const promoted = await serveCluster('master_replid2:followed\r\nsecond_repl_offset:9');
+  const checkpoint = {
+    sourceAddress: `${failed.host}:${failed.port}`,
+    masters: [{ slots: '0-16383', replicationId: 'followed', offset: 5 }],
+    peers: [other, promoted],
+  };
+  const client = {
+    admin: { backup: { getRestore: async () => ({ id: 1, backupId: IMPORT_BACKUP_ID }) } },
+    execute: async () => Buffer.from(JSON.stringify(checkpoint)),
+  } as unknown as Client;
+  expect(await reachableSource(client, failed)).toEqual(promoted);
+  checkpoint.peers.pop();
+  expect(await reachableSource(client, failed)).toEqual(other);
+});
