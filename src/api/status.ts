@@ -207,6 +207,7 @@ export const FINDING_SEVERITY = {
   'balancer-paused': 'warning',
   'node-cordoned': 'warning',
   'pinned-outside-zone': 'warning',
+  'no-voter-in-zone': 'warning',
   'clock-skew': 'warning',
   'certificate-expiring': 'warning',
   'tls-reload-failed': 'warning',

@@ -3,7 +3,7 @@
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
 import type { Finding, NodeStatus } from '../../api/status.js';
 import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
-import { findNode, SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
+import { findNode, mayVote, SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 import {
   aboutNodes,
   conditionsOf,
@@ -27,6 +27,7 @@ export const procedureFindings = (observed: Observations): Finding[] => [
   ...unfinishedUpgrade(observed),
   ...observed.status.nodes.flatMap(cordonedNode),
   ...pinsOutsideZone(observed),
+  ...shardsOutsideZone(observed),
   ...[...restores(observed), ...suspendedFeatures(observed)].map((finding) => ({
     ...finding,
     nodes: [],
@@ -137,6 +138,32 @@ function pinsOutsideZone({ status, metadata, options: { leaderZone } }: Observat
     summary: `${isOne ? `The leader of shard ${names} is` : `The leaders of shards ${names} are`} pinned outside the leader zone, ${leaderZone}.`,
     remedy: isOne ? `Run \`rkv shard unpin ${names}\`.` : 'Run `rkv shard unpin ID` for each.',
   });
+}
+
+/** The balancer moves leaders into the leader zone, but not replicas. */
+function shardsOutsideZone({ status, metadata, options: { leaderZone } }: Observations): Finding[] {
+  // A node's labels are unknown until it has registered its disk.
+  const mayBeInZone = (id: number): boolean => {
+    const node = findNode(metadata, id);
+    return node?.diskId === null || node?.labels.zone === leaderZone;
+  };
+  const shards = status.shards
+    .filter(
+      ({ members }) => !members.some(({ node, role }) => role === 'voter' && mayBeInZone(node)),
+    )
+    .map(({ id }) => id);
+  if (leaderZone === null || shards.length === 0) return [];
+  const target = metadata.nodes.find(
+    (node) => node.labels.zone === leaderZone && node.lifecycle === 'serving' && mayVote(node),
+  );
+  const names = shards.join(', ');
+  const summary = `${shards.length === 1 ? `Shard ${names} has` : `Shards ${names} have`} no voter in the leader zone, ${leaderZone}, and cannot be led from there.`;
+  const step =
+    target === undefined
+      ? `Add a voting node with the label zone=${leaderZone}`
+      : `Run \`rkv shard move ID --from NODE --to ${target.id}\``;
+  const remedy = `${step}, or choose another zone with \`rkv config set leaderZone ZONE\`.`;
+  return [{ kind: 'no-voter-in-zone', nodes: [], summary, remedy }];
 }
 
 function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
