@@ -13,7 +13,7 @@ import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
 import { includesNode, shardsOnOrMovingTo } from '../cluster/metadata/shards.js';
 import { collectReports } from '../cluster/status/collect-reports.js';
-import { clusterStatus } from '../cluster/status/reports.js';
+import { clusterStatus, type NodeReport } from '../cluster/status/reports.js';
 import { sleep } from '../common/clock.js';
 import { nodeId } from '../shard/ids.js';
 
@@ -121,9 +121,20 @@ async function observe(
   const metadata = await readMetadataWithNode(cluster, node, deadline);
   const remainingMs = Math.max(POLL_MS, deadline - clock.monotonic());
   const reports = await collectReports(cluster, Math.min(options.electionMs, remainingMs));
-  const isAlive = raftStore.heartbeats.isAlive(nodeId(node));
+  // In a partial partition, a node that is silent here may still be in the quorum of another leader.
+  const isAlive =
+    raftStore.heartbeats.isAlive(nodeId(node)) ||
+    [...reports.values()].some((report) => replicatesTo(report, node));
   return { node, isAlive, metadata, status: clusterStatus(clusterId, metadata, reports) };
 }
+
+const replicatesTo = ({ groups }: NodeReport, node: number): boolean =>
+  groups.some(({ isLeader, members, progress }) => {
+    const target = members.find((member) => member.node === node)?.replica;
+    return (
+      isLeader && progress.some(({ replica, state }) => replica === target && state === 'replicate')
+    );
+  });
 
 const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role === 'voter');
 

@@ -26,7 +26,12 @@ export class LeaderTransferPolicy {
     this.#attempts.clear();
   }
 
-  /** For a group this node leads, returns the replica to transfer leadership to now, or null. */
+  /**
+   * For a group this node leads, returns the replica to transfer leadership to now, or null.
+   *
+   * @param isUrgent - Starts the first attempt at once, and leaves the limit on lag to
+   *   `acceptsLeadership`: under load, a follower may never stay within `MAX_LAG` entries.
+   */
   pickTransferee(
     descriptor: Descriptor,
     view: RaftStatus,
@@ -34,6 +39,7 @@ export class LeaderTransferPolicy {
     chosen: NodeId | null,
     acceptsLeadership: (node: NodeId) => boolean,
     now: MonoMs,
+    isUrgent = false,
   ): ReplicaId | null {
     const group = descriptor.shard;
     const target = preferredLeader(descriptor.members, chosen);
@@ -44,20 +50,17 @@ export class LeaderTransferPolicy {
       target !== self &&
       acceptsLeadership(target) &&
       progress?.state === 'replicate' &&
-      view.lastIndex - progress.match <= MAX_LAG;
+      (isUrgent || view.lastIndex - progress.match <= MAX_LAG);
     if (!isCaughtUp || member === undefined) {
       this.#caughtUpSince.delete(group);
       return null;
     }
-    const since = this.#caughtUpSince.get(group);
-    if (since === undefined) {
-      this.#caughtUpSince.set(group, now);
-      return null;
-    }
+    const since = this.#caughtUpSince.get(group) ?? now;
+    this.#caughtUpSince.set(group, since);
     const previous = this.#attempts.get(group);
     const count =
       previous !== undefined && now - previous.at < BACKOFF_RESET_MS ? previous.count : 0;
-    const requiredMs = CAUGHT_UP_TIME.delayMs(count);
+    const requiredMs = isUrgent && count === 0 ? 0 : CAUGHT_UP_TIME.delayMs(count);
     // Every quorum check clears `active` until the next response, so it must not restart the wait.
     if (now - since < requiredMs || !progress.active || view.transferTo !== null) return null;
     this.#caughtUpSince.delete(group);
@@ -107,6 +110,7 @@ export class PreferredLeaders {
         isImpaired ? this.#pickOtherVoter(replica) : this.#context.desired.leader(group),
         isImpaired ? (node) => this.#canTakeOver(replica, node) : isReady,
         now,
+        isCordoned,
       );
       if (to === null) continue;
       replica.raft.transferLeader(to);

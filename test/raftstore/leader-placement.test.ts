@@ -59,6 +59,14 @@ describe('transfer to the preferred leader', () => {
     expect(next(policy, view(990), 2_000)).toBe(2);
   });
 
+  it('starts at once despite lag if it is urgent, but still backs off', () => {
+    const policy = new LeaderTransferPolicy();
+    const picks = [0, 500, 4_000, 4_500].map((ms) =>
+      policy.pickTransferee(descriptor(2), view(800), nodeId(1), nodeId(2), anyNode, at(ms), true),
+    );
+    expect(picks).toEqual([2, null, null, 2]);
+  });
+
   it('keeps waiting when a check coincides with the quorum check, which clears `active`', () => {
     const policy = new LeaderTransferPolicy();
     const active = view(1000);

@@ -8,7 +8,7 @@ import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
-/** The default of the CLI. */
+/** The default of the client. */
 const TIMEOUT_MS = 5_000;
 const RESERVE_BYTES = 1 << 20;
 
@@ -74,7 +74,23 @@ it('an unpinned leader moves straight into the leader zone', async () => {
   await expect(call((admin) => admin.unpinLeader(9, TIMEOUT_MS))).rejects.toThrow('no shard 9');
 });
 
+it('reports a shard without a voter in the leader zone, until a replica moves there', async () => {
+  const { call, status, startJob } = await open({ nodes: 4, options: { leaderZone: 'z4' } });
+  const finding = async () =>
+    (await status()).findings?.find(({ kind }) => kind === 'no-voter-in-zone');
+  expect((await finding())?.remedy).toContain('--to 4');
+  const { id } = await startJob({ kind: 'move', shard: 1, from: 2, to: 4 });
+  await call(({ jobs }) => jobs.watch(id, 15_000));
+  expect(await finding()).toBeUndefined();
+});
+
 describe('a cordoned node', () => {
+  it('hands over many shards well within the default timeout', async () => {
+    const { cordon, leaders } = await open({ options: { shards: 8 } });
+    await cordon(1, 2_000);
+    expect(leaders()).not.toContain(1);
+  });
+
   it('hands over every role despite pins and zones, also after a restart of all nodes', async () => {
     const { s, call, cordon, uncordon, pin, leaders, status } = await open({
       options: { shards: 2, leaderZone: 'z1', balanceMs: 1_000, listenRedis: SIMULATED_REDIS_PORT },
@@ -204,6 +220,19 @@ describe('a cordon', () => {
     expect(cordoned()).toEqual([4]);
   });
 
+  it('does not take a node for down while another leader replicates to it', async () => {
+    const { s, cordon, cordoned } = await open();
+    await cordon(3);
+    s.cluster.network.cut(s.node(2).id, s.node(3).id);
+    s.cluster.network.cut(s.node(3).id, s.node(2).id);
+    await s.advance(3_000);
+    await expect(cordon(2)).rejects.toThrow('while node 3 is cordoned');
+    s.kill(2);
+    await s.advance(3_000);
+    await cordon(2);
+    expect(cordoned()).toEqual([2, 3]);
+  });
+
   it('is refused if only the metadata group depends on the node', async () => {
     const { cordon, uncordon } = await open({ replicas: 1 });
     await cordon(2);
@@ -229,7 +258,7 @@ describe('a cordon', () => {
 
   it('does not succeed if another voter fails during the handover', async () => {
     const { s, cordon } = await open();
-    s.node(3).running!.process.schedule(1_000, 'partition', () => s.isolate(2));
+    s.node(3).running!.process.schedule(100, 'partition', () => s.isolate(2));
     await expect(cordon(1, 10_000)).rejects.toMatchObject({
       code: 'OUTCOME_UNKNOWN',
       message: expect.stringContaining('node 1 is cordoned, but shard 1 would lose its quorum'),
@@ -269,7 +298,7 @@ describe('a cordon', () => {
       const { s, call, cordon, status, startJob } = await open({ seed });
       const increment = () =>
         s.execute(command('incr', 'counter'), s.node(3), s.nextRequestId(s.node(3)));
-      await expect(cordon(1, 500)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+      await expect(cordon(1, 300)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
       const { id } = await startJob({ kind: 'split', shard: 1, at: null, into: 2 });
       for (let count = 1; count <= 8; count++) {
         if (count === seed && seed % 2 === 0) s.cutPower(1);
