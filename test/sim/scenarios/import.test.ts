@@ -262,7 +262,7 @@ it('protects an import from its predecessor, from restores and from backups', as
   expect(await run(s, 'dbsize')).toBe('4');
   await s.converge();
   const status = await s.administer((admin) => admin.status(TIMEOUT_MS));
-  expect(statusTable(status)).toContain(': ok\nread-only while it follows');
+  expect(statusTable(status)).toContain(': ok, read-only while it follows');
 });
 
 it('keeps its state across a snapshot, a merge, a split and a full restart', async () => {
