@@ -42,7 +42,8 @@ export interface MetricSources extends ClusterContext {
 }
 
 export interface Scrape extends MetricSources {
-  readonly findings: readonly Finding[];
+  /** Null on a node that does not export them. */
+  readonly findings: readonly Finding[] | null;
   readonly eventLoopDelay: LatencyHistogram;
   /** Null for a peer that did not respond. */
   readonly roundTripsMs: ReadonlyMap<NodeId, number | null>;
@@ -439,12 +440,12 @@ const METRICS_BY_NAME = {
     ({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0),
   ),
   rkv_findings: gauge(
-    'Findings of `rkv status` for the whole cluster, as this node sees it. The severity is `critical`, `warning` or `info`.',
+    'Findings of `rkv status` for the whole cluster, as this node sees it. Only the voters of the metadata group export it. The severity is `critical`, `warning` or `info`.',
     {
       labels: ['kind', 'severity'],
       collect: ({ findings }) =>
         Object.entries(FINDING_SEVERITY).map(([kind, severity]) => [
-          findings.filter((finding) => finding.kind === kind).length,
+          findings?.filter((finding) => finding.kind === kind).length ?? null,
           kind,
           severity,
         ]),

@@ -1,10 +1,11 @@
 /** Samples a node's metrics, and renders them for Prometheus. */
 
 import { type Metric, Registry } from 'prom-client';
+import type { Finding } from '../../api/status.js';
 import { PEER_TIMEOUT_FRACTION } from '../../cluster/peers/fan-out.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import { LATENCY_BOUNDS_MS, type LatencyHistogram } from '../../common/metrics.js';
-import { type NodeId, nodeId } from '../../shard/ids.js';
+import { META_GROUP, type NodeId, nodeId } from '../../shard/ids.js';
 import { METRICS, type MetricDefinition, type MetricSources, type Series } from './definitions.js';
 
 const EVENT_LOOP_SAMPLE_MS = 250;
@@ -32,10 +33,7 @@ export async function renderMetrics(
   const { node, meta } = sources;
   const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
   const pings = peers.map(async (peer) => [peer, await roundTripMs(sources, peer)] as const);
-  const [roundTrips, { findings = [] }] = await Promise.all([
-    Promise.all(pings),
-    sources.admin.status(PING_TIMEOUT_MS / PEER_TIMEOUT_FRACTION),
-  ]);
+  const [roundTrips, findings] = await Promise.all([Promise.all(pings), clusterFindings(sources)]);
   const roundTripsMs = new Map(roundTrips);
   const scrape = { ...sources, roundTripsMs, findings, eventLoopDelay };
   // A registry per scrape drops the series of shards that have left this node.
@@ -48,6 +46,20 @@ export async function renderMetrics(
     registry.registerMetric(metric as unknown as Metric);
   }
   return registry.metrics();
+}
+
+/**
+ * Returns null unless this node votes in the metadata group. Findings need a report on every replica
+ * from every node, so exporting them everywhere would cost the square of the cluster's size.
+ */
+export async function clusterFindings({
+  node,
+  raftStore,
+  admin,
+}: Pick<MetricSources, 'node' | 'raftStore' | 'admin'>): Promise<readonly Finding[] | null> {
+  const members = raftStore.replicas.get(META_GROUP)?.stateMachine?.state.descriptor.members;
+  if (!members?.some((member) => member.node === node && member.role !== 'learner')) return null;
+  return (await admin.status(PING_TIMEOUT_MS / PEER_TIMEOUT_FRACTION)).findings ?? [];
 }
 
 async function roundTripMs(sources: MetricSources, peer: NodeId): Promise<number | null> {
