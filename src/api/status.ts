@@ -213,6 +213,7 @@ export const FINDING_SEVERITY = {
   'tls-reload-failed': 'warning',
   'setting-ignored': 'warning',
   'long-command': 'warning',
+  'blocked-requests': 'warning',
   'shedding-load': 'warning',
   'slow-sync': 'warning',
   'slow-disk': 'warning',

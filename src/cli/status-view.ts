@@ -10,7 +10,7 @@ import type {
   NodeStatus,
   ShardStatus,
 } from '../api/status.js';
-import { describeApplyFailure, hasReport, isCritical } from '../api/status.js';
+import { describeApplyFailure, FINDING_SEVERITY, hasReport, isCritical } from '../api/status.js';
 import { oneLine } from './bytes.js';
 import { type Cell, table, tableOf } from './table.js';
 
@@ -287,11 +287,19 @@ function lastBackupLine({ cluster: { lastBackupAt } }: ClusterStatus): string[] 
   return [`last backup: ${formatDuration(Math.max(0, Date.now() - lastBackupAt))} ago`];
 }
 
+/** Warnings leave the health at `ok`, and the tables can push them off the screen. */
+function findingsHint({ findings = [] }: ClusterStatus): string {
+  const kinds = findings
+    .map(({ kind }) => kind)
+    .filter((kind) => FINDING_SEVERITY[kind] !== 'info');
+  return kinds.length === 0 ? '' : ` (see below: ${[...new Set(kinds)].join(', ')})`;
+}
+
 export function statusTable(status: ClusterStatus, options: TableOptions = {}): string {
   const { name, id, version, health } = status.cluster;
   const problem = describeHealthProblem(status);
   return [
-    `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}`,
+    `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}${findingsHint(status)}`,
     ...lastBackupLine(status),
     '',
     nodesTable(status.nodes, options),

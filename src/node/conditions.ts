@@ -6,6 +6,7 @@ import { allNodes } from '../cluster/peers/fan-out.js';
 import { hasOnlineRestore, importAppliedUntil } from '../cluster/status/checkpoints.js';
 import { type NodeConditions, Rates } from '../cluster/status/reports.js';
 import type { LongCommands } from '../cluster/txn/long/long-commands.js';
+import type { SlowRequests } from '../server/slow-requests.js';
 import type { NodeContext } from './context.js';
 
 /** Returns a function that reports the current conditions, with rates since an earlier call. */
@@ -14,6 +15,7 @@ export function createConditionMeter(
   cluster: ClusterContext,
   longCommands: LongCommands,
   restoreService: RestoreService,
+  slowRequests: SlowRequests,
 ): () => NodeConditions {
   const { node, clock, raftStore, meta, options } = cluster;
   const certificates = environment.tls?.certificates;
@@ -36,6 +38,7 @@ export function createConditionMeter(
       isDiskStalled: raftStore.health.diskStalled,
       meanSyncMs: syncMs / Math.max(1, syncs),
       shedPerSecond,
+      hasBlockedRequests: slowRequests.hasBlockedRequests,
       holdsVersion: options.holdClusterVersion,
       ignoredSettings: [...liveOptions.ignored.keys()],
       hasOnlineRestore: leaders.some(hasOnlineRestore),

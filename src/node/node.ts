@@ -254,7 +254,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   );
   const { operations } = shardRouter;
   const restore = new RestoreService({ ...cluster, router, operations });
-  const conditions = createConditionMeter(context, cluster, longCommands, restore);
+  const slowRequests = new SlowRequests(clock, context.liveOptions);
+  const conditions = createConditionMeter(context, cluster, longCommands, restore, slowRequests);
   const writeFence = new WriteFence(clock);
   const blocking = new BlockingService({
     ...cluster,
@@ -306,7 +307,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     users: auth.users,
   });
   closers.push(() => backup.close());
-  const slowRequests = new SlowRequests(clock, context.liveOptions);
   const diagnostics = new Diagnostics(cluster, messenger, slowRequests, context.auditLogger);
   const admin = createAdmin(cluster, router, balancer, {
     backup,

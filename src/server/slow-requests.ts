@@ -39,6 +39,9 @@ const MAX_TOKEN_LENGTH = 128;
 /** The slowest entries expire one window at a time, which reveals those of the later windows. */
 const WINDOW_MS = 5 * 60_000;
 const RETENTION_MS = 60 * 60_000;
+/** Shorter waits for a long command are only logged, and cause no finding. */
+const BLOCKED_MS = 500;
+const BLOCKED_RETENTION_MS = 60_000;
 
 function truncateCommand({ name, args }: Pick<Command, 'name' | 'args'>): string[] {
   const tokens = name.includes('|') ? name.split('|') : [name];
@@ -76,6 +79,7 @@ export class SlowRequests {
   /** Oldest first. */
   #windows: Window[] = [];
   #nextId = 0;
+  #lastBlockedAt = -Infinity;
 
   constructor(clock: Clock, options: LiveOptions) {
     this.#clock = clock;
@@ -104,6 +108,7 @@ export class SlowRequests {
     arrivedAt = trace.startedAt,
   ): void {
     trace.stop(now);
+    if (trace.times[Phase.blockedByLongCommand]! >= BLOCKED_MS) this.#lastBlockedAt = now;
     const entry = {
       id: this.#nextId++,
       wallMs: this.#clock.wall(),
@@ -132,8 +137,14 @@ export class SlowRequests {
     return this.#windows.flatMap(({ slowest }) => slowest.flat());
   }
 
+  /** Whether a request of the last minute waited half a second or more for a long command. */
+  get hasBlockedRequests(): boolean {
+    return this.#clock.monotonic() - this.#lastBlockedAt < BLOCKED_RETENTION_MS;
+  }
+
   /** Clears both lists. Returns the length that `newest` had. */
   reset(): number {
+    this.#lastBlockedAt = -Infinity;
     this.#windows = [];
     return Math.min(this.#entries.splice(0).length, this.#options.slowlogMaxLength);
   }

@@ -36,6 +36,7 @@ export const failureFindings = (observed: Observations): Finding[] => [
       ...setupProblems(node, observed),
     ].map((finding) => ({ ...finding, nodes: [node.id] })),
   ),
+  ...blockedRequests(observed),
   ...underReplicated(observed),
 ];
 
@@ -69,7 +70,7 @@ function leaderlessGroups(observed: Observations): Finding[] {
       kind: 'quorum-lost',
       summary: `${subject(missing, 'does', 'do')} not respond, which leaves no quorum for ${groupNames(lost)}.`,
       remedy:
-        'Start the missing nodes or repair the network, which loses nothing. If they are running, ask them with `rkv status --endpoints ADDRESS`, because this node may be the one that is cut off. ' +
+        'Start the missing nodes or repair the network, which loses nothing. If they are running, ask them with `rkv status --endpoints HOST:GRPC` (`--wide` lists the ports), because this node may be the one that is cut off. ' +
         'Only if their disks are gone for good, stop all nodes and run `rkv recover plan DIR... --out FILE`, or restore a backup. Both can lose writes.',
     }),
     ...aboutNodes(nodesOf(electing.flatMap(votersOf), observed), {
@@ -184,6 +185,19 @@ function* requestProblems(node: NodeStatus, observed: Observations): NodeFinding
       remedy:
         'Find the source with `rkv shard list --hot` and `rkv slowlog`. Make clients back off, or add capacity.',
     };
+}
+
+/** `long-command` misses a recurring command between its runs. */
+function blockedRequests(observed: Observations): Finding[] {
+  const nodes = observed.status.nodes.filter(
+    (node) => conditionsOf(node, observed).hasBlockedRequests,
+  );
+  return aboutNodes(nodes, {
+    kind: 'blocked-requests',
+    summary: `${subject(nodes, 'has', 'have')} had requests wait for a long script, transaction or command in the last minute.`,
+    remedy:
+      'Find it among the slowest entries of `rkv slowlog`, or in `rkv command list` if it still runs, and make it shorter.',
+  });
 }
 
 function* setupProblems(node: NodeStatus, observed: Observations): NodeFindings {

@@ -103,6 +103,8 @@ export interface NodeConditions {
   readonly meanSyncMs: number;
   /** Requests that admission control refuses. */
   readonly shedPerSecond: number;
+  /** See `SlowRequests.hasBlockedRequests`. */
+  readonly hasBlockedRequests: boolean;
   readonly holdsVersion: boolean;
   readonly ignoredSettings: readonly string[];
   /** Only the leader of the checkpoint's shard reports these two; see checkpoints.ts. */

@@ -2,7 +2,9 @@
 import { expect, it, vi } from 'vitest';
 import { IMPORT_BACKUP_ID, RESTORE_PROGRESS_KEY } from '../../../src/api/backup.js';
 import type { Finding } from '../../../src/api/status.js';
+import { statusTable } from '../../../src/cli/status-view.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { clusterFindings } from '../../../src/server/metrics/exporter.js';
 import { type Checkpoint, importHeader } from '../../../src/tools/migrate/checkpoint.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
@@ -50,9 +52,25 @@ it('a lost quorum comes first, and no advice needs a quorum', async () => {
   for (const id of [1, 2]) scenario.kill(id);
   await expectFinding('quorum-lost', [1, 2], 'Start the missing nodes', 'unavailable');
   expect(await kinds()).toEqual(['quorum-lost', 'node-down', 'node-down']);
+  expect(statusTable(await status())).toMatch(/^cluster .*\(see below: quorum-lost, node-down\)\n/);
   expect(JSON.stringify(await status())).not.toContain('rkv node');
   await scenario.start(1, 2);
   await expectResolved();
+});
+
+it('only the voters of the metadata group export findings, even without a quorum', async () => {
+  await open();
+  await scenario.addNode();
+  await scenario.advance(SETTLE_MS);
+  const exported = (id: number) => {
+    const { raftStore, grpc } = scenario.node(id).running!;
+    const sources = { node: raftStore!.node, raftStore: raftStore!, admin: grpc!.admin };
+    return scenario.administer(() => clusterFindings(sources));
+  };
+  expect(await exported(4)).toBeNull();
+  for (const id of [1, 2]) scenario.kill(id);
+  await scenario.advance(SETTLE_MS);
+  expect((await exported(3))?.[0]?.kind).toBe('quorum-lost');
 });
 
 it('a stalled disk, until its node has been replaced', async () => {

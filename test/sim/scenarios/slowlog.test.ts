@@ -92,6 +92,11 @@ it('tells a long script from its victims, and keeps it after they have filled th
     'mset blockedByLongCommand',
   ];
   expect(causes((await slowlog(scenario, 8000)).entries)).toEqual(expected);
+  const blockedNodes = async () => {
+    const { findings } = await scenario.administer((admin) => admin.status(2000));
+    return findings?.find(({ kind }) => kind === 'blocked-requests')?.nodes;
+  };
+  expect(await blockedNodes()).toEqual([1, 2, 3]);
 
   // These wait for longer than the script ran.
   send(scenario, 2, 'client pause 9000', ...Array(200).fill('incr a'));
@@ -99,6 +104,8 @@ it('tells a long script from its victims, and keeps it after they have filled th
   expect(causes(entries)).not.toContain('eval execution');
   expect(causes(slowest)).toContain('eval execution');
   expect(cause(slowest[0]!)).toBe('incr pipeline');
+  await scenario.advance(50_000);
+  expect(await blockedNodes()).toBeUndefined();
 });
 
 it('reports a slow link for follower reads and forwarded writes', async () => {
