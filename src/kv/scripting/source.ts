@@ -15,6 +15,8 @@ export const FLAGS = [
   'no-cluster',
   'allow-cross-slot-keys',
 ];
+/** Upstash's flag asks to lock only a script's keys instead of the database, which rkv never locks. */
+const SHEBANG_FLAGS = [...FLAGS, 'allow-key-locking'];
 
 export const INVALID_NAME =
   'Library names can only contain letters, numbers, or underscores(_) and must be at least one character long';
@@ -76,7 +78,7 @@ export function parseSource(source: string): { code: string; flags: readonly str
     if (!option.startsWith('flags=')) throw invalidScript(`Unknown lua shebang option: ${option}`);
     return option === 'flags=' ? [] : option.slice('flags='.length).split(',');
   });
-  const unknown = flags.find((flag) => !FLAGS.includes(flag));
+  const unknown = flags.find((flag) => !SHEBANG_FLAGS.includes(flag));
   if (unknown !== undefined) throw invalidScript(`Unexpected flag in script shebang: ${unknown}`);
   return { code: source.slice(lineEnd), flags };
 }
