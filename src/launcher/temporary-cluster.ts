@@ -16,7 +16,7 @@ import { tryReadRecord } from './record.js';
 import { type ClientSecurity, readClientFiles } from './security.js';
 import { loadClusterSpec, type SpecFlags } from './spec.js';
 import { Supervisor } from './supervisor.js';
-import { clusterEnvironment } from './view.js';
+import { clusterEnvironment, upstashEnvironment } from './view.js';
 
 export interface TemporaryClusterOptions
   extends Pick<SpecFlags, 'nodes' | 'shards' | 'replicas' | 'engine' | 'memory'> {
@@ -94,12 +94,15 @@ export async function startTemporaryCluster(options: TemporaryClusterOptions) {
     ...security,
     env: {
       ...clusterEnvironment(view),
+      ...upstashEnvironment(view, password),
       RKV_HOME: home,
       RKV_HTTP_URL: httpUrl,
       REDIS_URL: redisUrl,
       REDIS_SENTINELS: sentinels.join(','),
       REDIS_SENTINEL_NAME: masterName,
       ...(view.caFile && { RKV_CACERT: view.caFile }),
+      // Node's `fetch` has no option for a CA. This variable takes one file, so the user's own wins.
+      ...(view.caFile && { NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS || view.caFile }),
       ...(password && { RKV_PASSWORD: password }),
     },
     /** Stops the nodes and deletes their data. Later calls share the result of the first. */

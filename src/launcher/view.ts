@@ -1,6 +1,7 @@
 /** Builds the output of `cluster status` from a live supervisor or from the cluster record. */
 
 import type { Addresses } from '../api/status.js';
+import { UPSTASH_PATH, upstashToken } from '../api/upstash.js';
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import { defaultOptions } from '../config/options.js';
 import { clusterDir } from './home.js';
@@ -82,4 +83,20 @@ function recordedAddresses(entry: NodeRecord): Addresses {
 export function clusterEnvironment(view: ClusterView): Record<string, string> {
   const endpoints = view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   return { RKV_CLUSTER: view.name, RKV_ENDPOINTS: endpoints.join(',') };
+}
+
+/**
+ * The variables that Upstash's clients read, or none without an HTTP port.
+ *
+ * @param password - The admin's password, if the cluster has users.
+ */
+export function upstashEnvironment(view: ClusterView, password?: string): Record<string, string> {
+  const [http] = view.nodes.flatMap(({ addresses }) => addresses.http ?? []);
+  if (http === undefined) return {};
+  return {
+    UPSTASH_REDIS_REST_URL: `${view.caFile ? 'https' : 'http'}://${http}${UPSTASH_PATH}`,
+    UPSTASH_REDIS_REST_TOKEN: password
+      ? upstashToken('admin', password)
+      : upstashToken('default', ''),
+  };
 }

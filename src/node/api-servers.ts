@@ -99,7 +99,9 @@ export async function startApiServers(
   const localClients = () => services.diagnostics.redis?.clients() ?? [];
   const peerClients = new PeerClients(cluster, services.messenger, localClients);
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF || listenSentinel !== OFF;
-  const redis = await (hasRedis ? environment.startRespServer : undefined)?.({
+  // The RESP server also runs the commands of the REST protocol on the HTTP port.
+  const needsRespServer = hasRedis || services.startHttpServer !== undefined;
+  const redis = await (needsRespServer ? environment.startRespServer : undefined)?.({
     ...shared,
     ...(tls && { terminateTls: tls.clients.terminator('resp') }),
     listen: listenRedis === OFF ? null : listenRedis,
@@ -126,6 +128,7 @@ export async function startApiServers(
     ...api,
     ...(tls && { terminateTls: tls.clients.terminator('http') }),
     listen: options.listenHttp,
+    redisGateway: redis?.gateway,
     allowedHosts: allowedHosts(options),
     release: RELEASE,
     limits: liveOptions.derive(() => ({

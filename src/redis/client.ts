@@ -1,6 +1,6 @@
 /** Per-connection state visible to commands: name, database, protocol, transaction, tracking and flags. */
 
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { LEASE, LINEARIZABLE, type ReadMode } from '../api/request.js';
 import type { Waiter } from '../cluster/blocking/waiter.js';
 import type { NameMap } from '../common/map-key.js';
@@ -19,6 +19,16 @@ export type Mode = 'standalone' | 'cluster' | 'sentinel';
 
 /** Set by CLIENT REPLY; `skip` suppresses the next reply. */
 export type ReplyMode = 'on' | 'off' | 'skip';
+
+/** What a connection needs of a TCP, TLS or in-process socket. */
+export interface ClientSocket extends Duplex {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+  readonly localAddress?: string | undefined;
+  readonly localPort?: number | undefined;
+  setTimeout(ms: number): void;
+  destroySoon(): void;
+}
 
 export interface ClientControl extends PushTarget {
   readonly slot: ClientSlot;
@@ -97,7 +107,7 @@ export class Client {
   isMonitor = false;
   readonlyReads = false;
 
-  constructor(id: number, mode: Mode, socket: Socket, control: ClientControl, now: number) {
+  constructor(id: number, mode: Mode, socket: ClientSocket, control: ClientControl, now: number) {
     this.id = id;
     this.mode = mode;
     this.address = `${socket.remoteAddress}:${socket.remotePort}`;

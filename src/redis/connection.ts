@@ -10,7 +10,6 @@
  * fence keeps them ahead of later writes, from the moment that the disconnect is noticed.
  */
 
-import type { Socket } from 'node:net';
 import type { RkvError } from '../api/errors.js';
 import type { Reply } from '../api/reply.js';
 import { asBuffer } from '../common/bytes.js';
@@ -23,7 +22,7 @@ import { ClientSlot } from '../server/client-pool.js';
 import { prepareInSteps } from '../server/validator.js';
 import { mayKeepListening } from './authorize.js';
 import { ConnectionBacklog } from './backlog.js';
-import { Client, type ClientControl, type Mode } from './client.js';
+import { Client, type ClientControl, type ClientSocket, type Mode } from './client.js';
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
@@ -104,7 +103,7 @@ export class Connection implements ClientControl {
   readonly client: Client;
   readonly slot: ClientSlot;
   readonly #context: RespContext;
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #parser: RequestParser;
   readonly #out = new ReplyWriter(2);
   readonly #pipeline: Pipeline;
@@ -159,7 +158,7 @@ export class Connection implements ClientControl {
 
   constructor(
     context: RespContext,
-    socket: Socket,
+    socket: ClientSocket,
     mode: Mode,
     onReleased = (): void => undefined,
   ) {

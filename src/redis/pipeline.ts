@@ -768,7 +768,7 @@ export class Pipeline implements Requester {
  * A web page can make a browser POST commands to this port (cross-protocol scripting). Like Redis's
  * processCommand, close any connection that looks like HTTP.
  */
-const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
+export const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
 const HTTP_REFUSED =
   'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
 

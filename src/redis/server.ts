@@ -3,8 +3,7 @@
  * RESP2 and RESP3. Limits the number of connections and drains them on shutdown.
  */
 
-import type { Socket } from 'node:net';
-import { listenError } from '../api/errors.js';
+import { listenError, RkvError } from '../api/errors.js';
 import { TLS_HANDSHAKE_RECORD } from '../api/tls.js';
 import { Subscriptions } from '../cluster/pubsub/subscriptions.js';
 import { withPort } from '../common/address.js';
@@ -14,12 +13,14 @@ import { RateLimitedLog } from '../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../common/metrics.js';
 import { Semaphore } from '../common/semaphore.js';
 import { ClientPool } from '../server/client-pool.js';
+import type { RedisGateway } from '../server/redis-gateway.js';
 import { SlowRequests } from '../server/slow-requests.js';
 import { AclLog } from './acl-log.js';
-import { Clients, MAX_CLIENTS_ERROR, type Mode } from './client.js';
+import { type ClientSocket, Clients, MAX_CLIENTS_ERROR, type Mode } from './client.js';
 import { notifySentinelClients } from './commands/sentinel.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from './commands/table.js';
 import { Connection, LARGE_REQUEST_LIMITS } from './connection.js';
+import { GatewaySocket, needsOwnConnection } from './gateway.js';
 import { InputQuota } from './input-quota.js';
 import { ClientPause } from './pause.js';
 import { CommandRegistry, type RespContext } from './registry.js';
@@ -39,7 +40,7 @@ const SWEEP_INTERVAL_MS = 1000;
  * Discards a socket's output from its first failed write on. Node.js would destroy the socket, and with
  * it the commands that the client sent before it closed and that are still in the kernel's buffer.
  */
-function surviveWriteErrors(socket: Socket, onError: () => void): void {
+function surviveWriteErrors(socket: ClientSocket, onError: () => void): void {
   const write = socket._write.bind(socket);
   const writev = socket._writev!.bind(socket);
   let hasFailed = false;
@@ -55,12 +56,13 @@ function surviveWriteErrors(socket: Socket, onError: () => void): void {
   socket._writev = (chunks, done) => (hasFailed ? done() : writev(chunks, guard(done)));
 }
 
+/** Returns null if the connection is refused. */
 function accept(
   context: RespContext,
   mode: Mode,
-  socket: Socket,
+  socket: ClientSocket,
   connections: Set<Connection>,
-): void {
+): Connection | null {
   const { clients, pool, auth } = context;
   // Connection resets are routine, and 'close' always follows.
   socket.on('error', () => undefined);
@@ -68,7 +70,7 @@ function accept(
     clients.rejected++;
     socket.end(`-${MAX_CLIENTS_ERROR}\r\n`);
     socket.destroySoon();
-    return;
+    return null;
   }
   const connection = new Connection(context, socket, mode, () => connections.delete(connection));
   surviveWriteErrors(socket, () => connection.onWriteError());
@@ -92,6 +94,22 @@ function accept(
     for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) unread.push(chunk);
     connection.onClose(unread);
   });
+  return connection;
+}
+
+function createGateway(context: RespContext, connections: Set<Connection>): RedisGateway {
+  return {
+    needsOwnConnection: (tokens) => needsOwnConnection(context.registry, tokens),
+    connect(origin, caller, onClose) {
+      if (context.draining) throw new RkvError('NOT_READY', 'this node is stopping');
+      const socket = new GatewaySocket(origin, caller);
+      const connection = accept(context, 'standalone', socket, connections);
+      connection?.setCaller(caller);
+      if (connection?.slot.user === caller.user) return socket.once('close', onClose);
+      socket.close();
+      throw caller.check([]) ?? context.pool.fullError;
+    },
+  };
 }
 
 /**
@@ -171,6 +189,7 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
       address: await listen(options.listen, 'standalone', 'Redis'),
       clusterAddress: await listen(options.listenCluster, 'cluster', 'Redis cluster'),
       sentinelAddress: await listen(options.listenSentinel, 'sentinel', 'Sentinel'),
+      gateway: createGateway(dataContext, connections),
       clients: () => contexts.flatMap(({ clients }) => clients.all()),
       close,
     };

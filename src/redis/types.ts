@@ -14,6 +14,7 @@ import type { ApiMetrics } from '../common/metrics.js';
 import type { Options } from '../config/options.js';
 import type { AccessControl } from '../server/auth/access-control.js';
 import type { ClientMemory } from '../server/client-pool.js';
+import type { RedisGateway } from '../server/redis-gateway.js';
 import type { RequestScheduler } from '../server/scheduler.js';
 import type { SlowRequests } from '../server/slow-requests.js';
 import type { Client } from './client.js';
@@ -170,6 +171,8 @@ export interface RespServer {
   readonly address: string | null;
   readonly clusterAddress: string | null;
   readonly sentinelAddress: string | null;
+  /** Absent in an environment without HTTP. */
+  readonly gateway?: RedisGateway;
   /** The connections of the data ports and the Sentinel port. */
   clients(): Client[];
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */

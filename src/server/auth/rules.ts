@@ -68,6 +68,8 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
     'jobs/:id',
     'commands',
   ]),
+  // The RESP server authorizes each command.
+  ...rules('user', '', ['GET /upstash', 'POST /upstash', 'PUT /upstash']),
   ...rules('user', 'POST /v1/', [
     'increment/:key',
     'batch/get',

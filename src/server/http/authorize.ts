@@ -27,6 +27,8 @@ declare module 'fastify' {
     anyHost?: boolean;
     /** Skips the Origin check, for static files. A browser sends Origin for a module script. */
     anyOrigin?: boolean;
+    /** Takes the credentials as a bearer token, and needs one even in a cluster without users. */
+    bearerToken?: boolean;
   }
 }
 
@@ -43,18 +45,23 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
 
   app.addHook('onRequest', (request, reply, done) => {
     // Only the not-found handler has no rule.
-    const { rule = 'user', name = '' } = request.routeOptions.config;
+    const { rule = 'user', name = '', bearerToken } = request.routeOptions.config;
     if (rule === 'public') return done();
     const { headers, method, url, socket } = request;
     const address = auth.isEnabled ? peerAddress(socket) : '';
     const connection = app.connections.requesterOf(socket);
-    auth.authenticate(headers.authorization, address, connection, connection, (caller) => {
+    const header = bearerToken ? bearerToBasic(headers.authorization) : headers.authorization;
+    auth.authenticate(header, address, connection, connection, (caller) => {
       const refusal = app.connections.setUser(socket, caller.isAuthenticated ? caller.user : null);
       const denial = refusal ?? checkRule(caller, rule, name);
       if (rule !== 'user' && denial !== null)
         auth.audit(caller, address, `${method} ${url}`, denial);
       // The dashboard has its own login form, and a challenge would open the browser's as well.
-      if (denial?.code === 'UNAUTHENTICATED' && headers['x-requested-with'] === undefined)
+      if (
+        denial?.code === 'UNAUTHENTICATED' &&
+        !bearerToken &&
+        headers['x-requested-with'] === undefined
+      )
         reply.header('www-authenticate', 'Basic realm="rkv", charset="UTF-8"');
       request.caller = caller;
       request.peer = address;
@@ -75,6 +82,19 @@ export function authorizeRequests(app: FastifyInstance, auth: AccessControl): vo
       }
     }
     done(denial ?? undefined);
+  });
+}
+
+/**
+ * A token holds the same as Basic credentials. Unlike those, a browser never adds it by itself, and a
+ * page of another origin could add it only after a CORS preflight, which a node never approves.
+ *
+ * @throws {RkvError} `UNAUTHENTICATED` without a token.
+ */
+function bearerToBasic(header = ''): string {
+  if (/^bearer +\S/i.test(header)) return `Basic${header.slice('bearer'.length)}`;
+  throw new RkvError('UNAUTHENTICATED', 'send the header "Authorization: Bearer TOKEN"', {
+    hint: 'the token is base64 of user:password, or any text if the cluster has no users',
   });
 }
 

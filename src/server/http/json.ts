@@ -29,7 +29,8 @@ const invalid = (reason: string): RkvError =>
 const tooMany = (limit: number, what: string): RkvError =>
   new RkvError('LIMIT', `the request body has more than ${limit} ${what}`);
 
-class Parser {
+/** Parses a whole `document`, or lets the caller walk through arrays. Throws `USAGE` for invalid JSON. */
+export class JsonParser {
   readonly #bytes: Buffer;
   #at: number;
   #stepEnd = STEP_BYTES;
@@ -37,34 +38,57 @@ class Parser {
   #listItems = 0;
 
   constructor(bytes: Buffer) {
+    if (!isUtf8(bytes)) throw invalid('it is not UTF-8');
     this.#bytes = bytes;
     this.#at = bytes.toString('utf8', 0, 3) === '\ufeff' ? 3 : 0;
   }
 
   *document(): Steps<unknown> {
-    if (!isUtf8(this.#bytes)) throw invalid('it is not UTF-8');
     const value = yield* this.#value(1);
-    if (this.#peek() !== undefined) throw this.#unexpected();
+    this.expectEnd();
     return value;
+  }
+
+  expectEnd(): void {
+    if (this.#peek() !== undefined) throw this.#unexpected();
+  }
+
+  /** Whether the caller must yield now, in which case the next step begins. */
+  isStepOver(): boolean {
+    if (this.#at < this.#stepEnd) return false;
+    this.#stepEnd = this.#at + STEP_BYTES;
+    return true;
+  }
+
+  /** Moves to the next item of an array of which `count` have been read, or past its end. */
+  hasNextItem(count: number): boolean {
+    if (this.accept(']')) return false;
+    if (count > 0) this.#expect(',');
+    return true;
+  }
+
+  /** Reads a string, null, or the exact text of a number or boolean. */
+  *scalarText(): Steps<string | null> {
+    if (this.accept('"')) return yield* this.#string();
+    if (this.accept('[') || this.accept('{'))
+      throw new RkvError('USAGE', `expected a string, number or boolean at byte ${this.#at - 1}`);
+    const token = this.#literal();
+    return token === 'null' ? null : token;
   }
 
   *#value(depth: number): Steps<unknown> {
     if (++this.#values > MAX_VALUES) throw tooMany(MAX_VALUES, 'values');
-    if (this.#at >= this.#stepEnd) {
-      this.#stepEnd = this.#at + STEP_BYTES;
-      yield;
-    }
-    if (this.#accept('"')) return yield* this.#string();
-    const isList = this.#accept('[');
-    if (!isList && !this.#accept('{')) return this.#literal();
+    if (this.isStepOver()) yield;
+    if (this.accept('"')) return yield* this.#string();
+    const isList = this.accept('[');
+    if (!isList && !this.accept('{')) return JSON.parse(this.#literal());
     if (depth > MAX_DEPTH) throw invalid(`it is nested more than ${MAX_DEPTH} levels deep`);
     return yield* isList ? this.#list(depth) : this.#object(depth);
   }
 
   *#list(depth: number): Steps<unknown[]> {
     const items: unknown[] = [];
-    while (!this.#accept(']')) {
-      if (items.length > 0) this.#expect(',');
+    while (this.hasNextItem(items.length)) {
       if (++this.#listItems > MAX_LIST_ITEMS) throw tooMany(MAX_LIST_ITEMS, 'list items');
       items.push(yield* this.#value(depth + 1));
     }
@@ -73,7 +97,7 @@ class Parser {
 
   *#object(depth: number): Steps<object> {
     const fields: Record<string, unknown> = {};
-    for (let count = 0; !this.#accept('}'); count++) {
+    for (let count = 0; !this.accept('}'); count++) {
       if (count === MAX_FIELDS) throw tooMany(MAX_FIELDS, 'fields in one object');
       if (count > 0) this.#expect(',');
       this.#expect('"');
@@ -114,12 +138,12 @@ class Parser {
     }
   }
 
-  #literal(): unknown {
+  #literal(): string {
     const ahead = this.#bytes.toString('latin1', this.#at, this.#at + MAX_TOKEN_LENGTH);
     const token = LITERAL.exec(ahead)?.[0];
     if (token === undefined) throw this.#unexpected();
     this.#at += token.length;
-    return JSON.parse(token);
+    return token;
   }
 
   /** Skips whitespace, and returns the next byte. */
@@ -130,14 +154,15 @@ class Parser {
     }
   }
 
-  #accept(char: string): boolean {
+  /** Consumes the next character if it is `char`. */
+  accept(char: string): boolean {
     if (this.#peek() !== char.charCodeAt(0)) return false;
     this.#at++;
     return true;
   }
 
   #expect(char: string): void {
-    if (!this.#accept(char)) throw this.#unexpected();
+    if (!this.accept(char)) throw this.#unexpected();
   }
 
   #unexpected(): RkvError {
@@ -151,7 +176,9 @@ class Parser {
  *
  * @throws {RkvError} `USAGE` or `LIMIT`, from a step.
  */
-export const parseJson = (body: Buffer): Steps<unknown> => new Parser(body).document();
+export function* parseJson(body: Buffer): Steps<unknown> {
+  return yield* new JsonParser(body).document();
+}
 
 const isShort = (value: unknown): boolean =>
   typeof value === 'string'

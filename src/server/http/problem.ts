@@ -1,9 +1,10 @@
-/** Reports errors as problem details (RFC 9457). */
+/** Reports errors as problem details (RFC 9457), or in the form of Upstash's protocol under its prefix. */
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
 import { type ErrorCode, RkvError, toRkvError } from '../../api/errors.js';
 import { apiStatus } from '../api.js';
+import { isUpstashUrl } from './url.js';
 
 declare module 'fastify' {
   interface FastifyReply {
@@ -39,7 +40,17 @@ export function sendProblem(
 ): void {
   reply.outcome = error.code;
   if (status === 503) reply.header('retry-after', '1');
-  reply.code(status).type(PROBLEM_TYPE).send(problemJson(error, status));
+  reply.code(status);
+  if (isUpstashUrl(reply.request.originalUrl)) reply.send({ error: upstashErrorText(error) });
+  else reply.type(PROBLEM_TYPE).send(problemJson(error, status));
+}
+
+/** Starts with the word that a Redis error would. */
+function upstashErrorText({ code, kind, retryable, message, details }: RkvError): string {
+  const text = message.slice(0, MAX_DETAIL_LENGTH) + (details.hint ? `; ${details.hint}` : '');
+  if (code === 'UNAUTHENTICATED') return `WRONGPASS ${text}`;
+  if (kind === 'unknown') return `UNKNOWNOUTCOME ${text}`;
+  return `${retryable ? 'TRYAGAIN' : 'ERR'} ${text}`;
 }
 
 const PARSER_ERRORS: Readonly<Record<string, [number, ErrorCode, string]>> = {

@@ -18,7 +18,8 @@ import { addHealthRoutes, addMonitoringRoutes } from './monitoring-routes.js';
 import { rejectConnection, sendProblem, toRequestError } from './problem.js';
 import { type App, compileValidator, MAX_TIMEOUT_MS } from './schema.js';
 import type { HttpServer, HttpServerOptions } from './types.js';
-import { maskKey, parseQuery } from './url.js';
+import { addUpstashRoutes } from './upstash/routes.js';
+import { maskPath, parseQuery } from './url.js';
 import { addWatchRoute } from './watch-route.js';
 
 /** Fits the longest key with every byte percent-encoded, plus ordinary headers. */
@@ -63,6 +64,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   });
   addKvRoutes(app, options);
   addWatchRoute(app, options);
+  if (options.redisGateway) addUpstashRoutes(app, options.redisGateway);
   addAdminRoutes(app, options);
   addBackupRoutes(app, options);
   addHealthRoutes(app, options.isReady);
@@ -121,7 +123,7 @@ function createApp(options: HttpServerOptions): App {
     connectionTimeout: IDLE_TIMEOUT_MS,
     keepAliveTimeout: IDLE_TIMEOUT_MS,
     return503OnClosing: false,
-    rewriteUrl: maskKey,
+    rewriteUrl: maskPath,
     routerOptions: { querystringParser: parseQuery },
     // Unlike setValidatorCompiler, this stops Fastify from loading Ajv. The cast is needed because
     // its declarations only describe the default factories.

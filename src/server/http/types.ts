@@ -2,6 +2,7 @@
 
 import type { ApiDeps } from '../api.js';
 import type { MetricSources } from '../metrics/definitions.js';
+import type { RedisGateway } from '../redis-gateway.js';
 
 export interface HttpLimits {
   /** Maximum client connections, including idle ones. Anonymous ones make room for new ones. */
@@ -20,6 +21,8 @@ export interface HttpServerOptions extends ApiDeps {
   /** The version shown in the OpenAPI document. */
   readonly release: string;
   readonly limits: HttpLimits;
+  /** Enables Upstash's REST protocol. */
+  readonly redisGateway?: RedisGateway | undefined;
   /** Enables the monitoring routes. */
   readonly metricSources?: MetricSources;
 }

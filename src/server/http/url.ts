@@ -2,7 +2,11 @@
 import type { IncomingMessage } from 'node:http';
 import { parse } from 'node:querystring';
 import { RkvError } from '../../api/errors.js';
+import { UPSTASH_PATH } from '../../api/upstash.js';
 
+const UPSTASH_URL = new RegExp(`^${UPSTASH_PATH}(?:/([^?]*))?(?:\\?(.*))?$`);
+/** A URL is split in one step. */
+const MAX_URL_TOKENS = 1024;
 const KEY_PATH = /^(\/v1\/(?:kv|increment)\/)([^?]*)/;
 
 /** Returns a latin1 string, with one character per byte. */
@@ -13,8 +17,33 @@ const percentDecode = (text: string): string =>
 export const parseQuery = (query: string) =>
   parse(query, '&', '=', { decodeURIComponent: percentDecode });
 
-/** Replaces the key with a placeholder, so that the router does not split or decode it. */
-export const maskKey = ({ url = '' }: IncomingMessage): string => url.replace(KEY_PATH, '$1-');
+export const isUpstashUrl = (url: string): boolean => UPSTASH_URL.test(url);
+
+/** Hides a key or a Redis command from the router, which would split and decode it. */
+export const maskPath = ({ url = '' }: IncomingMessage): string =>
+  isUpstashUrl(url) ? UPSTASH_PATH : url.replace(KEY_PATH, '$1-');
+
+function splitTokens(text: string, separator: RegExp): Buffer[] {
+  const tokens = text === '' ? [] : text.split(separator, MAX_URL_TOKENS + 1);
+  if (tokens.length > MAX_URL_TOKENS)
+    throw new RkvError(
+      'LIMIT',
+      `the URL has more than ${MAX_URL_TOKENS} arguments; send them as a JSON array`,
+    );
+  return tokens.map((token) => Buffer.from(percentDecode(token), 'latin1'));
+}
+
+/**
+ * Returns the path segments after the prefix of Upstash's protocol, and the query's names and values.
+ *
+ * @throws {RkvError} `LIMIT`, or `USAGE` for another spelling of the prefix.
+ */
+export function upstashTokens(url: string): { path: Buffer[]; query: Buffer[] } {
+  const match = UPSTASH_URL.exec(url);
+  if (match === null) throw new RkvError('USAGE', `the URL must start with ${UPSTASH_PATH}`);
+  const [, path = '', query = ''] = match;
+  return { path: splitTokens(path, /\//), query: splitTokens(query.replaceAll('+', ' '), /[&=]/) };
+}
 
 /**
  * Returns the key of a request: the rest of its path or, if that is empty, the `key` parameter.

@@ -13,7 +13,7 @@ import { type App, optionalFlag, optionalText, responses, strict } from './schem
 import type { HttpServerOptions } from './types.js';
 
 const EVENT_STREAM = 'text/event-stream';
-const EVENT_HEADERS = {
+export const EVENT_HEADERS = {
   'content-type': EVENT_STREAM,
   'cache-control': 'no-store, no-transform',
   // Stops nginx from holding events back.
