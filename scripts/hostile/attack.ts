@@ -72,7 +72,7 @@ export interface Target {
 
 const REPLY_SAMPLE_BYTES = 1024;
 const CALL_NUMBER_DIGITS = 4;
-const AUTHORIZATION = `Basic ${btoa(`${ATTACKER.name}:${ATTACKER.password}`)}`;
+const CREDENTIALS = btoa(`${ATTACKER.name}:${ATTACKER.password}`);
 
 export const repeat = (payload: Payload, times: number): Payload => ({ repeat: payload, times });
 
@@ -143,9 +143,10 @@ function tcpRequest(attack: Exclude<Attack, GrpcAttack>, isLoggedIn: boolean): B
     return toBuffer([login, attack.bytes, command(['QUIT'])]);
   }
   const body = expand(attack.body);
+  const scheme = expand(attack.path).startsWith('/upstash') ? 'Bearer' : 'Basic';
   return toBuffer([
     [`${attack.method} `, attack.path, ' HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n'],
-    isLoggedIn ? `Authorization: ${AUTHORIZATION}\r\n` : '',
+    isLoggedIn ? `Authorization: ${scheme} ${CREDENTIALS}\r\n` : '',
     [attack.headers, `Content-Length: ${body.length}\r\n\r\n`, body],
   ]);
 }
@@ -181,7 +182,7 @@ function callGrpc(
     'content-type': 'application/grpc',
     te: 'trailers',
     ...(attack.gzip && { 'grpc-encoding': 'gzip' }),
-    ...(target.isLoggedIn && { authorization: AUTHORIZATION }),
+    ...(target.isLoggedIn && { authorization: `Basic ${CREDENTIALS}` }),
   };
   const bodies = Array.from({ length: attack.streams }, nextFrame);
   return sendCalls(open(attack, target), headers, bodies, attack.reads);

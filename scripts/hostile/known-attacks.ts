@@ -96,6 +96,33 @@ export const KNOWN_ATTACKS: Readonly<Record<string, Attack>> = {
     ...post('/v1/batch/get', '{"keys":["m:large"]}', 100),
     reads: false,
   },
+  'unread REST replies of 8 MB on 100 connections': {
+    ...post('/upstash/pipeline', ['[', repeat('["GET","m:large"],', 20), '["PING"]]'], 100),
+    reads: false,
+  },
+  'REST commands of 7 million arguments': post(
+    '/upstash',
+    ['["RPUSH","m:list"', repeat(',0', 7 * MB), ']'],
+    5,
+  ),
+  'REST pipelines of 5 million empty commands': post(
+    '/upstash/pipeline',
+    ['[', repeat('[],', 5 * MB), '[]]'],
+    10,
+  ),
+  'REST transactions of 90,000 commands': post(
+    '/upstash/multi-exec',
+    ['[', repeat('["EXISTS","m:a"],', 90_000), '["PING"]]'],
+    5,
+  ),
+  'unread REST subscriptions to 1,000 channels': {
+    ...post(
+      `/upstash/subscribe${Array.from({ length: 1000 }, (_, i) => `/m:${i}`).join('')}`,
+      '',
+      100,
+    ),
+    reads: false,
+  },
   'unread gRPC replies of 8 MB on 100 streams': {
     ...grpc('/rkv.v1.Kv/Get', { field: 1, of: 'm:large' }, 10, 10),
     reads: false,

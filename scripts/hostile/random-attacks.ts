@@ -132,6 +132,47 @@ const httpAttack: fc.Arbitrary<Attack> = fc.constantFrom(...HTTP_RULES.keys()).c
   });
 });
 
+/** Long tokens are not escaped, so some of them make the body malformed. */
+const quoted = (text: Payload): Payload =>
+  typeof text === 'string'
+    ? Buffer.from(JSON.stringify(text)).toString('latin1')
+    : ['"', text, '"'];
+const jsonList = (items: readonly Payload[]): Payload =>
+  items.map((item, i) => [i ? ',' : '', item]);
+const restCommand = invocation.map(
+  ({ words, head, tail, times }): Payload => [
+    '[',
+    jsonList([...words, ...head].map(quoted)),
+    repeat(
+      tail.map((text) => [',', quoted(text)]),
+      times,
+    ),
+    ']',
+  ],
+);
+
+const restRequest = (
+  path: fc.Arbitrary<Payload>,
+  body: fc.Arbitrary<Payload>,
+): fc.Arbitrary<Attack> =>
+  fc.record({
+    ...delivery,
+    api: fc.constant('http' as const),
+    method: fc.constant('POST'),
+    path: path.map((rest) => ['/upstash/', rest]),
+    headers: fc.constantFrom('', 'Upstash-Encoding: base64\r\n'),
+    body: rarely(json, body),
+  });
+
+const restAttack = fc.oneof(
+  restRequest(fc.constant(''), restCommand),
+  restRequest(
+    oneOfWords('pipeline multi-exec'),
+    fc.array(restCommand).map((commands) => ['[', jsonList(commands), ']']),
+  ),
+  restRequest(fc.tuple(oneOfWords('subscribe/ psubscribe/ get/ set/'), token), fc.constant('')),
+);
+
 const fieldNumber = fc.oneof(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: 13 }));
 const { message } = fc.letrec<{ message: Payload; field: Payload }>((tie) => ({
   message: fc.array(tie('field'), { maxLength: 4 }),
@@ -188,6 +229,7 @@ const rpcs = (isAdmin: boolean) =>
 export const RANDOM_ATTACKS = {
   RESP: respAttack,
   HTTP: httpAttack,
+  REST: restAttack,
   gRPC: fc.oneof(
     grpcCall(rarely(rpcs(true), rpcs(false)), rarely(junk, message)),
     grpcCall(fc.constant('/rkv.v1.Kv/Session'), sessionFrame),

@@ -87,6 +87,7 @@ export function testHostileClients(containerMib: number): void {
     it.each([
       ['RESP', /-NOAUTH/, /-NOPERM/],
       ['HTTP', /^HTTP\/1.1 401/, /^HTTP\/1.1 403/],
+      ['REST', /^HTTP\/1.1 401/, /"NOPERM/],
       ['gRPC', /^grpc-status 16/, /^grpc-status 7/],
     ] as const)('sends generated %s requests', async (api, unauthenticated, denied) => {
       const replies: string[] = [];
