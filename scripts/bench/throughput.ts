@@ -169,11 +169,19 @@ async function* rkvSets(
   yield { workload: 'gRPC SET, 64 clients', metrics: loadMetrics(result) };
 }
 
-async function httpPutLoad(address: string, pids: number[], quick: boolean) {
-  const script = join(import.meta.dirname, 'http-put.lua');
+/** The arguments of http-load.lua. The reads use one key, since a missing one is an HTTP error. */
+const HTTP_REQUESTS = {
+  'HTTP PUT': ['PUT', '/v1/kv/KEY', 'VALUE'],
+  'REST SET': ['POST', '/upstash', '["SET","KEY","VALUE"]'],
+  'HTTP GET': ['GET', '/v1/kv/popular'],
+  'REST GET': ['POST', '/upstash', '["GET","popular"]'],
+};
+
+async function httpLoad(address: string, request: string[], pids: number[], quick: boolean) {
+  const script = join(import.meta.dirname, 'http-load.lua');
   const cpuBefore = cpuTimeMs(pids);
   const { stdout } =
-    await execa`wrk -t 1 -c 64 -d ${quick ? 2 : 10}s --timeout 10s -s ${script} http://${address}`;
+    await execa`wrk -t 1 -c 64 -d ${quick ? 2 : 10}s --timeout 10s -s ${script} http://${address} -- ${request}`;
   const { requests, durationUs, errors, p50Us, p99Us } = JSON.parse(stdout.split('\n').at(-1)!);
   assert(errors === 0, `Some requests failed: ${stdout}`);
   return {
@@ -200,9 +208,24 @@ async function* rkvOverHttp({ scope, root, quick }: BenchContext): AsyncGenerato
       { workload: `RESP SET, ${round}`, flags: '-t set -c 64', requests: 100_000 },
     ]);
     await cluster.waitUntilIdle();
-    const metrics = await httpPutLoad(http, target.pids, quick);
+    const metrics = await httpLoad(http, HTTP_REQUESTS['HTTP PUT'], target.pids, quick);
     await cluster.waitUntilIdle();
     yield { workload: `HTTP PUT, ${round}`, metrics };
+  }
+}
+
+/** Alternates `/v1/kv` and Upstash's REST protocol on the same node. The first round warms up both. */
+async function* rkvOverRest({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root });
+  const nodes = await cluster.runningNodes();
+  const http = nodes[0]!.addresses.http!;
+  const pids = nodes.map(({ pid }) => pid);
+  await fetch(`http://${http}/v1/kv/popular`, { method: 'PUT', body: 'x'.repeat(256) });
+  for (const suffix of [', cold start', '', '', '']) {
+    for (const [name, request] of Object.entries(HTTP_REQUESTS)) {
+      await cluster.waitUntilIdle();
+      yield { workload: name + suffix, metrics: await httpLoad(http, request, pids, quick) };
+    }
   }
 }
 
@@ -293,6 +316,12 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
     description: 'HTTP PUT (wrk) and RESP SET against node 1, with 256-byte values',
     requires: ['wrk', 'redis-benchmark'],
     run: rkvOverHttp,
+  },
+  {
+    name: 'upstash',
+    description: "Upstash's REST protocol and /v1/kv against node 1, with 64 clients",
+    requires: ['wrk'],
+    run: rkvOverRest,
   },
   {
     name: 'tls',
