@@ -162,12 +162,15 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   },
   objectCommand('refcount', '2.2.3', 'Returns 1.', () => 1),
   objectCommand('idletime', '2.2.3', 'Returns 0, since access times are not tracked.', () => 0),
-  objectCommand('freq', '4.0.0', 'Fails, since access frequencies are not tracked.', () => {
-    throw new CommandError(
-      'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that ' +
-        'when switching between policies at runtime LRU and LFU data will take some time to adjust.',
-    );
-  }),
+  {
+    ...objectCommand('freq', '4.0.0', 'Fails, since access frequencies are not tracked.', () => {
+      throw new CommandError(
+        'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that ' +
+          'when switching between policies at runtime LRU and LFU data will take some time to adjust.',
+      );
+    }),
+    differs: 'Always fails for an existing key, since access frequencies are not tracked.',
+  },
   {
     name: 'memory|usage',
     arity: -3,
