@@ -12,31 +12,22 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
-import { APPLICATION_SCENARIO } from './bench/applications.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
 import { COLD_SCENARIO } from './bench/cold/scenario.js';
-import { COLLECTION_SCENARIOS } from './bench/collections.js';
+import { COLLECTION_SCENARIO } from './bench/collections.js';
 import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
 import { interleave, Results } from './bench/compare.js';
-import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
-import { GROWTH_SCENARIOS } from './bench/growth.js';
+import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
-import { IMPORT_SCENARIO } from './bench/import.js';
-import { JSON_SCENARIO } from './bench/json.js';
 import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
-import { LEADER_SCENARIOS } from './bench/leader.js';
-import { LONG_COMMAND_SCENARIO } from './bench/long-commands.js';
-import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
-import { TRANSACTION_SCENARIO } from './bench/transactions.js';
-import { WATCH_SCENARIO } from './bench/watch.js';
 import { SPLIT_SIZE_SCENARIO, WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { buildCommit } from './lib/build-commit.js';
@@ -46,37 +37,29 @@ import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { FAIL_ON_SKIP } from './lib/test-results.js';
 
+/** Each supports a figure in docs/benchmarks.md. */
 const SCENARIOS = [
   WEB_SCENARIO,
   SPLIT_SIZE_SCENARIO,
   LARGE_VALUES_SCENARIO,
   SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
-  ...LEADER_SCENARIOS,
-  APPLICATION_SCENARIO,
+  FAILOVER_SCENARIO,
   ...BULLMQ_SCENARIOS,
   IDIOM_SCENARIO,
-  JSON_SCENARIO,
-  ...GROWTH_SCENARIOS,
   COLD_SCENARIO,
-  TRANSACTION_SCENARIO,
   COMMAND_SCENARIO,
-  LONG_COMMAND_SCENARIO,
-  WATCH_SCENARIO,
   ZONE_SCENARIO,
   SLOW_NODE_SCENARIO,
-  ...COLLECTION_SCENARIOS,
-  ...FOOTPRINT_SCENARIOS,
-  ...RESHARDING_SCENARIOS,
+  COLLECTION_SCENARIO,
   BACKUP_SCENARIO,
-  IMPORT_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
 ];
 const USAGE =
   'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
-  only: { type: 'string', default: 'redis,grpc' },
+  only: { type: 'string', default: 'web' },
   all: { type: 'boolean' },
   except: { type: 'string' },
   against: { type: 'string' },

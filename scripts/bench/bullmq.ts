@@ -10,20 +10,12 @@ const WORKLOADS = [
   { workload: 'no hash tag', prefix: 'bull', jobs: 2000 },
 ];
 
-const RETAINED_JOBS = 100_000;
-const MEASURED_JOBS = 5000;
-
-/** Adds jobs to a queue, by default a new one, and then processes them. Returns both rates. */
-async function runJobs(
-  port: number,
-  prefix: string,
-  jobs: number,
-  queue?: string,
-): Promise<Sample['metrics']> {
+/** Adds jobs to a new queue, and then processes them. Returns both rates. */
+async function runJobs(port: number, prefix: string, jobs: number): Promise<Sample['metrics']> {
   const cwd = await installSubproject('test/applications');
   const { stdout } = await execa({
     cwd,
-  })`${process.execPath} bullmq-load.js ${port} ${prefix} ${jobs} ${queue ?? []}`;
+  })`${process.execPath} bullmq-load.js ${port} ${prefix} ${jobs}`;
   return JSON.parse(stdout);
 }
 
@@ -36,30 +28,6 @@ async function* runWorkloads(
     await settle();
     yield { workload, metrics };
   }
-}
-
-async function* withRetainedJobs(context: BenchContext): AsyncGenerator<Sample> {
-  const { port, settle } = await startRkv(context);
-  const scale = context.quick ? 1 / 50 : 1;
-  async function run(jobs: number, queue?: string) {
-    const metrics = await runJobs(port, '{bull}', jobs * scale, queue);
-    await settle();
-    return metrics;
-  }
-  // A cold start would lower the first rate, and so inflate the share that is kept.
-  await run(MEASURED_JOBS);
-  const before = await run(MEASURED_JOBS, 'aged');
-  yield { workload: 'new queue', metrics: before };
-  await run(RETAINED_JOBS - MEASURED_JOBS, 'aged');
-  const after = await run(MEASURED_JOBS, 'aged');
-  const kept = Object.entries(after).map(([metric, rate]) => [
-    `% of ${metric} kept`,
-    (100 * rate) / before[metric]!,
-  ]);
-  yield {
-    workload: `after ${RETAINED_JOBS * scale} retained jobs`,
-    metrics: { ...after, ...Object.fromEntries(kept) },
-  };
 }
 
 export const BULLMQ_SCENARIOS: readonly Scenario[] = [
@@ -75,10 +43,5 @@ export const BULLMQ_SCENARIOS: readonly Scenario[] = [
     async *run(context) {
       yield* runWorkloads(await startRkv(context, ['--shards', '4']), context);
     },
-  },
-  {
-    name: 'bullmq-retained',
-    description: 'a BullMQ queue with a hash tag, before and after it retains 100,000 jobs',
-    run: withRetainedJobs,
   },
 ];

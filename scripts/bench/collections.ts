@@ -1,10 +1,9 @@
-/** Throughput of collections with a million elements, and of queues as they age. */
+/** Throughput of collections with a million elements. */
 import assert from 'node:assert/strict';
 import { randomBytes, randomInt } from 'node:crypto';
 import { TempCluster } from '../lib/cluster.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
-import { warmUp } from './warm-up.js';
 
 const CLIENTS = 64;
 /** Connections that fill a collection concurrently. */
@@ -22,7 +21,6 @@ const FILL_STREAM = `for i = 1, ${BURST} do redis.call('XADD', KEYS[1], '1-*', '
 
 // One hash tag, so that every command takes the same route.
 const [LIST, HASH, ZSET, STREAM] = ['{b}list', '{b}hash', '{b}zset', '{b}stream'];
-const [FRESH, AGED] = ['{b}fresh', '{b}aged'];
 
 const numbered = (id: number): string => `element:${id}`;
 
@@ -253,90 +251,8 @@ async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
   yield* oneOffCommands(load, size);
 }
 
-async function* writesOnly(context: BenchContext): AsyncGenerator<Sample> {
-  yield* loadAndUpdate(await Load.start(context), context);
-}
-
-async function* randomZadd(context: BenchContext): AsyncGenerator<Sample> {
-  const load = await Load.start(context);
-  const size = sizeOf(context);
-  const workload = `ZADD of a random member among ${size}`;
-  const rate = async (bursts: number) => {
-    const count = (bursts * BURST) / (context.quick ? 10 : 1);
-    return (1000 * count) / (await load.run(count, CLIENTS, () => updateRandomScore(size)));
-  };
-  await load.sendMany(['ZADD', ZSET], size, (id) => [randomInt(size), numbered(id)]);
-  const warmUpTime = await warmUp(workload, () => rate(1));
-  await load.cluster.waitUntilIdle();
-  yield warmUpTime;
-  for (let i = 0; i < context.repeats; i++) {
-    const metrics = { 'ops/s': await rate(BURSTS) };
-    await load.cluster.waitUntilIdle();
-    yield { workload, metrics };
-  }
-}
-
-const QUEUES = [
-  { add: 'LPUSH', dequeue: 'RPOP', element: (id: number) => [numbered(id)] },
-  { add: 'ZADD', dequeue: 'ZPOPMIN', element: (id: number) => [id, numbered(id)] },
-];
-
-async function* afterDeletes(context: BenchContext): AsyncGenerator<Sample> {
-  const load = await Load.start(context);
-  const jobs = context.quick ? 10_000 : 1_000_000;
-  const sample = (workload: string, [fresh, aged]: number[]): Sample => ({
-    workload,
-    metrics: { 'per second': aged!, '% of a fresh key': (100 * aged!) / fresh! },
-  });
-  const bursts = context.quick ? 2 : 30;
-  let nextId = 0;
-  for (const { add, dequeue, element } of QUEUES) {
-    const fill = (key: string, count: number) =>
-      load.sendMany([add, key], count, () => element(nextId++));
-    const keys = [FRESH + add, AGED + add] as const;
-    // The backlog keeps the key alive; a queue that runs empty starts afresh.
-    for (const key of keys) await fill(key, 2 * BURST);
-    for (let done = 0; done < jobs; done += BURST) {
-      await fill(keys[1], BURST);
-      await load.send([dequeue, keys[1], BURST]);
-    }
-    const rates = await load.rates(
-      bursts,
-      keys.map(
-        (key) => () => (nextId++ % 2 === 0 ? [add, key, ...element(nextId)] : [dequeue, key]),
-      ),
-    );
-    yield sample(`${add} and ${dequeue} after ${jobs} jobs`, rates);
-  }
-  const fields = jobs / 5;
-  await load.sendMany(['HSET', FRESH], 10, (i) => [numbered(i), i]);
-  await load.sendMany(['HSET', AGED], fields, (i) => [numbered(i), i]);
-  await load.sendMany(['HDEL', AGED], fields - 10, (i) => [numbered(i)]);
-  yield sample(
-    `HGETALL of the last 10 of ${fields} fields`,
-    await load.rates(bursts, [() => ['HGETALL', FRESH], () => ['HGETALL', AGED]]),
-  );
-}
-
-export const COLLECTION_SCENARIOS: readonly Scenario[] = [
-  {
-    name: 'collections',
-    description: 'loading a million elements, then reads and writes by 64 clients at that size',
-    run: atFullSize,
-  },
-  {
-    name: 'collection-writes',
-    description: 'only the loading and random updates of `collections`, for use with --against',
-    run: writesOnly,
-  },
-  {
-    name: 'zadd',
-    description: 'ZADD of random members of a sorted set of a million, by 64 clients',
-    run: randomZadd,
-  },
-  {
-    name: 'queues',
-    description: 'queues and hashes after many elements were removed',
-    run: afterDeletes,
-  },
-];
+export const COLLECTION_SCENARIO: Scenario = {
+  name: 'collections',
+  description: 'loading a million elements, then reads and writes by 64 clients at that size',
+  run: atFullSize,
+};

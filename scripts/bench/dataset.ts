@@ -1,9 +1,9 @@
-/** A large data set of mixed types, for the growth benchmark and the soak test. */
+/** A large data set of mixed types, for the soak test. */
 import assert from 'node:assert/strict';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BUCKETS, keyBucket } from '../../src/shard/slot.js';
-import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
+import { type CommandArgs, connectResp, isError } from './resp-client.js';
 
 export const VALUE_BYTES = 128;
 /** Of every 25 keys, one each is a hash, list, set, sorted set and stream. The rest are strings. */
@@ -11,7 +11,6 @@ const TYPE_CYCLE = 25;
 const STRINGS_PER_CYCLE = 20;
 const PIPELINE_DEPTH = 250;
 const QUARTERS = 4;
-const MAX_VERIFIED_KEYS = 200_000;
 const TIMEOUT_MS = 60_000;
 const YEAR_SECONDS = 365 * 86_400;
 
@@ -42,10 +41,6 @@ function createKey(index: number): CommandArgs {
     ['XADD', `log:${cycle}`, '*', ...pairs],
   ][position - STRINGS_PER_CYCLE]!;
 }
-
-/** A SET of a random string among the first `keys` keys. It keeps the value that `verifyKeys` expects. */
-export const rewriteRandomString = (keys: number): CommandArgs =>
-  createKey(randomInt(keys / TYPE_CYCLE) * TYPE_CYCLE + randomInt(STRINGS_PER_CYCLE));
 
 /** Replaces the plain SETs by one MSET. */
 function mergeSets(commands: readonly CommandArgs[]): CommandArgs[] {
@@ -89,46 +84,4 @@ export async function loadKeys(address: string, from: number, to: number): Promi
     }
   }
   await Promise.all(Array.from({ length: 2 * QUARTERS }, runClient));
-}
-
-/** The command that reads what `createKey` wrote. */
-const readKey = ([name, key]: CommandArgs): CommandArgs =>
-  ({
-    SET: ['GET', key!],
-    HSET: ['HGETALL', key!],
-    RPUSH: ['LRANGE', key!, 0, -1],
-    SADD: ['SMEMBERS', key!],
-    ZADD: ['ZRANGE', key!, 0, -1, 'WITHSCORES'],
-    XADD: ['XRANGE', key!, '-', '+'],
-  })[name as string]!;
-
-/**
- * Checks the number of keys, and the contents of up to 200,000 that are spread evenly over them.
- *
- * @param overwritten - The value that any string may have instead of its original one.
- */
-export async function verifyKeys(
-  connection: RespClient,
-  keys: number,
-  overwritten: unknown,
-): Promise<void> {
-  assert.deepEqual(await connection.pipeline([['DBSIZE']]), [keys]);
-  const stride = PIPELINE_DEPTH * Math.ceil(keys / MAX_VERIFIED_KEYS);
-  for (let first = 0; first < keys; first += stride) {
-    const length = Math.min(PIPELINE_DEPTH, keys - first);
-    const writes = Array.from({ length }, (_, i) => createKey(first + i));
-    const replies: unknown[] = await connection.pipeline(writes.map(readKey));
-    for (const [i, [name, key, ...args]] of writes.entries()) {
-      const reply = replies[i];
-      const message = `${key} has the wrong contents: ${reply}`;
-      // A stream entry begins with its generated ID.
-      const sorted = (items: unknown[]) =>
-        items
-          .slice(name === 'XADD' ? 1 : 0)
-          .map(String)
-          .sort();
-      if (name === 'SET') assert(reply === args[0] || reply === overwritten, message);
-      else assert.deepEqual(sorted([reply].flat(3)), sorted(args), message);
-    }
-  }
 }

@@ -12,15 +12,15 @@ export interface RespWorkload {
   readonly requests: number;
 }
 
-type Target = Pick<RespServer, 'port' | 'pids'> & { readonly args?: readonly string[] };
+type Target = Pick<RespServer, 'port' | 'pids'>;
 
-export async function runWorkload(
-  { port, pids, args = [] }: Target,
+async function runWorkload(
+  { port, pids }: Target,
   { workload, flags, requests }: RespWorkload,
 ): Promise<Sample> {
   const cpuBefore = cpuTimeMs(pids);
   const { stdout } =
-    await execa`redis-benchmark -p ${port} ${args} -d 256 -r 100000 -n ${requests} --csv ${flags.split(' ')}`;
+    await execa`redis-benchmark -p ${port} -d 256 -r 100000 -n ${requests} --csv ${flags.split(' ')}`;
   const [header = [], values = []] = stdout
     .replaceAll('"', '')
     .split('\n')

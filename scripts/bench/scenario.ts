@@ -1,6 +1,3 @@
-import { join } from 'node:path';
-import { build } from 'esbuild';
-import type { LoadResult } from '../../src/tools/bench/load.js';
 import type { Scope } from '../lib/scope.js';
 import type { BarGroup } from './chart.js';
 import type { Results, Sample } from './compare.js';
@@ -12,13 +9,13 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `ten-million`, `cold`, `soak`, `import` and `commands` scenarios. */
+  /** Overrides the number of keys in the `cold`, `soak` and `commands` scenarios. */
   readonly keys?: number | undefined;
   /** These three override the cluster size, container size and time per measurement in `cold`. */
   readonly nodeCount?: number | undefined;
   readonly memoryMib?: number | undefined;
   readonly seconds?: number | undefined;
-  /** Selects workloads by name. docs/benchmarks.md lists the scenarios that support this and `repeats`. */
+  /** Selects workloads by name. docs/benchmark-method.md lists the scenarios that support this and `repeats`. */
   readonly cases: RegExp;
   /** Measurements of each workload within a round, which share its servers, data and warm-up. */
   readonly repeats: number;
@@ -49,34 +46,4 @@ export interface Scenario {
   readonly report?: (results: Results) => string;
   /** Replaces the standard chart, which has a bar for each system. */
   readonly chart?: (results: Results) => BarGroup[];
-}
-
-export const countErrors = (result: LoadResult): number =>
-  Object.values(result.errors).reduce((sum, count) => sum + count, 0);
-
-/** Extracts the metrics from the result of `rkv bench`. */
-export function loadMetrics(result: LoadResult): Sample['metrics'] {
-  return {
-    'ops/s': result.perSecond,
-    'p50 ms': result.all.p50Us / 1000,
-    'p90 ms': result.all.p90Us / 1000,
-    'p99 ms': result.all.p99Us / 1000,
-    'p99.9 ms': result.all.p999Us / 1000,
-    'max ms': result.all.maxUs / 1000,
-    'longest stall ms': result.longestStallMs,
-    errors: countErrors(result),
-  };
-}
-
-/** Bundles a program that will be measured; the name-preserving wrappers of tsx would slow it. */
-export async function bundleProgram(scope: Scope, entryPoint: string): Promise<string> {
-  const outfile = join(scope.tempDir('bundle'), 'main.mjs');
-  await build({
-    entryPoints: [entryPoint],
-    outfile,
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-  });
-  return outfile;
 }

@@ -14,7 +14,6 @@ import { TempCluster } from '../lib/cluster.js';
 import { waitFor } from '../lib/process.js';
 import { installSubproject } from '../lib/subproject.js';
 import { countStrings, loadKeys, stringKey, VALUE_BYTES } from './dataset.js';
-import type { Loaded } from './growth.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { measureResources } from './soak-resources.js';
 
@@ -130,7 +129,7 @@ async function killNode(
  */
 async function* soak(
   { scope }: BenchContext,
-  { cluster, keys }: Loaded,
+  { cluster, keys }: { readonly cluster: TempCluster; readonly keys: number },
   periods: number,
   periodMs: number,
 ): AsyncGenerator<Sample> {

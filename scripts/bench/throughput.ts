@@ -1,45 +1,13 @@
 /** Throughput and latency of a default three-node cluster and of the reference systems. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import type { ClusterView } from '../../src/launcher/view.js';
 import { TempCluster } from '../lib/cluster.js';
 import { cpuTimeMs, freePort, waitFor } from '../lib/process.js';
-import { startBareCluster } from './bare/start.js';
 import { redisBenchmark } from './redis-benchmark.js';
 import { startKvrocks, startRedis } from './resp-servers.js';
-import {
-  type BenchContext,
-  bundleProgram,
-  loadMetrics,
-  type Sample,
-  type Scenario,
-} from './scenario.js';
-
-const GRPC_WORKLOADS = [
-  { workload: 'SET, 64 clients, cold start', flags: '--clients 64' },
-  { workload: 'SET, 64 clients', flags: '--clients 64', warmup: '20s' },
-  { workload: 'SET, 64 clients, 16 in flight', flags: '--clients 64 --in-flight 16' },
-  { workload: 'SET, 1000 clients', flags: '--clients 1000' },
-  { workload: 'GET, 64 clients', flags: '--clients 64 --reads 1' },
-  { workload: 'SET, 1 client', flags: '--clients 1' },
-];
-
-const RESP_WORKLOADS = [
-  { workload: 'SET, 64 clients, cold start', flags: '-t set -c 64', requests: 50_000 },
-  { workload: 'SET, 64 clients', flags: '-t set -c 64', requests: 100_000 },
-  { workload: 'SET, 1000 clients', flags: '-t set -c 1000', requests: 100_000 },
-  { workload: 'SET, 64 clients, pipeline 16', flags: '-t set -c 64 -P 16', requests: 400_000 },
-  { workload: 'GET, 64 clients', flags: '-t get -c 64', requests: 200_000 },
-  { workload: 'SET, 1 client', flags: '-t set -c 1', requests: 3_000 },
-];
-
-/** A fixed-window rate limiter with three calls. */
-const RATE_LIMITER = `
-  redis.call('SET', KEYS[1], 0, 'EX', ARGV[2], 'NX')
-  return {redis.call('INCRBY', KEYS[1], ARGV[1]), redis.call('PTTL', KEYS[1])}`;
+import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 const ETCD_PUT = 'put --key-size 16 --key-space-size 100000 --val-size 256';
 /** The same loads for redis-benchmark (`flags`) and etcd's benchmark tool (`etcdFlags`). */
@@ -78,22 +46,7 @@ const COMPARED_WORKLOADS = [
   },
 ];
 
-async function* rkvOverGrpc({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
-  for (const { workload, flags, warmup } of GRPC_WORKLOADS) {
-    await cluster.waitForBalancedLeaders();
-    const fullSize = warmup ? `--duration 10s --warmup ${warmup}` : '--duration 10s';
-    const size = quick ? '--duration 2s --warmup 0s --keys 2000' : fullSize;
-    const { result } = await cluster.bench(`${flags} ${size}`);
-    await cluster.waitUntilIdle();
-    yield { workload, metrics: loadMetrics(result) };
-  }
-}
-
-async function* rkvOverResp(
-  { scope, root, quick }: BenchContext,
-  workloads = RESP_WORKLOADS,
-): AsyncGenerator<Sample> {
+async function* rkvOverResp({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
   const cluster = await TempCluster.start(scope, { root });
   await cluster.waitForBalancedLeaders();
   const { shards } = await cluster.status();
@@ -104,69 +57,11 @@ async function* rkvOverResp(
   const nodes = await cluster.runningNodes();
   const port = Number(nodes[0]?.addresses.redis?.split(':')[1]);
   const pids = nodes.map(({ pid }) => pid);
-  for await (const sample of redisBenchmark({ port, pids }, quick, workloads)) {
+  for await (const sample of redisBenchmark({ port, pids }, quick, COMPARED_WORKLOADS)) {
     await cluster.waitUntilIdle();
     yield sample;
     await cluster.waitForBalancedLeaders();
   }
-}
-
-/** Alternates SET and the rate limiter on the same node. The first round warms up both. */
-async function* rkvRateLimiter({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
-  const nodes = await cluster.runningNodes();
-  const port = Number(nodes[0]?.addresses.redis?.split(':')[1]);
-  const { stdout: sha } = await execa`redis-cli -p ${port} script load ${RATE_LIMITER}`;
-  if (sha.startsWith('ERR unknown command')) {
-    console.error('Skipping the baseline: it predates Lua scripts.');
-    return;
-  }
-  const workloads = ['64 clients, cold start', '64 clients'].flatMap((round) => [
-    { workload: `SET, ${round}`, flags: '-t set -c 64', requests: 100_000 },
-    {
-      workload: `Rate limiter, ${round}`,
-      flags: `-c 64 evalsha ${sha} 1 limit:__rand_int__ 1 600`,
-      requests: 100_000,
-    },
-  ]);
-  await cluster.waitForBalancedLeaders();
-  for await (const sample of redisBenchmark(
-    { port, pids: nodes.map(({ pid }) => pid) },
-    quick,
-    workloads,
-  )) {
-    await cluster.waitUntilIdle();
-    yield sample;
-  }
-}
-
-/** SET over RESP and gRPC, on a cluster that is started with `upArgs`. */
-async function* rkvSets(
-  { scope, root, quick }: BenchContext,
-  upArgs: string[],
-): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root, args: upArgs });
-  const { caFile, passwordFile, nodes }: ClusterView = JSON.parse(
-    await cluster.manage('status', '--json'),
-  );
-  const target = {
-    port: Number(nodes[0]?.addresses.redis?.split(':')[1]),
-    pids: await cluster.pids(),
-    args: [
-      ...(caFile ? ['--tls', '--cacert', caFile] : []),
-      ...(passwordFile ? ['--user', 'admin', '-a', readFileSync(passwordFile, 'utf8').trim()] : []),
-    ],
-  };
-  await cluster.waitForBalancedLeaders();
-  const workloads = RESP_WORKLOADS.filter(({ workload }) => workload.startsWith('SET, 64'));
-  for await (const { workload, metrics } of redisBenchmark(target, quick, workloads)) {
-    await cluster.waitUntilIdle();
-    yield { workload: `RESP ${workload}`, metrics };
-  }
-  const size = quick ? '--duration 1s --warmup 0s --keys 2000' : '--duration 10s --warmup 5s';
-  const { result } = await cluster.bench(`--clients 64 ${size}`);
-  await cluster.waitUntilIdle();
-  yield { workload: 'gRPC SET, 64 clients', metrics: loadMetrics(result) };
 }
 
 /** The arguments of http-load.lua. The reads use one key, since a missing one is an HTTP error. */
@@ -192,28 +87,6 @@ async function httpLoad(address: string, request: string[], pids: number[], quic
   };
 }
 
-/** Alternates RESP SET and HTTP PUT on the same node. The first round warms up both. */
-async function* rkvOverHttp({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
-  const nodes = await cluster.runningNodes();
-  const { http, redis } = nodes[0]!.addresses;
-  if (http === null) {
-    console.error('Skipping the baseline: it predates the HTTP API.');
-    return;
-  }
-  const target = { port: Number(redis?.split(':')[1]), pids: nodes.map(({ pid }) => pid) };
-  for (const round of ['64 clients, cold start', '64 clients']) {
-    await cluster.waitForBalancedLeaders();
-    yield* redisBenchmark(target, quick, [
-      { workload: `RESP SET, ${round}`, flags: '-t set -c 64', requests: 100_000 },
-    ]);
-    await cluster.waitUntilIdle();
-    const metrics = await httpLoad(http, HTTP_REQUESTS['HTTP PUT'], target.pids, quick);
-    await cluster.waitUntilIdle();
-    yield { workload: `HTTP PUT, ${round}`, metrics };
-  }
-}
-
 /** Alternates `/v1/kv` and Upstash's REST protocol on the same node. The first round warms up both. */
 async function* rkvOverRest({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
   const cluster = await TempCluster.start(scope, { root });
@@ -229,14 +102,10 @@ async function* rkvOverRest({ scope, root, quick }: BenchContext): AsyncGenerato
   }
 }
 
-const referenceServer = (start: typeof startRedis, workloads = RESP_WORKLOADS) =>
+const referenceServer = (start: typeof startRedis) =>
   async function* (context: BenchContext): AsyncGenerator<Sample> {
-    yield* redisBenchmark(await start(context), context.quick, workloads);
+    yield* redisBenchmark(await start(context), context.quick, COMPARED_WORKLOADS);
   };
-
-async function* bare({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
-  yield* redisBenchmark(await startBareCluster(scope), quick, RESP_WORKLOADS);
-}
 
 async function* etcd({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
   const freeUrl = async () => `http://127.0.0.1:${await freePort()}`;
@@ -289,54 +158,13 @@ async function* etcd({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
   }
 }
 
-/** The microbenchmark uses internal APIs, so each commit runs its own copy of it. */
-async function* respCodec({ scope, root }: BenchContext): AsyncGenerator<Sample> {
-  const source = join(root, 'scripts/bench/resp-codec.ts');
-  if (!existsSync(source)) {
-    console.error('Skipping the baseline: it predates this microbenchmark.');
-    return;
-  }
-  const { stdout } = await execa(process.execPath, [await bundleProgram(scope, source)]);
-  yield* JSON.parse(stdout) as Sample[];
-}
-
 export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
-  {
-    name: 'redis',
-    description: 'redis-benchmark against node 1, with 256-byte values',
-    requires: ['redis-benchmark', 'redis-server', 'redis-cli'],
-    run: rkvOverResp,
-    references: [
-      { name: 'Redis', run: referenceServer(startRedis) },
-      { name: 'bare', run: bare },
-    ],
-  },
-  {
-    name: 'http',
-    description: 'HTTP PUT (wrk) and RESP SET against node 1, with 256-byte values',
-    requires: ['wrk', 'redis-benchmark'],
-    run: rkvOverHttp,
-  },
   {
     name: 'upstash',
     description: "Upstash's REST protocol and /v1/kv against node 1, with 64 clients",
     requires: ['wrk'],
     run: rkvOverRest,
   },
-  {
-    name: 'tls',
-    description: 'SET with TLS and authentication, compared with a plaintext cluster',
-    requires: ['redis-benchmark'],
-    run: (context) => rkvSets(context, ['--secure']),
-    references: [{ name: 'plaintext', run: (context) => rkvSets(context, []) }],
-  },
-  {
-    name: 'rate-limiter',
-    description: 'a three-call Lua script (EVALSHA) and SET against node 1',
-    requires: ['redis-benchmark', 'redis-cli'],
-    run: rkvRateLimiter,
-  },
-  { name: 'grpc', description: '`rkv bench` through the TypeScript client', run: rkvOverGrpc },
   {
     name: 'compare',
     description:
@@ -350,12 +178,11 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
       'redis-cli',
       'kvrocks',
     ],
-    run: (context) => rkvOverResp(context, COMPARED_WORKLOADS),
+    run: rkvOverResp,
     references: [
       { name: 'etcd', run: etcd },
-      { name: 'Redis', run: referenceServer(startRedis, COMPARED_WORKLOADS) },
-      { name: 'Kvrocks', run: referenceServer(startKvrocks, COMPARED_WORKLOADS) },
+      { name: 'Redis', run: referenceServer(startRedis) },
+      { name: 'Kvrocks', run: referenceServer(startKvrocks) },
     ],
   },
-  { name: 'codec', description: 'the RESP codec alone, on one core', run: respCodec },
 ];

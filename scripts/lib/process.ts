@@ -95,14 +95,6 @@ export function cpuTimeMs(pids: readonly number[], of: 'self' | 'children' = 'se
   }, 0);
 }
 
-/** Total bytes that the processes have caused to be written to storage, in whole pages. Linux only. */
-export function diskBytesWritten(pids: readonly number[]): number {
-  return pids.reduce((total, pid) => {
-    const io = readFileSync(`/proc/${pid}/io`, 'utf8');
-    return total + Number(/^write_bytes: (\d+)$/m.exec(io)?.[1]);
-  }, 0);
-}
-
 /** Waits until the processes together use almost no CPU time for `windowMs`. Linux only. */
 export async function waitUntilIdle(pids: readonly number[], windowMs = 1000): Promise<void> {
   const isIdle = async () => {

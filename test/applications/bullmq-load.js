@@ -1,12 +1,12 @@
 /**
- * The load of the BullMQ benchmarks: `node bullmq-load.js PORT PREFIX JOBS [QUEUE]`. Uses a new
- * queue unless one is named, and retains the completed jobs. Prints JSON metrics.
+ * The load of the BullMQ benchmarks: `node bullmq-load.js PORT PREFIX JOBS`. Uses a new queue, and
+ * retains the completed jobs. Prints JSON metrics.
  */
 import { randomUUID } from 'node:crypto';
 import { Queue, Worker } from 'bullmq';
 
 const CONCURRENCY = 50;
-const [port, prefix, count, name = randomUUID()] = process.argv.slice(2);
+const [port, prefix, count] = process.argv.slice(2);
 const jobCount = Number(count);
 const options = { prefix, connection: { host: '127.0.0.1', port: Number(port) } };
 
@@ -16,7 +16,7 @@ async function jobsPerSecond(action) {
   return (1000 * jobCount) / (performance.now() - startedAt);
 }
 
-const queue = new Queue(name, options);
+const queue = new Queue(randomUUID(), options);
 const worker = new Worker(queue.name, async () => undefined, {
   ...options,
   concurrency: CONCURRENCY,

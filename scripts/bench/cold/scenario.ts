@@ -1,4 +1,4 @@
-/** Data that is larger than memory, on a disk like a cloud volume. docs/benchmarks.md has the method. */
+/** Data that is larger than memory, on a disk like a cloud volume. docs/benchmark-method.md has the method. */
 import assert from 'node:assert/strict';
 import { canCreateCgroup } from '../../lib/cgroup.js';
 import { timeMs } from '../../lib/process.js';

@@ -1,15 +1,11 @@
-/** What read leases trade against each other: the latency of a read on the leader, and failover time. */
+/** The time until writes resume after the leader is killed, which includes waiting out its lease. */
 import assert from 'node:assert/strict';
 import { TempCluster } from '../lib/cluster.js';
 import { killPid, timeMs, waitFor } from '../lib/process.js';
 import type { Scope } from '../lib/scope.js';
-import { runWorkload } from './redis-benchmark.js';
 import { connectPool } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
-import { warmUp } from './warm-up.js';
 
-const KEYS = 1000;
-const GET_REQUESTS = 5000;
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = 5;
 
@@ -21,29 +17,6 @@ async function findRoles(cluster: TempCluster) {
   const leader = nodes.find(({ id }) => id === shards[0]!.leader);
   assert(leader, 'The shard has no leader.');
   return { leader, follower: nodes.find((node) => node !== leader)! };
-}
-
-async function* leaderReads({ scope, root, quick, repeats }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
-  await cluster.waitForBalancedLeaders();
-  const { leader } = await findRoles(cluster);
-  const target = {
-    port: Number(leader.addresses.redis!.split(':')[1]),
-    pids: await cluster.pids(),
-  };
-  const workload = 'GET, 1 client on the leader';
-  const run = (flags: string, requests: number) =>
-    runWorkload(target, {
-      workload,
-      flags: `${flags} -r ${KEYS}`,
-      requests: requests / (quick ? 50 : 1),
-    });
-  const get = (requests: number) => run('-t get -c 1', requests);
-  // Random writes create nearly all keys.
-  await run('-t set -c 64', 5 * KEYS);
-  yield await warmUp(workload, async () => (await get(GET_REQUESTS / 2)).metrics['ops/s']!);
-  for (let i = 0; i < repeats; i++) yield await get(GET_REQUESTS);
-  assert.equal((await findRoles(cluster)).leader.id, leader.id, 'The leader changed.');
 }
 
 /** Returns the milliseconds from killing the leader until a follower acknowledges a new write. */
@@ -71,16 +44,8 @@ async function* failover({ scope, root, repeats }: BenchContext): AsyncGenerator
   }
 }
 
-export const LEADER_SCENARIOS: readonly Scenario[] = [
-  {
-    name: 'leader-reads',
-    description: 'GET by one client that is connected to the leader',
-    requires: ['redis-benchmark'],
-    run: leaderReads,
-  },
-  {
-    name: 'failover',
-    description: 'the first write through a follower after the leader is killed',
-    run: failover,
-  },
-];
+export const FAILOVER_SCENARIO: Scenario = {
+  name: 'failover',
+  description: 'the first write through a follower after the leader is killed',
+  run: failover,
+};
