@@ -10,8 +10,9 @@ permissions:
   contents: read
 
 jobs:
+  # Every tier, including those of ci.yml.
   test:
-    uses: ./.github/workflows/ci.yml
+    uses: ./.github/workflows/nightly.yml
 
   pack:
     runs-on: ubuntu-latest
