@@ -1,7 +1,12 @@
 /** Cordons and uncordons a node, for the admin API. See docs/internals/sharding.md. */
 
 import { RkvError } from '../api/errors.js';
-import { type ClusterStatus, groupName, type ShardStatus } from '../api/status.js';
+import {
+  type ClusterStatus,
+  groupName,
+  type MemberStatus,
+  type ShardStatus,
+} from '../api/status.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findMerge } from '../cluster/jobs/merges.js';
 import {
@@ -27,6 +32,8 @@ interface Observation {
   readonly isAlive: boolean;
   readonly metadata: ClusterMetadata;
   readonly status: ClusterStatus;
+  /** The nodes with a stalled disk. They still count as replicating, but acknowledge no entries. */
+  readonly stalledNodes: readonly number[];
 }
 
 /** Why the node is not safe to stop. */
@@ -125,7 +132,11 @@ async function observe(
   const isAlive =
     raftStore.heartbeats.isAlive(nodeId(node)) ||
     [...reports.values()].some((report) => replicatesTo(report, node));
-  return { node, isAlive, metadata, status: clusterStatus(clusterId, metadata, reports) };
+  const status = clusterStatus(clusterId, metadata, reports);
+  const stalledNodes = [...reports].flatMap(([id, { conditions }]) =>
+    conditions?.isDiskStalled ? id : [],
+  );
+  return { node, isAlive, metadata, status, stalledNodes };
 }
 
 const replicatesTo = ({ groups }: NodeReport, node: number): boolean =>
@@ -141,9 +152,24 @@ const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role
 const groupsWithVoter = ({ node, status }: Observation): ShardStatus[] =>
   [...status.shards, status.meta].filter((group) => includesNode(votersOf(group), node));
 
+/** Why a quorum cannot count on the voter, or null if it can. */
+function findAbsence(
+  { node, state, quarantined }: MemberStatus,
+  { metadata, stalledNodes }: Observation,
+): Blocker | null {
+  if (stalledNodes.includes(node))
+    return { reason: `the disk of node ${node} is stalled`, hint: 'rkv status' };
+  if (state !== 'replicate' || quarantined)
+    return { reason: `node ${node} is down or catching up`, hint: 'rkv status' };
+  // Checked last, since uncordoning helps only if the voter is otherwise healthy.
+  if (isCordoned(metadata, node))
+    return { reason: `node ${node} is cordoned`, hint: `rkv node uncordon ${node}` };
+  return null;
+}
+
 /** Finds a group that could not accept writes if this node and all cordoned ones stopped. */
 function findDependentGroup(observed: Observation): Blocker | null {
-  const { node, isAlive, metadata, status } = observed;
+  const { node, isAlive, status } = observed;
   // Cordoning a node that is already down takes nothing away.
   if (!isAlive) return null;
   const fullNodes = status.nodes.flatMap(({ id, nearlyFull }) => (nearlyFull ? id : []));
@@ -151,24 +177,13 @@ function findDependentGroup(observed: Observation): Blocker | null {
     const name = groupName(group.id);
     const voters = votersOf(group);
     const others = voters.filter((voter) => voter.node !== node);
-    const uncordoned = others.filter((voter) => !isCordoned(metadata, voter.node));
-    const healthy = uncordoned.filter(
-      ({ state, quarantined }) => state === 'replicate' && !quarantined,
-    );
+    const healthy = others.filter((voter) => findAbsence(voter, observed) === null);
     if (2 * healthy.length <= voters.length) {
       const reason = `${name} would lose its quorum`;
-      const missing = others.find((voter) => !healthy.includes(voter))?.node;
-      if (missing === undefined)
+      const [absence] = others.flatMap((voter) => findAbsence(voter, observed) ?? []);
+      if (absence === undefined)
         return { reason, hint: `add nodes, or move its replicas with: rkv node drain ${node}` };
-      if (isCordoned(metadata, missing))
-        return {
-          reason: `${reason} while node ${missing} is cordoned`,
-          hint: `rkv node uncordon ${missing}`,
-        };
-      return {
-        reason: `${reason} while node ${missing} is down or catching up`,
-        hint: 'rkv status',
-      };
+      return { reason: `${reason} while ${absence.reason}`, hint: absence.hint };
     }
     if (healthy.every((voter) => fullNodes.includes(voter.node)))
       return { reason: `the other voters of ${name} are low on disk space`, hint: 'rkv status' };
@@ -178,7 +193,7 @@ function findDependentGroup(observed: Observation): Blocker | null {
 
 function findPendingHandover(observed: Observation): Blocker | null {
   const { node, metadata, status } = observed;
-  const hint = `to keep waiting, repeat: rkv node cordon ${node}`;
+  const hint = `rkv node cordon ${node} again, to keep waiting`;
   // A node that is cut off reports no leaderships, so another node must claim each of them.
   const led = groupsWithVoter(observed).find(({ leader }) => leader === null || leader === node);
   if (led !== undefined) return { reason: `no other node leads ${groupName(led.id)} yet`, hint };

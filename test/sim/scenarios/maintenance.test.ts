@@ -220,6 +220,26 @@ describe('a cordon', () => {
     expect(cordoned()).toEqual([4]);
   });
 
+  it('is refused while the disk of another voter is stalled', async () => {
+    const { s, cordon, cordoned, store } = await open();
+    s.node(2).disk.faults.hangs = true;
+    await s.set('k', 'v');
+    await s.until('the stall is detected', () => store(2).health.diskStalled);
+    await expect(cordon(3)).rejects.toThrow('while the disk of node 2 is stalled');
+    expect(cordoned()).toEqual([]);
+    await cordon(2);
+  });
+
+  it('does not advise uncordoning a voter that is down, which would not help', async () => {
+    const { s, cordon } = await open();
+    await cordon(2);
+    s.kill(2);
+    await expect(cordon(1)).rejects.toMatchObject({
+      message: expect.stringContaining('while node 2 is down'),
+      details: { hint: 'rkv status' },
+    });
+  });
+
   it('does not take a node for down while another leader replicates to it', async () => {
     const { s, cordon, cordoned } = await open();
     await cordon(3);
