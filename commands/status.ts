@@ -2,6 +2,9 @@ import { Flags } from '@oclif/core';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 
+/** A command that a remedy quotes, unless it works offline or already says where to connect. */
+const QUOTED_COMMAND = /(?<=`)rkv (?!recover |[^`]*--endpoints)[^`]+/g;
+
 export default class Status extends ClientCommand<typeof Status> {
   static override summary = 'Show cluster health, nodes, shards and replication progress';
   static override description =
@@ -13,7 +16,11 @@ export default class Status extends ClientCommand<typeof Status> {
 
   async run(): Promise<void> {
     const status = await this.withClient((client) => client.admin.status());
-    await this.print(status, { table: () => statusTable(status, this.flags) });
+    const findings = (status.findings ?? []).map((finding) => ({
+      ...finding,
+      remedy: this.forThisCluster(finding.remedy, QUOTED_COMMAND),
+    }));
+    await this.print(status, { table: () => statusTable({ ...status, findings }, this.flags) });
     if (leaderlessShards(status).length > 0) this.setExitCode(5);
   }
 }

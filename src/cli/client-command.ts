@@ -147,8 +147,10 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
   /**
    * Adds this command's connection flags to the commands that `advice` suggests. Without them,
    * `rkv node remove 2` would remove a node of the default cluster.
+   *
+   * @param commands - A global pattern. The flags follow each of its matches.
    */
-  protected forThisCluster(advice: string): string {
+  protected forThisCluster(advice: string, commands: RegExp = ADMIN_COMMAND): string {
     // There are no flags after a parse error.
     const given = Object.entries(this.flags ?? {}).filter(
       ([name, value]) => CONNECTION_FLAGS.includes(name) && value,
@@ -158,7 +160,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     );
     // The launcher's hints already name their cluster.
     if (advice.includes('--cluster')) return advice;
-    return advice.replace(ADMIN_COMMAND, (command) => [command, ...flags].join(' '));
+    return advice.replace(commands, (command) => [command, ...flags].join(' '));
   }
 
   protected override note(message: string): void {

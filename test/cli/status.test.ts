@@ -157,6 +157,22 @@ describe('status', () => {
     expect(JSON.parse((await run(Status)).stdout).findings).toEqual(findings);
   });
 
+  it.each([
+    ['Run `rkv node remove 2`.', 'Run `rkv node remove 2 FLAGS`.'],
+    [
+      '`rkv slowlog`, or `rkv import --abort`',
+      '`rkv slowlog FLAGS`, or `rkv import --abort FLAGS`',
+    ],
+    ['Run `rkv recover plan DIR`.', 'Run `rkv recover plan DIR`.'],
+    ['Ask `rkv status --endpoints HOST:GRPC`.', 'Ask `rkv status --endpoints HOST:GRPC`.'],
+  ])('aims the advice %j at the same cluster', async (remedy, expected) => {
+    const findings = [{ kind: 'node-down', nodes: [2], summary: 'Down.', remedy }] as const;
+    node.setStatus({ ...status(), findings });
+    const { stdout } = await run(Status, '-o', 'table');
+    expect(stdout).toContain(`  ${expected.replaceAll('FLAGS', `--endpoints ${node.address}`)}\n`);
+    expect(JSON.parse((await run(Status)).stdout).findings).toEqual(findings);
+  });
+
   it('shows the full address of a listener on a different host', async () => {
     const base = status();
     const [entry] = base.nodes as [NodeStatus];
