@@ -33,7 +33,7 @@ function render({ entries, slowest }: SlowlogList): string {
   const newest = table(COLUMNS, entries.map(row));
   if (slowest.length === 0) return newest;
   return [
-    `Newest:\n${newest}`,
+    ...(entries.length === 0 ? [] : [`Newest:\n${newest}`]),
     `Slowest of the last hour, for each main phase:\n${table(COLUMNS, slowest.map(row))}`,
     'To interpret PHASES, see "Why was a request slow?" in docs/guide/runbook.md.',
   ].join('\n\n');

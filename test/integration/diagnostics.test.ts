@@ -207,6 +207,7 @@ it('logs HTTP and gRPC requests with their phases', async () => {
   for (const { phasesMs, durationMs } of traced)
     expect(Object.values(phasesMs).reduce((a, b) => a + b)).toBeCloseTo(durationMs, 1);
   expect((await rkv('slowlog -o table')).stdout).toMatch(/Slowest.*\dms +1 on node \d +grpc/s);
+  expect((await rkv('slowlog --limit 0 -o table')).stdout).toMatch(/^Slowest/);
 });
 
 it('requires the admin right and the matching Redis command', async () => {
