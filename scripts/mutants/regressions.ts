@@ -7,8 +7,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/write-fence.ts',
-        find: 'claim.position < position &&',
-        replace: 'claim.position < 0 &&',
+        find: 'blocker.position < position &&',
+        replace: 'blocker.position < 0 &&',
       },
     ],
     caughtBy: [

@@ -1,19 +1,28 @@
 /**
- * Keeps an abandoned write from overwriting a later one.
+ * Keeps an abandoned write from overwriting a later one that arrives at the same node.
  *
- * A client that gives up on a write and reconnects expects its next write to win, as on Redis. But the
- * first may still be in one of many queues and retry loops that keep no order. The fence is in front of them all:
+ * A write is abandoned if its client has disconnected or canceled the call before the reply. The race:
  *
- * 1. When a client leaves, each of its unanswered writes claims the keys that it may touch (write-set.ts).
- *    A Redis connection makes one more claim for its `Backlog`, the writes that it has yet to route.
- * 2. A write waits here while an earlier claim overlaps it.
- * 3. A claim ends when its write is answered, or its backlog is finished.
+ * 1. A client sends `SET k 1`, which gets stuck, for example in a retry loop during an election.
+ * 2. The client times out, reconnects and sends `SET k 2`, which commits.
+ * 3. `SET k 1` is retried and commits, so `k` ends up as 1. On Redis it would be 2.
  *
- * Writes and claims are numbered in one sequence. A write waits only for claims at a lower position, and
- * a claim lasts only for writes at its own position or lower, so waits form no cycle.
+ * The queues and retry loops behind the router keep no order, so the write fence is in front of them all.
+ * It has nothing to do with fencing tokens. Like a memory fence, it only orders writes:
  *
- * This order is a courtesy, since a write without a reply may take effect at any later time. Input that
- * the node has not examined therefore claims nothing.
+ * - When a client leaves, each of its unanswered writes gets a claim on the keys that it may touch
+ *   (write-set.ts). A Redis connection gets one more for its `Backlog`: the writes that it has received
+ *   but not yet routed.
+ * - A new write waits here while an earlier claim overlaps it. Usually there are no claims, and it is
+ *   routed at once without its keys being listed.
+ * - A claim ends when its write is answered, or its backlog is finished.
+ *
+ * "Earlier" compares positions, which come from one counter. A write takes one when it arrives, and a claim
+ * when its client leaves. A write waits only for claims at a lower position, and a claim lasts only for
+ * writes at its own position or lower, so waits form no cycle.
+ *
+ * Linearizability does not need this order, since a write without a reply may take effect at any later
+ * time. It is best effort: input that the node has not examined claims nothing.
  *
  * @see docs/adr/0046-abandoned-writes.md
  */
@@ -60,76 +69,106 @@ const TIMED_OUT = new RkvError(
 );
 const DROPPED = new RkvError('TIMEOUT', 'the client left before the write could start');
 
-interface Claim {
+/** Keys that later writes must not touch yet. */
+interface HeldKeys {
+  /** Only writes at a higher position have to wait. */
   readonly position: number;
   readonly writeSet: WriteSet;
   readonly client: Client;
-  /** The write that holds the claim, or else the backlog that does. */
-  readonly write?: Write;
-  readonly backlog?: Backlog;
 }
 
-/** Claims, indexed by the labels of their write sets. */
-class ClaimTable {
-  readonly #byLabel = new Map<string, Set<Claim>>();
+/** The claim of an abandoned write, which is either waiting or routed. */
+interface WriteClaim extends HeldKeys {
+  readonly kind: 'write';
+  readonly write: Write;
+}
+
+/** The claim of the writes that a departed client's connection has yet to finish. */
+interface BacklogClaim extends HeldKeys {
+  readonly kind: 'backlog';
+  readonly backlog: Backlog;
+}
+
+/** Holds up the overlapping writes of all clients. */
+type Claim = WriteClaim | BacklogClaim;
+
+/** A waiting write. It holds up its own client's overlapping writes, which must stay in order. */
+interface Waiter extends HeldKeys {
+  readonly kind: 'waiter';
+  readonly write: Write;
+  /** Whether the write may become part of a `WriteGroup`. */
+  readonly mayJoinGroup: boolean;
+  readonly queuedAt: MonoMs;
+  /** When `#checkWaiters` last visited the write. */
+  checkedAt: MonoMs;
+}
+
+/** What a write can wait for. */
+type Blocker = Claim | Waiter;
+
+/** Finds blockers by the labels of their write sets. A label names a key or a wider scope. */
+class BlockerIndex<Item extends Blocker> {
+  readonly #byLabel = new Map<string, Set<Item>>();
 
   get isEmpty(): boolean {
     return this.#byLabel.size === 0;
   }
 
-  add(claim: Claim): Claim {
-    for (const label of claim.writeSet.labels)
-      this.#byLabel.set(label, (this.#byLabel.get(label) ?? new Set<Claim>()).add(claim));
-    return claim;
+  add(item: Item): void {
+    for (const label of item.writeSet.labels)
+      this.#byLabel.set(label, (this.#byLabel.get(label) ?? new Set<Item>()).add(item));
   }
 
-  delete(claim: Claim): void {
-    for (const label of claim.writeSet.labels) {
-      const claims = this.#byLabel.get(label);
-      if (claims?.delete(claim) && claims.size === 0) this.#byLabel.delete(label);
+  delete(item: Item): void {
+    for (const label of item.writeSet.labels) {
+      const items = this.#byLabel.get(label);
+      if (items?.delete(item) && items.size === 0) this.#byLabel.delete(label);
     }
   }
 
-  find(labels: Iterable<string>, matches: (claim: Claim) => boolean): Claim | null {
+  /** Returns the first item that has one of the labels and matches. */
+  find(labels: Iterable<string>, matches: (item: Item) => boolean): Item | null {
     for (const label of labels)
-      for (const claim of this.#byLabel.get(label) ?? []) if (matches(claim)) return claim;
+      for (const item of this.#byLabel.get(label) ?? []) if (matches(item)) return item;
     return null;
   }
 }
 
+/** The state of one `Requester`: a connection or a call. */
 class Client {
   /** The unanswered writes, both waiting and routed. */
   readonly writes = new Set<Write>();
-  /** The waiting writes. They hold up only this client, whose writes to a key must stay in order. */
-  readonly waiters = new ClaimTable();
-  backlogClaim: Claim | null = null;
+  readonly waiters = new BlockerIndex<Waiter>();
+  backlogClaim: BacklogClaim | null = null;
 }
 
+/** A write from its arrival until its response. */
 interface Write {
   readonly client: Client;
   readonly position: number;
+  /** The router behind the fence. */
   readonly router: Router;
   readonly routed: Routed;
   readonly done: (response: RoutedResponse) => void;
   /** Null until the write is abandoned. */
-  claim: Claim | null;
-  /** Whether the write is a long command, or waits for one. */
+  claim: WriteClaim | null;
+  /** Whether the write is a long command, which runs in a worker thread, or waits for one. */
   isLong: boolean;
-}
-
-/** A waiting write, which is also a claim in `Client.waiters`. */
-interface Waiter extends Claim {
-  readonly write: Write;
-  readonly mayJoinGroup: boolean;
-  readonly queuedAt: MonoMs;
-  checkedAt: MonoMs;
 }
 
 const writeSetOf = ({ claim, routed }: Write): WriteSet =>
   claim?.writeSet ?? new WriteSet(routed.user).add(routed.work);
 
-const waitsForLongCommand = ({ write, client }: Claim): boolean =>
-  write?.isLong ?? [...client.writes].some(({ isLong }) => isLong);
+/** Whether waiting for this blocker means waiting for a long command. */
+const isLongBlocker = (blocker: Blocker): boolean =>
+  blocker.kind === 'backlog'
+    ? [...blocker.client.writes].some(({ isLong }) => isLong)
+    : blocker.write.isLong;
+
+/** A backlog can be stuck behind replies that its half-closed client does not read. This frees it. */
+function reportOverdue(blocker: Blocker | null): void {
+  if (blocker?.kind === 'backlog') blocker.backlog.onOverdue();
+}
 
 const isBlockingPop = (work: Request): boolean =>
   work.kind === 'command' && work.spec.flags.includes('blocking') && planWait(work) !== null;
@@ -137,48 +176,69 @@ const isBlockingPop = (work: Request): boolean =>
 const heapBytes = ({ routed: { work } }: Write): number =>
   work.bytes + work.argumentCount * ROUTED_ARGUMENT_BYTES;
 
-/** A group is one `Routed`, so its members cannot have their own request IDs or key reports. */
+/**
+ * A `GroupRequest` is one `Routed`, so its members cannot have their own request IDs or key reports.
+ * Nor can they be keyspace-wide commands, which are those with a `plan`.
+ */
 function isGroupable({ work, requestId, onKeyReport }: Routed): boolean {
   if (requestId !== null || onKeyReport !== undefined) return false;
   if (work.bytes > MAX_GROUP_BYTES || isImportBatch(work)) return false;
   return [...commandsOf(work)].every(({ spec }) => spec.plan === undefined);
 }
 
+/** Whether a group's writes must not be tried again: they may have run, or the node cannot take them. */
+const isFinalForAllMembers = (response: RoutedResponse): boolean =>
+  response instanceof RkvError &&
+  (response === SHED || response.kind === 'unknown' || response.kind === 'fatal');
+
 /**
- * Abandoned writes that are routed as one request, which keeps their order. Otherwise clients that each
- * send a write to one key and close would be limited to one per commit.
+ * Abandoned writes to one key that are routed as one `GroupRequest`, which keeps their order. Each would
+ * otherwise wait for the claim of the previous one, so clients that send a write and close would be
+ * limited to one write per commit.
  */
-class Group {
+class WriteGroup {
+  /** The label that the writes compete for. */
+  readonly label: string;
   readonly waiters: Waiter[] = [];
-  /** The clients that have no write outside the group. A later member need not wait for them. */
+  /** The clients that have no write outside the group. A later member need not wait for their claims. */
   readonly coveredClients = new Set<Client>();
-  #members = 0;
+  #memberCount = 0;
   #bytes = 0;
 
+  constructor(label: string) {
+    this.label = label;
+  }
+
+  /** Whether a further write fits, and has the same permissions as the first. */
   accepts({ work, authority }: Routed): boolean {
     return (
       authority === this.waiters[0]?.write.routed.authority &&
-      this.#members + membersOf(work).length <= MAX_GROUP_MEMBERS &&
+      this.#memberCount + membersOf(work).length <= MAX_GROUP_MEMBERS &&
       this.#bytes + work.bytes <= MAX_GROUP_BYTES
     );
   }
 
+  /** @param waiter - Must be the only write that its client has in `Client.writes`. */
   add(waiter: Waiter): void {
     const { client, routed } = waiter.write;
     this.waiters.push(waiter);
-    this.#members += membersOf(routed.work).length;
+    this.#memberCount += membersOf(routed.work).length;
     this.#bytes += routed.work.bytes;
-    if (client.backlogClaim?.backlog?.isRouted ?? true) this.coveredClients.add(client);
+    const { backlogClaim } = client;
+    if (backlogClaim === null || backlogClaim.backlog.isRouted) this.coveredClients.add(client);
   }
 }
+
+/** The groups that one run of `#checkWaiters` is forming, by label. */
+type OpenGroups = Map<string, WriteGroup>;
 
 export class WriteFence {
   readonly #clock: Clock;
   readonly #clients = new WeakMap<Requester, Client>();
-  readonly #claims = new ClaimTable();
+  readonly #claims = new BlockerIndex<Claim>();
   readonly #waiters = new Set<Waiter>();
   #waitingBytes = 0;
-  #position = 0;
+  #lastPosition = 0;
   #timer: Timer | null = null;
   #isCheckDeferred = false;
 
@@ -207,8 +267,9 @@ export class WriteFence {
   }
 
   #nextPosition(client: Client): number {
-    // The writes of a backlog must not wait for the later writes that are waiting for them.
-    return client.backlogClaim?.position ?? ++this.#position;
+    // A backlog's writes arrive late, but take the position of its claim. Otherwise they could wait
+    // for an abandoned write that is itself waiting for the backlog.
+    return client.backlogClaim?.position ?? ++this.#lastPosition;
   }
 
   #submit(client: Client, router: Router, routed: Routed, done: Write['done']): void {
@@ -231,6 +292,7 @@ export class WriteFence {
     else this.#enqueue(waiter);
   }
 
+  /** See `Router.abandon`. Each call replaces the client's backlog claim. */
   #abandon(client: Client, backlog: Backlog | undefined): void {
     const position = this.#nextPosition(client);
     for (const write of client.writes) this.#claim(write, position);
@@ -239,24 +301,28 @@ export class WriteFence {
     if (backlog === undefined) return;
     const writeSet = new WriteSet(backlog.user);
     for (const request of backlog.listWrites()) if (writeSet.add(request).isFull) break;
-    client.backlogClaim = this.#claims.add({ position, writeSet, client, backlog });
+    client.backlogClaim = { kind: 'backlog', position, writeSet, client, backlog };
+    this.#claims.add(client.backlogClaim);
   }
 
   #claim(write: Write, position: number): void {
+    if (write.claim !== null) return;
     const { client } = write;
-    write.claim ??= this.#claims.add({ position, writeSet: writeSetOf(write), client, write });
+    write.claim = { kind: 'write', position, writeSet: writeSetOf(write), client, write };
+    this.#claims.add(write.claim);
   }
 
   #endClaim(claim: Claim | null): void {
     if (claim === null) return;
     this.#claims.delete(claim);
-    this.#checkSoon();
+    this.#deferCheck();
   }
 
-  /** Returns a claim that the write must wait for, even as the next member of `group`. */
-  #findBlocker({ position, client, writeSet: { conflicts } }: Waiter, group?: Group): Claim | null {
-    const blocks = (claim: Claim): boolean =>
-      claim.position < position && !group?.coveredClients.has(claim.client);
+  /** Returns something that the write must wait for, even as the next member of `group`, or null. */
+  #findBlocker({ position, client, writeSet }: Waiter, group?: WriteGroup): Blocker | null {
+    const { conflicts } = writeSet;
+    const blocks = (blocker: Blocker): boolean =>
+      blocker.position < position && !group?.coveredClients.has(blocker.client);
     return this.#claims.find(conflicts, blocks) ?? client.waiters.find(conflicts, blocks);
   }
 
@@ -264,7 +330,16 @@ export class WriteFence {
     const { position, client } = write;
     const writeSet = writeSetOf(write);
     const now = this.#clock.monotonic();
-    return { position, writeSet, client, write, mayJoinGroup, queuedAt: now, checkedAt: now };
+    return {
+      kind: 'waiter',
+      position,
+      writeSet,
+      client,
+      write,
+      mayJoinGroup,
+      queuedAt: now,
+      checkedAt: now,
+    };
   }
 
   #enqueue(waiter: Waiter): void {
@@ -274,7 +349,7 @@ export class WriteFence {
     this.#waiters.add(waiter);
     client.waiters.add(waiter);
     this.#waitingBytes += heapBytes(write);
-    this.#checkLater();
+    this.#startCheckTimer();
   }
 
   #dequeue(waiter: Waiter): void {
@@ -283,7 +358,8 @@ export class WriteFence {
     this.#waitingBytes -= heapBytes(waiter.write);
   }
 
-  #checkSoon(): void {
+  /** Deferred, so that one check covers all the claims that end together. */
+  #deferCheck(): void {
     if (this.#isCheckDeferred || this.#waiters.size === 0) return;
     this.#isCheckDeferred = true;
     this.#clock.defer(() => {
@@ -292,17 +368,17 @@ export class WriteFence {
     });
   }
 
-  #checkLater(): void {
+  #startCheckTimer(): void {
     this.#timer ??= this.#clock.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null;
       this.#checkWaiters();
     });
   }
 
-  /** Routes the waiting writes whose turn has come, and fails those that have waited too long. */
+  /** Routes the waiting writes that are no longer blocked, and fails those that have waited too long. */
   #checkWaiters(): void {
     const now = this.#clock.monotonic();
-    const groups = new Map<string, Group>();
+    const groups: OpenGroups = new Map();
     for (const waiter of [...this.#waiters].sort((a, b) => a.position - b.position)) {
       const { write } = waiter;
       const { routed, isLong: wasLong } = write;
@@ -313,18 +389,22 @@ export class WriteFence {
       // An abandoned pop would remove an element that no client receives.
       if (write.claim !== null && isBlockingPop(routed.work)) this.#fail(waiter, DROPPED);
       else if (now >= routed.deadline) {
-        this.#findBlocker(waiter)?.backlog?.onOverdue();
+        reportOverdue(this.#findBlocker(waiter));
         this.#fail(waiter, TIMED_OUT);
       } else {
-        const blocker = this.#tryRelease(waiter, groups);
-        if (blocker === null) continue;
-        if (now - waiter.queuedAt >= BACKLOG_GRACE_MS) blocker.backlog?.onOverdue();
-        write.isLong = waitsForLongCommand(blocker);
+        const group = this.#groupFor(waiter, groups);
+        const blocker = this.#findBlocker(waiter, group);
+        if (blocker === null) {
+          this.#release(waiter, group, groups);
+          continue;
+        }
+        if (now - waiter.queuedAt >= BACKLOG_GRACE_MS) reportOverdue(blocker);
+        write.isLong = isLongBlocker(blocker);
         if (write.isLong && !wasLong) routed.onLong?.();
       }
     }
     for (const { waiters } of groups.values()) this.#routeGroup(waiters);
-    if (this.#waiters.size > 0) this.#checkLater();
+    if (this.#waiters.size > 0) this.#startCheckTimer();
   }
 
   #fail(waiter: Waiter, error: RkvError): void {
@@ -332,28 +412,33 @@ export class WriteFence {
     this.#finish(waiter.write, error);
   }
 
-  /** Routes the write or adds it to one of `groups`, or else returns the claim that it waits for. */
-  #tryRelease(waiter: Waiter, groups: Map<string, Group>): Claim | null {
-    const label = this.#groupLabel(waiter);
-    let group = label === null ? undefined : (groups.get(label) ?? new Group());
-    if (group?.waiters.length && !group.accepts(waiter.write.routed)) group = undefined;
-    const blocker = this.#findBlocker(waiter, group);
-    if (blocker !== null) return blocker;
+  /** Ends a write's wait. It is routed now, or with its group at the end of the check. */
+  #release(waiter: Waiter, group: WriteGroup | undefined, groups: OpenGroups): void {
     this.#dequeue(waiter);
     const { routed } = waiter.write;
     if (routed.requester?.isPatient)
       routed.deadline = Math.max(routed.deadline, waiter.checkedAt + MIN_RUN_MS) as MonoMs;
-    if (label === null || group === undefined) this.#route(waiter.write);
+    if (group === undefined) this.#route(waiter.write);
     else {
       group.add(waiter);
-      groups.set(label, group);
+      groups.set(group.label, group);
     }
-    return null;
   }
 
-  /** Only writes that compete for a key share a group. Others must not depend on each other's shards. */
-  #groupLabel({ write, client, writeSet, mayJoinGroup }: Waiter): string | null {
-    if (!mayJoinGroup || write.claim === null || client.writes.size > 1) return null;
+  /** Returns the open or new group that the write would join, or undefined if it must run alone. */
+  #groupFor(waiter: Waiter, groups: OpenGroups): WriteGroup | undefined {
+    const { write, client, mayJoinGroup } = waiter;
+    if (!mayJoinGroup || write.claim === null || client.writes.size > 1) return undefined;
+    // Only writes that compete for a key share a group. Others must not depend on each other's shards.
+    const label = this.#contendedLabel(waiter);
+    if (label === null) return undefined;
+    const open = groups.get(label);
+    if (open === undefined) return new WriteGroup(label);
+    return open.accepts(write.routed) ? open : undefined;
+  }
+
+  /** Returns a label through which the write overlaps another client's claim, or null. */
+  #contendedLabel({ client, writeSet }: Waiter): string | null {
     for (const label of writeSet.conflicts)
       if (this.#claims.find([label], (claim) => claim.client !== client)) return label;
     return null;
@@ -374,6 +459,7 @@ export class WriteFence {
     const onLong = (): void => {
       for (const { routed } of writes) routed.onLong?.();
     };
+    // By member of the combined request: the write that it came from, and its index there.
     const origins = writes.flatMap(({ routed }) =>
       membersOf(routed.work).map((_, index) => ({ routed, index })),
     );
@@ -383,17 +469,20 @@ export class WriteFence {
     };
     const grouped = { ...first.routed, work, onLong, onAudit, openSink: undefined };
     first.router.execute(grouped, (response) => {
-      const isError = response instanceof RkvError;
-      if (
-        isError &&
-        (response === SHED || response.kind === 'unknown' || response.kind === 'fatal')
-      )
-        for (const write of writes) this.#finish(write, response);
-      else this.#onGroupReplies(waiters, !isError && isArrayReply(response) ? [...response] : []);
+      if (isFinalForAllMembers(response)) for (const write of writes) this.#finish(write, response);
+      else {
+        const hasRun = !(response instanceof RkvError) && isArrayReply(response);
+        this.#onGroupReplies(waiters, hasRun ? [...response] : []);
+      }
     });
   }
 
-  /** @param replies - Those of the members that have run. If none has, each write is tried alone. */
+  /**
+   * Answers the writes of a group that have run, and makes the others wait again.
+   *
+   * @param replies - Those of the members that have run, which are a prefix of the group. If none has,
+   *   one member may have caused the refusal, so each write is then tried alone.
+   */
   #onGroupReplies(waiters: readonly Waiter[], replies: Reply[]): void {
     const mayJoinGroup = replies.length > 0;
     const now = this.#clock.monotonic();
@@ -408,7 +497,7 @@ export class WriteFence {
         this.#enqueue(this.#toWaiter(waiter.write, mayJoinGroup));
       }
     }
-    this.#checkSoon();
+    this.#deferCheck();
   }
 
   #finish(write: Write, response: RoutedResponse): void {
