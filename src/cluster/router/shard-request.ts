@@ -1,7 +1,22 @@
 /**
- * Sends a request or an operation to one shard and retries until the deadline. A write that may have
- * been applied is only retried with the same request ID, and fails with `OUTCOME_UNKNOWN` if the
- * deadline passes.
+ * Sends a request or an operation to one shard and retries until the deadline, like CockroachDB's
+ * `DistSender` for a single range.
+ *
+ * Each call of `run` makes at most one try:
+ *
+ * 1. It fails the request if its permissions have changed, its deadline has passed, or this node has
+ *    lost contact with the majority.
+ * 2. A large write first waits for flow control (write-window.ts).
+ * 3. The try looks up the shard again, since it may have split or moved. A write goes to the leader
+ *    (`#write`), and a read to a replica that suits its mode (`#read`). If this node knows no leader,
+ *    it asks another node to pass the work on (`#relay`).
+ * 4. `#onResponse` finishes the request, schedules another try, or returns a `Handover` because one
+ *    shard cannot do the work.
+ *
+ * Once a try of a write has gone unanswered, it may still be applied (`#mayBeApplied`). From then on:
+ *
+ * - Every try has the same request ID, by which the shard deduplicates it.
+ * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`.
  */
 
 import { ERRORS, RkvError } from '../../api/errors.js';
@@ -38,7 +53,11 @@ const RETRY_MS = 25;
  */
 const LOCAL_WAIT_MS = 1_000;
 
-/** Ends a transaction's lock or read operation. The transaction releases its other locks, and tries again. */
+/**
+ * A long command holds the keys. A client gets this error once it has waited too long. A transaction's
+ * lock or read operation gets it at the first `busy`, so that the transaction releases its other locks
+ * before it tries again.
+ */
 export const BUSY = new RkvError(
   'TIMEOUT',
   'a long command held the keys for too long (--long-command-timeout-ms)',
@@ -47,18 +66,21 @@ export const BUSY = new RkvError(
 /** For a read that is validated later. It is routed like a linearizable one, but waits for no quorum. */
 export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 1 };
 
-/** What a node's shard requests share. */
+/** What a node's shard requests share: the routing table, request IDs, flow control and the retry queue. */
 export class RoutingContext {
   readonly routing: Routing;
   readonly relays: Relays;
   readonly writeWindow: (commandBytes: number) => WriteWindow | null;
-  /** By client session that has a write waiting for its window: its later writes and their timeouts. */
+  /**
+   * Keeps a client session's writes in order under flow control. While one of them waits for a
+   * `WriteWindow`, the session has an entry here, which collects its later writes and their timeouts.
+   */
   readonly heldWrites = new Map<string, Map<ShardRequest, Timer>>();
   /** Number of routing changes so far. */
   changeCount = 0;
   /** By user, then indexed by group. */
   readonly #sessions = new Map<string, NodeSession[]>();
-  #waiting: ShardRequest[] = [];
+  #awaitingRetry: ShardRequest[] = [];
   #hasRetryTimer = false;
 
   constructor(routing: Routing) {
@@ -67,10 +89,11 @@ export class RoutingContext {
     this.writeWindow = createWriteWindows(routing.clock);
     routing.onChange(() => {
       this.changeCount++;
-      if (this.#waiting.length > 0) routing.clock.defer(this.#runWaiting);
+      if (this.#awaitingRetry.length > 0) routing.clock.defer(this.#runRetries);
     });
   }
 
+  /** The source of request IDs for a user's writes to a shard that arrive without one. */
   session(group: GroupId, user = DEFAULT_USER): NodeSession {
     let sessions = this.#sessions.get(user);
     if (sessions === undefined) {
@@ -82,28 +105,33 @@ export class RoutingContext {
     return sessions[group];
   }
 
-  /** Schedules a retry: right away if the change count has passed `since`, otherwise after a delay. */
-  retry(request: ShardRequest, since: number): void {
-    this.#waiting.push(request);
+  /** Schedules a retry: right away if the routing has changed since the failed try, otherwise after a delay. */
+  retry(request: ShardRequest, changeCountAtTry: number): void {
+    this.#awaitingRetry.push(request);
     // The new leader may become known before the old leader's rejection arrives.
-    if (since !== this.changeCount) this.routing.clock.defer(this.#runWaiting);
+    if (changeCountAtTry !== this.changeCount) this.routing.clock.defer(this.#runRetries);
     else if (!this.#hasRetryTimer) {
       this.#hasRetryTimer = true;
       this.routing.clock.after(RETRY_MS, () => {
         this.#hasRetryTimer = false;
-        this.#runWaiting();
+        this.#runRetries();
       });
     }
   }
 
-  readonly #runWaiting = (): void => {
-    for (const request of this.#waiting.splice(0)) request.run();
+  readonly #runRetries = (): void => {
+    for (const request of this.#awaitingRetry.splice(0)) request.run();
   };
 }
 
 /** One shard cannot do the work alone. Its successor, such as the coordinator, inherits this state. */
 export interface Handover {
   readonly kind: 'handover';
+  /**
+   * - `spans-shards`: by the routing table, the buckets are in several shards.
+   * - `shard-declined`: the shard answered `needs-coordinator`.
+   * - `over-budget`: the request must run as a long command.
+   */
   readonly reason: 'spans-shards' | 'shard-declined' | 'over-budget';
   /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
   readonly requestId: RequestId | null;
@@ -112,7 +140,7 @@ export interface Handover {
   readonly deadline: MonoMs;
   /** See `ForwardRequest.waitingSince`. */
   readonly waitingSince?: EpochMs | undefined;
-  /** The successor must call this when it completes or is abandoned. */
+  /** Frees the request ID and the place in the write window. The successor must call it when it ends. */
   readonly end: () => void;
 }
 
@@ -132,12 +160,15 @@ export class ShardRequest {
   readonly #done: (response: ShardResponse) => void;
   /** An idempotent write changes no user-visible outcome, so it never reports `OUTCOME_UNKNOWN`. */
   readonly #access: 'read' | 'write' | 'idempotent-write';
+  /** The ID that this node has allocated for a write that arrived without one. */
   #nodeRequestId: { readonly session: NodeSession; readonly requestId: RequestId } | null = null;
+  /** Whether a try has gone unanswered. Never reset, since that try can take effect at any later time. */
   #mayBeApplied = false;
-  /** A follower found a lock. The leader is the first to learn of its release. */
+  /** A follower has found a lock or a restore. The leader is the first to learn of its end. */
   #readsAtLeader = false;
-  /** The try on which a read prefers the local replica: the first, or the one after `OVERLOADED`. */
-  #localTry = 1;
+  /** The number of the try on which a read prefers the local replica: 1, or the one after `OVERLOADED`. */
+  #localReadTry = 1;
+  /** The number of the current or latest try, from 1. */
   #tries = 0;
   /** The total time that the request has waited for long commands. */
   #busyMs = 0;
@@ -145,8 +176,8 @@ export class ShardRequest {
   /** See `ForwardRequest.waitingSince`. */
   #waitingSince: EpochMs | undefined;
   #changeCountAtLastTry = 0;
-  /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
-  #waitUntil = 0 as MonoMs;
+  /** End of the `LOCAL_WAIT_MS` that start with a read on a local follower or the first retry. 0 before. */
+  #localWaitEnd = 0 as MonoMs;
   /** Set once a `WriteWindow` has let this try start. A successor keeps the place until it ends. */
   #releaseWindow: (() => void) | null = null;
 
@@ -181,6 +212,7 @@ export class ShardRequest {
     return this.#mayBeApplied;
   }
 
+  /** Makes the first or the next try, unless the request must fail or wait. */
   run(): void {
     const { routing } = this.#context;
     if (this.#tries > 0) this.#extendDeadline();
@@ -193,9 +225,11 @@ export class ShardRequest {
     if (this.#tries > 0) {
       const now = routing.clock.monotonic();
       // Busy peers can look unreachable for a moment, so the isolation itself must have lasted.
-      const isStuck =
-        now >= this.#waitUntil && routing.isolatedMs() >= LOCAL_WAIT_MS && !this.#isOutcomeUnknown;
-      if (now >= deadline || isStuck) {
+      const isCutOff =
+        now >= this.#localWaitEnd &&
+        routing.isolatedMs() >= LOCAL_WAIT_MS &&
+        !this.#isOutcomeUnknown;
+      if (now >= deadline || isCutOff) {
         this.#finish(this.#deadlineError());
         return;
       }
@@ -223,7 +257,10 @@ export class ShardRequest {
     return true;
   }
 
-  /** Returns true if this write is large, or follows a large one, and will run again in its turn. */
+  /**
+   * Applies flow control. Returns true if the write has been queued, and `run` will be called again:
+   * either it follows a queued write of its client session, or it is large and needs room in a window.
+   */
   #queueInWindow({ group }: ShardRoute): boolean {
     const { work, deadline, requestId, requester } = this.#routed;
     if (this.#access !== 'write' || this.#releaseWindow !== null || !isRequest(work)) return false;
@@ -238,6 +275,7 @@ export class ShardRequest {
       held.set(this, timeout);
       return true;
     }
+    // The average command decides, so that a pipeline of small writes does not count as a large one.
     const window = writeWindow(work.bytes / (work.kind === 'group' ? work.members.length : 1));
     if (window === null || routing.leader(group) === null) return false;
     const laterWrites = new Map<ShardRequest, Timer>();
@@ -274,7 +312,7 @@ export class ShardRequest {
     const requestId = this.#nodeRequestId?.requestId ?? this.#givenRequestId;
     const { deadline } = this.#routed;
     const waitingSince = this.#waitingSince;
-    const end = () => this.#end();
+    const end = () => this.#releaseResources();
     this.#done({ kind: 'handover', reason, requestId, mayBeApplied, deadline, waitingSince, end });
   }
 
@@ -288,10 +326,12 @@ export class ShardRequest {
     return others.length > 0 && others.some((bucket) => routing.route(bucket)?.group !== group);
   }
 
+  /** The ID from before a handover, or else the client's. */
   get #givenRequestId(): RequestId | null {
     return this.#parent?.requestId ?? this.#routed.requestId;
   }
 
+  /** Whether an error must not say that the work was not applied. */
   get #isOutcomeUnknown(): boolean {
     return this.#mayBeApplied && this.#access === 'write';
   }
@@ -310,6 +350,7 @@ export class ShardRequest {
     const node = routing.leader(route.group);
     const forward = { kind: 'write', group: route.group, work, requestId, waitingSince } as const;
     if (node === null) this.#relay(route, { ...forward, relay: true });
+    // The routing table names this node, but its replica cannot act as the leader at the moment.
     else if (node === routing.node) this.#retry();
     else this.#forward(node, forward);
   }
@@ -348,6 +389,7 @@ export class ShardRequest {
   #requestId(group: GroupId): RequestId | null {
     if (this.#givenRequestId !== null) return this.#givenRequestId;
     if (!isRequest(this.#routed.work)) return null;
+    // Sessions are per shard, but a write that may be applied keeps its ID after a split or merge.
     if (this.#nodeRequestId !== null && this.#mayBeApplied) return this.#nodeRequestId.requestId;
     const session = this.#context.session(group, this.#routed.user);
     if (this.#nodeRequestId?.session !== session) {
@@ -358,8 +400,11 @@ export class ShardRequest {
     return this.#nodeRequestId.requestId;
   }
 
-  /** Whether the node's ID is old enough to be evicted. If not, `EXPIRED` means a wrong clock. */
-  get #mayBeEvicted(): boolean {
+  /**
+   * Whether the ID that this node has allocated is old enough for the shard's session table to have
+   * evicted its time slot. If not, `EXPIRED` means a wrong clock, and a new ID would not help.
+   */
+  get #mayRequestIdBeEvicted(): boolean {
     const firstAttemptAt = this.#nodeRequestId?.requestId.firstAttemptAt ?? Infinity;
     return firstAttemptAt + SLOT_MS <= this.#context.routing.clusterNow();
   }
@@ -379,10 +424,10 @@ export class ShardRequest {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
       // A follower may lag for a long time, so limit the wait and then try the leader.
-      const waitsUntilDeadline = isLeading(local) || this.#tries > this.#localTry;
+      const waitsUntilDeadline = isLeading(local) || this.#tries > this.#localReadTry;
       if (!waitsUntilDeadline)
-        this.#waitUntil = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
-      const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
+        this.#localWaitEnd = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
+      const waitUntil = waitsUntilDeadline ? deadline : this.#localWaitEnd;
       this.#traceTry(Phase.queue, route.group, node);
       local.read({ work, mode, rangeEpoch, deadline, waitUntil, trace, done: this.#onResponse });
     } else {
@@ -395,31 +440,50 @@ export class ShardRequest {
     return this.#tries > 1 && this.#context.routing.leader(group) === null;
   }
 
-  /** Picks the nearest replica that can serve the read mode. Retries prefer the leader. */
+  /** Picks the node for this try of a read. Null if there is none, such as when no leader is known. */
   #pickReadNode(route: ShardRoute, local: LocalShard | null): NodeId | null {
     const { routing } = this.#context;
+    const { read } = this.#routed;
     const leader = routing.leader(route.group);
     const localNode = routing.isReadable(route.group) ? routing.node : null;
-    const isHealthy = (node: NodeId): boolean => routing.alive(node) && !routing.isSlow(node);
     if (this.#readsAtLeader) return leader;
-    if (this.#routed.read.kind === 'follower') {
-      if (localNode !== null && !local?.isLeader && isHealthy(localNode)) return localNode;
-      const others = route.nodes.filter((node) => node !== leader && isHealthy(node));
-      return others[this.#tries % Math.max(1, others.length)] ?? leader ?? localNode;
+    if (read.kind === 'follower') {
+      const localFollower = local?.isLeader ? null : localNode;
+      return this.#pickFollower(route, leader, localFollower) ?? leader ?? localNode;
     }
-    // Stale reads need no leader. Alternate between the local replica and each remote one.
-    if (this.#routed.read.kind === 'stale' && this.#routed.read !== UNCONFIRMED) {
-      if (localNode !== null && this.#tries % 2 === 1) return localNode;
-      const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
-      others.sort((a, b) => Number(routing.isSlow(a)) - Number(routing.isSlow(b)));
-      return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
-    }
-    if (this.#skipsLocalReplica) return leader ?? localNode;
-    if (localNode !== null && this.#tries === this.#localTry) return localNode;
-    return leader ?? localNode;
+    if (read.kind === 'stale' && read !== UNCONFIRMED)
+      return this.#pickAnyReplica(route, localNode);
+    // The local replica gets one try, and the leader all others.
+    const isLocalTry = this.#tries === this.#localReadTry && !this.#skipsLocalReplica;
+    return isLocalTry ? (localNode ?? leader) : (leader ?? localNode);
   }
 
-  /** Whether to try the leader first. It needs no round for a lease read, and a slow node applies late. */
+  /** Picks a healthy follower: the local one, or else a different remote one on each try. */
+  #pickFollower(
+    route: ShardRoute,
+    leader: NodeId | null,
+    localFollower: NodeId | null,
+  ): NodeId | null {
+    const { routing } = this.#context;
+    const isHealthy = (node: NodeId): boolean => routing.alive(node) && !routing.isSlow(node);
+    if (localFollower !== null && isHealthy(localFollower)) return localFollower;
+    const followers = route.nodes.filter((node) => node !== leader && isHealthy(node));
+    return followers[this.#tries % Math.max(1, followers.length)] ?? null;
+  }
+
+  /** Stale reads need no leader. Odd tries use the local replica, and even ones rotate through the others. */
+  #pickAnyReplica(route: ShardRoute, localNode: NodeId | null): NodeId | null {
+    const { routing } = this.#context;
+    if (localNode !== null && this.#tries % 2 === 1) return localNode;
+    const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
+    others.sort((a, b) => Number(routing.isSlow(a)) - Number(routing.isSlow(b)));
+    return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
+  }
+
+  /**
+   * Whether a read's first try goes to the leader although this node has a replica. Only the leader
+   * serves a lease read without a round trip to a quorum, and a slow node's replica applies late.
+   */
   get #skipsLocalReplica(): boolean {
     const { routing } = this.#context;
     const { prefersLeader, read } = this.#routed;
@@ -427,6 +491,7 @@ export class ShardRequest {
     return (prefersLeader === true && read.kind === 'lease') || routing.isSlow(routing.node);
   }
 
+  /** Handles the outcome of a try. `RouteResult` says what each kind means. */
   readonly #onResponse = (response: RouteResult, remoteTimes?: PhaseTimes): void => {
     if (remoteTimes !== undefined) this.#routed.trace?.attribute(remoteTimes);
     switch (response.kind) {
@@ -478,6 +543,7 @@ export class ShardRequest {
     }
   };
 
+  /** Reports that the shard is serving. A stale read does not show that, since it needs no leader. */
   #recordProgress(): void {
     if (this.#access !== 'read' || this.#routed.read.kind !== 'stale')
       this.#context.routing.grace.onReply(this.#bucket);
@@ -506,6 +572,7 @@ export class ShardRequest {
     this.run();
   }
 
+  /** Goes to the leader at once. A repeat shows that the routing table is outdated, and waits. */
   #onLocked(): void {
     const isRepeat = this.#readsAtLeader;
     this.#readsAtLeader = true;
@@ -518,11 +585,12 @@ export class ShardRequest {
     if (this.#isOutcomeUnknown) {
       if (ERRORS[code].retryable) this.#retry();
       else this.#finish(this.#deadlineError());
-    } else if (code === 'EXPIRED' && this.#mayBeEvicted) {
+    } else if (code === 'EXPIRED' && this.#mayRequestIdBeEvicted) {
       // The write waited while later ones filled the session table. It never ran, so renew its ID.
       this.#releaseRequestId();
       this.#retry();
     } else if (code === 'QUARANTINED' || (code === 'TIMEOUT' && this.#access === 'read')) {
+      // Only this replica is damaged or behind. Another may serve the request.
       this.#retry();
     } else if ((code === 'TIMEOUT' || code === 'NOT_READY') && this.#extendDeadline()) {
       this.#retry();
@@ -531,7 +599,7 @@ export class ShardRequest {
       this.#readsAtLeader = true;
       this.run();
     } else if (code === 'OVERLOADED' && this.#mayReturnToLocalReplica) {
-      this.#localTry = this.#tries + 1;
+      this.#localReadTry = this.#tries + 1;
       this.#retry();
     } else
       this.#finish(
@@ -541,15 +609,17 @@ export class ShardRequest {
       );
   }
 
+  /** Whether a read that another node has refused as overloaded could run on this node instead. */
   get #mayReturnToLocalReplica(): boolean {
     const { routing } = this.#context;
     const route = routing.route(this.#bucket);
-    const wasForwarded = this.#tries > this.#localTry || this.#skipsLocalReplica;
+    const wasForwarded = this.#tries > this.#localReadTry || this.#skipsLocalReplica;
     return (
       this.#access === 'read' && wasForwarded && route !== null && routing.isReadable(route.group)
     );
   }
 
+  /** The error for a request that gives up. It names the most likely cause. */
   #deadlineError(): RkvError {
     const route = this.#context.routing.route(this.#bucket);
     const details = route === null ? {} : { shard: route.group, hint: 'rkv status' };
@@ -567,12 +637,13 @@ export class ShardRequest {
     return new RkvError('TIMEOUT', 'the request did not finish before its deadline', details);
   }
 
+  /** Schedules the next try. A write gives up its place in the window meanwhile. */
   #retry(): void {
     this.#routed.trace?.enter(Phase.routing);
     this.#releaseWindow?.();
     this.#releaseWindow = null;
-    if (this.#waitUntil === 0) {
-      this.#waitUntil = (this.#context.routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
+    if (this.#localWaitEnd === 0) {
+      this.#localWaitEnd = (this.#context.routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
     }
     this.#context.retry(this, this.#changeCountAtLastTry);
   }
@@ -582,14 +653,14 @@ export class ShardRequest {
     this.#nodeRequestId = null;
   }
 
-  #end(): void {
+  #releaseResources(): void {
     this.#releaseWindow?.();
     this.#releaseRequestId();
     this.#parent?.end();
   }
 
   #finish(response: ShardResponse): void {
-    this.#end();
+    this.#releaseResources();
     this.#done(response);
   }
 }
