@@ -81,7 +81,8 @@ export class PendingRequests {
   get #hasWrites(): boolean {
     const writes = this.#writes;
     return (
-      writes !== null && (writes.hasRejectedEntry || writes.requestTurn(this.reads.hasBlockedReads))
+      writes !== null &&
+      (writes.hasRejectedEntry || writes.requestRound(this.reads.hasBlockedReads))
     );
   }
 
@@ -161,11 +162,11 @@ export class PendingRequests {
       return proposal;
     };
     if (writes !== null) {
-      const hasTurn = writes.requestTurn(this.reads.hasBlockedReads);
+      const isRoundDue = writes.requestRound(this.reads.hasBlockedReads);
       const mustYield = this.#isInternalDelayed && this.#internal.hasWork;
-      if (hasTurn && !mustYield && !scheduler.postponeCommands(group)) writes.evaluate();
+      if (isRoundDue && !mustYield && !scheduler.postponeCommands(group)) writes.evaluate();
       // An internal entry must not overtake batches that were evaluated before it.
-      const mustPropose = hasTurn || writes.hasRejectedEntry || this.#internal.hasWork;
+      const mustPropose = isRoundDue || writes.hasRejectedEntry || this.#internal.hasWork;
       if (mustPropose && !writes.propose(propose)) return;
     }
     if (this.#internal.hasWork)

@@ -1,15 +1,25 @@
 /**
- * A leader's writes. Each one is queued, evaluated into a write batch, proposed as part of a log
- * entry, and answered when that entry is applied.
+ * A leader's writes, from their arrival to their replies. As in CockroachDB, the leader evaluates a
+ * write, which means running its command, and the log replicates only the resulting write batch.
+ *
+ * A write is in one of five places, and is answered when its log entry is applied:
+ *
+ *     add --> #waiting --evaluate--> #unproposed --propose--> #inFlight --onApplied--> reply
+ *              |    ^
+ *              v    |
+ *        #parked or #loading
+ *
+ * Evaluation sets a write aside in `#parked` if it meets a transaction's lock or a pause, and in
+ * `#loading` if its data must be read from disk, or an earlier write to one of its keys is there. Writes
+ * to other keys overtake it, until it returns to the front of `#waiting`.
+ *
+ * The queue evaluates and proposes in rounds, which the node starts for all shards together
+ * (`requestRound`). Between rounds, writes accumulate into larger entries. A round that needs more than
+ * one time slice yields to the event loop and then continues.
  *
  * The operations of cross-shard transactions skip the queue if they can (`#mayOvertake`), so that
  * locks are granted and released without waiting for a Raft round trip. They are evaluated on
- * arrival, and their entries are proposed in the next turn.
- *
- * A write moves from `#waiting` to an entry in `#unproposed`, and with that entry to `#inFlight`. If it
- * meets a lock, it is set aside in `#parked`, and later returns to the front of `#waiting`. The same goes
- * for `#loading` if its data is cold, or if an earlier write to one of its keys is there. The queue
- * evaluates and proposes in turns (`requestTurn`), between which writes accumulate into larger entries.
+ * arrival, and their entries are proposed in the next round.
  *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
  * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
@@ -79,7 +89,7 @@ export interface WritePause {
 /** Evaluation pauses while unapplied batches hold the shard's share of this much memory. */
 export const MAX_PROPOSED_BYTES = 32 * 1024 * 1024;
 
-/** Evaluated writes that share a log entry. */
+/** Evaluated writes that share a log entry. `requests[i]` is answered with `outcomes[i]`. */
 interface WriteEntry {
   timestamp: EpochMs;
   /** If set, `timestamp` may still advance: these operations can be applied at a later time. */
@@ -105,7 +115,7 @@ interface WriteEntry {
 }
 
 interface QueuedWrite extends PendingWrite {
-  /** What the write had to wait for at its previous evaluation. */
+  /** Set once the write has been unparked: what it had to wait for at its previous evaluation. */
   readonly blocked?: Blocked;
   /** When the write first had to wait for a lock. */
   readonly blockedAt?: MonoMs;
@@ -131,20 +141,28 @@ const QUEUED_OVERHEAD_BYTES = 48;
 const requestBytes = ({ work, isOvertaking }: QueuedWrite): number =>
   isOvertaking ? 0 : QUEUED_OVERHEAD_BYTES + (isRequest(work) ? work.bytes : valueBytes(work));
 
-/** Counts each member of a group, or a few pipelining clients would look too idle to batch. */
+/**
+ * How many client requests the work stands for, which is the load that `RoundBatcher` adapts to. If a
+ * pipeline counted as one, a few pipelining clients would look too idle to batch.
+ */
 function requestCount(work: ShardWork): number {
   // A prepare does not list its group's members, but has about one item (bucket) per member.
   if (work.kind === 'prepare') return work.items.length;
   return work.kind === 'group' ? work.members.length : 1;
 }
 
-/** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
+/**
+ * Whether the entry ends with a FLUSHDB or the like. The evaluator's view of unapplied batches cannot
+ * represent a cleared database, so nothing more is evaluated until such an entry is applied.
+ */
 const endsWithClear = (entry: WriteEntry | undefined): boolean =>
   (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
 
 /**
- * A script finds its keys one by one, and keeps its place for those that it has already waited for.
- * Otherwise overlapping readers of two keys could block it in turns forever.
+ * The locks that a parked write waits for, which later lock requests must not take before it.
+ *
+ * A script finds its keys one by one, so this includes those that it has waited for before. Otherwise
+ * overlapping readers of two keys could block it forever, on one key and then on the other.
  */
 function wantedLocks({ work, blocked }: QueuedWrite, { wants }: Blocked): Blocked['wants'] {
   const earlier = blocked?.wants ?? wants;
@@ -153,7 +171,7 @@ function wantedLocks({ work, blocked }: QueuedWrite, { wants }: Blocked): Blocke
   return { ...wants, keys: [...new NameSet(earlier.keys.concat(wants.keys))] };
 }
 
-/** The keys on which work keeps its order. Operations and purges are correct in any order. */
+/** The keys on which work must not overtake a loading write. Operations and purges are correct in any order. */
 function orderedKeys(work: ShardWork): KeyId[] {
   if (!isRequest(work) || (work.kind === 'command' && work.spec.isBounded)) return [];
   return Array.from(namedKeys(work), ({ database, key }) =>
@@ -166,14 +184,15 @@ export class WriteQueue {
   readonly evaluator: Evaluator;
   readonly #context: ReplicaContext;
   readonly #replica: ReplicaHandle;
+  /** Writes to evaluate, in order. Those that return from `#parked` or `#loading` go to the front. */
   #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
-  /** The `requestCount` of the writes that were queued since the last turn. */
+  /** The `requestCount` of the writes that were queued since the last round. */
   #newRequests = 0;
   /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
   readonly #parked: ParkedWrite[] = [];
   #parkedBytes = 0;
-  /** What each write waits for. Once it has loaded, that is an earlier write in `#keyOrder`. */
+  /** Writes that wait for the disk. One whose data has arrived stays until it is first in `#keyOrder`. */
   readonly #loading = new Map<QueuedWrite, 'disk' | 'earlier-write'>();
   #loadingBytes = 0;
   /** Writes that have timed out, but whose loads continue. */
@@ -182,15 +201,16 @@ export class WriteQueue {
   readonly #keyOrder = new KeyOrder<QueuedWrite>();
   /** Evaluated, but not yet accepted by Raft. */
   readonly #unproposed: WriteEntry[] = [];
+  /** Accepted by Raft, but not yet applied. In log order. */
   readonly #inFlight: WriteEntry[] = [];
   /** The `memoryBytes` of the entries in `#unproposed` and `#inFlight`. */
-  #proposedBytes = 0;
+  #unappliedBytes = 0;
   /** Nothing is evaluated until this index is applied. */
   #barrierIndex: LogIndex;
   #pauseCount = 0;
   #isEvaluating = false;
-  /** How many of the writes that were queued when the turn began did not fit in its last time slice. */
-  #leftInTurn = 0;
+  /** How many writes the current round has yet to evaluate in further time slices. 0 between rounds. */
+  #leftInRound = 0;
   #isClosed = false;
 
   /** @param evaluatorId - Unique among the evaluators that any shard has ever had. */
@@ -212,54 +232,47 @@ export class WriteQueue {
     return this.#inFlight.length > 0;
   }
 
-  /** Whether Raft has rejected an entry, which is then retried regardless of `requestTurn`. */
+  /** Whether Raft has rejected an entry, which is then retried regardless of `requestRound`. */
   get hasRejectedEntry(): boolean {
     return this.#unproposed.length > 0 && this.#unproposed[0]?.encoded !== null;
   }
 
   /**
    * Returns whether to `evaluate` and `propose` now. It is false while the next entry should grow,
-   * because earlier ones are in flight. The node's `writeBatcher` can also delay the turn, so that
-   * the proposals of several shards start together.
+   * because earlier ones are in flight. It is also false until the node's `writeBatcher` starts the
+   * rounds of several shards together, for which this call signs the shard up.
    *
    * @param hasBlockedReads - Whether reads are waiting for intents to be resolved.
    */
-  requestTurn(hasBlockedReads: boolean): boolean {
+  requestRound(hasBlockedReads: boolean): boolean {
     const { limits, scheduler } = this.#context;
     const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate && !this.#isHeadThrottled;
     if (!mayEvaluate && this.#unproposed.length === 0) return false;
-    // An unfinished turn continues at once. If each time slice waited for a Raft round trip, the
+    // An unfinished round continues at once. If each time slice waited for a Raft round trip, the
     // writes of a saturated leader would starve behind its reads.
-    if (mayEvaluate && this.#leftInTurn > 0) return true;
+    if (mayEvaluate && this.#leftInRound > 0) return true;
     // Counts the requests that clients wait for. A `resolve` is not one, unless reads wait for it.
-    let queued = mayEvaluate
+    let awaitedRequests = mayEvaluate
       ? Math.max(this.#waiting.length, this.#newRequests)
       : Number(hasBlockedReads);
     let bytes = mayEvaluate ? this.#waitingBytes : 0;
     for (const entry of this.#unproposed) {
-      queued += entry.awaitedRequests;
+      awaitedRequests += entry.awaitedRequests;
       bytes += entry.bytes;
     }
     if (bytes >= limits.maxBatchBytes) return true;
     if (!scheduler.writeBatcher.window.hasRoom(this.#inFlight.length, limits.maxEntriesInFlight))
       return false;
     const { group } = this.#replica;
-    return queued === 0
+    return awaitedRequests === 0
       ? scheduler.writeBatcher.mayJoin(group)
-      : scheduler.writeBatcher.mayStart(group, queued);
+      : scheduler.writeBatcher.mayStart(group, awaitedRequests);
   }
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    const mustWait = this.#isThrottled(pending.work);
-    if (isTxnOperation(pending.work) && !mustWait && this.#mayOvertake) {
-      const { work, requestId, deadline, trace, done } = pending;
-      this.#waiting.unshift({ work, requestId, deadline, trace, done, isOvertaking: true });
-      try {
-        this.evaluate('overtaking');
-      } catch (error) {
-        this.#replica.fail(error);
-      }
+    if (isTxnOperation(pending.work) && !this.#isThrottled(pending.work) && this.#mayOvertake) {
+      this.#overtake(pending);
       return true;
     }
     const { maxWaitingRequests } = this.#context.limits;
@@ -271,6 +284,16 @@ export class WriteQueue {
     this.#waitingBytes = bytes;
     this.#newRequests += requestCount(pending.work);
     return true;
+  }
+
+  /** Evaluates an operation ahead of the queue, and then the parked writes that it unblocks. */
+  #overtake({ work, requestId, deadline, trace, done }: PendingWrite): void {
+    this.#waiting.unshift({ work, requestId, deadline, trace, done, isOvertaking: true });
+    try {
+      this.#evaluate('overtaking');
+    } catch (error) {
+      this.#replica.fail(error);
+    }
   }
 
   /** Locks keys if that is possible without waiting. The lock must not need a log entry. */
@@ -287,7 +310,7 @@ export class WriteQueue {
     return { ...(evaluation.result as OperationResults['lock']), lastWriteAt };
   }
 
-  /** The time of the next evaluation or entry. */
+  /** The time of the next evaluation or entry, with the settings that evaluation depends on. */
   time(): RunContext {
     const { clusterClock } = this.#context;
     return {
@@ -321,55 +344,76 @@ export class WriteQueue {
   }
 
   /**
-   * Evaluates queued writes in order, all with the same timestamp. Call `propose` next.
-   *
-   * @param scope - A `turn` covers the whole queue, as far as one time slice allows. `overtaking` covers
-   *   only the operation that has just skipped the queue, and the parked writes that it unblocks.
+   * Starts or continues a round: evaluates queued writes in order and with the same timestamp, as far
+   * as one time slice allows. Call `propose` next.
    */
-  evaluate(scope: 'turn' | 'overtaking' = 'turn'): void {
+  evaluate(): void {
+    this.#evaluate('round');
+  }
+
+  #evaluate(scope: 'round' | 'overtaking'): void {
     if (this.#waiting.length === 0 || !this.#canEvaluate) return;
     this.#isEvaluating = true;
-    const isTurn = scope === 'turn';
-    if (isTurn) this.#newRequests = 0;
     try {
-      this.#evaluateWaiting(isTurn, this.time());
+      if (scope === 'round') this.#evaluateRound(this.time());
+      else this.#evaluateOvertaking(this.time());
     } finally {
       this.#isEvaluating = false;
     }
   }
 
-  #evaluateWaiting(isTurn: boolean, time: RunContext): void {
+  #evaluateRound(time: RunContext): void {
     const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
-    let newWritesLeft = isTurn ? Infinity : 1;
-    // Writes that arrive during a turn do not prolong it, or a busy leader's turn would never end.
-    const laterArrivals = this.#leftInTurn > 0 ? this.#waiting.length - this.#leftInTurn : 0;
-    if (isTurn) this.#leftInTurn = 0;
-    // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
-    for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
-      if (pending.blocked === undefined && newWritesLeft-- === 0) return;
-      if (isTurn && this.#isHeadThrottled) return;
-      pending.trace?.enter(Phase.execution);
-      const evaluation = this.#evaluateWrite(pending, time);
-      this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
-      if (evaluation.kind !== 'loading') this.#leaveKeyOrder(pending);
-      if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
-      else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
-      else if (evaluation.kind === 'loading') this.#startLoad(pending, evaluation.load);
-      else pending.done(evaluation);
-      if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
+    // Writes that arrive during a round do not prolong it, or a busy leader's round would never end.
+    const laterArrivals =
+      this.#leftInRound > 0 ? Math.max(0, this.#waiting.length - this.#leftInRound) : 0;
+    this.#leftInRound = 0;
+    this.#newRequests = 0;
+    while (this.#waiting.length > 0 && !this.#isHeadThrottled) {
+      this.#evaluateHead(time);
       if (!this.#canEvaluate) return;
       if (slice.isSpent) {
-        if (isTurn)
-          this.#leftInTurn = Math.max(0, this.#waiting.length - Math.max(0, laterArrivals));
+        this.#leftInRound = Math.max(0, this.#waiting.length - laterArrivals);
         this.#replica.wake();
         return;
       }
     }
   }
 
+  /** Evaluates the operation at the head, and goes on only while unparked writes follow it. */
+  #evaluateOvertaking(time: RunContext): void {
+    const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
+    do {
+      this.#evaluateHead(time);
+      if (!this.#canEvaluate) return;
+      if (slice.isSpent) {
+        this.#replica.wake();
+        return;
+      }
+    } while (this.#isHeadUnparked);
+  }
+
+  /** Evaluates the first write of `#waiting`, and moves it to its next place or answers it. */
+  #evaluateHead(time: RunContext): void {
+    const pending = this.#waiting[0] as QueuedWrite;
+    pending.trace?.enter(Phase.execution);
+    // The write leaves `#waiting` only afterward. If a corrupt record ends the evaluation, `close`
+    // must find it in exactly one place.
+    const evaluation = this.#evaluateWrite(pending, time);
+    this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
+    if (evaluation.kind !== 'loading') this.#leaveKeyOrder(pending);
+    if (evaluation.kind === 'evaluated') this.#addToEntry(pending, evaluation, time.now);
+    else if (evaluation.kind === 'blocked') this.#park(pending, evaluation, time.now);
+    else if (evaluation.kind === 'loading') this.#startLoad(pending, evaluation.load);
+    else pending.done(evaluation);
+    // A `resolve` releases a transaction's locks.
+    if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
+  }
+
   #evaluateWrite(pending: QueuedWrite, time: RunContext): Evaluation {
     const { work, blocked } = pending;
     if (blocked !== undefined && this.evaluator.isStillBlocked(blocked)) return blocked;
+    // A write to the key of a loading write waits behind it, and has its own data loaded meanwhile.
     const order = this.#keyOrder;
     if (!order.isEmpty && !order.has(pending) && order.hasAny(orderedKeys(work)))
       return { kind: 'loading', load: () => this.evaluator.loadAhead(work, time) };
@@ -410,6 +454,7 @@ export class WriteQueue {
     }
   }
 
+  /** Call for every applied entry. Answers its writes, if it is one of this queue's. */
   onApplied(index: LogIndex, term: Term): void {
     const entry = this.#inFlight[0];
     if (entry?.id?.index !== index) return;
@@ -417,7 +462,7 @@ export class WriteQueue {
     this.#inFlight.shift();
     const { clock, scheduler } = this.#context;
     scheduler.writeBatcher.onEnded(entry.awaitedRequests, clock.monotonic() - entry.proposedAt);
-    this.#proposedBytes -= entry.memoryBytes;
+    this.#unappliedBytes -= entry.memoryBytes;
     for (const batch of entry.batches) this.evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
       pending?.done(entry.outcomes[i] as Outcome);
@@ -453,13 +498,7 @@ export class WriteQueue {
 
   /** Periodic upkeep: fails overdue writes, expires grants, and lets parked writes try again. */
   rejectTimedOut(now: MonoMs): void {
-    for (const { requests } of [...this.#inFlight, ...this.#unproposed]) {
-      requests.forEach((pending, i) => {
-        if (pending === null || pending.deadline > now) return;
-        requests[i] = null;
-        pending.done({ kind: 'late' });
-      });
-    }
+    this.#timeOutEvaluated(now);
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
     const clusterNow = this.#context.clusterClock.now();
@@ -474,6 +513,22 @@ export class WriteQueue {
       this.#replica.wake();
     }
     this.#returnBlockedByLongCommands(now);
+    this.#timeOutUnevaluated(now);
+  }
+
+  /** Only the sender stops waiting. The batch stays in its entry, since later ones build on it. */
+  #timeOutEvaluated(now: MonoMs): void {
+    for (const { requests } of [...this.#inFlight, ...this.#unproposed]) {
+      requests.forEach((pending, i) => {
+        if (pending === null || pending.deadline > now) return;
+        requests[i] = null;
+        pending.done({ kind: 'late' });
+      });
+    }
+  }
+
+  /** A write that has waited for a lock or a load gets `TIMEOUT`. Any other gets `NOT_READY`. */
+  #timeOutUnevaluated(now: MonoMs): void {
     for (const [write, waitsFor] of this.#loading)
       if (waitsFor === 'disk' && write.deadline <= now) this.#abandonedLoads.add(write);
     const hasWaited = (write: QueuedWrite): boolean =>
@@ -525,10 +580,15 @@ export class WriteQueue {
     return head !== undefined && head.blocked === undefined && this.#isThrottled(head.work);
   }
 
+  get #isHeadUnparked(): boolean {
+    return this.#waiting[0]?.blocked !== undefined;
+  }
+
+  /** False while the evaluator's view is not a valid basis for a batch, or holds too much memory. */
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
     if (detached) return false;
-    if (this.#proposedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
+    if (this.#unappliedBytes >= limitShare(MAX_PROPOSED_BYTES, descriptor.range, 1 / 16))
       return false;
     if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
     return descriptor.applied.index >= this.#barrierIndex;
@@ -538,7 +598,7 @@ export class WriteQueue {
   get #mayOvertake(): boolean {
     if (this.#isEvaluating) return false;
     const { trusted } = this.#context.clusterClock;
-    return trusted && this.#canEvaluate && this.#waiting[0]?.blocked === undefined;
+    return trusted && this.#canEvaluate && !this.#isHeadUnparked;
   }
 
   /** Parked and loading writes each get half of the queue's capacity, which leaves room for lock releases. */
@@ -558,6 +618,7 @@ export class WriteQueue {
       this.evaluator.isBlockedByLongCommand(blocked) ? Phase.blockedByLongCommand : Phase.locks,
     );
     const { work, requestId, blockedAt = this.#context.clock.monotonic() } = pending;
+    // Waiters are ranked by age, which a write keeps across retries so that it cannot starve.
     const firstTryAt = work.kind === 'lock' ? work.waitingSince : requestId?.firstAttemptAt;
     const since = pending.waitingSince ?? firstTryAt ?? now;
     this.#parked.push({
@@ -579,44 +640,51 @@ export class WriteQueue {
     this.#parkedBytes = 0;
   }
 
+  /** Returns the last unproposed entry if a write of this size and time may join it, or else a new one. */
+  #entryWithRoom(bytes: number, timestamp: EpochMs): WriteEntry {
+    const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
+    const last = this.#unproposed.at(-1);
+    if (
+      last !== undefined &&
+      (last.timestamp === timestamp || last.hasOnlyTxnOperations) &&
+      last.requests.length < maxBatchCommands &&
+      last.bytes + bytes <= maxBatchBytes
+    )
+      return last;
+    const entry: WriteEntry = {
+      timestamp,
+      hasOnlyTxnOperations: true,
+      awaitedRequests: 0,
+      batches: [],
+      requests: [],
+      outcomes: [],
+      bytes: 0,
+      memoryBytes: 0,
+      encoded: null,
+      id: null,
+      proposedAt: 0,
+      isDurable: false,
+    };
+    this.#unproposed.push(entry);
+    return entry;
+  }
+
   #addToEntry(
     pending: PendingWrite,
     { outcome, batches, bytes }: Evaluated,
     timestamp: EpochMs,
   ): void {
-    const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
     // A reply counts twice, because its response is a copy. Counting replies also keeps those that
     // are sent together within the transport's queue for a peer.
     let memoryBytes = bytes + (outcome.kind === 'reply' ? 2 * replyBytes(outcome) : 0);
     for (const { writes } of batches)
       for (const write of writes) memoryBytes += unloggedBytes(write);
-    let entry = this.#unproposed.at(-1);
-    if (
-      entry === undefined ||
-      (entry.timestamp !== timestamp && !entry.hasOnlyTxnOperations) ||
-      entry.requests.length >= maxBatchCommands ||
-      entry.bytes + bytes > maxBatchBytes
-    ) {
-      entry = {
-        timestamp,
-        hasOnlyTxnOperations: true,
-        awaitedRequests: 0,
-        batches: [],
-        requests: [],
-        outcomes: [],
-        bytes: 0,
-        memoryBytes: 0,
-        encoded: null,
-        id: null,
-        proposedAt: 0,
-        isDurable: false,
-      };
-      this.#unproposed.push(entry);
-    }
+    const entry = this.#entryWithRoom(bytes, timestamp);
     const { work, waitingSince } = pending;
     if (waitingSince !== undefined) this.evaluator.reservations?.release(waitingSince);
     entry.timestamp = timestamp;
     entry.hasOnlyTxnOperations &&= isTxnOperation(work);
+    // These two clean up after a transaction whose outcome is already decided.
     if (work.kind !== 'resolve' && work.kind !== 'forget')
       entry.awaitedRequests += requestCount(work);
     for (const batch of batches) entry.batches.push(batch);
@@ -628,7 +696,7 @@ export class WriteQueue {
     if (this.#replica.throttle && work.kind !== 'stage' && work.kind !== 'resolve')
       this.#replica.throttle.quotaBytes -= bytes;
     entry.memoryBytes += memoryBytes;
-    this.#proposedBytes += memoryBytes;
+    this.#unappliedBytes += memoryBytes;
   }
 
   /** Sets a write aside while its data is loaded. Writes to other keys overtake it. */
@@ -650,7 +718,7 @@ export class WriteQueue {
         // A write that has been answered in the meantime must never run.
         if (!this.#loading.has(pending)) return;
         this.#loading.set(pending, 'earlier-write');
-        if (this.#keyOrder.isFirst(pending)) this.#resume(pending);
+        if (this.#keyOrder.isFirst(pending)) this.#finishLoad(pending);
       },
       (error: unknown) => {
         this.#abandonedLoads.delete(pending);
@@ -661,21 +729,25 @@ export class WriteQueue {
     );
   }
 
-  /** Continues the turn in which the write was set aside, or each of its loads would cost a Raft round trip. */
-  #resume(pending: QueuedWrite): void {
+  /**
+   * Returns a loaded write to the front of the queue. It continues the round in which it was set aside,
+   * or each of its loads would cost a Raft round trip.
+   */
+  #finishLoad(pending: QueuedWrite): void {
     pending.trace?.enter(Phase.queue);
     this.#loading.delete(pending);
     this.#loadingBytes -= requestBytes(pending);
     this.#waiting.unshift(pending);
     this.#waitingBytes += requestBytes(pending);
-    this.#leftInTurn++;
+    this.#leftInRound++;
     this.#replica.wake();
   }
 
+  /** Also requeues the loaded writes that were waiting only for this one. */
   #leaveKeyOrder(pending: QueuedWrite): void {
     if (this.#keyOrder.isEmpty) return;
     for (const next of this.#keyOrder.delete(pending))
-      if (this.#loading.get(next) === 'earlier-write') this.#resume(next);
+      if (this.#loading.get(next) === 'earlier-write') this.#finishLoad(next);
   }
 
   /** Rejects writes in `#waiting` and `#loading`. */
@@ -687,7 +759,7 @@ export class WriteQueue {
       if (this.#loading.delete(pending)) this.#loadingBytes -= requestBytes(pending);
       else this.#waitingBytes -= requestBytes(pending);
     }
-    // Only now, so that a rejected write cannot be resumed.
+    // Only now, so that `#finishLoad` cannot requeue a rejected write.
     for (const pending of rejected) this.#leaveKeyOrder(pending);
     for (const pending of rejected) pending.done(result);
   }
