@@ -8,15 +8,15 @@ import { decodeMember, memberName } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
 import {
   addToSet,
-  asNewSet,
   decodeMembers,
   difference,
-  inSetOrder,
+  inRedisOrder,
   intersection,
   MAX_INTSET_MEMBERS,
-  memberRecords,
+  memberElements,
   removeFromSet,
-  toRecord,
+  renumberAsNewSet,
+  toSetElement,
   union,
 } from '../types/set.js';
 import {
@@ -48,7 +48,7 @@ const changeMembers =
   (change: typeof addToSet, event: KeyspaceEvent): Handler =>
   (txn, args) => {
     const key = openSet(txn, args);
-    const count = change(key, args.slice(1).map(toRecord));
+    const count = change(key, args.slice(1).map(toSetElement));
     if (count > 0) key.notify(event);
     return count;
   };
@@ -70,7 +70,7 @@ const OPERATIONS = {
     summary: 'Returns the members that are in all of the sets.',
   },
   sdiff: {
-    evaluate: (keys: readonly Key[]) => asNewSet(difference(keys)),
+    evaluate: (keys: readonly Key[]) => renumberAsNewSet(difference(keys)),
     complexity: 'O(N log N) with N members in total, at most',
     summary: 'Returns the members that are only in the first set.',
   },
@@ -98,12 +98,12 @@ const storeCommand = (name: `${OperationName}store`, operation: OperationName): 
   complexity: OPERATIONS[operation].complexity,
   summary: `Stores the result of ${operation.toUpperCase()}.`,
   handler(txn, args) {
-    const records = OPERATIONS[operation].evaluate(openSets(txn, args.slice(1)), txn);
+    const elements = OPERATIONS[operation].evaluate(openSets(txn, args.slice(1)), txn);
     const destination = txn.key(arg(args, 0));
     destination.delete();
-    addToSet(destination, inSetOrder(records));
+    addToSet(destination, inRedisOrder(elements));
     notifyStored(destination, name);
-    return records.length;
+    return elements.length;
   },
 });
 
@@ -172,7 +172,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
       const stream = key.elementCount > MAX_INTSET_MEMBERS ? txn.replyStream : undefined;
       return (
         stream?.items(key.select(0, key.elementCount), ({ name }) => [decodeMember(name)], 'set') ??
-        setReply(decodeMembers(memberRecords(key)))
+        setReply(decodeMembers(memberElements(key)))
       );
     },
   },
@@ -188,12 +188,12 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
       const source = openSet(txn, args);
       if (!source.exists) return 0;
       const destination = openSet(txn, args, 1);
-      const record = toRecord(arg(args, 2));
-      if (source.element(record.name) === null) return 0;
+      const element = toSetElement(arg(args, 2));
+      if (source.element(element.name) === null) return 0;
       if (source !== destination) {
-        removeFromSet(source, [record]);
+        removeFromSet(source, [element]);
         source.notify('srem');
-        if (addToSet(destination, [record]) > 0) destination.notify('sadd');
+        if (addToSet(destination, [element]) > 0) destination.notify('sadd');
       }
       return 1;
     },
@@ -210,11 +210,11 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
       if (args.length > 2) throw SYNTAX_ERROR;
       const count = args.length === 1 ? 1 : atLeastArg(args, 1, 0, NEGATIVE_COUNT);
       const key = openSet(txn, args);
-      const records = randomMembers(txn, key, key.elementCount, count);
-      if (records.length === key.elementCount) key.delete();
-      else key.deleteElements(records);
-      if (records.length > 0) key.notify('spop');
-      const members = records.map(toMember);
+      const elements = randomMembers(txn, key, key.elementCount, count);
+      if (elements.length === key.elementCount) key.delete();
+      else key.deleteElements(elements);
+      if (elements.length > 0) key.notify('spop');
+      const members = elements.map(toMember);
       return args.length === 1 ? (members[0] ?? null) : setReply(members);
     },
   },

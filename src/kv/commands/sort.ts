@@ -7,7 +7,7 @@ import { mapToReplies } from '../handler/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
 import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../handler/txn.js';
 import { List } from '../types/list.js';
-import { decodeMembers, memberRecords } from '../types/set.js';
+import { decodeMembers, memberElements } from '../types/set.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { arg, integerArg, optionToken, unlessInvalid } from './args.js';
 import { notifyStored } from './notify.js';
@@ -71,7 +71,7 @@ function lookUp(txn: Txn, pattern: ByteKey, element: Uint8Array): Uint8Array | n
 
 /** Reads elements in their stored order. A set has no order to reverse. */
 function readElements(key: Key, offset = 0, count = Infinity, reverse = false): Uint8Array[] {
-  if (key.type === SET) return decodeMembers(memberRecords(key)).slice(offset, offset + count);
+  if (key.type === SET) return decodeMembers(memberElements(key)).slice(offset, offset + count);
   const source = key.type === ZSET ? new SortedSet(key) : new List(key);
   const length = source instanceof List ? source.length : source.size;
   const [start, end] = [Math.min(offset, length), Math.min(offset + count, length)];

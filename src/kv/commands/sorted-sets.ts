@@ -16,7 +16,7 @@ import {
   intersection,
   MAX_LISTPACK_MEMBERS,
   memberCount,
-  memberRecords,
+  memberElements,
 } from '../types/set.js';
 import {
   AFTER_ALL_MEMBERS,
@@ -416,7 +416,7 @@ const inputScore = ({ aggregate }: Combination, record: Uint8Array): number =>
 function scoredUnion(combination: Combination, txn: Txn): ScoredName[] {
   const aggregate = AGGREGATES[combination.aggregate];
   const all = weightedSources(combination).flatMap(({ key, weight }) =>
-    memberRecords(key).map(({ name, value }) => ({
+    memberElements(key).map(({ name, value }) => ({
       name,
       score: zeroIfNaN(weight * inputScore(combination, value)),
     })),

@@ -1,10 +1,23 @@
 /**
- * Sets. Each member is a record named by `memberName`. Sorted sets have the same member elements, so
- * they share union, intersection and difference.
+ * The set type, and the operations that sorted sets share with it.
  *
- * In Redis, a small set is sorted while it has only integers, and from then on appends its members. The
- * value of an appended member is therefore a sequence number, the last of which is also the header.
- * Other values are empty.
+ * A member is the client's string. The set stores one element per member in its tree, named by
+ * `memberName`, so the elements are ordered by a hash. A sorted set has the same elements with the score
+ * as their value, followed by as many that index the scores.
+ *
+ * Redis promises no order for a set, but applications see one in small sets: an intset is sorted
+ * numerically, and its first non-integer turns it into a listpack, which appends from then on. To reply
+ * in that order, a small set gives each appended member a sequence number:
+ *
+ *     Command        Element values           Header    SMEMBERS
+ *     SADD s 7 3     7: empty, 3: empty       empty     3 7
+ *     SADD s b       b: 1                     1         3 7 b
+ *     SADD s 5 a     5: 2, a: 3               3         3 7 b 5 a
+ *
+ * An empty value counts as 0. A set of `MAX_LISTPACK_MEMBERS` or more stops numbering, since Redis then
+ * uses a hash table, or still an intset, whose order needs no numbers.
+ *
+ * @see docs/internals/collections.md, "Data types"
  */
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
@@ -21,51 +34,61 @@ export const MAX_INTSET_MEMBERS = 512;
 export const MAX_LISTPACK_MEMBERS = 128;
 const MAX_LISTPACK_MEMBER_BYTES = 64;
 
-export const toRecord = (member: Uint8Array): Element => ({
+/** The element of a member, without a sequence number. */
+export const toSetElement = (member: Uint8Array): Element => ({
   name: memberName(member),
   value: EMPTY_BYTES,
 });
 
+const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
+
+/** @param value - An element's value, or the set's header. */
 const decodeSequence = (value: Uint8Array): number =>
   value.length === 0 ? 0 : getUint56(value, 0);
 
-/** Numbers records as if they were added, in order, to a small set with this header. */
-function withSequences(records: readonly Element[], header: Uint8Array = EMPTY_BYTES): Element[] {
+/** Gives elements the values that they would get if added, in order, to a small set with this header. */
+function withSequenceNumbers(
+  elements: readonly Element[],
+  header: Uint8Array = EMPTY_BYTES,
+): Element[] {
   let sequence = decodeSequence(header);
-  return records.map(({ name }) => {
-    if (sequence === 0 && isInteger(decodeMember(name))) return { name, value: EMPTY_BYTES };
+  return elements.map(({ name }) => {
+    const staysIntset = sequence === 0 && isInteger(decodeMember(name));
+    if (staysIntset) return { name, value: EMPTY_BYTES };
     const value = Buffer.allocUnsafe(UINT56_BYTES);
     putUint56(value, 0, ++sequence);
     return { name, value };
   });
 }
 
-/** Adds records to a set in order, creating the key if needed. Returns how many are new. */
-export function addToSet(key: Key, records: readonly Element[]): number {
-  if (records.length === 0) return 0;
-  for (const { name } of records) checkMemberName(name);
+/** Adds elements to a set in order, creating the key if needed. Returns how many are new. */
+export function addToSet(key: Key, elements: readonly Element[]): number {
+  if (elements.length === 0) return 0;
+  for (const { name } of elements) checkMemberName(name);
   if (!key.exists) key.createCollection(SET);
-  if (key.elementCount >= MAX_LISTPACK_MEMBERS || records.length > MAX_LISTPACK_MEMBERS)
-    return key.addElements(records);
-  const numbered = withSequences(records, key.value());
+  const isSmall =
+    key.elementCount < MAX_LISTPACK_MEMBERS && elements.length <= MAX_LISTPACK_MEMBERS;
+  if (!isSmall) return key.addElements(elements);
+  const numbered = withSequenceNumbers(elements, key.value());
+  // A member that already exists keeps its number, which leaves a harmless gap.
   const count = key.addElements(numbered);
   if (count > 0) key.setHeader((numbered.at(-1) as Element).value);
   return count;
 }
 
-/** Returns how many of the records existed. Deletes the key with its last member. */
-export function removeFromSet(key: Key, records: readonly Element[]): number {
-  const count = key.deleteElements(records);
+/** Returns how many of the elements existed. Deletes the key with its last member. */
+export function removeFromSet(key: Key, elements: readonly Element[]): number {
+  const count = key.deleteElements(elements);
   if (count > 0 && key.elementCount === 0) key.delete();
   return count;
 }
 
-/** The number of members of a set or sorted set. */
+/** The number of members of a set, or of a sorted set, which has two elements for each. */
 export const memberCount = (key: Key): number =>
   key.type === SET ? key.elementCount : key.elementCount / 2;
 
-/** Reads all member elements of a set or sorted set. */
-export const memberRecords = (key: Key): Element[] => key.slice(0, memberCount(key));
+/** Reads one element per member of a set or sorted set, in name order. */
+export const memberElements = (key: Key): Element[] => key.slice(0, memberCount(key));
 
 /** Stops reading at the first member that fails the test, since members can be large. */
 function everyMember(key: Key, test: (member: Uint8Array) => boolean): boolean {
@@ -79,76 +102,101 @@ export const fitsListpack = (key: Key): boolean =>
   memberCount(key) <= MAX_LISTPACK_MEMBERS &&
   everyMember(key, ({ length }) => length <= MAX_LISTPACK_MEMBER_BYTES);
 
-/** Sorts the records of a small set into the order that it has in Redis. */
-export function inSetOrder(records: readonly Element[]): readonly Element[] {
-  if (records.length > MAX_INTSET_MEMBERS) return records;
-  return records
-    .map((record) => {
-      const sequence = decodeSequence(record.value);
-      const integer = sequence === 0 ? parseInteger(decodeMember(record.name)) : null;
-      return { record, sequence, integer: integer ?? 0n };
+/**
+ * Sorts a set's elements into the order of Redis's replies: the members of the intset by value, and then
+ * the appended ones by sequence number. Leaves them as they are if they are too many for either encoding.
+ */
+export function inRedisOrder(elements: readonly Element[]): readonly Element[] {
+  if (elements.length > MAX_INTSET_MEMBERS) return elements;
+  return elements
+    .map((element) => {
+      const sequence = decodeSequence(element.value);
+      const integer = sequence === 0 ? parseInteger(decodeMember(element.name)) : null;
+      return { element, sequence, integer: integer ?? 0n };
     })
     .sort((a, b) => a.sequence - b.sequence || Number(a.integer - b.integer))
-    .map(({ record }) => record);
+    .map(({ element }) => element);
 }
 
-/** Renumbers records as if they were copied to a new set, which sorts the leading integers. */
-export const asNewSet = (records: Element[]): Element[] =>
-  records.length > MAX_INTSET_MEMBERS ? records : withSequences(inSetOrder(records));
+/**
+ * Renumbers a set's elements as if they were added to an empty set, which is how Redis builds the result
+ * of SDIFF. The integers before the first other member thereby become sorted.
+ */
+export const renumberAsNewSet = (elements: Element[]): Element[] =>
+  elements.length > MAX_INTSET_MEMBERS ? elements : withSequenceNumbers(inRedisOrder(elements));
 
-/** Returns the members of a set's records, in the order of `inSetOrder`. */
-export const decodeMembers = (records: readonly Element[]): Buffer[] =>
-  inSetOrder(records).map(({ name }) => decodeMember(name));
-
-const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
+/** Returns the members for a reply, in the order of `inRedisOrder`. */
+export const decodeMembers = (elements: readonly Element[]): Buffer[] =>
+  inRedisOrder(elements).map(({ name }) => decodeMember(name));
 
 export const SET_TYPE: ValueType<'set'> = {
   name: 'set',
   encoding(key) {
-    if (key.size === 0 && key.elementCount <= MAX_INTSET_MEMBERS && everyMember(key, isInteger))
+    // As in Redis, a listpack does not become an intset again when its non-integers are removed.
+    const hasHeader = key.size > 0;
+    if (!hasHeader && key.elementCount <= MAX_INTSET_MEMBERS && everyMember(key, isInteger))
       return 'intset';
     return fitsListpack(key) ? 'listpack' : 'hashtable';
   },
-  dump: (_txn, key) => decodeMembers(memberRecords(key)),
+  dump: (_txn, key) => decodeMembers(memberElements(key)),
   restore(txn, key, members) {
-    const records = Array.from(members, (member) => {
+    const elements = Array.from(members, (member) => {
       txn.charge(RESTORED_ITEM_STEPS);
-      return toRecord(member);
+      return toSetElement(member);
     });
-    if (addToSet(key, records) < records.length || !key.exists) throw BAD_FORMAT;
+    const hasDuplicates = addToSet(key, elements) < elements.length;
+    if (hasDuplicates || !key.exists) throw BAD_FORMAT;
   },
 };
 
-/** Like `intersection` and `difference`, takes at least one key and returns a record per member. */
+/**
+ * Returns one element per member of any of the sets, in name order. A small result is numbered as if the
+ * sets had been added to an empty one, one after the other.
+ *
+ * @param keys - At least one set. Sorted sets are not supported.
+ */
 export function union(keys: readonly Key[], txn: Txn): Element[] {
-  const sets = [...new Set(keys)].map(memberRecords);
+  const sets = [...new Set(keys)].map(memberElements);
   const isSmall = sets.reduce((sum, { length }) => sum + length, 0) <= MAX_INTSET_MEMBERS;
-  const all = isSmall
-    ? inNameOrder(txn, withSequences(sets.flatMap(inSetOrder)))
+  // Each large set is already in name order, so the sort only has to merge `keys.length` runs.
+  const sorted = isSmall
+    ? inNameOrder(txn, withSequenceNumbers(sets.flatMap(inRedisOrder)))
     : inNameOrder(txn, sets.flat(), keys.length);
-  return all.filter(({ name }, i) => i === 0 || name !== (all[i - 1] as Element).name);
+  // The sort is stable, so a member keeps the number of its first occurrence.
+  return sorted.filter(({ name }, i) => i === 0 || name !== (sorted[i - 1] as Element).name);
 }
 
-/** Scans only the smallest set, and stops after `limit` members. */
+/**
+ * Returns the elements of the smallest set whose members are in all others. Only that set is scanned.
+ *
+ * @param keys - At least one set or sorted set.
+ * @param limit - The scan stops after this many results.
+ */
 export function intersection(keys: readonly Key[], limit = Infinity): Element[] {
   const [smallest, ...others] = keys.toSorted((a, b) => memberCount(a) - memberCount(b));
-  const records: Element[] = [];
-  for (const record of (smallest as Key).select(0, memberCount(smallest as Key))) {
-    if (others.some((key) => key.element(record.name) === null)) continue;
-    if (records.push(record) === limit) break;
+  const elements: Element[] = [];
+  for (const element of (smallest as Key).select(0, memberCount(smallest as Key))) {
+    if (others.some((key) => key.element(element.name) === null)) continue;
+    if (elements.push(element) === limit) break;
   }
-  return records;
+  return elements;
 }
 
-/** Returns records of the first set. Each subtraction scans the smaller of its two operands. */
-export function difference([first, ...others]: readonly Key[]): Element[] {
-  const records = new Map(
-    memberRecords(first as Key).map((record) => [mapKey(record.name), record]),
+/**
+ * Returns the elements of the first set whose members are in no other. Each subtraction scans the smaller
+ * of its two operands.
+ *
+ * @param keys - At least one set or sorted set.
+ */
+export function difference(keys: readonly Key[]): Element[] {
+  const [first, ...others] = keys;
+  const elements = new Map(
+    memberElements(first as Key).map((element) => [mapKey(element.name), element]),
   );
   for (const key of others) {
-    if (memberCount(key) < records.size)
-      for (const { name } of memberRecords(key)) records.delete(mapKey(name));
-    else for (const [id, { name }] of records) if (key.element(name) !== null) records.delete(id);
+    if (memberCount(key) < elements.size)
+      for (const { name } of memberElements(key)) elements.delete(mapKey(name));
+    else for (const [id, { name }] of elements) if (key.element(name) !== null) elements.delete(id);
   }
-  return [...records.values()];
+  return [...elements.values()];
 }
