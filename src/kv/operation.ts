@@ -96,10 +96,10 @@ export type RestoreOutcome = 'ok' | 'ended' | 'not-empty' | 'busy' | 'out-of-ord
 export type ImportId = number;
 
 /**
- * Decides whether a request may use a bucket that is being restored or imported: see `checkFence`.
+ * Decides whether a request may use a bucket that is being restored or imported: see `checkRestoreAccess`.
  * Lock operations carry it between nodes in this form.
  */
-export type FenceRole = 'reader' | 'writer' | ImportId;
+export type RestoreRole = 'reader' | 'writer' | ImportId;
 
 /** An operation has either `items` or `buckets`, by which the sender divides it among the shards. */
 export type Operation =
@@ -117,7 +117,7 @@ export type Operation =
       /** Whether a nearly full disk rejects the lock. The later operations must succeed regardless. */
       readonly growsData: boolean;
       /** Default: `writer`. A reader may need exclusive locks too. */
-      readonly role?: FenceRole | undefined;
+      readonly role?: RestoreRole | undefined;
       readonly isLong?: true | undefined;
       /** When a long command started, or when a short transaction first had to wait for one. */
       readonly waitingSince?: EpochMs | undefined;

@@ -26,7 +26,7 @@ import { NameMap } from '../../common/map-key.js';
 import type { RunCommand, StepRunner } from '../../common/steps.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
-import { fenceRole } from '../../kv/evaluation/fence.js';
+import { restoreRole } from '../../kv/evaluation/restore-access.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
 import {
   DISK_REPORT_CLUSTER_VERSION,
@@ -38,7 +38,6 @@ import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { firstExpiry, type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
 import type {
-  FenceRole,
   LockItem,
   NewChunk,
   OperationOf,
@@ -46,6 +45,7 @@ import type {
   PrepareItem,
   ReadItem,
   ReadItemResult,
+  RestoreRole,
 } from '../../kv/operation.js';
 import { ONE_ROUND_READ_CLUSTER_VERSION } from '../../kv/operation.js';
 import {
@@ -140,7 +140,7 @@ export class Attempt {
   /** Whether this is a long command, whose handler runs in a worker. */
   readonly #isLong: boolean;
   /** Tells the shards whether the request may lock keys during a restore or an import. */
-  readonly #fenceRole: FenceRole;
+  readonly #restoreRole: RestoreRole;
   /** An import batch sees expired data as alive, so no expiry can invalidate what it has read. */
   readonly #ignoresExpiry: boolean;
   /** Whether `checkGrowth` decides about a nearly full disk. Otherwise the shards do, when they lock. */
@@ -174,7 +174,7 @@ export class Attempt {
     this.failure = txn.revocation;
     const { kind } = txn.mode;
     this.#isLong = kind === 'worker';
-    this.#fenceRole = fenceRole(txn.request.work);
+    this.#restoreRole = restoreRole(txn.request.work);
     this.#ignoresExpiry = isImportBatch(txn.request.work);
     this.#isJudgedByWrites =
       deps.routing.clusterVersion() >= DISK_REPORT_CLUSTER_VERSION &&
@@ -682,7 +682,7 @@ export class Attempt {
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     const waiting = { waits, waitingSince, maxWaitMs };
     // `writer` is the default, and is not sent.
-    const role = this.#fenceRole === 'writer' ? undefined : this.#fenceRole;
+    const role = this.#restoreRole === 'writer' ? undefined : this.#restoreRole;
     return { kind: 'lock', id, leaseMs, mode, role, isLong, growsData, ranges, items, ...waiting };
   }
 

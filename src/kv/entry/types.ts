@@ -67,7 +67,7 @@ export interface DatabaseClear extends BucketRange {
   readonly database: number | null;
 }
 
-/** The latest restore that has reached a bucket. Until it ends, it fences the whole bucket. */
+/** The latest restore that has reached a bucket. Until it ends, it restricts access to the whole bucket. */
 export interface RestoreMarker {
   readonly id: number;
   readonly hasEnded: boolean;

@@ -56,9 +56,9 @@ import { toStoredResult } from '../sessions/stored-result.js';
 import { recordBytes } from '../sessions/table.js';
 import type { StateMachine } from '../state-machine.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
-import { checkFence, fenceRole, isImportRole } from './fence.js';
 import { toKeyWrites } from './key-writes.js';
 import { ProposedState } from './proposed-state.js';
+import { checkRestoreAccess, isImportRole, restoreRole } from './restore-access.js';
 import { RestoreOperations } from './restore-operations.js';
 import {
   type HandlerOutcome,
@@ -324,14 +324,17 @@ export class Evaluator {
     // An import's batch must fail once the import has ended. `ShardSource` checks that for each
     // key, but not if the batch has no keys or the shard has no restore markers.
     const header = request.kind === 'batch' ? request.importHeader : null;
-    if (header !== null && checkFence(this.#locks.restores.get(bucket), header.id, 'no-key'))
+    if (
+      header !== null &&
+      checkRestoreAccess(this.#locks.restores.get(bucket), header.id, 'no-key')
+    )
       return refused('IMPORT_ENDED');
     // During an import, a group with a write is refused as a whole. Its sender then retries the
     // members one by one, so that the reads among them succeed.
     if (
       request.kind === 'group' &&
       this.#locks.isImporting(bucket) &&
-      fenceRole(request) === 'writer'
+      restoreRole(request) === 'writer'
     )
       return refused('IMPORTING');
     const handled = this.#runHandler(source, request);
@@ -402,8 +405,8 @@ export class Evaluator {
     switch (operation.kind) {
       case 'lock': {
         const { mode, ranges } = operation;
-        const fenced = this.#checkLockFence(operation);
-        if (fenced !== null) return fenced;
+        const refusal = this.#checkLockRestoreAccess(operation);
+        if (refusal !== null) return refusal;
         // During a pause, a short write gets a conflict. If it waited here, its locks in other
         // paused shards would keep those from draining.
         if (this.isPaused && mode !== 'shared' && !operation.isLong)
@@ -466,14 +469,18 @@ export class Evaluator {
    * Refuses a lock that a restore or an import forbids. A transaction's later operations are not
    * checked: an import instead waits for all locks to be released before it ends.
    */
-  #checkLockFence({ items, ranges, role = 'writer' }: OperationOf<'lock'>): Evaluated | null {
+  #checkLockRestoreAccess({
+    items,
+    ranges,
+    role = 'writer',
+  }: OperationOf<'lock'>): Evaluated | null {
     const { restores } = this.#locks;
     for (const item of items) {
       const marker = restores.get(item.bucket);
       const isRestoring = marker?.hasEnded === false;
       if (!isRestoring && !isImportRole(role)) continue;
       const key = hasKey(item) ? fromKeyId(item.bucket, item.key) : 'no-key';
-      const error = checkFence(marker, role, ranges.length > 0 ? 'all-keys' : key);
+      const error = checkRestoreAccess(marker, role, ranges.length > 0 ? 'all-keys' : key);
       if (error !== null) return refused(error.reply.code);
     }
     return null;
@@ -572,8 +579,8 @@ export class Evaluator {
     if (buckets === null) return MOVED;
     const rejection = this.#checkSession(requestId, now);
     if (rejection !== null) return rejection;
-    const fenced = checkFence(this.#locks.findOpenRestore(buckets), 'writer', 'all-keys');
-    if (fenced !== null) return refused(fenced.reply.code);
+    const error = checkRestoreAccess(this.#locks.findOpenRestore(buckets), 'writer', 'all-keys');
+    if (error !== null) return refused(error.reply.code);
     const [lock] = this.#locks.all();
     if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
     const database = command.name === 'flushall' ? null : command.database;

@@ -34,7 +34,7 @@ import { type Absence, firstExpiry, type Mutation, type TxnSource } from '../han
 import { NONE } from '../handler/txn.js';
 import { Loader, type PageWalk, type PendingEdits, walkEdits } from '../loading/loader.js';
 import { RequestLoader } from '../loading/request-loader.js';
-import { type FenceRole, isRequest, type ShardWork } from '../operation.js';
+import { isRequest, type RestoreRole, type ShardWork } from '../operation.js';
 import { type ChunkLock, type IntentWrite, toKeyId } from '../participant/intent.js';
 import {
   type Lock,
@@ -44,8 +44,8 @@ import {
 } from '../participant/lock-table.js';
 import { type CommandRequest, declaredKeys, type Request } from '../request.js';
 import type { Completed, Replied } from '../routing.js';
-import { checkFence, fenceRole } from './fence.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
+import { checkRestoreAccess, restoreRole } from './restore-access.js';
 
 /** Why a run ended without a reply. */
 export type Interruption =
@@ -124,7 +124,7 @@ export class ShardSource implements TxnSource {
   #logTimeSynced = false;
   #budget = SHORT_BUDGET;
   #locks: LockTable | null = null;
-  #fenceRole: FenceRole | null = null;
+  #restoreRole: RestoreRole | null = null;
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
   readonly #seed: number;
@@ -325,7 +325,7 @@ export class ShardSource implements TxnSource {
   #lookup(ref: KeyRef): KeyVersion | null {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
-    if (this.#locks?.restores.size) this.#checkFence(this.#locks, ref);
+    if (this.#locks?.restores.size) this.#checkRestoreAccess(this.#locks, ref);
     if (this.#locks === null || this.#locks.isEmpty) return this.#read(ref);
     const key = toKeyId(ref);
     const exclusive = this.#locks.findExclusive(key);
@@ -351,9 +351,9 @@ export class ShardSource implements TxnSource {
     }
   }
 
-  #checkFence({ restores }: LockTable, ref: KeyRef): void {
-    this.#fenceRole ??= isRequest(this.work) ? fenceRole(this.work) : 'reader';
-    const error = checkFence(restores.get(ref.bucket), this.#fenceRole, ref);
+  #checkRestoreAccess({ restores }: LockTable, ref: KeyRef): void {
+    this.#restoreRole ??= isRequest(this.work) ? restoreRole(this.work) : 'reader';
+    const error = checkRestoreAccess(restores.get(ref.bucket), this.#restoreRole, ref);
     if (error !== null) throw error;
   }
 

@@ -1,4 +1,4 @@
-/** The fence, checkpoint and suspended expiry of an import, on each path that a batch can take. */
+/** The access check, checkpoint and suspended expiry of an import, on each path that a batch can take. */
 import { describe, expect, it, vi } from 'vitest';
 import { IMPORT_BACKUP_ID } from '../../../src/api/backup.js';
 import { RkvError } from '../../../src/api/errors.js';

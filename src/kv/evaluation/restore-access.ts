@@ -7,27 +7,27 @@ import { PROBE_DATABASE } from '../../api/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { RestoreMarker } from '../entry/types.js';
 import { IMPORT_ENDED, IMPORTING, RESTORING, type TxnAbortedError } from '../handler/errors.js';
-import type { FenceRole, ImportId } from '../operation.js';
+import type { ImportId, RestoreRole } from '../operation.js';
 import type { Request } from '../request.js';
 import { isFunctionStore } from '../scripting/function-store.js';
 import { mayWrite } from '../sessions/stored-result.js';
 
-export function fenceRole(request: Request): FenceRole {
+export function restoreRole(request: Request): RestoreRole {
   if (request.kind === 'batch' && request.importHeader !== null) return request.importHeader.id;
   return request.isWrite && mayWrite(request) ? 'writer' : 'reader';
 }
 
 /** Whether the request is a batch of an import. Its role is then the import's ID. */
-export const isImportRole = (role: FenceRole): role is ImportId => typeof role === 'number';
+export const isImportRole = (role: RestoreRole): role is ImportId => typeof role === 'number';
 
 /**
  * Returns the error for a request that may not access `target`, or null.
  *
  * @param marker - The latest restore or import that has reached the bucket of `target`.
  */
-export function checkFence(
+export function checkRestoreAccess(
   marker: RestoreMarker | undefined,
-  role: FenceRole,
+  role: RestoreRole,
   target: KeyRef | 'all-keys' | 'no-key',
 ): TxnAbortedError | null {
   const isOpen = marker?.hasEnded === false;
