@@ -7,13 +7,13 @@
 
 import { RkvError } from '../api/errors.js';
 import { groupName } from '../api/status.js';
-import type { Fence } from '../cluster/membership/identity-file.js';
+import type { NodeFence } from '../cluster/membership/identity-file.js';
 import { CommitConflictError, LogRollbackError } from '../raft/errors.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { NodeContext } from './context.js';
 
 /** The fix is part of the message, because a running node does not log hints. */
-export function fencedError(node: NodeId, { reason, conflictGroup }: Fence): RkvError {
+export function fencedNodeError(node: NodeId, { reason, conflictGroup }: NodeFence): RkvError {
   const replace = `run 'rkv node replace ${node}'`;
   const advice =
     conflictGroup === undefined
@@ -26,9 +26,9 @@ export function fencedError(node: NodeId, { reason, conflictGroup }: Fence): Rkv
 }
 
 /** Stops the replicas and fails the node. If `isPermanent`, also marks its data directory. */
-export async function fence(
+export async function fenceNode(
   context: NodeContext,
-  fenced: Fence,
+  fenced: NodeFence,
   isPermanent = true,
 ): Promise<void> {
   const { self, dataDir, raftStore, failure, logger } = context;
@@ -37,7 +37,7 @@ export async function fence(
     await dataDir.update({ fenced }).catch((error: unknown) => {
       logger.error({ error: String(error) }, 'could not mark the directory; do not start it again');
     });
-  failure.report(fencedError(self, fenced));
+  failure.report(fencedNodeError(self, fenced));
 }
 
 /** Fences the node if the error calls for it, and otherwise just fails it. */
@@ -45,7 +45,7 @@ export function onRaftStoreFatal(context: NodeContext, error: unknown, group?: G
   const isConflict = error instanceof CommitConflictError;
   if (group !== undefined && (isConflict || error instanceof LogRollbackError)) {
     const reason = `in ${groupName(group)}, ${error.message}`;
-    if (isConflict) void fence(context, { reason, conflictGroup: group }, error.isProven);
-    else void fence(context, { reason });
+    if (isConflict) void fenceNode(context, { reason, conflictGroup: group }, error.isProven);
+    else void fenceNode(context, { reason });
   } else context.failure.report(error);
 }

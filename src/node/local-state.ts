@@ -10,7 +10,7 @@ import { META_GROUP } from '../shard/ids.js';
 import { type DiskSpaceOptions, monitorDiskSpace } from '../storage/disk-space.js';
 import { planCluster } from './bootstrap-plan.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
-import { fencedError } from './fence.js';
+import { fencedNodeError } from './fence.js';
 import { openStorage, type Storage, type StorageOptions } from './storage.js';
 import { setStoreAside } from './store-rebuild.js';
 
@@ -28,7 +28,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
       hint: 'run rkv recover apply again',
     });
   }
-  if (dataDir.identity.fenced) throw fencedError(self, dataDir.identity.fenced);
+  if (dataDir.identity.fenced) throw fencedNodeError(self, dataDir.identity.fenced);
   const diskSpace = await monitorNodeDiskSpace(context);
   closers.push(async () => diskSpace.stop());
   if (context.storeDamage !== null)

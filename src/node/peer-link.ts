@@ -14,7 +14,7 @@ import type { PeerMessage, Transport, TransportHandler } from '../rpc/transport/
 import { META_GROUP, type NodeId, nodeId } from '../shard/ids.js';
 import { requiredBootstrapVersion } from './bootstrap-plan.js';
 import { failAsRemoved, maxClusterVersion, type NodeContext } from './context.js';
-import { fence } from './fence.js';
+import { fenceNode } from './fence.js';
 import { transportLimits } from './limits.js';
 import type { LocalState } from './local-state.js';
 
@@ -130,7 +130,7 @@ export async function openPeerLink(
       if (explanation === null) return;
       isRejected = true;
       if (reason !== 'old-boot') failAsRejected(context, explanation);
-      else void fence(context, { reason: `node ${peer} has seen a later state of its disk` });
+      else void fenceNode(context, { reason: `node ${peer} has seen a later state of its disk` });
     },
   };
   const { tls } = environment;

@@ -46,10 +46,11 @@ export interface Identity {
   /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /** The node must not start until `rkv recover apply` has given it new replica IDs. */
-  readonly fenced?: Fence | undefined;
+  readonly fenced?: NodeFence | undefined;
 }
 
-export interface Fence {
+/** Why a node has fenced itself. See `fenceNode`. */
+export interface NodeFence {
   readonly reason: string;
   /** The group whose leader contradicted this node's committed entries. Absent for an old copy. */
   readonly conflictGroup?: GroupId;

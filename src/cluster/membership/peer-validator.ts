@@ -63,7 +63,7 @@ export class PeerValidator {
     if (!this.#unrecordedSince.has(hello.node))
       return isStaleCopy(hello, connected ?? recorded) ? 'old-boot' : null;
     if (isStaleCopy(hello, recorded)) return 'old-boot';
-    // Either process may be the copy, so this refusal must not fence.
+    // Either process may be the copy, so this refusal must not fence the node.
     return isStaleCopy(hello, connected) ? 'already-connected' : null;
   };
 

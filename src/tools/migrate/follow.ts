@@ -52,7 +52,7 @@ import {
 import { type Change, CommandStream, cannotApply } from './command-stream.js';
 import { finishImport, isCutOver, isRepeatable, noImport } from './cutover.js';
 import { checkRecords, importRecords } from './import.js';
-import { ImportSession, isFenced, WRITE_OPTIONS } from './import-session.js';
+import { ImportSession, isImporterFenced, WRITE_OPTIONS } from './import-session.js';
 import { readLibraries, restoreLibraries } from './libraries.js';
 import {
   findSurvivors,
@@ -483,7 +483,7 @@ export class Follower {
     const { source, spoolDirectory } = this.#options;
     // The claim is a compare-and-set on the checkpoint. It can lose against each commit of a
     // running importer until that has drained its spool, so the retries have no limit.
-    await retryFor(Infinity, IDLE_MS, isFenced, async () => {
+    await retryFor(Infinity, IDLE_MS, isImporterFenced, async () => {
       const open = (await session.retry(() => readCheckpoint(this.#client))) ?? noImport();
       checkDatabases(open.checkpoint, source.database, targetDatabase);
       check?.(open.checkpoint);
@@ -873,7 +873,7 @@ export class Follower {
       await this.#apply(batch);
     } catch (thrown) {
       const error = toRkvError(thrown);
-      if (isFenced(error) || batch[0] === undefined) throw error;
+      if (isImporterFenced(error) || batch[0] === undefined) throw error;
       if (batch.length === 1) throw explainRefusal(batch[0], error);
       await this.#applyOrBisect(batch.slice(0, batch.length >> 1));
       await this.#applyOrBisect(batch.slice(batch.length >> 1));

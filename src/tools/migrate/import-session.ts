@@ -19,7 +19,7 @@ const RETRY_MS = 1000;
 
 type Description = Pick<Checkpoint, 'sourceAddress' | 'sourceDatabase' | 'targetDatabase'>;
 
-export const isFenced = ({ code }: RkvError): boolean =>
+export const isImporterFenced = ({ code }: RkvError): boolean =>
   code === 'IMPORT_ENDED' || code === 'IMPORT_CONFLICT';
 
 export class ImportSession {
