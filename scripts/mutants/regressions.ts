@@ -248,7 +248,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raftstore/replica/leader-lease.ts',
-        find: 'if (ageMs >= LEASE_MS) return null;',
+        find: 'if (ageMs >= LEADER_LEASE_MS) return null;',
         replace: '',
       },
     ],

@@ -14,11 +14,12 @@ import type { ClusterContext } from '../context.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import type { Messenger } from '../peers/messenger.js';
 
-export const LEASE_MS = 1000;
+/** How long a node may use its cached copy without confirming it. */
+export const CACHE_LEASE_MS = 1000;
 /** Allows for clocks that run at different rates. */
-const LEASE_WAIT_MS = 1.1 * LEASE_MS;
-/** Covers a lease, the leader lease behind its read, and the time that an invalidation takes. */
-const DISCONNECTED_MS = 3 * LEASE_MS;
+const CACHE_LEASE_WAIT_MS = 1.1 * CACHE_LEASE_MS;
+/** Covers a cache lease, the leader lease behind its read, and the time that an invalidation takes. */
+const DISCONNECTED_MS = 3 * CACHE_LEASE_MS;
 const DISCONNECTED_NODES_CLUSTER_VERSION = 11;
 
 /** The nodes that have been disconnected for `DISCONNECTED_MS`, or `true` at an older cluster version. */
@@ -31,7 +32,7 @@ export type DefineInvalidation = (
   invalidate: (cache: CacheName) => void,
 ) => (cache: CacheName) => Promise<void>;
 
-/** The invalidation takes `LEASE_WAIT_MS` if a node that may have a lease does not confirm it. */
+/** The invalidation takes `CACHE_LEASE_WAIT_MS` if a node that may have a lease does not confirm it. */
 export const clusterInvalidation =
   (cluster: ClusterContext, messenger: Messenger): DefineInvalidation =>
   (invalidate) => {
@@ -44,13 +45,13 @@ export const clusterInvalidation =
       return meta.metadata.nodes.map(({ id }) => id).filter(isDisconnected);
     });
     return async (cache) => {
-      const leasesEndAt = clock.monotonic() + LEASE_WAIT_MS;
+      const leasesEndAt = clock.monotonic() + CACHE_LEASE_WAIT_MS;
       invalidate(cache);
       // This node may not have heard of a peer that has just joined.
-      const latest = await readLatestMetadata(cluster, LEASE_MS / 2).catch(() => null);
+      const latest = await readLatestMetadata(cluster, CACHE_LEASE_MS / 2).catch(() => null);
       const peers = (latest ?? meta.metadata).nodes.filter(({ id }) => id !== node);
       const confirmed = await Promise.all(
-        peers.map(({ id }) => call(nodeId(id), cache, LEASE_MS / 2)),
+        peers.map(({ id }) => call(nodeId(id), cache, CACHE_LEASE_MS / 2)),
       );
       const hasNoLease = (id: number) =>
         isDisconnected(id) &&

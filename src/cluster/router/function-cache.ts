@@ -8,7 +8,7 @@ import type { MonoMs } from '../../common/time.js';
 import { FETCH_FUNCTIONS, type FetchedFunctions } from '../../kv/commands/functions.js';
 import type { FunctionLibrary } from '../../kv/handler/txn.js';
 import { functionId, hasFlag } from '../../kv/scripting/function-store.js';
-import { LEASE_MS } from './cache-invalidation.js';
+import { CACHE_LEASE_MS } from './cache-invalidation.js';
 import { executeCommand, type Router } from './types.js';
 
 /** By lowercase name. The values are the fields to set in an FCALL request. */
@@ -26,7 +26,7 @@ interface Fetch {
 /**
  * A node's copy of the function libraries, which spares each FCALL a read of the store.
  *
- * The copy is a lease: it is valid for `LEASE_MS` from the start of the linearizable read that confirmed
+ * The copy is a lease: it is valid for `CACHE_LEASE_MS` from the start of the linearizable read that confirmed
  * it. A change of the libraries is acknowledged only once every node has given up its lease, or all
  * leases have run out. An FCALL that arrives later therefore sees the change.
  *
@@ -62,7 +62,7 @@ export class FunctionCache {
     const running = this.#fetch;
     if (now < this.#leaseEnd) {
       // Renewing early keeps steady traffic from ever waiting.
-      if (running === null && this.#leaseEnd - now < LEASE_MS / 2) this.#start(now, deadline);
+      if (running === null && this.#leaseEnd - now < CACHE_LEASE_MS / 2) this.#start(now, deadline);
       done(this.#copy.functions);
     } else if (running === null || now >= running.leaseEnd || deadline < running.deadline)
       void this.#start(now, deadline).result.then(done);
@@ -88,7 +88,7 @@ export class FunctionCache {
       if (isLatest) [this.#copy, this.#leaseEnd] = [copy, fetch.leaseEnd];
       return copy.functions;
     });
-    const fetch: Fetch = { leaseEnd: now + LEASE_MS, deadline, result };
+    const fetch: Fetch = { leaseEnd: now + CACHE_LEASE_MS, deadline, result };
     this.#fetch = fetch;
     return fetch;
   }

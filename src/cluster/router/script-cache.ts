@@ -20,7 +20,7 @@ import { commandRequest } from '../../kv/request.js';
 import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
 import { parseSha } from '../../kv/scripting/source.js';
 import type { MemoryBudget } from '../../memory/budget.js';
-import { LEASE_MS } from './cache-invalidation.js';
+import { CACHE_LEASE_MS } from './cache-invalidation.js';
 import type { Routing } from './routing-table.js';
 import type { RoutedResponse, Router } from './types.js';
 
@@ -33,7 +33,7 @@ interface CachedScript {
 /** One user's scripts, by SHA-1 digest. */
 export type UserCache = LRUCache<string, CachedScript>;
 /** How often a script in use is checked against a SCRIPT FLUSH that did not reach this node. */
-const CHECK_INTERVAL_MS = LEASE_MS;
+const CHECK_INTERVAL_MS = CACHE_LEASE_MS;
 /** If the store does not reply within this time, the cached script is used anyway. */
 const CHECK_TIMEOUT_MS = 250;
 /** Larger than a request, so that the scripts of one lookup do not evict each other. */

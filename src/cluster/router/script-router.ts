@@ -49,7 +49,7 @@ function libraryBytes(request: Request): number {
   return bytes;
 }
 
-/** Deployment tools act on the replies of FUNCTION LIST and the like, so these do not rely on a lease. */
+/** Deployment tools act on the replies of FUNCTION LIST and the like, so these do not rely on a leader lease. */
 const readsCodeByLease = ({ read }: Routed, commands: readonly CommandRequest[]): boolean =>
   read.kind === 'lease' && commands.some(({ name }) => /^(function|script)\|/.test(name));
 

@@ -14,9 +14,9 @@ import type { ReplicaContext } from './types.js';
 
 /** A voter's clock may run this many times as fast as the leader's. */
 const MAX_CLOCK_RATE_RATIO = 1.25;
-const LEASE_MS = PROMISE_MS / MAX_CLOCK_RATE_RATIO;
+const LEADER_LEASE_MS = PROMISE_MS / MAX_CLOCK_RATE_RATIO;
 /** Leaves the other half of the lease for the renewal's round trip. */
-const RENEW_AFTER_MS = LEASE_MS / 2;
+const RENEW_AFTER_MS = LEADER_LEASE_MS / 2;
 
 /** When a leader began a ReadIndex round. */
 export interface LeaseStart {
@@ -64,7 +64,7 @@ export class LeaderLease {
     if (start === null || commit === null || commit.term !== start.term) return null;
     // The clocks are read after the index, so the lease held when the index was taken.
     const ageMs = this.#ageMs(start);
-    if (ageMs >= LEASE_MS) return null;
+    if (ageMs >= LEADER_LEASE_MS) return null;
     return { index: commit.index, shouldRenew: ageMs >= RENEW_AFTER_MS };
   }
 

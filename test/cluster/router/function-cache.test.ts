@@ -4,7 +4,10 @@ import { RkvError } from '../../../src/api/errors.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import type { ClusterContext } from '../../../src/cluster/context.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
-import { clusterInvalidation, LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
+import {
+  CACHE_LEASE_MS,
+  clusterInvalidation,
+} from '../../../src/cluster/router/cache-invalidation.js';
 import { ScriptRouter } from '../../../src/cluster/router/script-router.js';
 import type { Router } from '../../../src/cluster/router/types.js';
 import type { MonoMs } from '../../../src/common/time.js';
@@ -88,7 +91,7 @@ it('reads the store once for many calls, and renews its lease without making the
   expect(await Promise.all([b.fcall(), b.fcall()])).toEqual([1, 1]);
   expect([await b.fcall(), fetchCount()]).toEqual([1, 1]);
   store = 'slow';
-  clock.advance(LEASE_MS - 1);
+  clock.advance(CACHE_LEASE_MS - 1);
   expect([await b.fcall(), await b.fcall(), fetchCount()]).toEqual([1, 1, 2]);
 });
 
@@ -109,7 +112,7 @@ it('acknowledges a change only after the lease of an unreachable node has ended'
   store = 'down';
   const afterChange = a.load(2).then(b.fcall);
   // In small steps, so that an early acknowledgment would find the lease still valid.
-  for (let elapsedMs = 0; elapsedMs < 2 * LEASE_MS; elapsedMs += 50) {
+  for (let elapsedMs = 0; elapsedMs < 2 * CACHE_LEASE_MS; elapsedMs += 50) {
     await setImmediate();
     clock.advance(50);
   }

@@ -1,6 +1,6 @@
 /** Lost nodes that no group needs do not affect the others. */
 import { describe, expect, it, vi } from 'vitest';
-import { LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
+import { CACHE_LEASE_MS } from '../../../src/cluster/router/cache-invalidation.js';
 import { groupId, META_GROUP, nodeId } from '../../../src/shard/ids.js';
 import { encodeCommand } from '../../redis/support/encode-command.js';
 import { type Plain, plain } from '../../redis/support/resp-client.js';
@@ -223,7 +223,7 @@ describe('commands that involve all nodes', () => {
     scenario.isolate(4);
     for (const id of [1, 2, 3]) scenario.cluster.network.disconnect(nodeId(id), nodeId(4), 'reset');
     await scenario.advance(100);
-    expect((await redis(scenario, 2, ...load(1))).ms).toBeGreaterThan(LEASE_MS);
+    expect((await redis(scenario, 2, ...load(1))).ms).toBeGreaterThan(CACHE_LEASE_MS);
   });
 
   it('outlast the cached functions of a node that only other nodes reach', async () => {
