@@ -16,7 +16,7 @@ export class MemoryGate {
   /** Charged for the admitted transfers since the connection was last idle. */
   #heldBytes = 0;
   /** Frees the bytes of a client that stalls or blocks, so that it cannot hold up the others. */
-  #lease: Timer | null = null;
+  #stallTimer: Timer | null = null;
 
   /** @param queue - Names the user and the direction. Requests and replies must not wait for each other. */
   constructor(context: RespContext, queue: string, onAdmitted: () => void) {
@@ -63,8 +63,8 @@ export class MemoryGate {
     this.#isOpen = true;
     this.#heldBytes += this.#wantedBytes;
     this.#quota.charge(this.#wantedBytes);
-    this.#lease?.cancel();
-    this.#lease = clock.after(limits.timeoutMs, () => this.#shrinkTo(0));
+    this.#stallTimer?.cancel();
+    this.#stallTimer = clock.after(limits.timeoutMs, () => this.#shrinkTo(0));
     if (this.#quota.waiting.delete(this.#open)) this.#onAdmitted();
   };
 
@@ -72,7 +72,7 @@ export class MemoryGate {
     const freedBytes = this.#heldBytes - bytes;
     if (freedBytes <= 0) return;
     this.#heldBytes = bytes;
-    if (bytes === 0) this.#lease?.cancel();
+    if (bytes === 0) this.#stallTimer?.cancel();
     this.#quota.charge(-freedBytes);
   }
 }

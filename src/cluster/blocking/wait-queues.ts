@@ -24,7 +24,7 @@ import { executeAsync, type RoutedResponse, type Router } from '../router/types.
 export const RENEW_MS = 3000;
 /** Pause before repeating a request that a shard could not serve. */
 export const RETRY_MS = 100;
-const LEASE_MS = 4 * RENEW_MS;
+const REGISTRATION_TTL_MS = 4 * RENEW_MS;
 /** Keeps the attempts of one round short, so that they commit long before their deadline. */
 const MAX_WAKE_UPS_PER_ROUND = 512;
 /** The condition IDs of pops, with the type of key that each needs. */
@@ -76,7 +76,8 @@ interface Registration {
   queues: ReadonlySet<Queue>;
   /** The key of `queues` in `#packedLists`, if the conditions were packed. */
   listId: string | null;
-  lease: Timer | null;
+  /** Forgets the waiter unless it renews its registration. */
+  expiry: Timer | null;
   /** All queues skip a woken waiter. It keeps its positions, and registers again if it finds nothing. */
   isWoken: boolean;
 }
@@ -148,7 +149,7 @@ export class WaitQueues {
       demand,
       listId: null,
       queues: new Set(),
-      lease: null,
+      expiry: null,
       isWoken: false,
     };
     const listId = isPacked ? mapKey(toByteKey(conditions)) : null;
@@ -235,7 +236,7 @@ export class WaitQueues {
     return queue;
   }
 
-  /** Renews the waiter's lease, or forgets the waiter if it is left without queues. */
+  /** Renews the waiter's registration, or forgets the waiter if it is left without queues. */
   #setQueues(waiter: Registration, queues: ReadonlySet<Queue>, listId: string | null = null): void {
     for (const queue of queues) {
       if (waiter.queues.has(queue)) continue;
@@ -248,11 +249,13 @@ export class WaitQueues {
     waiter.queues = queues;
     waiter.listId = listId;
     this.#countListWaiter(waiter, 1);
-    waiter.lease?.cancel();
+    waiter.expiry?.cancel();
     if (queues.size === 0) this.#registrations.delete(waiter.waiterId);
     else {
       this.#registrations.set(waiter.waiterId, waiter);
-      waiter.lease = this.#deps.clock.after(LEASE_MS, () => this.#setQueues(waiter, new Set()));
+      waiter.expiry = this.#deps.clock.after(REGISTRATION_TTL_MS, () =>
+        this.#setQueues(waiter, new Set()),
+      );
     }
   }
 
