@@ -26,7 +26,7 @@ import { Client, type ClientControl, type ClientSocket, type Mode } from './clie
 import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
-import { WORK_PER_TURN } from './input-quota.js';
+import { WORK_PER_TASK } from './input-quota.js';
 import { MemoryGate } from './memory-gate.js';
 import { Pipeline } from './pipeline.js';
 import { type RespContext, resolveCommand } from './registry.js';
@@ -83,7 +83,7 @@ const isLargeRequest = (parsed: Command, { transaction }: Client): boolean =>
     parsed.name(0) === 'exec');
 
 /** Bounds the parsing that only serves to count dropped writes, to a few thousand commands. */
-const MAX_COUNTING_WORK = 64 * WORK_PER_TURN;
+const MAX_COUNTING_WORK = 64 * WORK_PER_TASK;
 
 /** The time in which a client must read one part of a streamed reply. */
 const MAX_STREAM_STALL_MS = 60_000;
@@ -130,7 +130,7 @@ export class Connection implements ClientControl {
   /** Set while a streamed reply waits for the client to read. */
   #onOutputSent: (() => void) | null = null;
   /** Whether parsing is put off, because it has used up its quota or the connection is new. */
-  #awaitsTurn = false;
+  #isParsingDeferred = false;
   #arrivedAt = 0;
   /** Whether the last socket read filled its buffer, which suggests that more input follows. */
   #wasReadFull = false;
@@ -196,7 +196,7 @@ export class Connection implements ClientControl {
   }
 
   get idle(): boolean {
-    const isBusy = !this.#pipeline.idle || this.#largeRequest !== null || this.#awaitsTurn;
+    const isBusy = !this.#pipeline.idle || this.#largeRequest !== null || this.#isParsingDeferred;
     return this.#isStopped || (!isBusy && this.#out.pendingBytes === 0);
   }
 
@@ -206,7 +206,7 @@ export class Connection implements ClientControl {
 
   /** Holds back a new connection's commands until the end of its client's previous connection is noticed. */
   awaitEarlierDisconnects(iterations = ITERATIONS_TO_NOTICE_DISCONNECT): void {
-    this.#awaitsTurn = iterations > 0;
+    this.#isParsingDeferred = iterations > 0;
     if (iterations === 0) this.resume();
     else this.#context.atIterationEnd(() => this.awaitEarlierDisconnects(iterations - 1));
   }
@@ -491,9 +491,9 @@ export class Connection implements ClientControl {
   /**
    * Starts buffered commands until the input runs out or a limit is reached.
    *
-   * @param hasTurn - Whether the scheduler is calling. Otherwise the input quota applies.
+   * @param isScheduledTask - Whether the scheduler is calling. Otherwise the input quota applies.
    */
-  #pump(hasTurn = false): void {
+  #pump(isScheduledTask = false): void {
     if (this.#pumping || this.#isStopped) return;
     const { inputQuota } = this.#context;
     const parser = this.#parser;
@@ -502,7 +502,7 @@ export class Connection implements ClientControl {
     parser.work = 0;
     let more = true;
     while (more && this.#mayStartCommand) {
-      more = parser.next(hasTurn ? WORK_PER_TURN : inputQuota.remaining);
+      more = parser.next(isScheduledTask ? WORK_PER_TASK : inputQuota.remaining);
       if (!more) break;
       this.#inputGate?.onBuffered();
       if (this.#readAheadTimer !== null) this.#stopReadingAhead();
@@ -512,10 +512,10 @@ export class Connection implements ClientControl {
       } else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
     }
     this.#pipeline.dispatch();
-    if (!hasTurn) inputQuota.spend(parser.work);
+    if (!isScheduledTask) inputQuota.spend(parser.work);
     if (!more && parser.hasInput) {
       more = true;
-      this.#awaitTurn();
+      this.#deferParsing();
     }
     this.#pumping = false;
     if (this.#backlog?.isFinished) this.#endBacklog();
@@ -539,7 +539,7 @@ export class Connection implements ClientControl {
   }
 
   get #mayStartCommand(): boolean {
-    if (this.#draining || this.#awaitsTurn || this.#largeRequest !== null) return false;
+    if (this.#draining || this.#isParsingDeferred || this.#largeRequest !== null) return false;
     const { inFlight, inFlightBytes } = this.#pipeline.replies;
     const { unsentBytes } = this;
     if (!this.#pipeline.canAccept || unsentBytes >= this.#limits.unsentBytes) return false;
@@ -547,11 +547,11 @@ export class Connection implements ClientControl {
     return heldBytes <= LOW_MEMORY_WINDOW_BYTES || !this.#context.pool.memory.isLow;
   }
 
-  #awaitTurn(): void {
+  #deferParsing(): void {
     const { scheduler, clock } = this.#context;
-    this.#awaitsTurn = true;
+    this.#isParsingDeferred = true;
     scheduler.enqueue(() => {
-      this.#awaitsTurn = false;
+      this.#isParsingDeferred = false;
       this.#pump(true);
       scheduler.charge(clock.monotonic());
     });

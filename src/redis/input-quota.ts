@@ -6,7 +6,8 @@
 
 /** About 3,000 `SET`s, so that ordinary pipelining never waits. */
 const WORK_PER_ITERATION = 16 * 1024;
-export const WORK_PER_TURN = 256;
+/** What a connection parses in one task of the scheduler, once the quota is used up. */
+export const WORK_PER_TASK = 256;
 
 export class InputQuota {
   remaining = WORK_PER_ITERATION;

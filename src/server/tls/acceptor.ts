@@ -23,8 +23,8 @@ const QUEUE_TIMEOUT_MS = 30_000;
 const MAX_WAITING_INPUT_BYTES = 16 * 1024;
 /** Concurrent handshakes and rejections. Each costs about a millisecond of event-loop time. */
 const CONCURRENCY = 32;
-/** After this long, a handshake gives up its `CONCURRENCY` slot and continues without blocking the queue. */
-const TURN_MS = 1000;
+/** After this long, a handshake gives up its `CONCURRENCY` permit and continues without blocking the queue. */
+const MAX_PERMIT_MS = 1000;
 /** The input that is read from a rejected client, and the part of it that is parsed as HTTP/2. */
 const REJECTED_INPUT = { readBytes: 1024 * 1024, parsedBytes: 4096 };
 
@@ -93,8 +93,8 @@ export class TlsAcceptor {
   readonly #options: AcceptorOptions;
   readonly #pending: PendingHandshakes;
   readonly #queue: FairQueue;
-  /** Ends the turn of a connection, by its remote `host:port`. */
-  readonly #endTurn = new Map<string, () => void>();
+  /** Releases the permit of a connection, by its remote `host:port`. */
+  readonly #releasePermit = new Map<string, () => void>();
   readonly #log: RateLimitedLog;
 
   constructor(options: AcceptorOptions) {
@@ -128,7 +128,7 @@ export class TlsAcceptor {
           input = Buffer.concat([input, chunk]);
           if (input.length === chunk.length) {
             timer.cancel();
-            void this.#takeTurn(raw, start);
+            void this.#startWithPermit(raw, start);
           }
           if (hasStarted || input.length <= MAX_WAITING_INPUT_BYTES) return;
           this.#warn(raw, 'too much input before the handshake');
@@ -145,21 +145,21 @@ export class TlsAcceptor {
     this.#log.flush();
   }
 
-  /** Calls `start` in the host's turn, which lasts until the client is verified or disconnects. */
-  async #takeTurn(raw: Socket, start: () => void): Promise<void> {
+  /** Calls `start` once the queue gives it a permit, which it keeps until the client is verified or disconnects. */
+  async #startWithPermit(raw: Socket, start: () => void): Promise<void> {
     const remote = peerAddress(raw);
     let timer = this.#closeAfterTimeout(raw, QUEUE_TIMEOUT_MS);
     const result = await this.#queue.run(stripPort(remote), async () => {
       if (raw.destroyed) return;
       timer.cancel();
-      await new Promise<void>((endTurn) => {
-        timer = this.#options.clock.after(TURN_MS, endTurn);
-        this.#endTurn.set(remote, endTurn);
-        raw.once('close', endTurn);
+      await new Promise<void>((releasePermit) => {
+        timer = this.#options.clock.after(MAX_PERMIT_MS, releasePermit);
+        this.#releasePermit.set(remote, releasePermit);
+        raw.once('close', releasePermit);
         start();
       });
       timer.cancel();
-      this.#endTurn.delete(remote);
+      this.#releasePermit.delete(remote);
     });
     if (result === null) raw.destroy();
   }
@@ -182,7 +182,7 @@ export class TlsAcceptor {
       const peerNames = requires === 'node' ? certificates.peerNames : null;
       const reason = requires === 'none' ? null : checkRemoteCertificate(socket, peerNames);
       if (reason === null) {
-        this.#endTurn.get(peerAddress(socket))?.();
+        this.#releasePermit.get(peerAddress(socket))?.();
         return onVerified(socket);
       }
       this.#pending.add(socket);
