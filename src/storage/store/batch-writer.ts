@@ -84,9 +84,9 @@ export class BatchWriter {
    * `makeDurable` resolves. Use it only for records that nothing refers to yet.
    */
   write(fill: Fill, { sync } = { sync: true }): Promise<void> {
-    const job = this.#tail.then(() => this.#run(fill, sync));
-    this.#tail = job.catch(() => undefined);
-    return job;
+    const written = this.#tail.then(() => this.#run(fill, sync));
+    this.#tail = written.catch(() => undefined);
+    return written;
   }
 
   /** Delays later batches until the returned function is called. Passing it an error fails them. */

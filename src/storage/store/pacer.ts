@@ -2,7 +2,7 @@
 import { type Clock, sleep } from '../../common/clock.js';
 import type { OrderedStore, StoreSnapshot } from '../engine/ordered-store.js';
 
-/** A job runs at least a quarter of the time, so that it finishes under any load. */
+/** A background task runs at least a quarter of the time, so that it finishes under any load. */
 const MAX_PAUSE_FACTOR = 3;
 /** Shutdown waits for a pause to end. */
 const MAX_PAUSE_MS = 1000;
@@ -18,7 +18,7 @@ export class Pacer {
   }
 
   /**
-   * Runs one step of a job, and then pauses for the step's duration once per point read that is
+   * Runs one step of a task, and then pauses for the step's duration once per point read that is
    * waiting for the disk. Do not call it inside `BatchWriter.write`, where it would delay flushes.
    */
   async run<T>(step: () => Promise<T>): Promise<T> {

@@ -26,7 +26,7 @@ const KEY_OVERHEAD_BYTES = DATA_KEY_HEADER_BYTES + KEY_META_BYTES + CRC_BYTES;
 const EMPTY_RANGE = { gte: ALL_PREFIXES.lt, lt: ALL_PREFIXES.lt };
 
 /** Key ranges to compact, one at a time. */
-interface Job {
+interface QueuedCompaction {
   readonly ranges: readonly StoreRange[];
   /** True once the deletes have reached the store. */
   flushed: boolean;
@@ -38,7 +38,7 @@ export class Reclaimer {
   readonly #pageGc: PageGc;
   /** Each shard's largest size since its last compaction, and its range epoch at the time. */
   readonly #peaks = new WeakMap<ShardStore, { rangeEpoch: number; bytes: number }>();
-  readonly #queue: Job[] = [];
+  readonly #queue: QueuedCompaction[] = [];
   #running = false;
   /** LevelDB keeps replaced SSTables that a reader had open during the compaction. */
   #mayHaveObsoleteFiles = false;
@@ -121,18 +121,18 @@ export class Reclaimer {
    * immediately before compacting.
    */
   #nextTask(): (() => Promise<void>) | null {
-    const [job] = this.#queue;
-    if (job !== undefined && !job.flushed) {
+    const [compaction] = this.#queue;
+    if (compaction !== undefined && !compaction.flushed) {
       return async () => {
         await this.#context.flusher.flush();
-        job.flushed = true;
+        compaction.flushed = true;
       };
     }
     if (!this.#readers.isIdle) return null;
-    if (job !== undefined) {
+    if (compaction !== undefined) {
       this.#queue.shift();
       this.#mayHaveObsoleteFiles = true;
-      return () => this.#runCompaction(job);
+      return () => this.#runCompaction(compaction);
     }
     if (this.#bloatCheckEnd > 0 && this.#isIdle()) return () => this.#compactBloated();
     if (!this.#mayHaveObsoleteFiles) return null;
@@ -172,7 +172,7 @@ export class Reclaimer {
     if (!this.#context.tasks.stopped) await this.#context.store.compact(EMPTY_RANGE);
   }
 
-  async #runCompaction({ ranges }: Job): Promise<void> {
+  async #runCompaction({ ranges }: QueuedCompaction): Promise<void> {
     for (const range of ranges) {
       if (this.#context.tasks.stopped) return;
       await this.#compactSlice(range);

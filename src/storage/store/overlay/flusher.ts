@@ -203,9 +203,9 @@ export class Flusher {
       const { shard } = sealed;
       // Write the shard even if it has been detached since sealing: a split or merge may have given
       // its records to another shard. Obsolete data is deleted by a later batch.
-      const job = { shard, flushNumber, batch, prefixes: sealed.prefixes };
-      await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, job, writeKey);
-      await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, job, writeAux);
+      const context = { shard, flushNumber, batch, prefixes: sealed.prefixes };
+      await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, context, writeKey);
+      await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, context, writeAux);
       const group = shard.descriptor.shard;
       putNodeRecord(batch, NODE_RECORDS.replica, group, sealed.descriptor);
       if (sealed.counts !== null) putNodeRecord(batch, NODE_RECORDS.counts, group, sealed.counts);
@@ -216,9 +216,9 @@ export class Flusher {
   async #release(sealedShards: readonly SealedShard[], flushNumber: number): Promise<void> {
     const { clock } = this.#context;
     for (const { shard, prefixes, keys, aux } of sealedShards) {
-      const job = { shard, flushNumber, prefixes };
-      await forEachYielding(clock, SLICE_MS.storeWrites, keys, job, releaseKey);
-      await forEachYielding(clock, SLICE_MS.storeWrites, aux, job, releaseAux);
+      const context = { shard, flushNumber, prefixes };
+      await forEachYielding(clock, SLICE_MS.storeWrites, keys, context, releaseKey);
+      await forEachYielding(clock, SLICE_MS.storeWrites, aux, context, releaseAux);
       shard.keys.flushing = [];
     }
   }
@@ -234,34 +234,34 @@ export class Flusher {
   }
 }
 
-interface ReleaseJob {
+interface ReleaseContext {
   readonly shard: ShardStore;
   readonly flushNumber: number;
   /** Storage prefix of each bucket when the flush started. */
   readonly prefixes: Uint32Array;
 }
 
-interface WriteJob extends ReleaseJob {
+interface WriteContext extends ReleaseContext {
   readonly batch: BatchBuilder;
 }
 
 /** The bucket's current owner, which a split or merge may have changed during the flush. */
-function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore {
+function findOwner({ shard, prefixes }: ReleaseContext, bucket: number): ShardStore {
   const storagePrefix = prefixes[bucket] as StoragePrefix;
   if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
   return shard.context.findOwner(storagePrefix, bucket) ?? shard;
 }
 
-const writeAux = ({ shard, flushNumber, batch, prefixes }: WriteJob, item: AuxRecord): void => {
+const writeAux = ({ shard, flushNumber, batch, prefixes }: WriteContext, item: AuxRecord): void => {
   shard.aux.writeTo(item, flushNumber, prefixes[item.bucket] as StoragePrefix, batch);
 };
-const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
-  findOwner(job, item.bucket).keys.release(item, job.flushNumber);
-const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
-  findOwner(job, item.bucket).aux.release(item, job.flushNumber);
+const releaseKey = (context: ReleaseContext, item: CachedKey): void =>
+  findOwner(context, item.bucket).keys.release(item, context.flushNumber);
+const releaseAux = (context: ReleaseContext, item: AuxRecord): void =>
+  findOwner(context, item.bucket).aux.release(item, context.flushNumber);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
-function writeKey({ prefixes, flushNumber, batch }: WriteJob, item: CachedKey): void {
+function writeKey({ prefixes, flushNumber, batch }: WriteContext, item: CachedKey): void {
   const { meta, record } = item.atFlushStart ?? item;
   item.atFlushStart = null;
   item.batchedFlushNumber = flushNumber;
