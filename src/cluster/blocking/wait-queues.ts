@@ -105,7 +105,7 @@ interface Queue {
 }
 
 /** The queues of a key that may have changed, or a list of queues that need a check for another reason. */
-type QueueGroup = Map<string, Queue> | readonly Queue[];
+type CheckScope = Map<string, Queue> | readonly Queue[];
 
 function setWoken(waiter: Registration, isWoken: boolean): void {
   if (waiter.isWoken === isWoken) return;
@@ -125,8 +125,8 @@ export class WaitQueues {
     string,
     { readonly queues: ReadonlySet<Queue>; waiterCount: number }
   >();
-  /** The groups with a pass of checks pending or running, and whether they need another. */
-  readonly #checking = new Map<QueueGroup, boolean>();
+  /** The scopes with a pass of checks pending or running, and whether they need another. */
+  readonly #checking = new Map<CheckScope, boolean>();
   /** The queues whose key is known to be missing or of the right type. */
   #wellTyped = new WeakSet<Queue>();
 
@@ -171,7 +171,7 @@ export class WaitQueues {
   onApplied(batches: readonly Pick<WriteBatch, 'writes' | 'clears'>[]): void {
     if (this.#queues.size === 0) return;
     if (batches.some(({ clears }) => clears.length > 0)) this.checkAll();
-    const changed: QueueGroup[] = [];
+    const changed: CheckScope[] = [];
     for (const { writes } of batches) {
       for (const { database, key, type } of writes) {
         const queues = this.#queues.get(mapKey(`${database}:${key}`));
@@ -270,28 +270,28 @@ export class WaitQueues {
     if (queues?.size === 0) this.#queues.delete(queue.keyId);
   }
 
-  #scheduleChecks(groups: Iterable<QueueGroup>): void {
+  #scheduleChecks(scopes: Iterable<CheckScope>): void {
     const { clock, scheduler } = this.#deps;
-    const added: QueueGroup[] = [];
-    for (const group of groups) {
-      if (!this.#checking.has(group)) added.push(group);
-      this.#checking.set(group, true);
+    const added: CheckScope[] = [];
+    for (const scope of scopes) {
+      if (!this.#checking.has(scope)) added.push(scope);
+      this.#checking.set(scope, true);
     }
     if (added.length === 0) return;
     const steps = forEachInSteps(this.#queuesToCheck(added), (queue) => this.#serve(queue));
     clock.defer(() => void scheduler.runSteps(steps));
   }
 
-  *#queuesToCheck(groups: readonly QueueGroup[]): Generator<Queue> {
-    for (const group of groups) {
-      this.#checking.set(group, false);
-      for (const queue of group.values()) {
-        if (group instanceof Map) queue.unclaimed = 0;
+  *#queuesToCheck(scopes: readonly CheckScope[]): Generator<Queue> {
+    for (const scope of scopes) {
+      this.#checking.set(scope, false);
+      for (const queue of scope.values()) {
+        if (scope instanceof Map) queue.unclaimed = 0;
         yield queue;
       }
-      const hasChanged = this.#checking.get(group);
-      this.#checking.delete(group);
-      if (hasChanged) this.#scheduleChecks([group]);
+      const hasChanged = this.#checking.get(scope);
+      this.#checking.delete(scope);
+      if (hasChanged) this.#scheduleChecks([scope]);
     }
   }
 

@@ -37,7 +37,7 @@ interface ChangedSelectors {
   readonly selectors: readonly SelectorId[] | null;
 }
 
-interface WatcherGroup {
+interface SelectorWatchers {
   readonly watchers: Set<Watcher>;
   /** On the monotonic clock. */
   readonly renewAt: number;
@@ -50,7 +50,7 @@ export class WatchService implements WatchSource {
   readonly #notifier: ChangeNotifier<ChangedSelectors>;
   readonly #renewalIntervalMs: number;
   /** In order of `renewAt`. */
-  readonly #groups = new Map<SelectorId, WatcherGroup>();
+  readonly #bySelector = new Map<SelectorId, SelectorWatchers>();
   #timer: Timer | null = null;
   #ticks = 0;
   #isClosed = false;
@@ -100,7 +100,7 @@ export class WatchService implements WatchSource {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#notifier.close();
-    for (const { watchers } of this.#groups.values())
+    for (const { watchers } of this.#bySelector.values())
       for (const watcher of watchers) this.#remove(watcher);
   }
 
@@ -117,12 +117,12 @@ export class WatchService implements WatchSource {
         'OVERLOADED',
         `user '${watcher.user}' has ${own} watchers, which is its share of this node's ${MAX_WATCHERS}`,
       );
-    const group = this.#groups.get(watcher.selector) ?? {
+    const entry = this.#bySelector.get(watcher.selector) ?? {
       watchers: new Set(),
       renewAt: clock.monotonic() + this.#renewalIntervalMs,
     };
-    this.#groups.set(watcher.selector, group);
-    group.watchers.add(watcher);
+    this.#bySelector.set(watcher.selector, entry);
+    entry.watchers.add(watcher);
     metrics.watchers++;
     watchersByUser.set(watcher.user, own + 1);
     if (this.#timer === null) this.#tick();
@@ -130,9 +130,9 @@ export class WatchService implements WatchSource {
   }
 
   #remove(watcher: Watcher): void {
-    const watchers = this.#groups.get(watcher.selector)?.watchers;
+    const watchers = this.#bySelector.get(watcher.selector)?.watchers;
     if (!watchers?.delete(watcher)) return;
-    if (watchers.size === 0) this.#groups.delete(watcher.selector);
+    if (watchers.size === 0) this.#bySelector.delete(watcher.selector);
     const { metrics, watchersByUser } = this.#deps;
     metrics.watchers--;
     const own = watchersByUser.get(watcher.user)! - 1;
@@ -144,8 +144,8 @@ export class WatchService implements WatchSource {
   /** Wakes the watchers of some selectors (null: all), and returns whether there were any. */
   #notify(selectors: readonly SelectorId[] | null, range?: BucketRange): boolean {
     let hasWoken = false;
-    for (const selector of selectors ?? this.#groups.keys()) {
-      for (const watcher of this.#groups.get(selector)?.watchers ?? []) {
+    for (const selector of selectors ?? this.#bySelector.keys()) {
+      for (const watcher of this.#bySelector.get(selector)?.watchers ?? []) {
         watcher.notify(range);
         hasWoken = true;
       }
@@ -155,7 +155,7 @@ export class WatchService implements WatchSource {
 
   #tick(): void {
     const { clock, routing } = this.#deps;
-    const isActive = this.#groups.size > 0;
+    const isActive = this.#bySelector.size > 0;
     this.#notifier.setActive(isActive);
     this.#timer = isActive ? clock.after(TICK_MS, () => this.#tick()) : null;
     this.#ticks = isActive ? this.#ticks + 1 : 0;
@@ -166,18 +166,18 @@ export class WatchService implements WatchSource {
         this.#notify(null, { first, last: (all[i + 1] ?? BUCKETS) - 1 });
     });
     if (this.#ticks % PROGRESS_TICKS !== 0) return;
-    for (const { watchers } of this.#groups.values())
+    for (const { watchers } of this.#bySelector.values())
       for (const watcher of watchers) watcher.requestProgress();
   }
 
   #renew(): void {
     const now = this.#deps.clock.monotonic();
     const selectors: SelectorId[] = [];
-    for (const [selector, { watchers, renewAt }] of this.#groups) {
+    for (const [selector, { watchers, renewAt }] of this.#bySelector) {
       if (renewAt > now || selectors.length === MAX_RENEWALS_PER_TICK) break;
       selectors.push(selector);
-      this.#groups.delete(selector);
-      this.#groups.set(selector, { watchers, renewAt: now + this.#renewalIntervalMs });
+      this.#bySelector.delete(selector);
+      this.#bySelector.set(selector, { watchers, renewAt: now + this.#renewalIntervalMs });
     }
     if (selectors.length === 0) return;
     // A lapsed registration sends no notifications, so the watchers have to check for themselves.
