@@ -33,8 +33,9 @@ import { unsupportedCommandText } from './commands/unsupported.js';
 import { CommandError, wrongArity } from './handler/errors.js';
 import type { FunctionLibrary, ScriptIdentity } from './handler/txn.js';
 
-export type Request = GroupMember | GroupRequest;
-export type GroupMember = CommandRequest | BatchRequest | OnceRequest;
+export type Request = SingleRequest | GroupRequest;
+/** A request that is not a `GroupRequest`, and can be a member of one. */
+export type SingleRequest = CommandRequest | BatchRequest | OnceRequest;
 
 /** What routing and admission need to know about a request without running it. */
 interface Summary {
@@ -84,12 +85,12 @@ export interface BatchRequest extends Summary {
 export interface GroupRequest extends Summary {
   readonly kind: 'group';
   /** No keyspace-wide commands. The router takes out PUBLISH before a shard sees the group. */
-  readonly members: readonly GroupMember[];
+  readonly members: readonly SingleRequest[];
 }
 
 /** Limits on a group of pipelined commands. */
-export const MAX_GROUP_MEMBERS = 256;
-export const MAX_GROUP_BYTES = 256 * 1024;
+export const MAX_GROUPED_REQUESTS = 256;
+export const MAX_GROUPED_BYTES = 256 * 1024;
 
 export type BatchMember = CommandRequest | OnceRequest;
 
@@ -206,7 +207,7 @@ export function batchRequest(
 }
 
 /** A group is a read if all of its members are. */
-export function groupRequest(members: readonly GroupMember[]): GroupRequest {
+export function groupRequest(members: readonly SingleRequest[]): GroupRequest {
   let bytes = 0;
   let argumentCount = 0;
   for (const member of members) {
@@ -262,10 +263,10 @@ function toMember(command: Command): BatchMember {
  *
  * @throws {RkvError} If a command is unknown or malformed.
  */
-export const toRequest = (command: Command): GroupMember =>
+export const toRequest = (command: Command): SingleRequest =>
   command.name === EXEC ? runToEnd(toRequestInSteps(command)) : toMember(command);
 
-export function* toRequestInSteps(command: Command): Steps<GroupMember> {
+export function* toRequestInSteps(command: Command): Steps<SingleRequest> {
   if (command.name !== EXEC) return toMember(command);
   specOf(command);
   try {
@@ -282,7 +283,7 @@ export const isPublishRequest = (
   request.kind === 'command' && request.spec.group === 'pubsub';
 
 /** Groups do not nest, and any other request is like a group of one. */
-export const membersOf = (request: Request): readonly GroupMember[] =>
+export const membersOf = (request: Request): readonly SingleRequest[] =>
   request.kind === 'group' ? request.members : [request];
 
 /** Lazily lists the commands that a request runs. */

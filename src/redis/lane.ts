@@ -10,8 +10,8 @@ import type { Trace } from '../common/trace.js';
 import type { Args } from '../kv/commands/spec.js';
 import {
   isPublishRequest,
-  MAX_GROUP_BYTES,
-  MAX_GROUP_MEMBERS,
+  MAX_GROUPED_BYTES,
+  MAX_GROUPED_REQUESTS,
   type Request,
 } from '../kv/request.js';
 import type { Slot } from '../shard/ids.js';
@@ -124,7 +124,7 @@ export class Lane {
    * other commands is then wasted. So the limit drops to the number that ran, and doubles after a
    * whole group.
    */
-  #maxMembers = MAX_GROUP_MEMBERS;
+  #maxMembers = MAX_GROUPED_REQUESTS;
   /** Set once replies were discarded for lack of memory. The lane then sends only if its reply is due next. */
   isThrottled = false;
 
@@ -161,7 +161,7 @@ export class Lane {
     const onlyPublishes = isPublishRequest(first.request as Request);
     for (let next = this.head; next !== null; next = next.nextInLane) {
       bytes += (next.request as Request).bytes;
-      const isFull = bytes > MAX_GROUP_BYTES || group.length === this.#maxMembers;
+      const isFull = bytes > MAX_GROUPED_BYTES || group.length === this.#maxMembers;
       if (next !== first && (isFull || !next.mayJoinGroup || isBlocked(next))) break;
       if (onlyPublishes && !isPublishRequest(next.request as Request)) break;
       group.push(next);
@@ -172,6 +172,6 @@ export class Lane {
   /** Records that the first `completed` of `sent` commands ran. */
   onResponse(sent: number, completed: number): void {
     this.#maxMembers =
-      completed < sent ? completed : Math.min(2 * this.#maxMembers, MAX_GROUP_MEMBERS);
+      completed < sent ? completed : Math.min(2 * this.#maxMembers, MAX_GROUPED_REQUESTS);
   }
 }

@@ -28,10 +28,10 @@ import type { Args } from '../kv/commands/spec.js';
 import {
   type CommandRequest,
   commandRequest,
-  type GroupMember,
   groupRequest,
   isPublishRequest,
   type Request,
+  type SingleRequest,
 } from '../kv/request.js';
 import { SHED } from '../server/admission.js';
 import { USER_CHANGED } from '../server/auth/caller.js';
@@ -428,7 +428,7 @@ export class Pipeline implements Requester {
     const work =
       group.length === 1
         ? (first.request as Request)
-        : groupRequest(group.map(({ request }) => request as GroupMember));
+        : groupRequest(group.map(({ request }) => request as SingleRequest));
     const read = selectReadMode(this.#client, this.#context.limits);
     this.#route(work, read, group, (response) => this.#onLaneResponse(lane, group, response));
   }

@@ -43,8 +43,8 @@ import {
   commandsOf,
   groupRequest,
   isImportBatch,
-  MAX_GROUP_BYTES,
-  MAX_GROUP_MEMBERS,
+  MAX_GROUPED_BYTES,
+  MAX_GROUPED_REQUESTS,
   membersOf,
   type Request,
 } from '../kv/request.js';
@@ -182,7 +182,7 @@ const heapBytes = ({ routed: { work } }: Write): number =>
  */
 function isGroupable({ work, requestId, onKeyReport }: Routed): boolean {
   if (requestId !== null || onKeyReport !== undefined) return false;
-  if (work.bytes > MAX_GROUP_BYTES || isImportBatch(work)) return false;
+  if (work.bytes > MAX_GROUPED_BYTES || isImportBatch(work)) return false;
   return [...commandsOf(work)].every(({ spec }) => spec.plan === undefined);
 }
 
@@ -213,8 +213,8 @@ class WriteGroup {
   accepts({ work, authority }: Routed): boolean {
     return (
       authority === this.waiters[0]?.write.routed.authority &&
-      this.#memberCount + membersOf(work).length <= MAX_GROUP_MEMBERS &&
-      this.#bytes + work.bytes <= MAX_GROUP_BYTES
+      this.#memberCount + membersOf(work).length <= MAX_GROUPED_REQUESTS &&
+      this.#bytes + work.bytes <= MAX_GROUPED_BYTES
     );
   }
 

@@ -15,9 +15,9 @@ import { mapKey } from '../common/map-key.js';
 import {
   type CommandRequest,
   commandsOf,
-  type GroupMember,
   membersOf,
   type Request,
+  type SingleRequest,
 } from '../kv/request.js';
 import { keySlot } from '../shard/slot.js';
 
@@ -78,7 +78,7 @@ export class WriteSet {
     return this;
   }
 
-  #addMember(member: GroupMember): void {
+  #addMember(member: SingleRequest): void {
     const maxKeyCount = this.#keyCount + MAX_KEYS;
     for (const command of commandsOf(member)) {
       if (!command.isWrite) continue;

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../src/api/users.js';
 import { REDIS } from '../../src/kv/access/categories.js';
-import { MAX_GROUP_MEMBERS } from '../../src/kv/request.js';
+import { MAX_GROUPED_REQUESTS } from '../../src/kv/request.js';
 import { RESP_SPECS } from '../../src/redis/commands/table.js';
 import { CommandRegistry } from '../../src/redis/registry.js';
 import { startRespServer } from '../../src/redis/server.js';
@@ -357,7 +357,7 @@ describe('revocation', () => {
   it('rejects pipelined commands that were still queued', async () => {
     const { router, client } = await openSlow();
     // The reads fill a group, so the writes wait.
-    const reads = Array<string[]>(MAX_GROUP_MEMBERS).fill(['GET', 'app:1']);
+    const reads = Array<string[]>(MAX_GROUPED_REQUESTS).fill(['GET', 'app:1']);
     const replies = client.pipeline([...reads, ['SET', 'app:1', 'v'], ['SET', 'app:2', 'v']]);
     await expect.poll(() => router.held.length).toBe(1);
     await run(admin, 'ACL SETUSER app resetkeys %R~app:*');

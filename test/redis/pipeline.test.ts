@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/api/errors.js';
 import type { RoutedResponse } from '../../src/cluster/router/types.js';
 import { REPLY_TOO_LARGE } from '../../src/kv/handler/errors.js';
-import { commandsOf, MAX_GROUP_BYTES, MAX_GROUP_MEMBERS } from '../../src/kv/request.js';
+import { commandsOf, MAX_GROUPED_BYTES, MAX_GROUPED_REQUESTS } from '../../src/kv/request.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 
@@ -153,11 +153,11 @@ describe('a pipeline', () => {
 
   it('limits the members and bytes of a group', async () => {
     const { fake, client } = await open('manual');
-    const large = `SET a ${'x'.repeat(MAX_GROUP_BYTES)}`;
+    const large = `SET a ${'x'.repeat(MAX_GROUPED_BYTES)}`;
     const replies = client.pipeline(
-      split(...repeat(MAX_GROUP_MEMBERS + 2, 'DEL a'), large, 'DEL a'),
+      split(...repeat(MAX_GROUPED_REQUESTS + 2, 'DEL a'), large, 'DEL a'),
     );
-    for (const names of [repeat(MAX_GROUP_MEMBERS, 'del').join(' '), 'del del', 'set', 'del'])
+    for (const names of [repeat(MAX_GROUPED_REQUESTS, 'del').join(' '), 'del del', 'set', 'del'])
       await serve(fake, names);
     expect((await replies).slice(-2)).toEqual(['+OK', 1]);
   });

@@ -26,9 +26,9 @@ import {
   batchRequest,
   type CommandRequest,
   commandRequest,
-  type GroupMember,
   groupRequest,
   onceRequest,
+  type SingleRequest,
 } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
@@ -100,7 +100,7 @@ function writeWork(out: ByteWriter, work: ShardWork, sent: SentLibraries): void 
 }
 
 /** Encodes a request for `readWork`. */
-export function* encodeRequestInSteps(request: GroupMember): Steps<Buffer> {
+export function* encodeRequestInSteps(request: SingleRequest): Steps<Buffer> {
   const out = new ByteWriter();
   const sent: SentLibraries = new Map();
   if (request.kind !== 'batch') writeRequest(out, request, [], sent);
@@ -122,7 +122,7 @@ export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): 
   }
   const scripts: Uint8Array[] = [];
   if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts, sent);
-  const members: GroupMember[] = [];
+  const members: SingleRequest[] = [];
   for (let left = reader.count(); left > 0; left--)
     members.push(yield* readRequest(reader, reader.byte(), scripts, sent));
   return groupRequest(members);
@@ -131,7 +131,7 @@ export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): 
 /** @param scripts - The sources written so far. A group often runs the same script many times. */
 function writeRequest(
   out: ByteWriter,
-  request: GroupMember,
+  request: SingleRequest,
   scripts: Uint8Array[],
   sent: SentLibraries,
 ): void {
@@ -153,7 +153,7 @@ function writeRequest(
 const HAS_IDENTITY = 1;
 const REPORTS_KEYS = 2;
 
-function writeOptions(out: ByteWriter, { scriptIdentity, reportsKeys }: GroupMember): void {
+function writeOptions(out: ByteWriter, { scriptIdentity, reportsKeys }: SingleRequest): void {
   out.byte((scriptIdentity ? HAS_IDENTITY : 0) | (reportsKeys ? REPORTS_KEYS : 0));
   if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
 }
@@ -163,7 +163,7 @@ function* readRequest(
   tag: number,
   scripts: Uint8Array[],
   sent: SentLibraries,
-): Steps<GroupMember> {
+): Steps<SingleRequest> {
   let request = yield* tag === WORK_TAGS.batch
     ? readBatch(reader, sent)
     : readMember(reader, tag, sent);

@@ -6,7 +6,7 @@ import { aclCommands } from '../../kv/access/command-accesses.js';
 import { Permissions } from '../../kv/access/permissions.js';
 import { isWrite } from '../../kv/commands/spec.js';
 import { COMMAND_TABLE } from '../../kv/commands/table.js';
-import type { GroupMember } from '../../kv/request.js';
+import type { SingleRequest } from '../../kv/request.js';
 
 /** The writes that a script can call. Each operation of RKV.TXN is checked as one of the others. */
 const WRITES = COMMAND_TABLE.filter(
@@ -25,7 +25,7 @@ function mayWriteInScripts(encoded: Uint8Array): boolean {
   return verdict;
 }
 
-function writesOnlyInScripts(request: GroupMember): boolean {
+function writesOnlyInScripts(request: SingleRequest): boolean {
   if (request.kind === 'once') return false;
   if (request.kind === 'batch')
     return request.watched.length === 0 && request.members.every(writesOnlyInScripts);
@@ -37,7 +37,7 @@ function writesOnlyInScripts(request: GroupMember): boolean {
  * Marks the request as a read if its `scriptIdentity` keeps it from writing. It then needs neither
  * exclusive locks nor a log entry.
  */
-export function asReadIfPossible(request: GroupMember): GroupMember {
+export function asReadIfPossible(request: SingleRequest): SingleRequest {
   const permissions = request.scriptIdentity?.permissions;
   return permissions && !mayWriteInScripts(permissions) && writesOnlyInScripts(request)
     ? { ...request, isWrite: false, growsData: false }

@@ -39,12 +39,12 @@ import { CommandError } from '../../kv/handler/errors.js';
 import {
   type CommandRequest,
   commandsOf,
-  type GroupMember,
   groupRequest,
   isPublishRequest,
   membersOf,
   namedKeys,
   type Request,
+  type SingleRequest,
 } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
 import { contains } from '../../shard/descriptor.js';
@@ -278,7 +278,7 @@ function checkNewCommands(request: Request, routing: Routing): RkvError | null {
 }
 
 /** Asks for a key report, except from a read command whose arguments name all of its keys. */
-const withKeyReport = (request: GroupMember): GroupMember =>
+const withKeyReport = (request: SingleRequest): SingleRequest =>
   request.kind !== 'command' || request.isWrite || request.spec.hasUndeclaredKeys
     ? { ...request, reportsKeys: true }
     : request;

@@ -18,9 +18,9 @@ import {
   type CommandRequest,
   commandRequest,
   commandsOf,
-  type GroupMember,
   groupRequest,
   type Request,
+  type SingleRequest,
 } from '../../kv/request.js';
 import { functionId } from '../../kv/scripting/function-store.js';
 import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
@@ -105,7 +105,7 @@ export class ScriptRouter implements Router {
     this.#scripts.refresh(scripts, commands, routed.deadline, done, () => {
       const scriptIdentity =
         user === '' && permissions === null ? undefined : { user, permissions };
-      const rewrite = (request: GroupMember): GroupMember => {
+      const rewrite = (request: SingleRequest): SingleRequest => {
         const expanded =
           request.kind === 'batch'
             ? batchRequest(this.#expand(scripts, functions, request.members), request)

@@ -27,12 +27,12 @@ import { yieldToEventLoop } from '../../common/clock.js';
 import { NameMap } from '../../common/map-key.js';
 import type { KeyLock } from '../../kv/participant/declared-locks.js';
 import {
-  type GroupMember,
   groupRequest,
   isImportBatch,
   membersOf,
   namedKeys,
   type Request,
+  type SingleRequest,
 } from '../../kv/request.js';
 import type { Routing } from '../router/routing-table.js';
 import type { Requester } from '../router/types.js';
@@ -374,7 +374,7 @@ export class TransactionQueue {
 
   /** Runs the members as one transaction, and gives each its outcome. */
   async #commit({ members }: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
-    const requests: GroupMember[] = [];
+    const requests: SingleRequest[] = [];
     const memberIds: MemberId[] = [];
     const offsets = members.map(({ txn }) => {
       const offset = requests.length;

@@ -26,7 +26,7 @@ import { runImport } from '../commands/import.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { ATOMIC, runAtomic, runOnce } from '../commands/transaction.js';
-import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
+import type { BatchMember, BatchRequest, SingleRequest } from '../request.js';
 import {
   ARGUMENT_STEPS,
   type Budget,
@@ -143,7 +143,7 @@ export class BufferedTxn implements Txn, KeyOwner {
    * @returns A result whose reply is an error if the command failed or exceeded a limit.
    * @throws Whatever the source throws, and `OVER_BUDGET`.
    */
-  run(request: GroupMember): SingleResult {
+  run(request: SingleRequest): SingleResult {
     this.scriptIdentity = request.scriptIdentity;
     if (request.reportsKeys) this.#reporter = new KeyReporter();
     try {

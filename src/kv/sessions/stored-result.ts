@@ -17,7 +17,7 @@ import {
 } from '../../api/reply.js';
 import { keyBucket } from '../../shard/slot.js';
 import { replyChecksum } from '../entry/reply.js';
-import { type GroupMember, type GroupRequest, namedKeys, type Request } from '../request.js';
+import { type GroupRequest, namedKeys, type Request, type SingleRequest } from '../request.js';
 
 /** Storing a reply of this size costs no more than computing its checksum. */
 const MAX_STORED_BYTES = 128;
@@ -38,7 +38,7 @@ export function toStoredResult(request: Request, result: Result): Result {
   const memberResults = [...result.memberResults];
   const writtenLater = new Set<number>();
   for (let i = memberResults.length - 1; i >= 0; i--) {
-    const member = members[i] as GroupMember;
+    const member = members[i] as SingleRequest;
     const buckets = bucketsOf(member);
     if (mayWrite(member)) for (const bucket of buckets) writtenLater.add(bucket);
     else {
@@ -50,7 +50,7 @@ export function toStoredResult(request: Request, result: Result): Result {
   return { memberResults };
 }
 
-const bucketsOf = (member: GroupMember): number[] =>
+const bucketsOf = (member: SingleRequest): number[] =>
   member.kind === 'command' && member.keyIndexes.length <= 1
     ? [member.primaryBucket]
     : Array.from(namedKeys(member), ({ key }) => keyBucket(key));

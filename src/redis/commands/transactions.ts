@@ -25,7 +25,7 @@ import {
   type BatchRequest,
   batchRequest,
   type CommandRequest,
-  MAX_GROUP_BYTES,
+  MAX_GROUPED_BYTES,
   type Request,
 } from '../../kv/request.js';
 import { checkWatched } from '../../server/validator.js';
@@ -144,7 +144,7 @@ export function takeSimpleTransaction(client: Client): BatchRequest | null {
   const { transaction, watched } = client;
   if (transaction === null || transaction.aborted || watched !== null) return null;
   if (client.failedWatch !== null) return null;
-  if (transaction.argumentCount > ITEMS_PER_STEP || transaction.bytes > MAX_GROUP_BYTES)
+  if (transaction.argumentCount > ITEMS_PER_STEP || transaction.bytes > MAX_GROUPED_BYTES)
     return null;
   const commands = transaction.queued.map(({ command }) => command);
   if (commands.length === 0 || !commands.every(isCommand)) return null;

@@ -12,10 +12,10 @@ import { type Denial, Permissions } from '../../kv/access/permissions.js';
 import {
   type BatchMember,
   batchRequest,
-  type GroupMember,
   groupRequest,
   onceRequest,
   type Request,
+  type SingleRequest,
 } from '../../kv/request.js';
 
 export const USER_CHANGED = new RkvError(
@@ -57,7 +57,7 @@ function scopeIdempotencyKeys(user: string, request: Request): Request {
   return groupRequest(request.members.map((member) => scopeMember(user, member)));
 }
 
-function scopeMember(user: string, request: GroupMember): GroupMember {
+function scopeMember(user: string, request: SingleRequest): SingleRequest {
   const scope = (member: BatchMember): BatchMember =>
     member.kind === 'once'
       ? onceRequest(

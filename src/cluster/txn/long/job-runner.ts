@@ -42,7 +42,7 @@ import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
 import { declaredLocks } from '../../../kv/participant/declared-locks.js';
 import { chunkBytes, FULL_CHUNK_WEIGHT } from '../../../kv/participant/intent.js';
-import type { GroupMember } from '../../../kv/request.js';
+import type { SingleRequest } from '../../../kv/request.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { readWork } from '../../peers/forward-codec.js';
@@ -90,11 +90,11 @@ const TOO_MANY_RENAMES = errorReply(
 /** Returns a function that runs a job until it has completed, or the main thread has ended it. */
 export function jobRunner(thread: Thread): (job: Job) => void {
   /** The last job's request, and the source that knows which keys it has opened. */
-  let last: { readonly request: GroupMember; readonly source: RemoteSource } | null = null;
+  let last: { readonly request: SingleRequest; readonly source: RemoteSource } | null = null;
   return (job) => {
     // A job without a request retries the last one, and starts by locking what that one has opened.
     const request = job.request
-      ? (runToEnd(readWork(new ByteReader(job.request))) as GroupMember)
+      ? (runToEnd(readWork(new ByteReader(job.request))) as SingleRequest)
       : must(last, 'the request to repeat').request;
     const { keys, queries } = job.request
       ? { keys: [...declaredLocks(request)], queries: [] }
@@ -157,7 +157,7 @@ class RunningJob implements Budget {
   }
 
   /** Runs the handler until it has all its data. Returns null if the job has ended. */
-  execute(request: GroupMember, firstFetches: Fetch[]): Execution | null {
+  execute(request: SingleRequest, firstFetches: Fetch[]): Execution | null {
     const { source } = this;
     for (let fetches = firstFetches; !this.#hasEnded; fetches = source.nextFetches()) {
       for (const fetch of fetches.flatMap(toBatches)) {

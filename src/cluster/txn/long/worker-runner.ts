@@ -22,7 +22,7 @@ import { Phase } from '../../../common/trace.js';
 import { decodeReply, readResultInSteps } from '../../../kv/entry/reply.js';
 import type { KeyId } from '../../../kv/participant/intent.js';
 import { lockMemory } from '../../../kv/participant/lock-table.js';
-import type { GroupMember } from '../../../kv/request.js';
+import type { SingleRequest } from '../../../kv/request.js';
 import { ByteReader } from '../../../rpc/codec/byte-codec.js';
 import { encodeRequestInSteps } from '../../peers/forward-codec.js';
 import type { ReplySink } from '../../router/types.js';
@@ -65,7 +65,7 @@ export class WorkerRunner {
   readonly #txn: Transaction;
   readonly #hasClientId: boolean;
   /** Of a group, only the first member runs. */
-  readonly #member: GroupMember;
+  readonly #member: SingleRequest;
   readonly #command: LongCommand;
   readonly #random: Prng;
   /** The results for which only a placeholder was logged, by the placeholder's text. */
@@ -85,7 +85,7 @@ export class WorkerRunner {
     this.#deps = deps;
     this.#txn = txn;
     this.#hasClientId = hasClientId;
-    this.#member = work.kind === 'group' ? (work.members[0] as GroupMember) : work;
+    this.#member = work.kind === 'group' ? (work.members[0] as SingleRequest) : work;
     this.#command = deps.longCommands.create(this.#member, user, authority);
     this.#random = createPrng(txn.seed);
   }
