@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
 import { isUnfinished, restoreInProgress } from '../../src/api/backup.js';
+import { CLEARS_RECORDS_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { RkvError } from '../../src/api/errors.js';
 import { MAX_USER_DATABASE } from '../../src/api/limits.js';
 import { ClientCommand } from '../../src/cli/client-command.js';
@@ -21,8 +22,6 @@ import type { UserRestore } from '../../src/tools/backup/users.js';
 
 /** A status request waits for frozen nodes for a share of its timeout. */
 const STATUS_TIMEOUT_MS = 10_000;
-/** Below this cluster version, a node may run 1.0.0-rc.2. */
-const CLEARS_RECORDS_VERSION = 10;
 const RERUN = 'run the same command again';
 
 interface Preparation {
@@ -175,7 +174,7 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
         load,
         (error) => isRefusal(error) || error.details.hint !== undefined,
       );
-      if (prepared.clusterVersion < CLEARS_RECORDS_VERSION)
+      if (prepared.clusterVersion < CLEARS_RECORDS_CLUSTER_VERSION)
         this.note(
           'warning: nodes that run 1.0.0-rc.2 keep their idempotency records for up to an hour',
         );

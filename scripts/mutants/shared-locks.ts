@@ -127,7 +127,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
     name: 'shared locks: the cluster version is ignored',
     edits: [
       {
-        file: 'src/kv/participant/intent.ts',
+        file: 'src/api/cluster-versions.ts',
         find: 'SHARED_INTENT_CLUSTER_VERSION = 10',
         replace: 'SHARED_INTENT_CLUSTER_VERSION = 9',
       },

@@ -12,11 +12,6 @@ export const MAX_MEMBER_BYTES = MAX_VALUE_BYTES;
 export const MAX_FIELD_AND_VALUE_BYTES = MAX_VALUE_BYTES + 2 * 1024 * 1024;
 /** Longer members and hash fields need `LARGE_MEMBERS.clusterVersion`. */
 export const MAX_SMALL_MEMBER_BYTES = 32 * 1024;
-export const LARGE_MEMBERS = {
-  clusterVersion: 10,
-  description: `a field or member of over ${MAX_SMALL_MEMBER_BYTES} bytes`,
-} as const;
-export const JSON_DOCUMENTS = { clusterVersion: 10, description: 'the JSON type' } as const;
 /** Room for the prefix or flags that a type adds to a user's member or value. */
 const ELEMENT_FRAMING_BYTES = 64;
 /** Size limits of a stored element's name and value, for commands, backups and restores alike. */

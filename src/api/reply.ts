@@ -65,9 +65,6 @@ export type ChannelMessage =
 
 export type ScriptLogLevel = 'info' | 'warn';
 
-/** An older node would take a `logMessage` for an `auditMessage`. */
-export const LOG_MESSAGE_CLUSTER_VERSION = 10;
-
 /** A line of `redis.log`. It goes to the node's log, not to subscribers. */
 export const logMessage = (level: ScriptLogLevel, text: string): ChannelMessage => [
   'shard',

@@ -3,15 +3,10 @@
  * Both steps are idempotent, so they can be repeated if their outcome is unknown.
  */
 import { effectiveReplicationFactor, MAX_META_VOTERS } from '../shard/bootstrap.js';
+import { DRAINED_BY_CLUSTER_VERSION } from './cluster-versions.js';
 import { RkvError, toRkvError } from './errors.js';
 import type { JobRequest, JobStatus } from './jobs.js';
-import {
-  type ClusterStatus,
-  DRAINED_BY_CLUSTER_VERSION,
-  groupName,
-  type NodeStatus,
-  type ShardStatus,
-} from './status.js';
+import { type ClusterStatus, groupName, type NodeStatus, type ShardStatus } from './status.js';
 
 /** The calls that a resize makes, on a client or on the local node. */
 export interface ResizeAdmin {

@@ -121,9 +121,6 @@ export interface MemoryStatus {
   readonly cacheMisses?: number;
 }
 
-/** From this cluster version on, the metadata records which drains belong to a resize. */
-export const DRAINED_BY_CLUSTER_VERSION = 10;
-
 /** Why a node counts as slow. Other nodes then lead its shards and serve its reads. */
 export interface Slowness {
   readonly cause: 'disk' | 'link' | 'cpu';

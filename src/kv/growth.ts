@@ -14,9 +14,6 @@ import { commandsOf, type Request } from './request.js';
 import { isScriptStore } from './scripting/script-store.js';
 import { treeBytes } from './tree-write.js';
 
-/** From this version on, every leader reports low disk space when it grants a lock. */
-export const DISK_REPORT_CLUSTER_VERSION = 11;
-
 /** Approximate size of a key's record, without its name and value. */
 const RECORD_OVERHEAD_BYTES = 32;
 /** Replaced data stays on disk until a compaction, so writing more than this to a key counts as growth. */

@@ -26,13 +26,6 @@ export interface BucketItem {
   readonly bucket: number;
 }
 
-/** Adds `isLookup`, and `over-budget` as the answer to a short `lock` or `read-keys` of much cold data. */
-export const COLD_OPERATION_CLUSTER_VERSION = 11;
-/** Adds `reportsChanges` to `read-keys`. */
-export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
-/** Adds `unusedSince` to the answer to a `lock`. */
-export const UNUSED_SINCE_CLUSTER_VERSION = 11;
-
 /** An item without a key only makes the bucket a participant. */
 export type LockItem = ReadItem | BucketItem;
 

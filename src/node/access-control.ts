@@ -1,7 +1,7 @@
 /** Connects access control to the metadata group, and creates the first administrator. */
 
+import { JSON_DOCUMENTS } from '../api/cluster-versions.js';
 import { needsClusterVersion, RkvError } from '../api/errors.js';
-import { JSON_DOCUMENTS } from '../api/limits.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { NO_USERS } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';

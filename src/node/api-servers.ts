@@ -1,5 +1,6 @@
 /** Configures and starts the node's gRPC, RESP and HTTP servers. */
 
+import { PEER_CALL_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { MAX_USER_DATABASE } from '../api/limits.js';
 import type { ClusterContext } from '../cluster/context.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
@@ -10,7 +11,7 @@ import type { LiveOptions } from '../config/live-options.js';
 import { OFF } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
-import { PEER_CALL_CLUSTER_VERSION, PeerClients } from '../redis/client-commands.js';
+import { PeerClients } from '../redis/client-commands.js';
 import type { Diagnostics } from '../redis/diagnostics.js';
 import { Sentinel } from '../redis/sentinel.js';
 import { SlotMaps } from '../redis/slot-maps.js';

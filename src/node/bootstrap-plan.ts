@@ -1,13 +1,11 @@
 /** Derives a new cluster's groups and metadata from this node's options. */
 
+import { MIN_CLUSTER_VERSION, SINGLE_SHARD_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { initialMetadata } from '../cluster/membership/initial-groups.js';
-import { type ClusterMetadata, MIN_CLUSTER_VERSION } from '../cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../cluster/metadata/cluster-metadata.js';
 import { type GroupPlan, initialGroups } from '../shard/bootstrap.js';
 import type { Log } from '../storage/wal/log.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
-
-/** From this cluster version on, `shards: auto` is one shard for any number of nodes. */
-const SINGLE_SHARD_CLUSTER_VERSION = 10;
 
 /**
  * The only version at which this process may bootstrap, or null if its plan is the same at every version.

@@ -1,9 +1,9 @@
 /** State shared by the components of a node. */
 
+import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import type { DataDir } from '../cluster/membership/data-dir.js';
-import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import type { Clock } from '../common/clock.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { NodeMetrics } from '../common/metrics.js';

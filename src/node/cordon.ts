@@ -1,5 +1,6 @@
 /** Cordons and uncordons a node, for the admin API. See docs/internals/sharding.md. */
 
+import { CORDON_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import {
   type ClusterStatus,
@@ -22,8 +23,6 @@ import { clusterStatus, type NodeReport } from '../cluster/status/reports.js';
 import { sleep } from '../common/clock.js';
 import { nodeId } from '../shard/ids.js';
 
-/** Older replicas of the metadata group cannot apply the commands. */
-const CORDON_CLUSTER_VERSION = 11;
 const POLL_MS = 200;
 
 /** The cluster at one moment, with the node that is being cordoned. */

@@ -2,6 +2,8 @@
  * Measures this node's delays once a second, and fetches those of its peers, which also times the
  * links to them. Sets `NodeHealth.slowness` to the verdict of the `SlownessDetector`.
  */
+
+import { SLOW_NODE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
@@ -10,8 +12,6 @@ import type { NodeContext } from './context.js';
 import type { LocalState } from './local-state.js';
 import { type Delays, isSuspectSync, lowerMedian, SlownessDetector } from './slowness.js';
 
-/** An older leader would not know that a node is slow, and would return the leadership to it. */
-const SLOW_NODE_CLUSTER_VERSION = 11;
 const INTERVAL_MS = 1_000;
 /** The verdict uses the median of this many samples, which ignores a single stall. */
 const WINDOW_SAMPLES = 5;

@@ -6,6 +6,7 @@
  * always gets the same node ID.
  */
 
+import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { ERRORS, RkvError, toRkvError } from '../api/errors.js';
 import type { AssignedIdentity } from '../cluster/membership/data-dir.js';
 import type { Identity } from '../cluster/membership/identity-file.js';
@@ -18,7 +19,6 @@ import {
   type Membership,
   parseJoinResponse,
 } from '../cluster/membership/join-protocol.js';
-import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import { commonVersion, formerReplicas } from '../cluster/metadata/nodes.js';
 import { Backoff } from '../common/backoff.js';
 import { sleep } from '../common/clock.js';

@@ -1,9 +1,10 @@
 /** Derives the limits of the RaftStore and the transport from the node's options. */
+
+import { LEASE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { SLICE_MS } from '../common/steps.js';
 import type { Options } from '../config/options.js';
 import { shortBudget } from '../kv/handler/budget.js';
 import type { RaftStoreLimits } from '../raftstore/types.js';
-import { LEASE_CLUSTER_VERSION } from '../raftstore/vote-promises.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../rpc/transport/options.js';
 
 /** The approximate memory that the WAL's index takes for an entry with a frame of its own. */

@@ -4,9 +4,9 @@
  * loss.
  */
 
+import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { PeerRejections, PeerValidator } from '../cluster/membership/peer-validator.js';
-import { SUPPORTED_VERSIONS } from '../cluster/metadata/cluster-metadata.js';
 import type { Messenger } from '../cluster/peers/messenger.js';
 import { createPrng } from '../common/prng.js';
 import type { EpochMs } from '../common/time.js';

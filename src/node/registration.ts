@@ -4,6 +4,7 @@
  * it also reports unreachable nodes and raises the cluster version.
  */
 
+import { SUPPORTED_VERSIONS } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import {
@@ -11,7 +12,6 @@ import {
   findShard,
   type MetaReply,
   type NodeInfo,
-  SUPPORTED_VERSIONS,
 } from '../cluster/metadata/cluster-metadata.js';
 import type { MetaCommand } from '../cluster/metadata/commands.js';
 import { commonVersion, isRegistered, nextVersion } from '../cluster/metadata/nodes.js';

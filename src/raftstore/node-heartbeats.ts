@@ -8,12 +8,12 @@
  * After a stall, timers run before the heartbeats that have arrived meanwhile are read.
  */
 
+import { APPLY_LAG_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Timer } from '../common/clock.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { LeaderCache } from './leader-cache.js';
 import { NodeQuorums } from './node-quorums.js';
-import { APPLY_LAG_CLUSTER_VERSION } from './replica/apply-lag.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
 

@@ -4,6 +4,7 @@
  * before offering it to Raft.
  */
 
+import { COMPRESSION_RATIO_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep } from '../common/clock.js';
@@ -20,8 +21,6 @@ import type { RaftStoreContext } from './context.js';
 import type { Quarantine } from './quarantine.js';
 import type { ReceivedSnapshot, Replica } from './replica/replica.js';
 
-/** From this cluster version on, a snapshot's header has the sender's compression ratio. */
-const COMPRESSION_RATIO_CLUSTER_VERSION = 11;
 const NOT_LEADER = 'this replica is no longer the leader';
 
 export class SnapshotManager {

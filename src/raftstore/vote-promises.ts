@@ -8,15 +8,14 @@
  * @see Raft dissertation, section 6.4.1
  * @see docs/adr/0047-short-leader-leases.md
  */
+
+import { LEASE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, Term } from '../shard/ids.js';
 import type { RaftStoreOptions } from './types.js';
 
 /** Part of the peer protocol: leaders of other releases rely on it, so it must never be lowered. */
 export const PROMISE_MS = 250;
-
-/** From this cluster version on, every node keeps the promise. */
-export const LEASE_CLUSTER_VERSION = 10;
 
 interface VotePromise {
   /** The latest round that the group's replica has received, and its term. */

@@ -5,6 +5,8 @@
  * balancer, BullMQ would otherwise find only some of its workers, and a connection could not unblock
  * another one of the same application.
  */
+
+import { PEER_CALL_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { MAX_REPLY_BYTES } from '../api/limits.js';
 import { errorReply, NULL_ARRAY } from '../api/reply.js';
 import type { ClusterContext } from '../cluster/context.js';
@@ -38,9 +40,6 @@ export interface ClientCommandResult {
   /** For `list`: a line per connection. It is cut off one byte beyond `MAX_REPLY_BYTES`. */
   readonly listing?: string;
 }
-
-/** The cluster version from which every node serves `clientCommand`. */
-export const PEER_CALL_CLUSTER_VERSION = 10;
 
 const UNBLOCKED = errorReply('NOT_ALLOWED', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
 

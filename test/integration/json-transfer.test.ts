@@ -1,7 +1,7 @@
 /** JSON documents in the CLI, and between clusters. One rkv stands in for a Redis with the JSON module. */
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { MAX_VALUE_BYTES } from '../../src/api/limits.js';
-import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { type Client, connect } from '../../src/index.js';
 import { RespClient } from '../redis/support/resp-client.js';
 import { type LocalCluster, useSandbox } from './support.js';

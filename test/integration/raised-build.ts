@@ -5,7 +5,7 @@
  */
 import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { PROJECT } from './support.js';
 
 /**

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { splitAddress } from '../../src/common/address.js';
 import { decodeAppends, encodeHello, joinCodec } from '../../src/rpc/codec/peer-codec.js';
 import { createPeerClient, openStream } from '../../src/rpc/transport/channel.js';

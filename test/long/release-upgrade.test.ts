@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
-import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { PROJECT, type RunResult, useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
 import { type Build, MixedCluster } from './release-upgrade/cluster.js';

@@ -1,9 +1,9 @@
 /** Which seeds a joining node calls, how it retries, and how it handles the responses. */
 import { describe, expect, it, vi } from 'vitest';
+import { MIN_CLUSTER_VERSION } from '../../src/api/cluster-versions.js';
 import { RkvError } from '../../src/api/errors.js';
 import type { Identity } from '../../src/cluster/membership/identity-file.js';
 import type { JoinResponse } from '../../src/cluster/membership/join-protocol.js';
-import { MIN_CLUSTER_VERSION } from '../../src/cluster/metadata/cluster-metadata.js';
 import type { Clock } from '../../src/common/clock.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import type { MonoMs } from '../../src/common/time.js';

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { constants, deflate, inflate, inflateSync } from 'node:zlib';
 import type { BackupManifest, OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
+import { BACKUP_FORMAT_4_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { isTransient, retryFor } from '../../api/retry.js';
 import { type Clock, repeat } from '../../common/clock.js';
@@ -14,8 +15,8 @@ import { compareChunks, decodeChunkHeader, MAX_CHUNK_BYTES } from '../../rpc/cod
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
 const FORMAT_VERSION = 4;
-/** The format of 1.0.0-rc.2. Only the number differs, which makes that release refuse newer data. */
-const OLD_FORMAT = { version: 3, maxClusterVersion: 9 };
+/** The format of 1.0.0-rc.2, from which only the number differs. */
+const OLD_FORMAT_VERSION = 3;
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
 const MAX_FRAME_BYTES = 2 * MAX_CHUNK_BYTES;
@@ -27,7 +28,7 @@ const RENEW_INTERVAL_MS = 15_000;
 export const MAX_STALL_MS = 30 * 60_000;
 
 const formatOf = ({ clusterVersion }: BackupManifest): number =>
-  (clusterVersion ?? 0) > OLD_FORMAT.maxClusterVersion ? FORMAT_VERSION : OLD_FORMAT.version;
+  (clusterVersion ?? 0) >= BACKUP_FORMAT_4_CLUSTER_VERSION ? FORMAT_VERSION : OLD_FORMAT_VERSION;
 
 const compress = promisify(deflate);
 const decompress = promisify(inflate);
@@ -182,10 +183,10 @@ export class BackupReader {
     if (!MAGIC.equals(await this.#read(MAGIC.length)))
       throw this.invalid("it was not written by 'rkv backup create'");
     const [version] = await this.#read(1);
-    if (version !== FORMAT_VERSION && version !== OLD_FORMAT.version) {
+    if (version !== FORMAT_VERSION && version !== OLD_FORMAT_VERSION) {
       throw new RkvError(
         'CONFLICT',
-        `${this.#name} has backup format ${version}, but this rkv only reads format ${OLD_FORMAT.version} or ${FORMAT_VERSION}`,
+        `${this.#name} has backup format ${version}, but this rkv only reads format ${OLD_FORMAT_VERSION} or ${FORMAT_VERSION}`,
         { hint: 'use the rkv release that wrote it' },
       );
     }

@@ -12,11 +12,10 @@ import {
   restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
+import { JSON_DOCUMENTS, LARGE_MEMBERS } from '../../api/cluster-versions.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
 import {
   IDEMPOTENCY_DATABASE,
-  JSON_DOCUMENTS,
-  LARGE_MEMBERS,
   MAX_USER_DATABASE,
   PROBE_DATABASE,
   USER_DATABASES,

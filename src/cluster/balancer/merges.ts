@@ -7,6 +7,7 @@
  */
 
 import type { BalanceStep } from '../../api/balance.js';
+import { SPARE_NODES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import { isFinished, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { currentPlacement, includesNode, isPlaced } from '../metadata/shards.js';
@@ -142,9 +143,6 @@ export function nextMerges(view: ClusterView): readonly BalanceStep[] {
   if (best === undefined) return [];
   return [{ do: 'merge', shard: best.source.id, into: best.target.id, why: MERGE_REASON }];
 }
-
-/** Below this version, a metadata leader of 1.0.0-rc.2 may split again to give every node a replica. */
-const SPARE_NODES_CLUSTER_VERSION = 10;
 
 /** Whether the source's replicas may be copied to the target's nodes. */
 function canColocate(view: ClusterView, index: PlannerIndex, { target, source }: Merge): boolean {

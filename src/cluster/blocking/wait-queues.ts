@@ -32,8 +32,6 @@ const POP_TYPES = [
   ['LIST:', LIST],
   ['ZSET:', ZSET],
 ] as const;
-/** Adds `packConditions`. */
-export const PACKED_CONDITIONS_CLUSTER_VERSION = 11;
 
 /** Replaces everything that a waiter has registered on a node. Without conditions, it unregisters. */
 export type RegisterRequest = readonly [

@@ -1,5 +1,6 @@
 /** The life of one blocked command, from its first attempt until it is served or times out. */
 
+import { PACKED_CONDITIONS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import {
   isArrayReply,
@@ -30,7 +31,6 @@ import {
 import type { CheckResult, SharedChecks } from './shared-checks.js';
 import {
   type BlockingDeps,
-  PACKED_CONDITIONS_CLUSTER_VERSION,
   packConditions,
   RENEW_MS,
   RETRY_MS,

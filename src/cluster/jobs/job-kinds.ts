@@ -3,6 +3,7 @@
  * which reflects completed steps, so no step is repeated and every replica computes the same one.
  */
 
+import { SEVERAL_LOST_DISKS_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { must } from '../../common/assert.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
 import { type BucketRange, slotRange } from '../../shard/descriptor.js';
@@ -358,9 +359,6 @@ const replace: JobHandler<'replace'> = {
     return placementStep(metadata, underReplicated, desired);
   },
 };
-
-/** From this cluster version on, a replace job also removes the replicas on other lost disks. */
-const SEVERAL_LOST_DISKS_CLUSTER_VERSION = 11;
 
 /**
  * The shard's replicas without those on lost disks, provided that a voter remains. A placement on a

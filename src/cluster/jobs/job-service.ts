@@ -3,9 +3,9 @@
  * the local copy of the metadata, falling back to a linearizable read when that copy lags.
  */
 
+import { DRAINED_BY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import type { JobRequest, JobStatus } from '../../api/jobs.js';
-import { DRAINED_BY_CLUSTER_VERSION } from '../../api/status.js';
 import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
 import { groupId, type NodeId, nodeId } from '../../shard/ids.js';

@@ -20,6 +20,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
@@ -30,7 +31,6 @@ import type { ImmutableOptions } from '../../config/options.js';
 import { type NodeId, nodeId } from '../../shard/ids.js';
 import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/disk-space.js';
 import { isDiskFull, systemErrorCode } from '../../storage/wal/log.js';
-import { MIN_CLUSTER_VERSION } from '../metadata/cluster-metadata.js';
 import {
   decodeIdentity,
   decodeWithCrc,

@@ -5,6 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { NO_ADDRESSES } from '../../api/status.js';
 import { must } from '../../common/assert.js';
 import {
@@ -25,11 +26,7 @@ import {
 } from '../../shard/ids.js';
 import type { NodeState } from '../../storage/store/node-state.js';
 import type { Log, LogRecord } from '../../storage/wal/log.js';
-import {
-  type ClusterMetadata,
-  METADATA_VERSION,
-  MIN_CLUSTER_VERSION,
-} from '../metadata/cluster-metadata.js';
+import { type ClusterMetadata, METADATA_VERSION } from '../metadata/cluster-metadata.js';
 import type { MetadataState } from '../metadata/metadata-state.js';
 
 export const DESCRIPTOR_FORMAT = 1;

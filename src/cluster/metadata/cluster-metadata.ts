@@ -343,13 +343,3 @@ export const reject = (code: ErrorCode, message: string): Rejection => ({
 export const conflict = (message: string): Rejection => reject('CONFLICT', message);
 export const notFound = (subject: string): Rejection =>
   reject('NOT_FOUND', `there is no ${subject}`);
-
-/**
- * Cluster versions gate changes to the peer protocol and to replicated behavior. The metadata of a new
- * cluster starts at this version, so that different builds can bootstrap together. The version is
- * raised once all nodes support a higher one.
- */
-export const MIN_CLUSTER_VERSION = 9;
-const MAX_CLUSTER_VERSION = 11;
-/** The range of cluster versions that this build supports. */
-export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };

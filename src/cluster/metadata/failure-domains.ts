@@ -5,9 +5,6 @@
 
 type Labels = Readonly<Record<string, string>>;
 
-/** From this cluster version on, jobs choose their targets by `domainOverlap`. */
-export const HOST_LABEL_CLUSTER_VERSION = 10;
-
 /** A shard has at most seven voters, so their shared hosts never outweigh one shared zone. */
 const HOST_WEIGHT = 1 / 8;
 

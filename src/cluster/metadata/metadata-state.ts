@@ -3,6 +3,7 @@
  * a single record, and watched by routing, the transport and the reconciler.
  */
 
+import { MIN_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import {
   createStateMachine,
   type StateMachine,
@@ -11,12 +12,7 @@ import {
 import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { jsonCodec } from '../peers/messenger.js';
-import {
-  type ClusterMetadata,
-  METADATA_VERSION,
-  type MetaReply,
-  MIN_CLUSTER_VERSION,
-} from './cluster-metadata.js';
+import { type ClusterMetadata, METADATA_VERSION, type MetaReply } from './cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from './commands.js';
 
 const RECORD_KEY = 'metadata';

@@ -3,6 +3,7 @@
  * new replicas, and apply the shards' reports.
  */
 
+import { HOST_LABEL_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { minBy } from '../../common/ranking.js';
 import { effectiveReplicationFactor } from '../../shard/bootstrap.js';
 import type { BucketRange, Descriptor, MergeState } from '../../shard/descriptor.js';
@@ -25,7 +26,7 @@ import {
   upsertById,
   withShard,
 } from './cluster-metadata.js';
-import { domainOverlap, HOST_LABEL_CLUSTER_VERSION, sharesZone } from './failure-domains.js';
+import { domainOverlap, sharesZone } from './failure-domains.js';
 
 export const currentPlacement = (shard: ShardRecord): readonly Placement[] =>
   shard.members.map(({ node, role }) => ({ node, role }));

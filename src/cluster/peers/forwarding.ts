@@ -1,6 +1,7 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
 import { LRUCache } from 'lru-cache';
+import { REMOTE_PHASES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { MAX_FORWARDED_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../api/limits.js';
 import { replyBytes, toRecorded } from '../../api/reply.js';
@@ -31,8 +32,6 @@ import { type Messenger, methodId } from './messenger.js';
 const FORWARD = 'forward';
 const FORWARD_ID = methodId(FORWARD);
 
-/** Adds the receiver's phases to the response. */
-const REMOTE_PHASES_CLUSTER_VERSION = 11;
 /** A faster response omits its phases, and the sender counts all of its time as forwarding. */
 const MIN_REPORTED_MS = 2;
 

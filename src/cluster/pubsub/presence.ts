@@ -6,12 +6,11 @@
  * connection arrive in order, so announcements need no sequence numbers.
  */
 
+import { PRESENCE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { type Clock, type PeriodicTask, repeat } from '../../common/clock.js';
 import type { NodeId } from '../../shard/ids.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { Subscriptions } from './subscriptions.js';
-
-const PRESENCE_CLUSTER_VERSION = 11;
 
 const TICKS_PER_ELECTION = 4;
 /** The flag outlasts the last subscriber, so that short subscriptions do not each wait for the peers. */

@@ -8,6 +8,7 @@
  * But then this node could not have committed its change.
  */
 
+import { DISCONNECTED_NODES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { sleep } from '../../common/clock.js';
 import { nodeId } from '../../shard/ids.js';
 import type { ClusterContext } from '../context.js';
@@ -20,7 +21,6 @@ export const CACHE_LEASE_MS = 1000;
 const CACHE_LEASE_WAIT_MS = 1.1 * CACHE_LEASE_MS;
 /** Covers a cache lease, the leader lease behind its read, and the time that an invalidation takes. */
 const DISCONNECTED_MS = 3 * CACHE_LEASE_MS;
-const DISCONNECTED_NODES_CLUSTER_VERSION = 11;
 
 /** The nodes that have been disconnected for `DISCONNECTED_MS`, or `true` at an older cluster version. */
 type Confirmation = readonly number[] | true;

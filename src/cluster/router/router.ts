@@ -7,8 +7,9 @@
  * after the commit, and never for a discarded attempt. The request completes once they are delivered.
  */
 
+import { ATOMIC_COMMAND, JSON_DOCUMENTS } from '../../api/cluster-versions.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
-import { JSON_DOCUMENTS, MAX_REQUEST_BYTES } from '../../api/limits.js';
+import { MAX_REQUEST_BYTES } from '../../api/limits.js';
 import {
   type ChannelMessage,
   type GroupResult,
@@ -254,24 +255,22 @@ export class ShardRouter implements Router {
 }
 
 /**
- * Refuses the commands that 1.0.0-rc.2 lacks. Its leaders answer them with `not-leader`, so they would
- * be retried until their deadline.
- *
- * JSON commands wait for the cluster version, because that release cannot decode their recorded replies
- * after a rollback. RKV.ATOMIC stores nothing new, so it only waits for the last node's upgrade.
+ * Refuses the commands that an older node may lack. As a leader, it would answer them with `not-leader`,
+ * so they would be retried until their deadline.
  */
 function checkNewCommands(request: Request, routing: Routing): RkvError | null {
   const current = routing.clusterVersion();
   const { clusterVersion, description } = JSON_DOCUMENTS;
-  if (current >= clusterVersion) return null;
+  if (current >= clusterVersion && current >= ATOMIC_COMMAND.clusterVersion) return null;
+  const release = ATOMIC_COMMAND.missingInRelease;
   for (const { spec } of commandsOf(request)) {
-    if (spec.group === 'json')
+    if (spec.group === 'json' && current < clusterVersion)
       return new RkvError('CONFLICT', needsClusterVersion(description, clusterVersion, current));
-    const oldNode = spec.name === ATOMIC ? routing.findNodeOnRelease('1.0.0-rc.2') : undefined;
+    const oldNode = spec.name === ATOMIC ? routing.findNodeOnRelease(release) : undefined;
     if (oldNode !== undefined)
       return new RkvError(
         'UNKNOWN_COMMAND',
-        `node ${oldNode} runs 1.0.0-rc.2, which lacks RKV.ATOMIC; upgrade every node`,
+        `node ${oldNode} runs ${release}, which lacks RKV.ATOMIC; upgrade every node`,
       );
   }
   return null;

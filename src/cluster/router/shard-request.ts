@@ -19,6 +19,7 @@
  * - No error may say that the write was not applied. It can only fail with `OUTCOME_UNKNOWN`.
  */
 
+import { LEASE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
 import { DEFAULT_USER } from '../../api/users.js';
@@ -36,7 +37,6 @@ import {
 } from '../../kv/routing.js';
 import { scopeSession } from '../../kv/sessions/owner.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
-import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
 import { NodeSession } from './node-session.js';
 import { Relays } from './relays.js';

@@ -1,9 +1,9 @@
 /** Findings about procedures that an operator has begun and must finish: restores, imports, upgrades, maintenance and pauses. */
 
 import { IMPORT_BACKUP_ID } from '../../api/backup.js';
+import { LEASE_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../api/cluster-versions.js';
 import type { Finding, NodeStatus } from '../../api/status.js';
-import { LEASE_CLUSTER_VERSION } from '../../raftstore/vote-promises.js';
-import { findNode, mayVote, SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
+import { findNode, mayVote } from '../metadata/cluster-metadata.js';
 import {
   aboutNodes,
   conditionsOf,

@@ -5,15 +5,15 @@
 
 import { isUtf8 } from 'node:buffer';
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
-import {
-  type ApplyFailure,
-  type ClusterStatus,
-  DRAINED_BY_CLUSTER_VERSION,
-  type HotKey,
-  type MemberStatus,
-  type NodeStatus,
-  type ShardStateName,
-  type ShardStatus,
+import { DRAINED_BY_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import type {
+  ApplyFailure,
+  ClusterStatus,
+  HotKey,
+  MemberStatus,
+  NodeStatus,
+  ShardStateName,
+  ShardStatus,
 } from '../../api/status.js';
 import { fromByteKey } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';

@@ -16,6 +16,10 @@
  * @see docs/internals/transactions.md, whose "Terms" define grants, tokens, staging and intents
  */
 
+import {
+  DISK_REPORT_CLUSTER_VERSION,
+  ONE_ROUND_READ_CLUSTER_VERSION,
+} from '../../api/cluster-versions.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { errorReply, fromRecorded, isGroupResult, type Result } from '../../api/reply.js';
 import { isSameRequest, type RequestId } from '../../api/request.js';
@@ -28,12 +32,7 @@ import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { restoreRole } from '../../kv/evaluation/restore-access.js';
 import { ExpiryFilter } from '../../kv/expiry-filter.js';
-import {
-  DISK_REPORT_CLUSTER_VERSION,
-  type Growth,
-  isJudgedByWrites,
-  isNetGrowth,
-} from '../../kv/growth.js';
+import { type Growth, isJudgedByWrites, isNetGrowth } from '../../kv/growth.js';
 import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Execution } from '../../kv/handler/execute.js';
 import { firstExpiry, type KeyQuery, mutationBytes } from '../../kv/handler/source.js';
@@ -47,7 +46,6 @@ import type {
   ReadItemResult,
   RestoreRole,
 } from '../../kv/operation.js';
-import { ONE_ROUND_READ_CLUSTER_VERSION } from '../../kv/operation.js';
 import {
   encodeWrites,
   type IntentReply,

@@ -11,6 +11,7 @@
  * values of the following keys, or the siblings of a page.
  */
 
+import { COLD_OPERATION_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { toRkvError } from '../../api/errors.js';
 import { MAX_BATCH_BYTES } from '../../api/limits.js';
 import { isGroupResult } from '../../api/reply.js';
@@ -31,7 +32,6 @@ import {
 } from '../../kv/handler/source.js';
 import { NONE } from '../../kv/handler/txn.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
-import { COLD_OPERATION_CLUSTER_VERSION } from '../../kv/operation.js';
 import type { KeyLock } from '../../kv/participant/declared-locks.js';
 import {
   type KeyId,

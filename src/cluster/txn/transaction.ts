@@ -5,13 +5,13 @@
  * @see docs/internals/transactions.md, "The retry loop"
  */
 
+import { SHARED_INTENT_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
 import { type ErrorReply, errorReply, type Result } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { hasWritingScript } from '../../kv/participant/declared-locks.js';
-import { SHARED_INTENT_CLUSTER_VERSION } from '../../kv/participant/intent.js';
 import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';

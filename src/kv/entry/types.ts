@@ -1,5 +1,6 @@
 /** Payloads of Raft log entries. See `codec.ts` for the encoding. */
 
+import { ENTRY_VERSION_10_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { RecordedResult } from '../../api/reply.js';
 import type { RequestId } from '../../api/request.js';
 import type { ByteKey, Patch } from '../../common/bytes.js';
@@ -163,7 +164,7 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 10;
+export const ENTRY_VERSION = ENTRY_VERSION_10_CLUSTER_VERSION;
 
 /** The oldest apply version that this build supports. */
 export const MIN_ENTRY_VERSION = 9;

@@ -1,7 +1,7 @@
 /** Implements `Key` by buffering changes on top of a `TxnSource`. */
 
+import { LARGE_MEMBERS } from '../../api/cluster-versions.js';
 import {
-  LARGE_MEMBERS,
   MAX_KEY_BYTES,
   MAX_PATCHED_STRING_BYTES,
   MAX_STORED_NAME_BYTES,

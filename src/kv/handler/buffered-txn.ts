@@ -1,5 +1,6 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
+import { LOG_MESSAGE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { needsClusterVersion } from '../../api/errors.js';
 import type { NameRange } from '../../api/key-range.js';
 import {
@@ -7,7 +8,6 @@ import {
   type ChannelMessage,
   ITEM_OVERHEAD_BYTES,
   type KeyReport,
-  LOG_MESSAGE_CLUSTER_VERSION,
   logMessage,
   NULL_ARRAY,
   type Reply,

@@ -6,6 +6,7 @@
  * @see docs/internals/cold-data.md
  */
 
+import { COLD_OPERATION_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import type {
@@ -14,7 +15,7 @@ import type {
   PrefetchRequest,
   ShardState,
 } from '../../storage/store/types.js';
-import { COLD_OPERATION_CLUSTER_VERSION, isRequest, type ShardWork } from '../operation.js';
+import { isRequest, type ShardWork } from '../operation.js';
 import { type CommandRequest, commandsOf, declaredKeys } from '../request.js';
 import { Loader, type PageWalk } from './loader.js';
 

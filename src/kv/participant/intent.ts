@@ -52,9 +52,6 @@ export const keyIdName = (id: KeyId): ByteKey => id.slice(1);
 
 export const keyIdBucket = (id: KeyId): number => keyBucket(fromByteKey(keyIdName(id)));
 
-/** From this cluster version on, an intent can have `sharedKeys`. */
-export const SHARED_INTENT_CLUSTER_VERSION = 10;
-
 /** What a lock covers. */
 export interface LockScope {
   /** Locked exclusively. */

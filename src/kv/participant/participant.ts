@@ -10,6 +10,10 @@
  * @see docs/internals/transactions.md
  */
 
+import {
+  SHARED_INTENT_CLUSTER_VERSION,
+  UNUSED_SINCE_CLUSTER_VERSION,
+} from '../../api/cluster-versions.js';
 import { isGroupResult } from '../../api/reply.js';
 import { NameMap } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
@@ -19,13 +23,12 @@ import type { ShardSource } from '../evaluation/shard-source.js';
 import type { TimestampCache } from '../evaluation/timestamp-cache.js';
 import { firstExpiry, type Mutation } from '../handler/source.js';
 import { NONE as MISSING } from '../handler/txn.js';
-import {
-  type LockItem,
-  type OperationKind,
-  type OperationOf,
-  type OperationResults,
-  type ReadItem,
-  UNUSED_SINCE_CLUSTER_VERSION,
+import type {
+  LockItem,
+  OperationKind,
+  OperationOf,
+  OperationResults,
+  ReadItem,
 } from '../operation.js';
 import {
   type ChunkLock,
@@ -38,7 +41,6 @@ import {
   keyIdBucket,
   keyIdName,
   type LockScope,
-  SHARED_INTENT_CLUSTER_VERSION,
   toKeyId,
   writesOf,
 } from './intent.js';

@@ -3,7 +3,9 @@
  *
  * @see docs/guide/json.md
  */
-import { JSON_DOCUMENTS, MAX_VALUE_BYTES } from '../../api/limits.js';
+
+import { JSON_DOCUMENTS } from '../../api/cluster-versions.js';
+import { MAX_VALUE_BYTES } from '../../api/limits.js';
 import { BAD_FORMAT } from '../handler/errors.js';
 import { JSON_DOCUMENT, type Key, type Txn } from '../handler/txn.js';
 import { DOCUMENT_TOO_LARGE } from '../json/editor.js';

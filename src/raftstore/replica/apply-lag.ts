@@ -5,9 +5,6 @@
 
 import type { LogIndex } from '../../shard/ids.js';
 
-/** From this version on, node heartbeats list the replicas that are behind. */
-export const APPLY_LAG_CLUSTER_VERSION = 11;
-
 export class ApplyLag {
   readonly #maxTicks: number;
   /** An earlier commit index, and the ticks for which it has waited to be applied. */

@@ -6,10 +6,12 @@
  * @see Raft dissertation, section 6.4.1
  * @see docs/adr/0047-short-leader-leases.md
  */
+
+import { LEASE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Raft } from '../../raft/types.js';
 import type { LogIndex, Term } from '../../shard/ids.js';
-import { LEASE_CLUSTER_VERSION, PROMISE_MS } from '../vote-promises.js';
+import { PROMISE_MS } from '../vote-promises.js';
 import type { ReplicaContext } from './types.js';
 
 /** A voter's clock may run this many times as fast as the leader's. */

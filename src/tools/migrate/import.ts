@@ -4,8 +4,9 @@
  * time of one request per key. A large key is written part by part, while the reader continues.
  */
 
+import { JSON_DOCUMENTS, LARGE_MEMBERS } from '../../api/cluster-versions.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
-import { JSON_DOCUMENTS, LARGE_MEMBERS, MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
+import { MAX_SMALL_MEMBER_BYTES } from '../../api/limits.js';
 import { type Reply, unwrapReply } from '../../api/reply.js';
 import type { Command } from '../../api/request.js';
 import type { Client } from '../../client/client.js';

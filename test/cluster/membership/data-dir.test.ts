@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import {
   type DataDirOptions,
   openDataDir,
@@ -24,10 +25,6 @@ import {
   retryWithReserve,
   writeStartupReserve,
 } from '../../../src/cluster/membership/data-dir.js';
-import {
-  MIN_CLUSTER_VERSION,
-  SUPPORTED_VERSIONS,
-} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { identifyProcess } from '../../../src/common/lockfile.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';

@@ -1,9 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import {
-  findNode,
-  findShard,
-  SUPPORTED_VERSIONS,
-} from '../../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
+import { findNode, findShard } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/metadata-state.js';
 import { commonVersion, nextVersion } from '../../../src/cluster/metadata/nodes.js';

@@ -1,12 +1,12 @@
 /** Helpers that build cluster metadata and apply commands to it. */
 import { expect } from 'vitest';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { initialMetadata } from '../../../src/cluster/membership/initial-groups.js';
 import {
   type ClusterMetadata,
   findShard,
   type NodeInfo,
   type ShardRecord,
-  SUPPORTED_VERSIONS,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { initialGroups } from '../../../src/shard/bootstrap.js';

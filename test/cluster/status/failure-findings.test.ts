@@ -1,11 +1,9 @@
 /** Findings from given reports. test/sim/scenarios/findings.test.ts injects real faults. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { FINDING_SEVERITY } from '../../../src/api/status.js';
-import {
-  type ClusterMetadata,
-  SUPPORTED_VERSIONS,
-} from '../../../src/cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { diagnose } from '../../../src/cluster/status/findings.js';
 import {
   clusterStatus,

@@ -1,5 +1,5 @@
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { LINEARIZABLE, type RequestId } from '../../../src/api/request.js';
-import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import {
   type Identity,

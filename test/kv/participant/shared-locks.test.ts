@@ -1,14 +1,10 @@
 /** One shard's side of transactions that write elsewhere, and only read the key `b` here. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { SHARED_INTENT_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import type { OperationOf } from '../../../src/kv/operation.js';
-import {
-  encodeWrites,
-  INTENT,
-  type Intent,
-  SHARED_INTENT_CLUSTER_VERSION,
-} from '../../../src/kv/participant/intent.js';
+import { encodeWrites, INTENT, type Intent } from '../../../src/kv/participant/intent.js';
 import { revision } from '../../../src/shard/ids.js';
 import { decode, encode } from '../../../src/storage/layout.js';
 import { at, bucketOf, command, Driver, lockOperation, toWork } from '../driver.js';

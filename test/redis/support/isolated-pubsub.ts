@@ -1,4 +1,4 @@
-import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import type { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { PubSub } from '../../../src/cluster/pubsub/pubsub.js';
 import { systemClock } from '../../../src/common/clock.js';

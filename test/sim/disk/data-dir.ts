@@ -1,8 +1,8 @@
 /** The identity files of a simulated data directory, which persist across restarts. */
 
+import { MIN_CLUSTER_VERSION } from '../../../src/api/cluster-versions.js';
 import type { DataDir, DataDirOptions } from '../../../src/cluster/membership/data-dir.js';
 import type { Identity, PeerBoot } from '../../../src/cluster/membership/identity-file.js';
-import { MIN_CLUSTER_VERSION } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { sleep } from '../../../src/common/clock.js';
 import type { NodeId } from '../../../src/shard/ids.js';
 import type { Process } from '../world/process.js';

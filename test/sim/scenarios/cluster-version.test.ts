@@ -1,7 +1,7 @@
 /** The cluster version that nodes use after a bootstrap or a join. */
 import { describe, expect, it, vi } from 'vitest';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { bulk, replyByProtocol } from '../../../src/api/reply.js';
-import { SUPPORTED_VERSIONS } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 

@@ -1,0 +1,24 @@
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { expect, it } from 'vitest';
+import { listFiles, ROOT } from '../../scripts/lib/paths.js';
+import * as list from '../../src/api/cluster-versions.js';
+
+/** A constant that is named like a gate, or a comparison of the cluster version with a number. */
+const GATE = /_CLUSTER_VERSION = |(clusterVersion(\(\))?|cluster\.version) ([<>]=?|[=!]==) \d/;
+
+it('has only gates that are closed at the lowest version and open at the highest', () => {
+  const { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS, ...gates } = list;
+  for (const [name, gate] of Object.entries(gates)) {
+    const version = typeof gate === 'number' ? gate : gate.clusterVersion;
+    expect(version, name).toBeGreaterThan(MIN_CLUSTER_VERSION);
+    expect(version, name).toBeLessThanOrEqual(SUPPORTED_VERSIONS.max);
+  }
+});
+
+it('is the only file that defines gates', () => {
+  const files = ['src', 'commands']
+    .flatMap((dir) => listFiles(join(ROOT, dir)))
+    .filter((file) => file.endsWith('.ts') && GATE.test(readFileSync(file, 'utf8')));
+  expect(files.map((file) => relative(ROOT, file))).toEqual(['src/api/cluster-versions.ts']);
+});
