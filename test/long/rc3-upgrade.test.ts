@@ -1,7 +1,7 @@
 /** Upgrades from the real 1.0.0-rc.3, which is built from git history. See docs/compatibility.md. */
 import { expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
-import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
+import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import { useSandbox, waitFor } from '../integration/support.js';
 import { useCertificates } from '../support/certificates.js';
 import { type Build, MixedCluster } from './release-upgrade/cluster.js';
@@ -40,7 +40,12 @@ it('upgrades, rolls back and upgrades again under load', async () => {
       await restart(1, 'held');
       await restart(2, 'new');
       await restart(3, 'new');
+      // Node 1 holds the version until a node of the old release does.
+      await restart(3, 'old');
       await restart(1, 'old');
+      await restart(2, 'old');
+      await restart(2, 'new');
+      await restart(3, 'new');
       await restart(1, 'new', SUPPORTED_VERSIONS.max);
     }),
   );
