@@ -1,26 +1,62 @@
 /**
  * `npm run check:tarball`: installs the package outside the repository and uses it, to find files
  * and dependencies that only a checkout has. Packs this tree unless `--package` names a tarball.
+ *
+ * `--no-compiler-from install` hides the compilers after packing, as on a user's machine.
+ * `--no-compiler-from build` hides them from the start, so the package must use the stock LevelDB.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, posix, resolve } from 'node:path';
+import { existsSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { delimiter, join, posix, resolve } from 'node:path';
 import { execa } from 'execa';
 import { TempCluster } from './lib/cluster.js';
-import { parseOptions } from './lib/options.js';
+import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
 
-const flags = parseOptions('npm run check:tarball -- [--package FILE]', {
+const USAGE = 'npm run check:tarball -- [--package FILE] [--no-compiler-from build|install]';
+const flags = parseOptions(USAGE, {
   package: { type: 'string' },
+  'no-compiler-from': { type: 'string' },
 });
+const noCompilerFrom = flags['no-compiler-from'];
+if (![undefined, 'build', 'install'].includes(noCompilerFrom))
+  exitWithUsage(USAGE, `--no-compiler-from must be 'build' or 'install', not '${noCompilerFrom}'.`);
+/** Also matches names such as x86_64-linux-gnu-g++-12. */
+const BUILD_TOOL = /(^|-)(cc|gcc|clang|(c|g|clang)\+\+|make)(-[\d.]+)?$/;
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const KEYS = Array.from({ length: 100 }, (_, i) => `key:${i}`);
 const SCRIPT = "for _, key in ipairs(KEYS) do redis.call('SET', key, key) end return #KEYS";
 
+/** Replaces the PATH of this process with a directory of links to all other programs. */
+function hideCompilers(scope: Scope): void {
+  const bin = scope.tempDir('path');
+  const linked = new Set<string>();
+  for (const dir of process.env.PATH!.split(delimiter).filter(existsSync)) {
+    for (const name of readdirSync(dir)) {
+      if (!BUILD_TOOL.test(name) && !linked.has(name))
+        symlinkSync(resolve(dir, name), join(bin, name));
+      linked.add(name);
+    }
+  }
+  process.env.PATH = bin;
+  delete process.env.CC;
+  delete process.env.CXX;
+}
+
+/** Copies the tree without its build and its caches, which have a compiled LevelDB. */
+async function copyUnbuilt(scope: Scope): Promise<string> {
+  const copy = scope.tempDir('source');
+  const excluded = ['.git', 'dist', 'node_modules/.cache', 'test-results'];
+  const exclusions = excluded.map((path) => `--exclude=./${path}`);
+  await execa({ cwd: ROOT, buffer: false })`tar -c ${exclusions} .`.pipe`tar -x -C ${copy}`;
+  return copy;
+}
+
 async function pack(scope: Scope): Promise<string> {
+  const cwd = noCompilerFrom === 'build' ? await copyUnbuilt(scope) : ROOT;
   const dir = scope.tempDir('tarball');
-  await execa({ cwd: ROOT })`npm pack --pack-destination ${dir}`;
+  await execa({ cwd })`npm pack --pack-destination ${dir}`;
   return join(dir, readdirSync(dir)[0]!);
 }
 
@@ -44,9 +80,14 @@ async function loadExports(cwd: string): Promise<void> {
   }
 }
 
-async function loadPatchedLevelDb(root: string): Promise<void> {
-  await execa({ cwd: root })`${process.execPath} --eval ${"require('./dist/classic-level')"}`;
-  console.log('Loaded the patched LevelDB');
+async function expectLevelDb(root: string, expected: 'patched' | 'stock'): Promise<void> {
+  const code = `import('./dist/src/storage/engine/level-binary.js').then(({ levelBinary }) => {
+    const { isPatched, loadError } = levelBinary();
+    console.log(isPatched ? 'patched' : 'stock: ' + loadError);
+  })`;
+  const { stdout } = await execa({ cwd: root })`${process.execPath} --eval ${code}`;
+  assert(stdout.startsWith(expected), `Expected the ${expected} LevelDB, got ${stdout}`);
+  console.log(`Loaded the ${expected} LevelDB`);
 }
 
 async function expectKeys(cluster: TempCluster): Promise<void> {
@@ -75,10 +116,13 @@ async function useCluster(scope: Scope, root: string): Promise<void> {
 
 await runMain(async (scope) => {
   const prefix = scope.tempDir('install');
-  await install(flags.package === undefined ? await pack(scope) : resolve(flags.package), prefix);
+  if (noCompilerFrom === 'build') hideCompilers(scope);
+  const tarball = flags.package === undefined ? await pack(scope) : resolve(flags.package);
+  if (noCompilerFrom === 'install') hideCompilers(scope);
+  await install(tarball, prefix);
   await loadExports(join(prefix, 'lib'));
   const root = join(prefix, 'lib/node_modules', manifest.name);
-  await loadPatchedLevelDb(root);
+  await expectLevelDb(root, noCompilerFrom === 'build' ? 'stock' : 'patched');
   await scope.nested((clusters) => useCluster(clusters, root), 'tarball');
   return 0;
 });
