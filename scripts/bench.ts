@@ -75,6 +75,8 @@ const flags = parseOptions(USAGE, {
   cases: { type: 'string' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
+  // For scripts/release/checks.ts.
+  'list-release-parts': { type: 'boolean' },
 });
 const included = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
 const excluded = flags.except === undefined ? [] : selectByName(USAGE, SCENARIOS, flags.except);
@@ -173,6 +175,11 @@ async function runScenario(
 await runMain(async (scope) => {
   if (flags.list) {
     for (const { name, description } of SCENARIOS) console.log(`${name}: ${description}`);
+    return 0;
+  }
+  if (flags['list-release-parts']) {
+    for (const { name, releaseParts = [{}] } of SCENARIOS)
+      for (const part of releaseParts) console.log(JSON.stringify({ scenario: name, ...part }));
     return 0;
   }
   const baseline = flags.against === undefined ? undefined : await buildBaseline(flags.against);

@@ -13,6 +13,7 @@ export interface BenchContext {
   readonly keys?: number | undefined;
   /** These three override the cluster size, container size and time per measurement in `cold`. */
   readonly nodeCount?: number | undefined;
+  /** Also limits each node of `soak`. */
   readonly memoryMib?: number | undefined;
   readonly seconds?: number | undefined;
   /** Selects workloads by name. docs/benchmark-method.md lists the scenarios that support this and `repeats`. */
@@ -33,6 +34,16 @@ interface Reference {
   readonly run: Round;
 }
 
+/** One run of a scenario in `npm run check:release`, which should take at most about 20 minutes. */
+interface ReleasePart {
+  /** Needed if the scenario has several parts. */
+  readonly name?: string;
+  /** Extra flags of `npm run bench`, in shell syntax. */
+  readonly flags?: string;
+  /** The expected duration, if it is longer. */
+  readonly minutes?: number;
+}
+
 export interface Scenario {
   readonly name: string;
   readonly description: string;
@@ -42,6 +53,8 @@ export interface Scenario {
   /** Other systems that run the same workloads. */
   readonly references?: readonly Reference[];
   readonly defaultRounds?: number;
+  /** Defaults to one run without flags. */
+  readonly releaseParts?: readonly ReleasePart[];
   /** Replaces the standard Markdown table. */
   readonly report?: (results: Results) => string;
   /** Replaces the standard chart, which has a bar for each system. */

@@ -1,6 +1,7 @@
 /**
  * A steady mixed load on a large cluster, while nodes are killed. Reports memory, disk use and
  * latency for each period, all of which should level off. Throws if a job or watch event is lost.
+ * With `--memory-mib`, it also throws if the kernel kills a node for exceeding that limit.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
@@ -14,9 +15,11 @@ import { TempCluster } from '../lib/cluster.js';
 import { waitFor } from '../lib/process.js';
 import { installSubproject } from '../lib/subproject.js';
 import { countStrings, loadKeys, stringKey, VALUE_BYTES } from './dataset.js';
+import { limitNodeMemory } from './memory-limits.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { measureResources } from './soak-resources.js';
 
+const NODES = 3;
 const PERIODS = 15;
 const WATCHERS = 200;
 const TICK_MS = 50;
@@ -189,12 +192,22 @@ export const SOAK_SCENARIO: Scenario = {
   name: 'soak',
   description: 'ten million keys, and 45 minutes of jobs, expiring keys, watchers and node kills',
   defaultRounds: 1,
+  // A leak shows only in one uninterrupted run.
+  releaseParts: [{ flags: '--memory-mib 1024', minutes: 100 }],
   async *run(context) {
     const keys = context.keys ?? (context.quick ? 10_000 : 10_000_000);
-    const cluster = await TempCluster.start(context.scope, context);
+    const { scope, root, memoryMib } = context;
+    const limits = memoryMib === undefined ? null : limitNodeMemory(scope, NODES, memoryMib);
+    const cluster = await TempCluster.start(scope, { root, nodes: NODES, env: { ...limits?.env } });
+    if (limits !== null) {
+      for (const { id, memory } of (await cluster.status()).nodes)
+        assert.equal(memory?.source, 'container', `Node ${id} has not found its memory limit`);
+    }
     await loadKeys(`127.0.0.1:${await cluster.redisPort()}`, 0, keys);
     yield* context.quick
       ? soak(context, { cluster, keys }, 3, 15_000)
       : soak(context, { cluster, keys }, PERIODS, 180_000);
+    // The supervisor restarts such a node, so the load alone would not notice.
+    assert.equal(limits?.oomKills() ?? 0, 0, 'A node was killed for exceeding its memory limit');
   },
 };

@@ -3,7 +3,15 @@
  *
  * @see cgroups(7)
  */
-import { accessSync, constants, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { waitFor } from './process.js';
 import type { Scope } from './scope.js';
@@ -77,4 +85,23 @@ export class Cgroup {
   write(file: string, value: string | number): void {
     writeFileSync(join(this.path, file), String(value));
   }
+}
+
+/** Creates a cgroup without swap, whose memory limit includes cached files. See `Cgroup`. */
+export function createMemoryCgroup(scope: Scope, name: string, memoryMib: number): Cgroup {
+  const cgroup = new Cgroup(scope, 'memory', name);
+  if (cgroup.version === 1) {
+    cgroup.write('memory.limit_in_bytes', `${memoryMib}M`);
+    cgroup.write('memory.swappiness', 0);
+  } else {
+    cgroup.write('memory.max', `${memoryMib}M`);
+    if (existsSync(join(cgroup.path, 'memory.swap.max'))) cgroup.write('memory.swap.max', 0);
+  }
+  return cgroup;
+}
+
+/** How many processes the kernel has killed for exceeding the limit of a memory cgroup. */
+export function countOomKills(cgroup: Cgroup): number {
+  const events = cgroup.read(cgroup.version === 1 ? 'memory.oom_control' : 'memory.events');
+  return Number(/^oom_kill (\d+)$/m.exec(events)?.[1]);
 }

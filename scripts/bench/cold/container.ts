@@ -1,9 +1,8 @@
 /** Limits a server as a container on a cloud volume would. The memory limit includes cached files. */
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { Cgroup } from '../../lib/cgroup.js';
+import { Cgroup, countOomKills, createMemoryCgroup } from '../../lib/cgroup.js';
 import type { Scope } from '../../lib/scope.js';
 import { findDevice } from './disk.js';
 
@@ -29,14 +28,7 @@ export async function createContainer(
   const device = await findDevice(dir);
   const name = `rkv-${randomUUID()}`;
 
-  const memory = new Cgroup(scope, 'memory', name);
-  if (memory.version === 1) {
-    memory.write('memory.limit_in_bytes', `${memoryMib}M`);
-    memory.write('memory.swappiness', 0);
-  } else {
-    memory.write('memory.max', `${memoryMib}M`);
-    if (existsSync(join(memory.path, 'memory.swap.max'))) memory.write('memory.swap.max', 0);
-  }
+  const memory = createMemoryCgroup(scope, name, memoryMib);
 
   const io = new Cgroup(scope, 'io', name);
   if (io.version === 1) {
@@ -47,9 +39,8 @@ export async function createContainer(
   }
 
   const enter = ['sh', '-ec', ENTER_CGROUPS, 'sh', memory.path, io.path];
-  const events = memory.version === 1 ? 'memory.oom_control' : 'memory.events';
   return {
     commandPrefix: [...enter, 'env', `LD_PRELOAD=${library}`],
-    oomKills: () => Number(/^oom_kill (\d+)$/m.exec(memory.read(events))?.[1]),
+    oomKills: () => countOomKills(memory),
   };
 }

@@ -142,6 +142,11 @@ export const COLD_SCENARIO: Scenario = {
   description: 'data that is larger than memory, on a disk like a cloud volume',
   requires: ['cc', 'findmnt'],
   defaultRounds: 1,
+  // Loading every kind of data takes hours. The second part reuses the data that the first loads.
+  releaseParts: [
+    { name: 'load', flags: `--cases '^strings, ${DISK_SPACE}'`, minutes: 45 },
+    { name: 'strings', flags: "--cases '^strings, '", minutes: 45 },
+  ],
   run: (context) => run(context, rkvSystem(context.root, context.nodeCount ?? 3)),
   references: [{ name: 'Kvrocks', program: 'kvrocks', run: (context) => run(context, KVROCKS) }],
 };

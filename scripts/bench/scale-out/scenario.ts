@@ -54,6 +54,10 @@ export const SCALE_OUT_SCENARIO: Scenario = {
   name: 'scale-out',
   description: 'web traffic on 3, 5 and 9 nodes with equal CPU quotas, for each kind of client',
   defaultRounds: 1,
+  releaseParts: CLIENT_KINDS.map(({ name }) => ({
+    name: name.toLowerCase().replaceAll(' ', '-'),
+    flags: `--cases '^${name}, '`,
+  })),
   async *run(context) {
     assert(canLimitCpu(), 'scale-out creates cgroups. Run it as root on Linux.');
     const clusters = new Map<Layout, LimitedCluster>();
