@@ -2,6 +2,7 @@
  * `npm run mutants`: mutation testing. Each mutant patches a serious bug into a copy of the source
  * tree. Every detector it names must fail with the patch and pass without it. Exits with 1 if a
  * mutant survives or its patch no longer applies. `--quick` runs one detector per mutant.
+ * `--part K/N` runs the Kth of N consecutive parts of the selection.
  */
 import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,17 +25,23 @@ const COPIED = [
   'tsconfig.json',
   'vitest.config.ts',
 ];
-const USAGE = 'npm run mutants -- [--only NAME] [--quick] [--list]';
+const USAGE = 'npm run mutants -- [--only NAME] [--part K/N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', multiple: true },
+  part: { type: 'string', default: '1/1' },
   quick: { type: 'boolean' },
   list: { type: 'boolean' },
 });
-const selected = (flags.only ?? ['']).flatMap((text) => {
+const matching = (flags.only ?? ['']).flatMap((text) => {
   const matches = MUTANTS.filter(({ name }) => name.includes(text));
   if (matches.length === 0) exitWithUsage(USAGE, `No mutant matches '${text}'. See --list.`);
   return flags.quick ? matches.map(withCheapestDetector) : matches;
 });
+const [part = 0, parts = 0] = /^(\d+)\/(\d+)$/.exec(flags.part)?.slice(1).map(Number) ?? [];
+if (part < 1 || part > parts)
+  exitWithUsage(USAGE, `--part must be K/N with K from 1 to N, not '${flags.part}'.`);
+// Neighbors tend to share detectors, which then run only once on the unmodified code.
+const selected = matching.filter((_, i) => Math.floor((i * parts) / matching.length) === part - 1);
 
 /** Prefers a unit test to a scenario or a real node, and those to a search over seeds. */
 function withCheapestDetector(mutant: Mutant): Mutant {

@@ -1,29 +1,112 @@
+/** The list of release checks. Most are derived from the lists of tests, mutants and scenarios. */
+import { execFileSync } from 'node:child_process';
+import { relative } from 'node:path';
+import { listFiles, ROOT } from '../lib/paths.js';
+import { MUTANTS } from '../mutants/table.js';
+
 export interface Check {
+  /** `GROUP` or `GROUP/PART`. */
   readonly name: string;
   /** A shell command, which runs in the repository. */
   readonly command: string;
+  /** A rough upper estimate on two cores, for `--minutes`. Defaults to `PART_MINUTES`. */
+  readonly minutes?: number;
+  /** Whether a file cannot affect the result. By default, every change makes the check run again. */
+  readonly ignores?: (path: string) => boolean;
 }
 
-const DEPLOYMENT = 'test/long/deployment';
+export const PART_MINUTES = 20;
+const MUTANTS_PER_PART = 10;
+const NIGHTLY_PARTS = 3;
+/** The simulator checks its coverage only in a part of at least `MIN_SEEDS_FOR_COVERAGE` seeds. */
+const SEEDS = [
+  { kind: 'ordinary', parts: 2, seedsPerPart: 500 },
+  { kind: 'transactions', parts: 2, seedsPerPart: 1000 },
+  { kind: 'swarm', parts: 2, seedsPerPart: 1000 },
+  { kind: 'latency', parts: 1, seedsPerPart: 300 },
+];
+
+const isProseOrCi = (path: string): boolean =>
+  /\.md$|^(docs|\.github|scripts\/release)\//.test(path);
+const isTest = (path: string): boolean => path.endsWith('.test.ts');
+const isProseCiOrTest = (path: string): boolean => isProseOrCi(path) || isTest(path);
+
+/** Calls `create` with the numbers from 1 to `count`. */
+const numbered = (count: number, create: (part: number) => Check): Check[] =>
+  Array.from({ length: count }, (_, i) => create(i + 1));
+
+/** The scripts run when they are imported, so their lists are read from their output. */
+const outputLines = (script: string, flag: string): string[] =>
+  execFileSync(process.execPath, ['--import', 'tsx', script, flag], { cwd: ROOT, encoding: 'utf8' })
+    .trimEnd()
+    .split('\n');
+
+const tiers = (): Check[] => [
+  { name: 'tiers/ci', command: '.ci/run', minutes: 60 },
+  ...numbered(NIGHTLY_PARTS, (part) => ({
+    name: `tiers/nightly-${part}`,
+    command: `npm run test:nightly -- --shard ${part}/${NIGHTLY_PARTS}`,
+  })),
+];
+
+const tarballs = (): Check[] => [
+  { name: 'tarball/with-compiler', command: 'npm run check:tarball' },
+  ...['install', 'build'].map((step) => ({
+    name: `tarball/${step}-without-compiler`,
+    command: `npm run check:tarball -- --no-compiler-from ${step}`,
+  })),
+];
+
+/** One check for each file of the long tier, which includes the upgrades and the deployments. */
+const longTests = (): Check[] =>
+  listFiles(`${ROOT}/test/long`)
+    .map((file) => relative(ROOT, file))
+    .filter(isTest)
+    .map((file) => ({
+      name: file.slice('test/'.length, -'.test.ts'.length),
+      command: `npm run test:long -- ${file}`,
+      ignores: (path) => path !== file && isProseCiOrTest(path),
+    }));
+
+function mutants(): Check[] {
+  const parts = Math.ceil(MUTANTS.length / MUTANTS_PER_PART);
+  return numbered(parts, (part) => ({
+    name: `mutants/${part}`,
+    command: `npm run mutants -- --part ${part}/${parts}`,
+    ignores: (path) => isProseOrCi(path) || path.startsWith('test/long/'),
+  }));
+}
+
+const seeds = (): Check[] =>
+  SEEDS.flatMap(({ kind, parts, seedsPerPart }) => {
+    const focus = kind === 'ordinary' ? '' : ` --focus ${kind}`;
+    return numbered(parts, (part) => ({
+      name: `seeds/${kind}-${part}`,
+      command: `npm run sim -- --seeds ${seedsPerPart} --from ${1 + (part - 1) * seedsPerPart}${focus}`,
+      ignores: isProseCiOrTest,
+    }));
+  });
+
+const faults = (): Check[] =>
+  outputLines('scripts/faults.ts', '--list')
+    .map((line) => line.slice(0, line.indexOf(':')))
+    .map((scenario) => ({
+      name: `faults/${scenario}`,
+      command: `npm run faults -- --only ${scenario}`,
+      ignores: isProseCiOrTest,
+    }));
+
+const benchmarks = (): Check[] =>
+  outputLines('scripts/bench.ts', '--list-release-parts').map((line) => {
+    const { scenario, name, flags = '', minutes } = JSON.parse(line);
+    return {
+      name: `bench/${scenario}${name === undefined ? '' : `/${name}`}`,
+      command: `npm run bench -- --only ${scenario} --rounds 1 ${flags}`.trimEnd(),
+      minutes,
+      ignores: isProseCiOrTest,
+    };
+  });
 
 /** Everything that must pass on the commit of a release. */
-export const CHECKS: readonly Check[] = [
-  { name: 'ci', command: '.ci/run' },
-  { name: 'tarball', command: 'npm run check:tarball' },
-  { name: 'nightly', command: 'npm run test:nightly' },
-  { name: 'mutants', command: 'npm run mutants' },
-  { name: 'seeds-ordinary', command: 'npm run sim -- --seeds 1000' },
-  { name: 'seeds-transactions', command: 'npm run sim -- --seeds 2000 --focus transactions' },
-  { name: 'seeds-swarm', command: 'npm run sim -- --seeds 2000 --focus swarm' },
-  { name: 'seeds-latency', command: 'npm run sim -- --seeds 300 --focus latency' },
-  { name: 'faults', command: 'npm run faults' },
-  { name: 'kubernetes', command: `npm run test:long -- ${DEPLOYMENT}/kubernetes` },
-  { name: 'compose', command: `npm run test:long -- ${DEPLOYMENT}/compose` },
-  { name: 'systemd', command: `npm run test:long -- ${DEPLOYMENT}/ssh ${DEPLOYMENT}/upgrade` },
-  {
-    name: 'long',
-    command: `npm run test:long -- --exclude '${DEPLOYMENT}/{kubernetes,compose,ssh,upgrade}*'`,
-  },
-  { name: 'benchmarks', command: 'npm run bench -- --all --except soak,cold --rounds 1' },
-  { name: 'soak', command: 'npm run bench -- --only soak --rounds 1' },
-];
+export const listChecks = (): Check[] =>
+  [tiers, tarballs, longTests, mutants, faults, seeds, benchmarks].flatMap((list) => list());

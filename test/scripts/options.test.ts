@@ -9,6 +9,7 @@ it.each([
   ['an unknown option', ['scripts/mutants.ts', '--bogus'], "Unknown option '--bogus'"],
   ['an extra argument', ['scripts/sim.ts', '7'], "Unexpected argument '7'"],
   ['an invalid number', ['scripts/sim.ts', '--seed', 'x'], "whole number, not 'x'"],
+  ['a part beyond the last', ['scripts/mutants.ts', '--part', '3/2'], "not '3/2'"],
   ['zero seeds', ['scripts/sim.ts', '--seeds', '0'], "at least 1, not '0'"],
   ['an unknown benchmark', ['scripts/bench.ts', '--only', 'nope'], "Unknown scenario 'nope'"],
   ['an unknown fault', ['scripts/faults.ts', '--only', 'nope'], "Unknown scenario 'nope'"],
@@ -24,6 +25,6 @@ it.each([
 it('--help prints the usage', () => {
   expect(run('scripts/mutants.ts', '--help')).toMatchObject({
     status: 0,
-    stdout: 'usage: npm run mutants -- [--only NAME] [--quick] [--list]\n',
+    stdout: 'usage: npm run mutants -- [--only NAME] [--part K/N] [--quick] [--list]\n',
   });
 });
