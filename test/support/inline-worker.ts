@@ -1,34 +1,35 @@
 /** A deterministic stand-in for a worker thread. */
-import { jobRunner } from '../../src/cluster/txn/long/job-runner.js';
+
 import {
   type Answer,
   type Call,
   type CommandWorker,
   decodeMessage,
   encodeMessage,
-  type Job,
+  type WorkerTask,
 } from '../../src/cluster/txn/long/protocol.js';
+import { taskRunner } from '../../src/cluster/txn/long/task-runner.js';
 import { withNewInterpreters } from '../../src/kv/scripting/interpreter.js';
 
-/** A job and its answered calls, encoded as they are between threads. */
+/** A task and its answered calls, encoded as they are between threads. */
 interface Transcript {
-  readonly job: Uint8Array;
+  readonly task: Uint8Array;
   readonly exchanges: { readonly call: Uint8Array; readonly answer: Uint8Array }[];
 }
 
 /**
- * Runs jobs on the calling thread, through the same blocking calls as `worker-main.ts`.
+ * Runs tasks on the calling thread, through the same blocking calls as `worker-main.ts`.
  *
- * The calling thread cannot block, so a job is resumed by deterministic replay: a new runner gets
+ * The calling thread cannot block, so a task is resumed by deterministic replay: a new runner gets
  * the recorded answers, and is discarded at its first unanswered call. Every call, including the
  * result, therefore comes from a runner that has had each earlier call answered in place.
  * A script that never ends cannot be stopped.
  */
 export class InlineWorker implements CommandWorker {
   isUsable = true;
-  /** Real memory use is not deterministic, so only what a job announces counts. */
+  /** Real memory use is not deterministic, so only what a task announces counts. */
   readonly usedBytes = 0;
-  /** All jobs of the current request, because a runner remembers the keys of earlier attempts. */
+  /** All tasks of the current request, because a runner remembers the keys of earlier attempts. */
   #transcripts: Transcript[] = [];
   #onTerminated: (() => void) | null = null;
   readonly #compute: () => Promise<void> | null;
@@ -38,10 +39,10 @@ export class InlineWorker implements CommandWorker {
     this.#compute = compute;
   }
 
-  run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
+  run(task: WorkerTask, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
     return new Promise((resolve, reject) => {
       this.#onTerminated = () => resolve(false);
-      this.#run(job, serve).then(resolve, reject);
+      this.#run(task, serve).then(resolve, reject);
     });
   }
 
@@ -50,9 +51,9 @@ export class InlineWorker implements CommandWorker {
     this.#onTerminated?.();
   }
 
-  async #run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
-    const transcript: Transcript = { job: encodeMessage(job), exchanges: [] };
-    if (job.request !== null) this.#transcripts = [];
+  async #run(task: WorkerTask, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
+    const transcript: Transcript = { task: encodeMessage(task), exchanges: [] };
+    if (task.request !== null) this.#transcripts = [];
     this.#transcripts.push(transcript);
     while (this.isUsable) {
       const call = replay(this.#transcripts);
@@ -67,7 +68,7 @@ export class InlineWorker implements CommandWorker {
   }
 }
 
-/** Returns the first unanswered call, or null if the last job has ended. */
+/** Returns the first unanswered call, or null if the last task has ended. */
 function replay(transcripts: readonly Transcript[]): Uint8Array | null {
   const recorded = transcripts.flatMap(({ exchanges }) => exchanges).values();
   let unanswered: Uint8Array | null = null;
@@ -81,15 +82,16 @@ function replay(transcripts: readonly Transcript[]): Uint8Array | null {
     hasDiverged ||= Buffer.compare(exchange.call, encodeMessage(call)) !== 0;
     return hasDiverged ? null : decodeMessage<Answer>(exchange.answer.slice());
   };
-  const runJob = jobRunner({
+  const runTask = taskRunner({
     callBlocking,
     usedBytes: () => 0,
     collectGarbage: () => undefined,
   });
-  // A job's calls depend on its step count, which depends on what its Lua interpreter has run before.
+  // A task's calls depend on its step count, which depends on what its Lua interpreter has run before.
   withNewInterpreters(() => {
-    for (const { job } of transcripts) runJob(decodeMessage(job.slice()));
+    for (const { task } of transcripts) runTask(decodeMessage(task.slice()));
   });
-  if (hasDiverged) throw new Error('a job made different calls when it was given the same answers');
+  if (hasDiverged)
+    throw new Error('a task made different calls when it was given the same answers');
   return unanswered;
 }

@@ -18,7 +18,7 @@ import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import type { AttemptDeps } from './attempt.js';
 import { EventLoopRunner } from './event-loop-runner.js';
-import { TransactionQueue, type Turn } from './group-commit.js';
+import { type QueuePermit, TransactionQueue } from './group-commit.js';
 import { WorkerRunner } from './long/worker-runner.js';
 import { type Identity, NO_ID, type Outcome, Transaction } from './transaction.js';
 
@@ -30,7 +30,7 @@ function inheritedIdentity({ mayBeApplied, requestId, end }: Handover): Identity
 const toFailure = (thrown: unknown): Outcome => ({ kind: 'failed', error: toRkvError(thrown) });
 
 /**
- * Whether a transaction gives up its turn before it retries. A long wait or run must not hold up the
+ * Whether a transaction gives up its permit before it retries. A long wait or run must not hold up the
  * requests that are queued for the other keys. After a conflict, queueing again lets the request share
  * a commit with the others that need its keys. That pays if it has found undeclared keys, and once for
  * a group, which was queued only for the keys of its first member.
@@ -48,8 +48,8 @@ export class Coordinator {
 
   constructor(deps: AttemptDeps) {
     this.#deps = deps;
-    this.#queue = new TransactionQueue(deps.routing, (group, turn) =>
-      this.#run(group, false, turn),
+    this.#queue = new TransactionQueue(deps.routing, (group, permit) =>
+      this.#run(group, false, permit),
     );
   }
 
@@ -82,24 +82,24 @@ export class Coordinator {
    * The retry loop.
    *
    * @param hasClientId - Whether a retry can also come from outside this node.
-   * @param firstTurn - For a group that the queue has formed, the turn of its first member.
+   * @param firstPermit - For a group that the queue has formed, the permit of its first member.
    */
   async #run(
     txn: Transaction,
     hasClientId: boolean,
-    firstTurn: Turn | null = null,
+    firstPermit: QueuePermit | null = null,
   ): Promise<Result | RkvError> {
     const { trace } = txn.request;
-    let turn = firstTurn;
+    let permit = firstPermit;
     let worker: WorkerRunner | null = null;
     for (;;) {
       this.#attemptIdPrefix ??= this.#deps.routing.newSession();
       const id = this.#attemptIdPrefix + (this.#sequence++).toString(36);
       let outcome: Outcome | null = null;
-      if (txn.mode.kind === 'locking' && turn === null) {
+      if (txn.mode.kind === 'locking' && permit === null) {
         trace?.enter(Phase.locks);
         const waited = await this.#queue.wait(txn);
-        if (waited.kind === 'turn') turn = waited;
+        if (waited.kind === 'permit') permit = waited;
         else outcome = waited;
       } else if (txn.mode.kind === 'worker') {
         worker ??= new WorkerRunner(this.#deps, txn, hasClientId);
@@ -108,11 +108,11 @@ export class Coordinator {
       trace?.enter(Phase.execution);
       outcome ??= await new EventLoopRunner(this.#deps, txn, id).run().catch(toFailure);
 
-      const endsTurn = leavesQueue(txn, outcome);
+      const endsPermit = leavesQueue(txn, outcome);
       const transition = txn.next(outcome);
-      if (transition.kind === 'done' || endsTurn) {
-        turn?.end();
-        turn = null;
+      if (transition.kind === 'done' || endsPermit) {
+        permit?.end();
+        permit = null;
       }
       if (transition.kind === 'done') {
         if (txn.identity.kind === 'in-doubt') txn.identity.release();

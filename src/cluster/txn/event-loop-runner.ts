@@ -19,7 +19,7 @@ import { Attempt, type AttemptDeps } from './attempt.js';
 import {
   EVENT_LOOP_LIMITS,
   INTENT_OVERHEAD_BYTES,
-  LONG_LEASE_MS,
+  LONG_TXN_LEASE_MS,
   MAX_WHOLE_GROUP_RUNS,
   SLOW_FETCH_LIMITS,
 } from './limits.js';
@@ -40,7 +40,7 @@ export class EventLoopRunner {
   readonly #txn: Transaction;
   readonly #attempt: Attempt;
   readonly #source: RemoteSource;
-  /** Null if the attempt takes no locks. */
+  /** When the transaction lease ends. Null if the attempt takes no locks. */
   readonly #leaseEnd: MonoMs | null;
   #fetchedBytes = 0;
   #fetchedRecords = 0;
@@ -55,7 +55,7 @@ export class EventLoopRunner {
     this.#attempt = new Attempt(deps, txn, {
       id,
       logsIntent: txn.request.work.isWrite,
-      stagingHorizonMs: LONG_LEASE_MS,
+      stagingHorizonMs: LONG_TXN_LEASE_MS,
       deadline: () => {
         // A read in several rounds would otherwise time out halfway, and start over.
         if (this.#leaseEnd === null) txn.extendDeadline();

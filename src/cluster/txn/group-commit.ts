@@ -13,9 +13,11 @@
  *    group open for the requests that span the same shards.
  * 4. It runs at once.
  *
- * Three types implement this. A `Ticket` is a place in the queues of some keys. It becomes a `Turn`
- * when the tickets ahead have been released. While it waits, its `OpenGroup` collects other
- * requests, which take no ticket of their own and run in that turn as one transaction.
+ * Three types implement this. A `Ticket` is a place in the queues of some keys. Its holder gets a
+ * `QueuePermit` when the tickets ahead have been released. While it waits, its `OpenGroup` collects other
+ * requests, which take no ticket of their own and run under that permit as one transaction.
+ *
+ * A group in this file is always a request group (`GroupRequest`), and never a Raft group.
  *
  * @see docs/internals/transactions.md, "Group commit"
  */
@@ -36,7 +38,7 @@ import {
 } from '../../kv/request.js';
 import type { Routing } from '../router/routing-table.js';
 import type { Requester } from '../router/types.js';
-import { GROUP_LIMITS, MAX_QUEUED_KEYS } from './limits.js';
+import { MAX_QUEUED_KEYS, REQUEST_GROUP_LIMITS } from './limits.js';
 import {
   type Environment,
   type MemberId,
@@ -50,13 +52,13 @@ import {
 const MIN_RUNNING_TO_COMBINE = 2;
 
 /** The right to run. Transactions that queued later for the same keys wait until it ends. */
-export interface Turn {
-  readonly kind: 'turn';
+export interface QueuePermit {
+  readonly kind: 'permit';
   /** Idempotent. */
   end(): void;
 }
 
-type RunGroup = (group: Transaction, turn: Turn) => Promise<Result | RkvError>;
+type RunGroup = (group: Transaction, permit: QueuePermit) => Promise<Result | RkvError>;
 
 /**
  * A transaction of which no try on this node can have committed. Any other must retry under its own
@@ -73,7 +75,7 @@ type Groupable = Transaction & { readonly identity: NotApplied };
  */
 type MemberOutcome = Outcome | 'not-reached' | 'group-refused';
 
-/** A request's size against `GROUP_LIMITS.items`, including the undeclared keys found so far. */
+/** A request's size against `REQUEST_GROUP_LIMITS.items`, including the undeclared keys found so far. */
 const itemCount = ({ request, footprint }: Transaction): number =>
   Math.max(request.work.argumentCount, footprint.keys.length);
 
@@ -83,7 +85,11 @@ function isGroupable(txn: Transaction): txn is Groupable {
   const { work } = txn.request;
   if (isImportBatch(work)) return false;
   // A request that fills over half of a group could not share it with another of its size.
-  if (2 * work.bytes > GROUP_LIMITS.bytes || 2 * itemCount(txn) > GROUP_LIMITS.items) return false;
+  if (
+    2 * work.bytes > REQUEST_GROUP_LIMITS.bytes ||
+    2 * itemCount(txn) > REQUEST_GROUP_LIMITS.items
+  )
+    return false;
   if (!identity.clientId) return true;
   // A member with a client's ID stores one reply in its primary bucket. A pipeline has several
   // replies, and without a key, that bucket would not take part in the commit.
@@ -179,7 +185,7 @@ class Ticket {
   }
 }
 
-/** A group that requests can join, while its first member waits for its turn. */
+/** A group that requests can join, while its first member waits for its permit. */
 class OpenGroup {
   readonly ticket: Ticket;
   /**
@@ -208,8 +214,8 @@ class OpenGroup {
       request.user === first?.request.user &&
       request.authority === first?.request.authority &&
       deadline >= (first?.deadline ?? 0) &&
-      this.#bytes + request.work.bytes <= GROUP_LIMITS.bytes &&
-      this.#items + itemCount(joiner) <= GROUP_LIMITS.items &&
+      this.#bytes + request.work.bytes <= REQUEST_GROUP_LIMITS.bytes &&
+      this.#items + itemCount(joiner) <= REQUEST_GROUP_LIMITS.items &&
       // A client's retry can arrive while its first try is still queued. One group would run both.
       !clientIdsOf(joiner).some(({ requestId }) => this.#hasClientId(requestId))
     );
@@ -259,10 +265,10 @@ export class TransactionQueue {
   readonly #groupsByKey = new NameMap<OpenGroup>();
   /** The open groups that start in the next iteration of the event loop. */
   readonly #groupsByShardSet = new Map<string, OpenGroup>();
-  /** The tickets whose turn has started and not ended. Their number measures the node's load. */
+  /** The tickets that hold a permit. Their number measures the node's load. */
   readonly #running = new Set<Ticket>();
 
-  /** @param runGroup - Must end the turn, and must not reject. */
+  /** @param runGroup - Must end the permit, and must not reject. */
   constructor(routing: Environment & Pick<Routing, 'route'>, runGroup: RunGroup) {
     this.#routing = routing;
     this.#runGroup = runGroup;
@@ -271,10 +277,10 @@ export class TransactionQueue {
   /**
    * Queues a transaction.
    *
-   * @returns Its outcome if it has run in a group. Otherwise a turn, in which the caller runs it,
-   *   and which the caller must end. The turn starts at the transaction's deadline at the latest.
+   * @returns Its outcome if it has run in a group. Otherwise a permit to run it, which the caller
+   *   must end. The permit is issued at the transaction's deadline at the latest.
    */
-  async wait(txn: Transaction): Promise<Turn | Outcome> {
+  async wait(txn: Transaction): Promise<QueuePermit | Outcome> {
     for (let joined = this.#join(txn); joined !== null; joined = this.#join(txn)) {
       const outcome = await joined;
       if (outcome === 'group-refused') break;
@@ -285,9 +291,9 @@ export class TransactionQueue {
     const ticket = new Ticket(this.#tails, keys);
     if (ticket.ahead.size > 0 || this.#running.size >= MIN_RUNNING_TO_COMBINE) {
       if (isGroupable(txn)) return this.#leadGroup(txn, ticket);
-      await this.#waitForTurn(txn, ticket);
+      await this.#waitForPermit(txn, ticket);
     }
-    return this.#startTurn(ticket);
+    return this.#issuePermit(ticket);
   }
 
   /** Returns null if no open group can take the transaction. */
@@ -322,19 +328,19 @@ export class TransactionQueue {
     return group.add(txn);
   }
 
-  /** Keeps a group open until it is the transaction's turn, and commits it if others have joined. */
-  async #leadGroup(txn: Groupable, ticket: Ticket): Promise<Turn | Outcome> {
+  /** Keeps a group open until the transaction gets its permit, and commits it if others have joined. */
+  async #leadGroup(txn: Groupable, ticket: Ticket): Promise<QueuePermit | Outcome> {
     const group = new OpenGroup(ticket, ticket.ahead.size > 0 ? null : this.#shardSetOf(txn));
     const ownOutcome = this.#add(group, txn);
-    await this.#waitForTurn(txn, ticket);
+    await this.#waitForPermit(txn, ticket);
     this.#close(group);
-    const turn = this.#startTurn(ticket);
-    if (group.members.length === 1) return turn;
-    await this.#commit(group, txn, turn);
+    const permit = this.#issuePermit(ticket);
+    if (group.members.length === 1) return permit;
+    await this.#commit(group, txn, permit);
     const outcome = await ownOutcome;
-    // If the first member has not run, it now runs alone, although the group has ended the turn. If
+    // If the first member has not run, it now runs alone, although the group has ended the permit. If
     // it queued again, the same group could form and fail again.
-    return outcome === 'group-refused' || outcome === 'not-reached' ? turn : outcome;
+    return outcome === 'group-refused' || outcome === 'not-reached' ? permit : outcome;
   }
 
   /** Stops requests from joining. A newer group may already have replaced this one in the maps. */
@@ -352,7 +358,7 @@ export class TransactionQueue {
   }
 
   /** Waits for the tickets ahead or the deadline. With none ahead, only yields to the event loop. */
-  #waitForTurn({ deadline }: Transaction, { ahead }: Ticket): Promise<unknown> {
+  #waitForPermit({ deadline }: Transaction, { ahead }: Ticket): Promise<unknown> {
     const { clock } = this.#routing;
     if (ahead.size === 0) return yieldToEventLoop(clock);
     return new Promise((resolve) => {
@@ -363,17 +369,17 @@ export class TransactionQueue {
     });
   }
 
-  #startTurn(ticket: Ticket): Turn {
+  #issuePermit(ticket: Ticket): QueuePermit {
     this.#running.add(ticket);
     const end = (): void => {
       this.#running.delete(ticket);
       ticket.release();
     };
-    return { kind: 'turn', end };
+    return { kind: 'permit', end };
   }
 
   /** Runs the members as one transaction, and gives each its outcome. */
-  async #commit({ members }: OpenGroup, first: Transaction, turn: Turn): Promise<void> {
+  async #commit({ members }: OpenGroup, first: Transaction, permit: QueuePermit): Promise<void> {
     const requests: SingleRequest[] = [];
     const memberIds: MemberId[] = [];
     const offsets = members.map(({ txn }) => {
@@ -397,7 +403,7 @@ export class TransactionQueue {
     // A group queues again after its first conflict, which marks it as contended. If it then joins
     // another group, that inherits the mark, or its members could be queued again forever.
     group.isContended = members.some(({ txn }) => txn.isContended);
-    const response = await this.#runGroup(group, turn);
+    const response = await this.#runGroup(group, permit);
     for (const { txn } of members) txn.request.trace?.join(trace);
     for (const [i, { txn, resolve }] of members.entries())
       resolve(memberOutcome(response, txn.request.work, offsets[i] as number));

@@ -1,4 +1,4 @@
-/** The leases, timeouts and budgets of the coordinator, and the relations between them. */
+/** The transaction leases, timeouts and budgets of the coordinator, and the relations between them. */
 
 import { MAX_BATCH_BYTES, MAX_REPLY_BYTES, MAX_STORED_ELEMENT_BYTES } from '../../api/limits.js';
 import { assert } from '../../common/assert.js';
@@ -9,31 +9,34 @@ import { BUSY_AFTER_MS, LOCK_RESEND_MS } from '../../kv/routing.js';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** An attempt must prepare within its lease. A crashed coordinator blocks its keys for this long. */
-export const LEASE_MS = 2_000;
+/**
+ * How long a shard keeps an attempt's locks without hearing from its coordinator. The attempt must prepare
+ * within this lease, and a crashed coordinator blocks its keys for this long. Unrelated to leader leases.
+ */
+export const TXN_LEASE_MS = 2_000;
 /** For a long command, a request of `LARGE_REQUEST_BYTES`, and a retry after an expired lease. */
-export const LONG_LEASE_MS = 2 * LEASE_MS;
+export const LONG_TXN_LEASE_MS = 2 * TXN_LEASE_MS;
 export const LARGE_REQUEST_BYTES = 128 * KIB;
 /** How often a long command renews its grants. */
-export const RENEWAL_MS = LONG_LEASE_MS / 8;
+export const RENEWAL_MS = LONG_TXN_LEASE_MS / 8;
 /** Minimum timeout of a long command's operations. It outlasts the lock of a crashed coordinator. */
-export const LONG_OPERATION_TIMEOUT_MS = LONG_LEASE_MS;
+export const LONG_OPERATION_TIMEOUT_MS = LONG_TXN_LEASE_MS;
 /** Time allowed for staging a long command's chunks, after its time limit. */
 export const STAGING_MS = 60_000;
 /** Timeout of a resolve, inquire or forget. Recovery repeats the ones that fail. */
-export const RESOLVE_TIMEOUT_MS = LEASE_MS;
+export const RESOLVE_TIMEOUT_MS = TXN_LEASE_MS;
 /** How often a leader looks for abandoned transactions. */
-export const SWEEP_INTERVAL_MS = LEASE_MS / 8;
+export const SWEEP_INTERVAL_MS = TXN_LEASE_MS / 8;
 /**
  * Commit markers are deleted in batches, but soon, so that a flush finds few of them: together with
  * the first resolve after `min`, or else in entries of their own after `max`.
  */
-export const FORGET_DELAY_MS = { min: 20, max: LEASE_MS / 4 } as const;
+export const FORGET_DELAY_MS = { min: 20, max: TXN_LEASE_MS / 4 } as const;
 /**
  * How long recovery leaves a commit marker alone after the lease of its intent. A marker blocks nothing,
  * and recovering those of slow coordinators would double the operations of an overloaded cluster.
  */
-export const MARKER_GRACE_MS = LEASE_MS;
+export const MARKER_GRACE_MS = TXN_LEASE_MS;
 /** No attempt prepares after this share of the timeout, since its answer would come too late. */
 export const PREPARE_BY_FRACTION = 0.85;
 
@@ -63,7 +66,7 @@ export const EVENT_LOOP_LIMITS = {
  * run. Many fetches from slow disks would otherwise outlast its lease and its timeout, although no
  * shard finds its own part too slow. `records` counts keys and pages.
  */
-export const SLOW_FETCH_LIMITS = { ms: LEASE_MS / 2, runs: 3, records: 16 } as const;
+export const SLOW_FETCH_LIMITS = { ms: TXN_LEASE_MS / 2, runs: 3, records: 16 } as const;
 /** After this many runs, a group commits the prefix of its members that has all its data. */
 export const MAX_WHOLE_GROUP_RUNS = EVENT_LOOP_LIMITS.runs / 4;
 /** How many of an attempt's first incomplete runs let its time advance. See `AttemptClock.onRerun`. */
@@ -84,15 +87,18 @@ export const MAX_CHUNK_BYTES = 12 * MIB;
 export const MAX_STORED_REPLY_BYTES = 64 * KIB;
 
 /** For a group of queued requests. `bytes` is generous, since each script call counts its source. */
-export const GROUP_LIMITS = { bytes: 4 * MIB, items: EVENT_LOOP_LIMITS.keys / 4 } as const;
+export const REQUEST_GROUP_LIMITS = { bytes: 4 * MIB, items: EVENT_LOOP_LIMITS.keys / 4 } as const;
 /** Entering the queue cannot be time-sliced. Beyond this many keys, only the locks order requests. */
 export const MAX_QUEUED_KEYS = EVENT_LOOP_LIMITS.keys / 2;
 
-assert(FORGET_DELAY_MS.max < LEASE_MS, 'a marker is forgotten before recovery would look at it');
+assert(
+  FORGET_DELAY_MS.max < TXN_LEASE_MS,
+  'a marker is forgotten before recovery would look at it',
+);
 assert(2 * BUSY_AFTER_MS <= MAX_RESERVATION_MS, 'a reservation survives a late poll');
 assert(MAX_RESERVATION_MS < LONG_OPERATION_TIMEOUT_MS, 'a lock request outlasts a reservation');
 assert(
-  LOCK_RESEND_MS + RENEWAL_MS < LONG_LEASE_MS,
+  LOCK_RESEND_MS + RENEWAL_MS < LONG_TXN_LEASE_MS,
   "a crashed coordinator's lock request leaves the queue before its leases end",
 );
 assert(MAX_STORED_ELEMENT_BYTES + MIB < MAX_CHUNK_BYTES, 'the largest element can end a chunk');

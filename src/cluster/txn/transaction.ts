@@ -21,10 +21,10 @@ import {
   BUSY_POLLS_PER_DOUBLING,
   CONFLICT_BACKOFF,
   LARGE_REQUEST_BYTES,
-  LEASE_MS,
-  LONG_LEASE_MS,
   LONG_OPERATION_TIMEOUT_MS,
+  LONG_TXN_LEASE_MS,
   PREPARE_BY_FRACTION,
+  TXN_LEASE_MS,
 } from './limits.js';
 import type { Footprint } from './remote-source.js';
 
@@ -107,6 +107,7 @@ export class Transaction {
   originalDeadline: MonoMs;
   /** No attempt on the event loop prepares after this time. */
   prepareBy = 0 as MonoMs;
+  /** The transaction lease that the next attempt asks for. See `TXN_LEASE_MS`. */
   leaseMs: number;
   /** Whether to lock in bucket order and wait, instead of trying all shards in parallel. */
   isContended = false;
@@ -145,7 +146,7 @@ export class Transaction {
       environment.clusterVersion() >= SHARED_INTENT_CLUSTER_VERSION &&
       !hasWritingScript(request.work);
     const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
-    this.leaseMs = isLarge ? LONG_LEASE_MS : LEASE_MS;
+    this.leaseMs = isLarge ? LONG_TXN_LEASE_MS : TXN_LEASE_MS;
     const now = environment.clock.monotonic();
     this.#timeoutMs = request.deadline - now;
     this.#startTimeout(now, this.#timeoutMs);
@@ -204,7 +205,7 @@ export class Transaction {
         this.sharesLocks = false;
         return this.#retryConflict();
       case 'lease-expired':
-        this.leaseMs = LONG_LEASE_MS;
+        this.leaseMs = LONG_TXN_LEASE_MS;
         return mayDissolve ? done(DISSOLVED) : this.#retryConflict();
       case 'unknown':
         if (this.#identity.kind === 'not-applied') this.#identity = outcome.identity;
@@ -215,7 +216,7 @@ export class Transaction {
         if (this.memberIds !== null) return this.#reject(DISSOLVED);
         this.mode = { kind: 'worker' };
         this.#busy = null;
-        this.leaseMs = LONG_LEASE_MS;
+        this.leaseMs = LONG_TXN_LEASE_MS;
         this.request.onLong?.();
         return RETRY_NOW;
       case 'stopped': {

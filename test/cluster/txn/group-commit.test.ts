@@ -4,7 +4,7 @@ import { errorReply, type Result } from '../../../src/api/reply.js';
 import { RebalanceGrace } from '../../../src/cluster/router/rebalance-grace.js';
 import type { Routing } from '../../../src/cluster/router/routing-table.js';
 import type { Requester } from '../../../src/cluster/router/types.js';
-import { TransactionQueue, type Turn } from '../../../src/cluster/txn/group-commit.js';
+import { type QueuePermit, TransactionQueue } from '../../../src/cluster/txn/group-commit.js';
 import type { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { commandRequest, groupRequest } from '../../../src/kv/request.js';
 import { groupId } from '../../../src/shard/ids.js';
@@ -25,17 +25,17 @@ import {
 async function runQueued(requests: TransactionOptions[], response: Result | RkvError) {
   const clock = manualClock();
   const groups: Transaction[] = [];
-  const queue = new TransactionQueue(environment(clock), async (group, turn) => {
-    turn.end();
+  const queue = new TransactionQueue(environment(clock), async (group, permit) => {
+    permit.end();
     groups.push(group);
     return response;
   });
-  const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+  const running = (await queue.wait(newTransaction({}, clock))) as QueuePermit;
   const outcomes = requests.map(async (options) => {
     const waited = await queue.wait(newTransaction(options, clock));
     if (waited.kind === 'committed') return waited.result;
     if (waited.kind === 'failed') return waited.error;
-    (waited as Turn).end();
+    (waited as QueuePermit).end();
     return 'alone';
   });
   running.end();
@@ -104,17 +104,17 @@ it('does not queue a request behind itself if it names a key twice', async () =>
 it('tells every member while a group in doubt waits for a long command', async () => {
   const clock = manualClock();
   const onLong = vi.fn();
-  const queue = new TransactionQueue(environment(clock), (group, turn) => {
+  const queue = new TransactionQueue(environment(clock), (group, permit) => {
     group.next({ kind: 'unknown', identity: inDoubt() });
     group.next({ kind: 'busy' });
-    turn.end();
+    permit.end();
     return new Promise(() => undefined);
   });
-  const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+  const running = (await queue.wait(newTransaction({}, clock))) as QueuePermit;
   for (const _ of [1, 2]) void queue.wait(newTransaction({ onLong }, clock));
   const later = queue.wait(newTransaction({ user: 'ann' }, clock));
   running.end();
-  expect((await later).kind).toBe('turn');
+  expect((await later).kind).toBe('permit');
   expect(onLong).toHaveBeenCalledTimes(2);
 });
 
@@ -122,15 +122,15 @@ it('queues a request behind a running group that has its key from a member that 
   const clock = manualClock();
   const del = (...keys: string[]) =>
     newTransaction({ work: commandRequest(command('del', ...keys)) }, clock);
-  let onStarted: (turn: Turn) => void;
-  const started = new Promise<Turn>((resolve) => {
+  let onStarted: (permit: QueuePermit) => void;
+  const started = new Promise<QueuePermit>((resolve) => {
     onStarted = resolve;
   });
-  const queue = new TransactionQueue(environment(clock), (_, turn) => {
-    onStarted(turn);
+  const queue = new TransactionQueue(environment(clock), (_, permit) => {
+    onStarted(permit);
     return new Promise(() => undefined);
   });
-  const running = (await queue.wait(del('a'))) as Turn;
+  const running = (await queue.wait(del('a'))) as QueuePermit;
   for (const other of ['b', 'c']) void queue.wait(del('a', other));
   running.end();
   const groupTurn = await started;
@@ -161,11 +161,11 @@ describe('under load, while a shard is down', () => {
     const route = ((bucket: number) => ({ group: bucket })) as Routing['route'];
     const finished: string[] = [];
     let commits = 0;
-    const run = async ({ footprint }: Transaction, turn: Turn): Promise<Result> => {
+    const run = async ({ footprint }: Transaction, permit: QueuePermit): Promise<Result> => {
       if (footprint.keys.some(({ bucket, id }) => bucket === bucketOf('x') || id.endsWith('{a}0')))
         await new Promise(() => undefined);
       commits++;
-      turn.end();
+      permit.end();
       return { memberResults: requests.map(() => 1) };
     };
     const queue = new TransactionQueue({ ...environment(clock), route }, run);
@@ -173,7 +173,7 @@ describe('under load, while a shard is down', () => {
       const keys = request.split(' ').map(([shard, name]) => `{${shard}}${name}`);
       const txn = newTransaction({ work: commandRequest(command('del', ...keys)) }, clock);
       void queue.wait(txn).then(async (waited) => {
-        if (waited.kind === 'turn') await run(txn, waited);
+        if (waited.kind === 'permit') await run(txn, waited);
         finished.push(request);
       });
     }
@@ -213,7 +213,7 @@ describe('lock modes', () => {
       groups.push(group);
       return { memberResults: [1, 2, 3, 4] };
     });
-    const turns = new Map<string, Turn>();
+    const permits = new Map<string, QueuePermit>();
     const settle = async (): Promise<void> => {
       await new Promise(setImmediate);
       clock.runDeferred();
@@ -222,15 +222,15 @@ describe('lock modes', () => {
     const start = (name: string, work: ReturnType<typeof pipeline>, user = name) => {
       void queue
         .wait(newTransaction({ work, user }, clock))
-        .then((waited) => waited.kind === 'turn' && turns.set(name, waited));
+        .then((waited) => waited.kind === 'permit' && permits.set(name, waited));
       return settle();
     };
     const end = (name: string) => {
-      turns.get(name)!.end();
-      turns.delete(name);
+      permits.get(name)!.end();
+      permits.delete(name);
       return settle();
     };
-    return { start, end, groups, running: () => [...turns.keys()] };
+    return { start, end, groups, running: () => [...permits.keys()] };
   }
 
   it.each([
@@ -313,7 +313,7 @@ describe('a group on a shard that keeps changing its leader', () => {
     for (const txn of members) timeoutAfter(txn, 0);
     const runGroup = vi.fn(async (_: Transaction) => TWO_REPLIES);
     const queue = new TransactionQueue(deps, runGroup);
-    const running = (await queue.wait(newTransaction({}, clock))) as Turn;
+    const running = (await queue.wait(newTransaction({}, clock))) as QueuePermit;
     const outcomes = members.map((txn) => queue.wait(txn));
     running.end();
     await Promise.all(outcomes);

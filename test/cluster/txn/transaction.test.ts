@@ -3,7 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { errorReply } from '../../../src/api/reply.js';
-import { LEASE_MS, LONG_LEASE_MS } from '../../../src/cluster/txn/limits.js';
+import { LONG_TXN_LEASE_MS, TXN_LEASE_MS } from '../../../src/cluster/txn/limits.js';
 import type { Outcome, Transition } from '../../../src/cluster/txn/transaction.js';
 import { groupRequest } from '../../../src/kv/request.js';
 import { manualClock } from '../../support/manual-clock.js';
@@ -130,11 +130,11 @@ it.each(['needs-exclusive', 'key-expired'] as const)('stops sharing locks after 
 
 it('stages its locks after a key has expired, and takes a long lease after a lease has', () => {
   const txn = newTransaction();
-  expect(txn).toMatchObject({ staging: 'none', leaseMs: LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'none', leaseMs: TXN_LEASE_MS });
   txn.next(OUTCOMES['key-expired']);
-  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: TXN_LEASE_MS });
   txn.next(OUTCOMES['lease-expired']);
-  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: LONG_LEASE_MS });
+  expect(txn).toMatchObject({ staging: 'expiring', leaseMs: LONG_TXN_LEASE_MS });
   txn.next({ kind: 'key-expired', hasListedKeys: true });
   expect(txn.staging).toBe('all');
 });

@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/api/errors.js';
 import { isErrorReply, unwrapReply } from '../../../src/api/reply.js';
 import type { Command } from '../../../src/api/request.js';
-import { LONG_LEASE_MS } from '../../../src/cluster/txn/limits.js';
+import { LONG_TXN_LEASE_MS } from '../../../src/cluster/txn/limits.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { buildExec } from '../workload/operation.js';
 import { command } from './client.js';
@@ -122,7 +122,11 @@ it.for([1, 2, 3])(
     await scenario.until('a chunk is staged', () => hasChunks(scenario));
     scenario.kill(2);
     const write = scenario.send(command('rpush', 'list', 'x'), scenario.node(1));
-    await scenario.until('the key is free', () => write.reply !== undefined, 1.5 * LONG_LEASE_MS);
+    await scenario.until(
+      'the key is free',
+      () => write.reply !== undefined,
+      1.5 * LONG_TXN_LEASE_MS,
+    );
     expect(write.reply).toBe(1);
   },
 );
@@ -136,7 +140,7 @@ it('keeps the order of long commands that must send their lock requests again', 
     await scenario.advance(300);
     pushes.push(scenario.send(push, scenario.node(id)));
   }
-  await scenario.advance(LONG_LEASE_MS);
+  await scenario.advance(LONG_TXN_LEASE_MS);
   expect(pushes[0]?.reply).toBeUndefined();
   await scenario.until('all have replies', () => pushes.every(({ reply }) => reply), 120_000);
   expect(pushes.map(({ reply }) => reply)).toEqual([100, 200, 300]);

@@ -12,13 +12,13 @@ import type { NewChunk } from '../../../kv/operation.js';
 import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import type { Fetch, Fetched, SourceSettings } from '../remote-source.js';
 
-/** What every job has reserved when it starts: a new thread, with room for a modest command. */
+/** What every task has reserved when it starts: a new thread, with room for a modest command. */
 export const MIN_WORKER_BYTES = 40 * 1024 * 1024;
 /** The memory of a decoded argument or reply item, apart from its bytes. */
 export const ITEM_HEAP_BYTES = 112;
 
 /** One attempt at a request. */
-export interface Job extends SourceSettings {
+export interface WorkerTask extends SourceSettings {
   /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
   readonly request: Uint8Array | null;
   /** True for a write, and for a group's first read if another try of the group may commit. */
@@ -27,7 +27,7 @@ export interface Job extends SourceSettings {
   readonly streams: boolean;
   readonly seed: number;
   readonly chunkEdits: number;
-  /** The most memory that the job can reserve. */
+  /** The most memory that the task can reserve. */
   readonly memoryBytes: number;
 }
 
@@ -51,28 +51,28 @@ export type Call =
   /** A `ReplyPart`, written by `encodeReply`. */
   | { readonly kind: 'part'; readonly encoded: Uint8Array; readonly isFirst: boolean }
   | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] }
-  /** Asks to raise the job's reservation to this total. The answer says whether it was raised. */
+  /** Asks to raise the task's reservation to this total. The answer says whether it was raised. */
   | { readonly kind: 'reserve'; readonly bytes: number }
-  /** The job cannot continue without this total. */
+  /** The task cannot continue without this total. */
   | { readonly kind: 'out-of-memory'; readonly bytes: number }
   /** The command has exceeded another limit, and must end with this reply. */
   | { readonly kind: 'stop'; readonly error: ErrorReply };
 
-/** The data for a `Fetch`, or whether any other call has succeeded. Null ends the job. */
+/** The data for a `Fetch`, or whether any other call has succeeded. Null ends the task. */
 export type Answer = Fetched | boolean | null;
 
-/** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */
+/** Runs the tasks of one command at a time. The simulator has a deterministic implementation. */
 export interface CommandWorker {
   /** False once the worker has been terminated or has exited. */
   readonly isUsable: boolean;
-  /** The worker's memory at the end of the last job. */
+  /** The worker's memory at the end of the last task. */
   readonly usedBytes: number;
   /**
    * @param serve - Never rejects.
    * @returns False if the worker was terminated, or ran out of memory.
    * @throws If the worker has a bug.
    */
-  run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean>;
+  run(task: WorkerTask, serve: (call: Call) => Promise<Answer>): Promise<boolean>;
   /** Resolves once its memory is free. Idempotent. */
   terminate(): Promise<void>;
 }
@@ -80,7 +80,7 @@ export interface CommandWorker {
 const writer = new ByteWriter();
 
 /** The result has a buffer of its own, which can be transferred to another thread. */
-export function encodeMessage(message: Job | Call | Answer): Uint8Array {
+export function encodeMessage(message: WorkerTask | Call | Answer): Uint8Array {
   writer.reset();
   writeValue(writer, message);
   const bytes = new Uint8Array(writer.buffer.subarray(0, writer.offset));
@@ -88,5 +88,6 @@ export function encodeMessage(message: Job | Call | Answer): Uint8Array {
   return bytes;
 }
 
-export const decodeMessage = <Message extends Job | Call | Answer>(bytes: Uint8Array): Message =>
-  readValue(new ByteReader(bytes)) as Message;
+export const decodeMessage = <Message extends WorkerTask | Call | Answer>(
+  bytes: Uint8Array,
+): Message => readValue(new ByteReader(bytes)) as Message;

@@ -8,8 +8,14 @@ import {
   receiveMessageOnPort,
   workerData,
 } from 'node:worker_threads';
-import { jobRunner } from './job-runner.js';
-import { type Answer, type Call, decodeMessage, encodeMessage, type Job } from './protocol.js';
+import {
+  type Answer,
+  type Call,
+  decodeMessage,
+  encodeMessage,
+  type WorkerTask,
+} from './protocol.js';
+import { taskRunner } from './task-runner.js';
 
 /** Gives the main thread about three times a worker's share of a contended core. */
 const NICENESS = 5;
@@ -18,8 +24,8 @@ const MAX_NICENESS = 19;
 const NATIVE_BYTES = 10 * 1024 * 1024;
 /**
  * glibc maps a slab of this size separately, and so returns it when the thread ends. With Node's slabs, a
- * node keeps most of a large job's buffers resident. One small buffer can keep a whole slab alive, so
- * only a job whose buffers exceed `LARGE_SLAB_SHARE` of its limit uses them.
+ * node keeps most of a large task's buffers resident. One small buffer can keep a whole slab alive, so
+ * only a task whose buffers exceed `LARGE_SLAB_SHARE` of its limit uses them.
  */
 const LARGE_SLAB_BYTES = 256 * 1024;
 const LARGE_SLAB_SHARE = 1 / 8;
@@ -29,7 +35,7 @@ let limitBytes = Infinity;
 const port = parentPort as MessagePort;
 const signal = workerData as Int32Array;
 
-function receive<Message extends Job | Answer>(): Message {
+function receive<Message extends WorkerTask | Answer>(): Message {
   for (;;) {
     const count = Atomics.load(signal, 0);
     const received = receiveMessageOnPort(port);
@@ -66,10 +72,10 @@ try {
   // A sandbox may forbid the system call.
 }
 
-const runJob = jobRunner({ callBlocking, usedBytes, collectGarbage });
+const runTask = taskRunner({ callBlocking, usedBytes, collectGarbage });
 for (;;) {
-  const job = receive<Job>();
-  limitBytes = job.memoryBytes;
-  runJob(job);
+  const task = receive<WorkerTask>();
+  limitBytes = task.memoryBytes;
+  runTask(task);
   port.postMessage(usedBytes());
 }

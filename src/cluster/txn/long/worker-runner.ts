@@ -1,6 +1,6 @@
 /**
  * Runs a request's attempts in a worker. This is the main thread's side: it passes the worker's calls to
- * the attempt, and renews the grants meanwhile. The worker's side is `job-runner.ts`.
+ * the attempt, and renews the grants meanwhile. The worker's side is `task-runner.ts`.
  *
  * @see docs/internals/long-commands.md
  */
@@ -40,9 +40,9 @@ import {
   type Answer,
   type Call,
   ITEM_HEAP_BYTES,
-  type Job,
   MIN_WORKER_BYTES,
   type Output,
+  type WorkerTask,
 } from './protocol.js';
 
 /** Listed keys are collected, encoded, copied and decoded. */
@@ -129,7 +129,7 @@ export class WorkerRunner {
     return (isErrorReply(response.reply) && this.#unstored.get(response.reply.text)) || response;
   }
 
-  async #run(id: string, request: Job['request']): Promise<Outcome> {
+  async #run(id: string, request: WorkerTask['request']): Promise<Outcome> {
     const { clock } = this.#deps.routing;
     const { longCommands } = this.#deps;
     const command = this.#command;
@@ -161,7 +161,7 @@ export class WorkerRunner {
     const streams =
       !logsIntent && this.#member.kind === 'command' && this.#txn.request.openSink !== undefined;
     const { settings } = attempt;
-    const job = { ...settings, request, logsIntent, streams, seed, chunkEdits, memoryBytes };
+    const task = { ...settings, request, logsIntent, streams, seed, chunkEdits, memoryBytes };
     command.onStop = (reply) => {
       attempt.fail({ kind: 'stopped', reply });
       void worker.terminate();
@@ -176,7 +176,7 @@ export class WorkerRunner {
         this.#workerBytes = call.bytes;
       } else if (call.kind === 'stop') command.stop(call.error);
       else if (call.kind === 'out-of-memory') this.#onOutOfMemory(attempt, call.bytes);
-      else if (call.kind === 'output') output = this.#onOutput(attempt, call, job);
+      else if (call.kind === 'output') output = this.#onOutput(attempt, call, task);
       else if (call.kind === 'part') await this.#writePart(attempt, call);
       else if (call.kind === 'stage') {
         // The worker encodes the next chunks while these are logged.
@@ -206,9 +206,9 @@ export class WorkerRunner {
     let result: Result | undefined;
     try {
       // A worker that ends without having been stopped has run out of memory.
-      if (!(await worker.run(job, serve))) this.#onOutOfMemory(attempt, this.#workerBytes);
+      if (!(await worker.run(task, serve))) this.#onOutOfMemory(attempt, this.#workerBytes);
       if (attempt.failure === null) {
-        result = await this.#resultToStore(id, must(output, "the handler's output"), job);
+        result = await this.#resultToStore(id, must(output, "the handler's output"), task);
         await inFlight.stage;
         await attempt.awaitLogTimes();
       }
@@ -260,7 +260,7 @@ export class WorkerRunner {
     }
   }
 
-  #onOutput(attempt: Attempt, output: Output, { logsIntent }: Job): Output {
+  #onOutput(attempt: Attempt, output: Output, { logsIntent }: WorkerTask): Output {
     attempt.checkGrowth(() => output.growth);
     this.#deps.longCommands.checkHeap(this.#command, output.itemCount * ITEM_HEAP_BYTES);
     if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
@@ -273,7 +273,7 @@ export class WorkerRunner {
   async #resultToStore(
     id: string,
     { encoded, bytes, isStreamed }: Output,
-    { logsIntent }: Job,
+    { logsIntent }: WorkerTask,
   ): Promise<Result> {
     const decoded = await this.#deps.scheduler.runSteps(readResultInSteps(new ByteReader(encoded)));
     const own = isStreamed ? { ...decoded, reply: must(this.#sink, 'a sink') } : decoded;

@@ -10,7 +10,7 @@ import {
   type CommandWorker,
   decodeMessage,
   encodeMessage,
-  type Job,
+  type WorkerTask,
 } from './protocol.js';
 
 const MIB = 1024 * 1024;
@@ -24,7 +24,7 @@ export class WorkerThread implements CommandWorker {
   readonly #worker: Worker;
   /** Counts the messages to the worker, which sleeps on it. */
   readonly #signal = new Int32Array(new SharedArrayBuffer(4));
-  #job: {
+  #task: {
     readonly serve: (call: Call) => Promise<Answer>;
     readonly resolve: (hasCompleted: boolean) => void;
     readonly reject: (error: unknown) => void;
@@ -47,14 +47,14 @@ export class WorkerThread implements CommandWorker {
     this.#worker.on('message', (message: Uint8Array | Call | number) => {
       if (typeof message === 'number') {
         this.usedBytes = message;
-        this.#job?.resolve(true);
+        this.#task?.resolve(true);
       } else {
         const call = message instanceof Uint8Array ? decodeMessage<Call>(message) : message;
-        void this.#job?.serve(call).then((answer) => this.#send(answer));
+        void this.#task?.serve(call).then((answer) => this.#send(answer));
       }
     });
     this.#worker.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') this.#job?.reject(error);
+      if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') this.#task?.reject(error);
       void this.terminate();
     });
     this.#exited = new Promise((resolve) => this.#worker.on('exit', () => resolve()));
@@ -62,24 +62,24 @@ export class WorkerThread implements CommandWorker {
     this.#worker.unref();
   }
 
-  run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
+  run(task: WorkerTask, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
     return new Promise<boolean>((resolve, reject) => {
-      this.#job = { serve, resolve, reject };
-      if (this.isUsable) this.#send(job);
+      this.#task = { serve, resolve, reject };
+      if (this.isUsable) this.#send(task);
       else resolve(false);
     }).finally(() => {
-      this.#job = null;
+      this.#task = null;
     });
   }
 
   terminate(): Promise<void> {
     this.isUsable = false;
-    this.#job?.resolve(false);
+    this.#task?.resolve(false);
     void this.#worker.terminate();
     return this.#exited;
   }
 
-  #send(message: Job | Answer): void {
+  #send(message: WorkerTask | Answer): void {
     const bytes = encodeMessage(message);
     this.#worker.postMessage(bytes, [bytes.buffer as ArrayBuffer]);
     Atomics.add(this.#signal, 0, 1);

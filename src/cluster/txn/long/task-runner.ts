@@ -1,5 +1,5 @@
 /**
- * The worker thread's side of a long command. A job is one attempt at the command, in three phases:
+ * The worker thread's side of a long command. A task is one attempt at the command, in three phases:
  *
  * 1. Run the handler. The worker has no store or network, so it asks the main thread
  *    (worker-runner.ts) to lock and read keys, and blocks until the answer arrives.
@@ -15,8 +15,8 @@
  *   expiry" in docs/internals/transactions.md.
  * - It has read the revision of its writes, and a later lock has raised that revision.
  *
- * In every phase, the job reserves memory in the node's budget as it grows. The main thread ends a
- * job by answering any call with null, after which the job makes no more calls.
+ * In every phase, the task reserves memory in the node's budget as it grows. The main thread ends a
+ * task by answering any call with null, after which the task makes no more calls.
  *
  * @see docs/internals/long-commands.md
  */
@@ -49,9 +49,15 @@ import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
 import { type Fetch, type Fetched, MAX_READ_AHEAD_KEYS, RemoteSource } from '../remote-source.js';
 import { toChunks } from './chunks.js';
-import { type Answer, type Call, ITEM_HEAP_BYTES, type Job, MIN_WORKER_BYTES } from './protocol.js';
+import {
+  type Answer,
+  type Call,
+  ITEM_HEAP_BYTES,
+  MIN_WORKER_BYTES,
+  type WorkerTask,
+} from './protocol.js';
 
-/** The thread that runs the jobs. */
+/** The thread that runs the tasks. */
 export interface Thread {
   /** Blocks until the main thread has answered. */
   callBlocking(call: Call): Answer;
@@ -87,19 +93,19 @@ const TOO_MANY_RENAMES = errorReply(
   `ERR a chain of keys that are renamed to each other is limited to ${MAX_CHUNK_BYTES / 1024 ** 2} MiB of names; nothing was written`,
 );
 
-/** Returns a function that runs a job until it has completed, or the main thread has ended it. */
-export function jobRunner(thread: Thread): (job: Job) => void {
-  /** The last job's request, and the source that knows which keys it has opened. */
+/** Returns a function that runs a task until it has completed, or the main thread has ended it. */
+export function taskRunner(thread: Thread): (task: WorkerTask) => void {
+  /** The last task's request, and the source that knows which keys it has opened. */
   let last: { readonly request: SingleRequest; readonly source: RemoteSource } | null = null;
-  return (job) => {
-    // A job without a request retries the last one, and starts by locking what that one has opened.
-    const request = job.request
-      ? (runToEnd(readWork(new ByteReader(job.request))) as SingleRequest)
+  return (task) => {
+    // A task without a request retries the last one, and starts by locking what that one has opened.
+    const request = task.request
+      ? (runToEnd(readWork(new ByteReader(task.request))) as SingleRequest)
       : must(last, 'the request to repeat').request;
-    const { keys, queries } = job.request
+    const { keys, queries } = task.request
       ? { keys: [...declaredLocks(request)], queries: [] }
       : must(last, 'the request to repeat').source.footprint();
-    const running = new RunningJob(job, thread);
+    const running = new RunningTask(task, thread);
     last = { request, source: running.source };
     const footprint = { keys, queries: queries.slice(-MAX_RANGES) };
     // The first fetch locks the keys and the queries' ranges. The others would read the queries'
@@ -111,18 +117,18 @@ export function jobRunner(thread: Thread): (job: Job) => void {
 }
 
 /**
- * One job's state. It is also the handler's `Budget`: the handler calls `extend` and `allocate` as it
+ * One task's state. It is also the handler's `Budget`: the handler calls `extend` and `allocate` as it
  * works, and they abort the run by throwing `OVER_BUDGET`. The main thread enforces the time limit.
  */
-class RunningJob implements Budget {
+class RunningTask implements Budget {
   readonly steps = STEPS_PER_MEMORY_CHECK;
   readonly bytes: number;
   readonly source: RemoteSource;
   readonly replyStream: ReplyStream | undefined;
-  readonly #job: Job;
+  readonly #task: WorkerTask;
   readonly #thread: Thread;
   readonly #pages: LRUCache<string, Page>;
-  /** Whether the main thread has ended the job. Any `#call` can set this. */
+  /** Whether the main thread has ended the task. Any `#call` can set this. */
   #hasEnded = false;
   #reservedBytes = MIN_WORKER_BYTES;
   /** The part of the reservation that is for the main thread's decoded copy of the reply. */
@@ -136,18 +142,18 @@ class RunningJob implements Budget {
   /** How many keys the current run has asked for one at a time. Infinity forbids blocking on one. */
   #singleKeyFetches = 0;
 
-  constructor(job: Job, thread: Thread) {
-    this.#job = job;
+  constructor(task: WorkerTask, thread: Thread) {
+    this.#task = task;
     this.#thread = thread;
-    this.bytes = job.memoryBytes;
+    this.bytes = task.memoryBytes;
     const send = (part: ReplyPart, isFirst: boolean): void => {
       this.#sendPart(part, isFirst);
       if (this.#hasEnded) throw OVER_BUDGET;
     };
-    this.replyStream = job.streams ? new ReplyStream(send) : undefined;
-    const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
+    this.replyStream = task.streams ? new ReplyStream(send) : undefined;
+    const maxSize = Math.max(Math.floor(task.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
     this.#pages = new LRUCache<string, Page>({ maxSize, sizeCalculation: pageMemory });
-    this.source = new RemoteSource(job, {
+    this.source = new RemoteSource(task, {
       pages: this.#pages,
       inlineValueBytes: INLINE_VALUE_BYTES,
       firstReadAheadBytes: 8 * 1024,
@@ -156,7 +162,7 @@ class RunningJob implements Budget {
     });
   }
 
-  /** Runs the handler until it has all its data. Returns null if the job has ended. */
+  /** Runs the handler until it has all its data. Returns null if the task has ended. */
   execute(request: SingleRequest, firstFetches: Fetch[]): Execution | null {
     const { source } = this;
     for (let fetches = firstFetches; !this.#hasEnded; fetches = source.nextFetches()) {
@@ -169,23 +175,23 @@ class RunningJob implements Budget {
       this.#stepsAtLastLock = 0;
       // After a run that missed many keys, the next one probably will too, and does not block on them.
       this.#singleKeyFetches = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
-      const run = source.run(request, this.#job.seed, this);
+      const run = source.run(request, this.#task.seed, this);
       if (run.kind === 'ran' && !this.#hasEnded) return run;
     }
     return null;
   }
 
   sendOutput({ result, writes }: Execution): void {
-    // A job runs a single request, never a group, so it has one result and one list of mutations.
+    // A task runs a single request, never a group, so it has one result and one list of mutations.
     const mutations = writes[0] ?? [];
     this.#sendResult(result as SingleResult, measureGrowth(this.source, mutations));
-    if (this.#job.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
+    if (this.#task.logsIntent && !this.#hasEnded) this.#sendChunks(mutations);
   }
 
   #sendResult(original: SingleResult, growth: Growth): void {
     const result = { ...original };
     // `divide` sends a large reply in parts, and returns `STREAMED` in its place.
-    if (this.#job.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
+    if (this.#task.streams) result.reply = new ReplyStream(this.#sendPart).divide(result.reply);
     const isStreamed = result.reply === STREAMED;
     const bytes = replyBytes(toRecorded(result));
     // Measured with one more byte of overhead per item, the size grows by the number of items.
@@ -200,12 +206,12 @@ class RunningJob implements Budget {
   }
 
   #sendChunks(mutations: readonly Mutation[]): void {
-    const { chunkEdits } = this.#job;
+    const { chunkEdits } = this.#task;
     let chunks: NewChunk[] = [];
     let weight = 0;
     const keys = this.source.openedKeys();
     for (const chunk of toChunks(keys, mutations, this.source.revision, chunkEdits)) {
-      // Only a chain of renames can be this large, because it cannot be divided. `stop` ends the job.
+      // Only a chain of renames can be this large, because it cannot be divided. `stop` ends the task.
       if (chunkBytes({ ...chunk, id: '' }) > MAX_CHUNK_BYTES)
         this.#call({ kind: 'stop', error: TOO_MANY_RENAMES });
       if (weight + chunk.weight > MAX_STAGE_WEIGHT && chunks.length > 0) {
@@ -260,7 +266,7 @@ class RunningJob implements Budget {
     if (!this.#hasEnded) this.#call({ kind: 'part', encoded: encodeReply(part), isFirst });
   };
 
-  /** Ends the job unless it can allocate this many more bytes. */
+  /** Ends the task unless it can allocate this many more bytes. */
   #reserveOrEnd(newBytes: number): void {
     if (!this.#tryReserve(newBytes))
       this.#call({ kind: 'out-of-memory', bytes: this.#wantedBytes(newBytes) });
@@ -268,7 +274,7 @@ class RunningJob implements Budget {
 
   /**
    * Makes the reservation cover `newBytes` more than the thread uses now. That use includes garbage
-   * and cached pages, so after a refusal the job frees both and asks once more.
+   * and cached pages, so after a refusal the task frees both and asks once more.
    */
   #tryReserve(newBytes: number): boolean {
     if (this.#wantedBytes(newBytes, 0) <= this.#reservedBytes || this.#requestReservation(newBytes))
@@ -285,7 +291,7 @@ class RunningJob implements Budget {
     return true;
   }
 
-  /** The total reservation that the job needs in order to allocate `newBytes`. */
+  /** The total reservation that the task needs in order to allocate `newBytes`. */
   #wantedBytes(newBytes: number, headroom = HEADROOM_SHARE): number {
     return Math.ceil((1 + headroom) * this.#thread.usedBytes()) + this.#outputBytes + newBytes;
   }
@@ -302,7 +308,7 @@ class RunningJob implements Budget {
     const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#stepsBeforeMiss / ROUND_TRIP_STEPS;
     if (isSingleKey && this.#singleKeyFetches++ >= maxBlockingKeys) return null;
     const fetched = this.#fetch(fetch);
-    if (fetched === null) throw new Error('the job has ended');
+    if (fetched === null) throw new Error('the task has ended');
     return fetched;
   }
 
