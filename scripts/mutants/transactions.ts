@@ -30,8 +30,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/txn/event-loop-runner.ts',
-        find: 'if (this.#txn.needsSnapshot)',
-        replace: 'if (false)',
+        find: '&& this.#txn.needsSnapshot)',
+        replace: '&& false)',
       },
     ],
     caughtBy: [scenario('does not combine an old value')],
@@ -78,8 +78,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: a read in one round overlooks an expiry',
     edits: [
       {
-        file: 'src/cluster/txn/attempt.ts',
-        find: 'this.#unchanged.firstExpiry > this.#clock.now',
+        file: 'src/cluster/txn/optimistic-attempt.ts',
+        find: 'this.#unchanged.firstExpiry > this.time.now',
         replace: 'true',
       },
     ],
@@ -175,7 +175,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     name: 'transactions: a new request ID is used after a lost response',
     edits: [
       {
-        file: 'src/cluster/txn/attempt.ts',
+        file: 'src/cluster/txn/locking-attempt.ts',
         find: "if (identity.kind === 'in-doubt') return identity;",
         replace: '',
       },

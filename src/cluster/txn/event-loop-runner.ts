@@ -15,7 +15,7 @@ import type { Execution } from '../../kv/handler/execute.js';
 import { mutationBytes } from '../../kv/handler/source.js';
 import { INLINE_VALUE_BYTES } from '../../kv/participant/remote-reads.js';
 import { commandsOf, isBlindWrite } from '../../kv/request.js';
-import { Attempt, type AttemptDeps } from './attempt.js';
+import type { AttemptDeps } from './attempt.js';
 import {
   EVENT_LOOP_LIMITS,
   INTENT_OVERHEAD_BYTES,
@@ -23,6 +23,8 @@ import {
   MAX_WHOLE_GROUP_RUNS,
   SLOW_FETCH_LIMITS,
 } from './limits.js';
+import { LockingAttempt } from './locking-attempt.js';
+import { OptimisticAttempt } from './optimistic-attempt.js';
 import { type Fetched, RemoteSource } from './remote-source.js';
 import { type Outcome, type Transaction, timedOut } from './transaction.js';
 
@@ -38,7 +40,7 @@ const HEAP_BYTES_PER_KEY = 1024;
 export class EventLoopRunner {
   readonly #deps: AttemptDeps;
   readonly #txn: Transaction;
-  readonly #attempt: Attempt;
+  readonly #attempt: OptimisticAttempt | LockingAttempt;
   readonly #source: RemoteSource;
   /** When the transaction lease ends. Null if the attempt takes no locks. */
   readonly #leaseEnd: MonoMs | null;
@@ -52,21 +54,8 @@ export class EventLoopRunner {
   constructor(deps: AttemptDeps, txn: Transaction, id: string) {
     this.#deps = deps;
     this.#txn = txn;
-    this.#attempt = new Attempt(deps, txn, {
-      id,
-      logsIntent: txn.request.work.isWrite,
-      stagingHorizonMs: LONG_TXN_LEASE_MS,
-      deadline: () => {
-        // A read in several rounds would otherwise time out halfway, and start over.
-        if (this.#leaseEnd === null) txn.extendDeadline();
-        return this.#deadline;
-      },
-      onListed: (keys) => {
-        this.#listedKeys += keys.length;
-        for (const { length } of keys) this.#fetchedBytes += length;
-        this.#checkLimits();
-      },
-    });
+    const isOptimistic = txn.mode.kind === 'local-read' || txn.mode.kind === 'read';
+    this.#attempt = isOptimistic ? this.#newOptimisticAttempt() : this.#newLockingAttempt(id);
     this.#source = new RemoteSource(this.#attempt.settings, {
       pages: new Map(),
       inlineValueBytes: INLINE_VALUE_BYTES,
@@ -77,8 +66,31 @@ export class EventLoopRunner {
     });
     const now = deps.routing.clock.monotonic();
     const leaseEnd = Math.min(now + txn.leaseMs, txn.prepareBy) as MonoMs;
-    this.#leaseEnd = this.#attempt.lockMode === null ? null : leaseEnd;
+    this.#leaseEnd = isOptimistic ? null : leaseEnd;
     if (now >= txn.prepareBy) this.#attempt.fail({ kind: 'failed', error: timedOut() });
+  }
+
+  #newOptimisticAttempt(): OptimisticAttempt {
+    const txn = this.#txn;
+    return new OptimisticAttempt(this.#deps, txn, () => {
+      // A read in several rounds would otherwise time out halfway, and start over.
+      txn.extendDeadline();
+      return txn.deadline;
+    });
+  }
+
+  #newLockingAttempt(id: string): LockingAttempt {
+    return new LockingAttempt(this.#deps, this.#txn, {
+      id,
+      logsIntent: this.#txn.request.work.isWrite,
+      stagingHorizonMs: LONG_TXN_LEASE_MS,
+      deadline: () => this.#deadline,
+      onListed: (keys) => {
+        this.#listedKeys += keys.length;
+        for (const { length } of keys) this.#fetchedBytes += length;
+        this.#checkLimits();
+      },
+    });
   }
 
   /** Applies to every operation before the prepare. */
@@ -100,8 +112,8 @@ export class EventLoopRunner {
       outcome.kind === 'failed' ? outcome.error.retryable : outcome.kind === 'conflict';
     if (now < this.#deadline || !mayRetry) return outcome;
     // A query seeks in every bucket, which on cold data can outlast a longer lease too.
-    if (this.#attempt.hasStartedQuery && this.#txn.memberIds === null)
-      return { kind: 'over-budget' };
+    const hasQueried = this.#attempt instanceof LockingAttempt && this.#attempt.hasStartedQuery;
+    if (hasQueried && this.#txn.memberIds === null) return { kind: 'over-budget' };
     return now < this.#txn.prepareBy ? { kind: 'lease-expired' } : outcome;
   }
 
@@ -159,12 +171,16 @@ export class EventLoopRunner {
 
   async #commit(execution: Execution | null): Promise<Outcome> {
     const attempt = this.#attempt;
-    attempt.checkGrowth(() => measureGrowth(this.#source, execution?.writes[0]));
-    await attempt.awaitLogTimes();
-    if (execution === null || attempt.failure !== null) void attempt.abort();
-    else if (attempt.lockMode !== null)
-      return attempt.prepare(execution, execution.writes.length > 0, this.#txn.deadline);
-    else if (this.#txn.needsSnapshot) await attempt.validate(this.#source);
+    if (attempt instanceof OptimisticAttempt) {
+      await attempt.awaitLogTimes();
+      if (attempt.failure === null && this.#txn.needsSnapshot) await attempt.validate(this.#source);
+    } else {
+      attempt.checkGrowth(() => measureGrowth(this.#source, execution?.writes[0]));
+      await attempt.awaitLogTimes();
+      if (execution !== null && attempt.failure === null)
+        return attempt.prepare(execution, execution.writes.length > 0, this.#txn.deadline);
+      void attempt.abort();
+    }
     return attempt.failure ?? { kind: 'committed', result: must(execution, 'a result').result };
   }
 

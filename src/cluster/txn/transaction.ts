@@ -73,6 +73,8 @@ export type Outcome =
   | { readonly kind: 'unknown'; readonly identity: InDoubt }
   | { readonly kind: 'failed'; readonly error: RkvError };
 
+export const CONFLICT: Outcome = { kind: 'conflict' };
+
 export type Transition =
   | { readonly kind: 'retry'; readonly delayMs: number }
   | { readonly kind: 'done'; readonly response: Result | RkvError };

@@ -1,7 +1,7 @@
 /** The shards refuse the prepare of a group that has already committed. */
 
 import { expect, it } from 'vitest';
-import { refusalOutcome } from '../../../src/cluster/txn/attempt.js';
+import { refusalOutcome } from '../../../src/cluster/txn/prepare.js';
 import type { Refusal } from '../../../src/kv/participant/participant.js';
 import { inDoubt } from './support.js';
 

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Command } from '../../../src/api/request.js';
-import { Attempt } from '../../../src/cluster/txn/attempt.js';
+import { OptimisticAttempt } from '../../../src/cluster/txn/optimistic-attempt.js';
 import { nodeId, shardId } from '../../../src/shard/ids.js';
 import { requestJob, requestMerge } from '../jobs.js';
 import { buildExec } from '../workload/operation.js';
@@ -154,11 +154,11 @@ it.each([
   ['rejects', QUIET, true],
 ])('%s a lock-free read if %s comes and goes before its validation', async (_, key, isRejected) => {
   const scenario = await open();
-  const { validate } = Attempt.prototype;
+  const { validate } = OptimisticAttempt.prototype;
   let resume: (() => void) | undefined;
-  const spy = vi.spyOn(Attempt.prototype, 'validate');
+  const spy = vi.spyOn(OptimisticAttempt.prototype, 'validate');
   onTestFinished(() => spy.mockRestore());
-  spy.mockImplementationOnce(async function (this: Attempt, source) {
+  spy.mockImplementationOnce(async function (this: OptimisticAttempt, source) {
     await new Promise<void>((resolve) => {
       resume = resolve;
     });

@@ -26,13 +26,14 @@ import type { SingleRequest } from '../../../kv/request.js';
 import { ByteReader } from '../../../rpc/codec/byte-codec.js';
 import { encodeRequestInSteps } from '../../peers/forward-codec.js';
 import type { ReplySink } from '../../router/types.js';
-import { Attempt, type AttemptDeps } from '../attempt.js';
+import type { AttemptDeps } from '../attempt.js';
 import {
   LONG_OPERATION_TIMEOUT_MS,
   MAX_STORED_REPLY_BYTES,
   RENEWAL_MS,
   STAGING_MS,
 } from '../limits.js';
+import { LockingAttempt } from '../locking-attempt.js';
 import type { Outcome, Transaction } from '../transaction.js';
 import { LOCK_BYTES_PER_CHECK } from './lock-memory.js';
 import type { LongCommand } from './long-commands.js';
@@ -142,7 +143,7 @@ export class WorkerRunner {
     // The random part keeps two deadlocked commands from both timing out.
     const timeoutMs = minTimeoutMs + this.#random.below(minTimeoutMs);
     const deadline = () => (clock.monotonic() + timeoutMs) as MonoMs;
-    const attempt = new Attempt(this.#deps, this.#txn, {
+    const attempt = new LockingAttempt(this.#deps, this.#txn, {
       id,
       logsIntent,
       stagingHorizonMs: longCommands.totalLimitMs(command) + STAGING_MS,
@@ -230,14 +231,18 @@ export class WorkerRunner {
   }
 
   /** Ends the attempt of a command that cannot get this many bytes, and frees its memory. */
-  #onOutOfMemory(attempt: Attempt, bytes: number): void {
+  #onOutOfMemory(attempt: LockingAttempt, bytes: number): void {
     if (attempt.failure === null)
       attempt.fail(toOutcome(this.#deps.longCommands.onOutOfMemory(this.#command, bytes)));
     void this.#command.worker?.terminate();
   }
 
   /** Ends the attempt if a node has no room for the locks. */
-  async #chargeLocks(attempt: Attempt, kind: 'acquired' | 'staged', keys: KeyId[]): Promise<void> {
+  async #chargeLocks(
+    attempt: LockingAttempt,
+    kind: 'acquired' | 'staged',
+    keys: KeyId[],
+  ): Promise<void> {
     const bytes = keys.reduce((sum, key) => sum + lockMemory(key), 0);
     this.#lockBytes[kind] += bytes;
     const hasPassedCheckpoint = this.#lockBytes[kind] % LOCK_BYTES_PER_CHECK < bytes;
@@ -246,7 +251,10 @@ export class WorkerRunner {
     if (error) attempt.fail(toOutcome(error));
   }
 
-  async #writePart(attempt: Attempt, { encoded, isFirst }: Call & { kind: 'part' }): Promise<void> {
+  async #writePart(
+    attempt: LockingAttempt,
+    { encoded, isFirst }: Call & { kind: 'part' },
+  ): Promise<void> {
     if (attempt.failure !== null) return;
     if (isFirst) {
       this.#sink?.close();
@@ -260,7 +268,7 @@ export class WorkerRunner {
     }
   }
 
-  #onOutput(attempt: Attempt, output: Output, { logsIntent }: WorkerTask): Output {
+  #onOutput(attempt: LockingAttempt, output: Output, { logsIntent }: WorkerTask): Output {
     attempt.checkGrowth(() => output.growth);
     this.#deps.longCommands.checkHeap(this.#command, output.itemCount * ITEM_HEAP_BYTES);
     if (logsIntent && this.#hasClientId && output.bytes > MAX_REPLY_BYTES)
