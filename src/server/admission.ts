@@ -17,6 +17,7 @@
  */
 
 import { RkvError } from '../api/errors.js';
+import { deadlineAfter } from '../cluster/router/deadline.js';
 import type { Routing } from '../cluster/router/routing-table.js';
 import {
   isPatient,
@@ -118,11 +119,6 @@ const isTimeout = (response: RoutedResponse): boolean =>
   response instanceof RkvError &&
   (response.code === 'TIMEOUT' || response.code === 'OUTCOME_UNKNOWN');
 
-/** A disconnected client gets no extension: later writes to its keys are waiting. */
-function extendDeadline(routed: Routed, waitedMs: number): void {
-  if (isPatient(routed.requester)) routed.deadline = (routed.deadline + waitedMs) as MonoMs;
-}
-
 /**
  * Limits the requests that compete for the same queues: one class of work on one shard.
  *
@@ -204,7 +200,7 @@ class Limiter {
   #route({ routed, requester, done, arrivedAt, wasConnected }: Arrival, routedAt: MonoMs): void {
     const { router, routing, scheduler } = this.#deps;
     const waitedMs = routedAt - arrivedAt;
-    extendDeadline(routed, waitedMs);
+    routed.deadline = deadlineAfter(routed, { reason: 'back-pressure', waitedMs });
     routed.trace?.enter(Phase.routing, routedAt);
     const inFlightAtStart = ++this.#inFlight;
     router.execute(routed, (response) => {
@@ -410,7 +406,10 @@ export class AdmissionControl implements Router {
     const route = workClass && routing.route(work.primaryBucket);
     // Waiting for an election is not overload.
     if (!requester || !route || routing.leader(route.group) === null) {
-      extendDeadline(routed, now - arrivedAt);
+      routed.deadline = deadlineAfter(routed, {
+        reason: 'back-pressure',
+        waitedMs: now - arrivedAt,
+      });
       routed.trace?.enter(Phase.routing, now);
       router.execute(routed, done);
       return;

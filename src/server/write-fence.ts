@@ -29,6 +29,7 @@
 
 import { RkvError } from '../api/errors.js';
 import { isArrayReply, type Reply } from '../api/reply.js';
+import { deadlineAfter } from '../cluster/router/deadline.js';
 import type {
   Backlog,
   Requester,
@@ -53,11 +54,6 @@ import { WriteSet } from './write-set.js';
 
 /** How often the deadlines of waiting writes are checked. */
 const CHECK_INTERVAL_MS = 50;
-/**
- * The least time that a write gets after its wait, unless its client has set the deadline. A write that
- * timed out in flight would have an unknown outcome, and could still be applied after later ones.
- */
-const MIN_RUN_MS = 1000;
 /** How long a write waits for a backlog before it calls `Backlog.onOverdue`. */
 const BACKLOG_GRACE_MS = 1000;
 /** A waiting write can outlive its connection, and then counts toward no client's memory. */
@@ -382,8 +378,8 @@ export class WriteFence {
     for (const waiter of [...this.#waiters].sort((a, b) => a.position - b.position)) {
       const { write } = waiter;
       const { routed, isLong: wasLong } = write;
-      // Waiting for a long command does not count against the timeout.
-      if (wasLong) routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
+      const waitedMs = now - waiter.checkedAt;
+      if (wasLong) routed.deadline = deadlineAfter(routed, { reason: 'long-command', waitedMs });
       waiter.checkedAt = now;
       write.isLong = false;
       // An abandoned pop would remove an element that no client receives.
@@ -416,8 +412,7 @@ export class WriteFence {
   #release(waiter: Waiter, group: WriteGroup | undefined, groups: OpenGroups): void {
     this.#dequeue(waiter);
     const { routed } = waiter.write;
-    if (routed.requester?.isPatient)
-      routed.deadline = Math.max(routed.deadline, waiter.checkedAt + MIN_RUN_MS) as MonoMs;
+    routed.deadline = deadlineAfter(routed, { reason: 'write-fence', now: waiter.checkedAt });
     if (group === undefined) this.#route(waiter.write);
     else {
       group.add(waiter);
@@ -492,8 +487,8 @@ export class WriteFence {
       if (own.length > 0)
         this.#finish(waiter.write, routed.work.kind === 'group' ? own : (own[0] as Reply));
       else {
-        // Gives back the time spent in the group, which may have waited for another member's shard.
-        routed.deadline = (routed.deadline + now - waiter.checkedAt) as MonoMs;
+        const waitedMs = now - waiter.checkedAt;
+        routed.deadline = deadlineAfter(routed, { reason: 'write-group', waitedMs });
         this.#enqueue(this.#toWaiter(waiter.write, mayJoinGroup));
       }
     }

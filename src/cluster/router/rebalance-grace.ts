@@ -13,7 +13,6 @@ import type { Clock } from '../../common/clock.js';
 import type { MonoMs } from '../../common/time.js';
 import type { Options } from '../../config/options.js';
 import type { GroupId } from '../../shard/ids.js';
-import { isPatient, type Routed } from './types.js';
 
 /** How long a shard counts as being rebalanced after it was reassigned. */
 const SETTLE_MS = 30_000;
@@ -74,17 +73,12 @@ export class RebalanceGrace {
   /**
    * Returns the request's current deadline. While any of its shards is being rebalanced, the timeout
    * counts from the latest progress of any of them. If some are failing, it counts from the progress of
-   * the one that has been silent longest, so that a healthy shard cannot hide an outage. A client that
-   * has set a deadline or has left gets no extension.
+   * the one that has been silent longest, so that a healthy shard cannot hide an outage.
+   * `deadlineAfter` decides which requests this applies to.
    *
-   * @param original - The request before any such extension.
+   * @param deadline - The request's deadline before any such extension.
    */
-  deadline(
-    original: Pick<Routed, 'deadline' | 'requester'>,
-    targets: readonly { readonly bucket: number }[],
-  ): MonoMs {
-    const { deadline, requester } = original;
-    if (!isPatient(requester)) return deadline;
+  deadline(deadline: MonoMs, targets: readonly { readonly bucket: number }[]): MonoMs {
     const now = this.#clock.monotonic();
     let isRebalancing = false;
     let progressAt = -Infinity;

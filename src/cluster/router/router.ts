@@ -31,7 +31,6 @@ import {
   type StepRunner,
   type Steps,
 } from '../../common/steps.js';
-import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import { parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
@@ -55,6 +54,7 @@ import { Coordinator } from '../txn/coordinator.js';
 import { KnownRevisions } from '../txn/known-revisions.js';
 import { EVENT_LOOP_LIMITS } from '../txn/limits.js';
 import { Resolver } from '../txn/resolver.js';
+import { deadlineAfter } from './deadline.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
 import type { Routing } from './routing-table.js';
@@ -67,7 +67,6 @@ import type { Routed, RoutedResponse, Router } from './types.js';
 type Done = (response: RoutedResponse) => void;
 type OnResult = (result: Result | RkvError) => void;
 
-const MIN_REPEAT_TIMEOUT_MS = 1000;
 const NO_BUCKETS: readonly number[] = [];
 const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
@@ -146,10 +145,10 @@ export class ShardRouter implements Router {
     }
   }
 
-  /** Repeats a read for `recoverReads`. A wait for a long command may have used up its deadline. */
+  /** Repeats a read for `recoverReads`. */
   readonly #repeatRead = (routed: Routed): Promise<Result | RkvError> => {
-    const earliest = this.#context.routing.clock.monotonic() + MIN_REPEAT_TIMEOUT_MS;
-    const deadline = Math.max(routed.deadline, earliest) as MonoMs;
+    const now = this.#context.routing.clock.monotonic();
+    const deadline = deadlineAfter(routed, { reason: 'repeated-read', now });
     return new Promise((done) => this.#run({ ...routed, deadline }, done));
   };
 

@@ -38,6 +38,7 @@ import {
 import { scopeSession } from '../../kv/sessions/owner.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
+import { type Delay, deadlineAfter } from './deadline.js';
 import { NodeSession } from './node-session.js';
 import { Relays } from './relays.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
@@ -251,7 +252,14 @@ export class ShardRequest {
   #extendDeadline(): boolean {
     const { grace } = this.#context.routing;
     grace.onFailedTry(this.#bucket);
-    const deadline = grace.deadline(this.#original, [{ bucket: this.#bucket }]);
+    const originalDeadline = this.#original.deadline;
+    const targets = [{ bucket: this.#bucket }];
+    return this.#onDelay({ reason: 'rebalance', grace, originalDeadline, targets });
+  }
+
+  /** Returns whether the delay has extended the deadline. */
+  #onDelay(delay: Delay): boolean {
+    const deadline = deadlineAfter(this.#routed, delay);
     if (deadline <= this.#routed.deadline) return false;
     this.#routed = { ...this.#routed, deadline };
     return true;
@@ -282,14 +290,12 @@ export class ShardRequest {
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
     const queuedAt = routing.clock.monotonic();
     this.#routed.trace?.enter(Phase.admission, queuedAt);
-    // A disconnected client's write gets no extra time: later writes to its keys are waiting.
     window.acquire(
       work.bytes,
       this.#bucket,
       deadline,
       (release) => {
-        const waitedMs = isPatient(requester) ? routing.clock.monotonic() - queuedAt : 0;
-        this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
+        this.#onDelay({ reason: 'back-pressure', waitedMs: routing.clock.monotonic() - queuedAt });
         this.#releaseWindow = release;
         if (requestId !== null) heldWrites.delete(requestId.session);
         if (release === null) this.#finish(this.#deadlineError());
@@ -551,7 +557,7 @@ export class ShardRequest {
 
   /** Waiting for a long command does not count against a request's timeout. */
   #onBusy(): void {
-    const { work, deadline, onLong } = this.#routed;
+    const { work, onLong } = this.#routed;
     const { clock, maxBusyMs } = this.#context.routing;
     const isForAttempt = work.kind === 'lock' || work.kind === 'read-keys';
     if (isForAttempt || this.#busyMs >= maxBusyMs()) {
@@ -566,7 +572,7 @@ export class ShardRequest {
       const requestId = this.#nodeRequestId?.requestId ?? this.#givenRequestId;
       this.#waitingSince ??= requestId?.firstAttemptAt;
       this.#busyMs += waitedMs;
-      this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
+      this.#onDelay({ reason: 'long-command', waitedMs });
       if (!this.#mayBeApplied) this.#releaseRequestId();
     }
     this.run();

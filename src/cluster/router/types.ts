@@ -65,7 +65,7 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly read: ReadMode;
   /** Sends a lease read to the leader even if this node has a follower, which would need a quorum. */
   readonly prefersLeader?: boolean | undefined;
-  /** On the node's monotonic clock. Queueing and rebalancing extend it if `Requester.isPatient` is set. */
+  /** On the node's monotonic clock. See `deadlineAfter` for the delays that extend it. */
   deadline: MonoMs;
   /** The user whose quotas the request counts against. Absent for the default user and the node. */
   readonly user?: string | undefined;

@@ -12,6 +12,7 @@ import type { RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { hasWritingScript } from '../../kv/participant/declared-locks.js';
+import { deadlineAfter } from '../router/deadline.js';
 import type { Routing } from '../router/routing-table.js';
 import { BUSY } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
@@ -251,8 +252,16 @@ export class Transaction {
   /** Takes any extra time that `RebalanceGrace` gives the request. */
   extendDeadline(): void {
     if (this.mode.kind === 'worker') return;
-    const original = { deadline: this.originalDeadline, requester: this.request.requester };
-    const deadline = this.#environment.grace.deadline(original, this.footprint.keys);
+    const { originalDeadline, footprint, request } = this;
+    const deadline = deadlineAfter(
+      { deadline: this.deadline, requester: request.requester },
+      {
+        reason: 'rebalance',
+        grace: this.#environment.grace,
+        originalDeadline,
+        targets: footprint.keys,
+      },
+    );
     if (deadline <= this.deadline) return;
     this.prepareBy = (this.prepareBy + deadline - this.deadline) as MonoMs;
     this.deadline = deadline;

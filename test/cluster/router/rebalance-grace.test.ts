@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { LINEARIZABLE } from '../../../src/api/request.js';
+import { deadlineAfter } from '../../../src/cluster/router/deadline.js';
 import type { MonoMs } from '../../../src/common/time.js';
 import type { ShardResult } from '../../../src/raftstore/replica/types.js';
 import { groupId } from '../../../src/shard/ids.js';
@@ -35,7 +36,14 @@ it.each([
 
   const request = { deadline: (startedAt + TIMEOUT_MS) as MonoMs, requester: example.requester };
   const targets = example.uses.map((bucket) => ({ bucket }));
-  expect(grace.deadline(request, targets) - startedAt).toBe(expectedMs);
+  const originalDeadline = request.deadline;
+  const deadline = deadlineAfter(request, {
+    reason: 'rebalance',
+    grace,
+    originalDeadline,
+    targets,
+  });
+  expect(deadline - startedAt).toBe(expectedMs);
 });
 
 it.each<ShardResult>([
