@@ -18,6 +18,13 @@ const LOCK_TABLE = 'src/kv/participant/lock-table.ts';
 const QUEUE = 'src/cluster/txn/group-commit.ts';
 const TRANSACTION = 'src/cluster/txn/transaction.ts';
 
+/** Lets the bug reach the clients, so that the detectors are tested and not the leader's assertions. */
+const WITHOUT_ASSERTIONS = {
+  file: PARTICIPANT,
+  find: 'assertMayPrepare(this.#locks, grant, { keys, sharedKeys }, operation);',
+  replace: '',
+};
+
 /** Violations of the rules in docs/internals/transactions.md, "Shared locks". */
 export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
   {
@@ -28,12 +35,16 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
         find: 'this.findExclusive(key, id) ?? this.findShared(key, id)',
         replace: 'this.findExclusive(key, id)',
       },
+      WITHOUT_ASSERTIONS,
     ],
     caughtBy: [shardTest('block writers'), SEEDS],
   },
   {
     name: 'shared locks: a shared lock ignores exclusive ones',
-    edits: [{ file: LOCK_TABLE, find: 'if (writer !== undefined) return writer;', replace: '' }],
+    edits: [
+      { file: LOCK_TABLE, find: 'if (writer !== undefined) return writer;', replace: '' },
+      WITHOUT_ASSERTIONS,
+    ],
     caughtBy: [shardTest('that is locked exclusively'), SEEDS],
   },
   {
@@ -93,7 +104,7 @@ export const SHARED_LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shared locks: a write to a shared key is prepared',
-    edits: [{ file: PARTICIPANT, find: 'writesSharedKey ||', replace: '' }],
+    edits: [{ file: PARTICIPANT, find: 'writesSharedKey ||', replace: '' }, WITHOUT_ASSERTIONS],
     caughtBy: [shardTest('refuses to prepare'), scenario('retries exclusively')],
   },
   {

@@ -116,6 +116,12 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace:
           "sent.push(handled(this.#sendPart({ ...operation, items: part }, options))); return settleAll(operation.kind === 'prepare' ? sent.slice(0, -1) : sent);",
       },
+      // Otherwise the coordinator's assertion would fail the request, instead of replying too early.
+      {
+        file: 'src/cluster/txn/locking-attempt.ts',
+        find: 'votes.preparedBuckets === items.length',
+        replace: 'true',
+      },
     ],
     caughtBy: [scenario('does not reply before the last intent'), SEEDS],
   },

@@ -14,6 +14,7 @@
  *
  * A failure, such as a conflict or an unavailable shard, is not thrown. The first one is kept in `failure`,
  * and later fetches send nothing. `Transaction.next` then decides whether another attempt follows.
+ * Only a violated invariant throws, which fails the request with `INTERNAL`.
  *
  * @see docs/internals/transactions.md
  */

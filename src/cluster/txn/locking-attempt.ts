@@ -15,7 +15,7 @@
 
 import { DISK_REPORT_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { errorReply } from '../../api/reply.js';
-import { must } from '../../common/assert.js';
+import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { sleep } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
@@ -90,6 +90,7 @@ interface LockedBucket {
 /** The shards' answers to a prepare. A shard that gave none has set `Attempt.failure`. */
 interface Votes {
   readonly refusals: Refusal[];
+  preparedBuckets: number;
   /** Whether some try of the prepare got no answer, even if a later try did. */
   hasLostAnswer: boolean;
 }
@@ -128,6 +129,10 @@ export class LockingAttempt extends Attempt {
   /** Null until the attempt has locked the keys that were known in advance. */
   #initialKeysLockedAt: MonoMs | null = null;
   #nextChunkSequence = 0;
+  /** How many of the chunks the shards have confirmed. */
+  #loggedChunks = 0;
+  /** From the moment at which the prepare is sent, only the shards' votes decide the attempt. */
+  #hasSentPrepare = false;
 
   constructor(deps: AttemptDeps, txn: Transaction, options: LockingOptions) {
     super(deps, txn, options.deadline);
@@ -260,6 +265,8 @@ export class LockingAttempt extends Attempt {
     ranges: readonly KeyIdRange[],
     access: Access,
   ): OperationOf<'lock'> {
+    // Others wait for an intent without fear of a deadlock, because its attempt takes no more locks.
+    assert(!this.#hasSentPrepare, 'an attempt must not lock after its prepare');
     for (const { bucket } of items) this.#requestedBuckets.add(bucket);
     const { id, logsIntent } = this.#options;
     const { request, leaseMs, isContended, waitingSince } = this.txn;
@@ -396,6 +403,7 @@ export class LockingAttempt extends Attempt {
 
   /** Logs chunks in buckets that are locked. */
   async stage(chunks: readonly NewChunk[]): Promise<void> {
+    assert(!this.#hasSentPrepare, 'an attempt must not stage after its prepare');
     const { id, progress } = this.#options;
     const items = chunks.map((chunk) => ({
       ...chunk,
@@ -405,6 +413,7 @@ export class LockingAttempt extends Attempt {
     await this.send({ kind: 'stage', id, leaseMs: this.txn.leaseMs, items }, (answer, staged) => {
       if (answer === null) return void this.fail(CONFLICT);
       for (const { bucket } of staged) this.time.onLogTime(bucket, answer.logTime);
+      this.#loggedChunks += staged.length;
       if (progress) progress.stagedChunks += staged.length;
     });
   }
@@ -457,6 +466,7 @@ export class LockingAttempt extends Attempt {
 
   /** Releases the locks and drops the chunks of an attempt that has not begun to prepare. */
   async abort(): Promise<void> {
+    assert(!this.#hasSentPrepare, 'an attempt that may have committed must not be aborted');
     await this.deps.resolver.abort(this.#options.id, this.#requestedBuckets);
   }
 
@@ -471,6 +481,7 @@ export class LockingAttempt extends Attempt {
     hasWrites: boolean,
     deadline: MonoMs,
   ): Promise<Outcome> {
+    this.#assertMayPrepare();
     const { revocation, leaseMs } = this.txn;
     if (revocation !== null) return this.abort().then(() => revocation);
     const { id, logsIntent } = this.#options;
@@ -482,14 +493,16 @@ export class LockingAttempt extends Attempt {
     // Without participants, a shard only confirms the grant and logs no intent.
     const participants = logsIntent ? Uint8Array.from(items, ({ bucket }) => bucket) : null;
 
-    const votes: Votes = { refusals: [], hasLostAnswer: false };
+    const votes: Votes = { refusals: [], preparedBuckets: 0, hasLostAnswer: false };
     const onLostResponse = (): void => {
       votes.hasLostAnswer = true;
     };
+    this.#hasSentPrepare = true;
     await this.send(
       { kind: 'prepare', id, leaseMs, participants, items },
-      (answer) => {
-        if (answer.outcome !== 'prepared') votes.refusals.push(answer);
+      (answer, own) => {
+        if (answer.outcome === 'prepared') votes.preparedBuckets += own.length;
+        else votes.refusals.push(answer);
       },
       { deadline, onLostResponse },
     );
@@ -507,6 +520,15 @@ export class LockingAttempt extends Attempt {
     // Applying chunks takes long, and the client's next command would only wait for these keys.
     if (this.#isLong) await resolved;
     return outcome;
+  }
+
+  #assertMayPrepare(): void {
+    assert(!this.#hasSentPrepare, 'an attempt must prepare only once');
+    assert(this.failure === null, 'a failed attempt must not prepare');
+    // A shard cannot tell that a chunk is missing, and would commit the others without it.
+    assert(this.#loggedChunks === this.#nextChunkSequence, 'all chunks must precede the prepare');
+    assert(!this.time.isOutdated, "an attempt's time must not be before any of its locks");
+    assert(!this.time.isAheadOfShards(), "the shards must have reached an attempt's time");
   }
 
   /** The identity under which the reply is stored. The request keeps it if the outcome is unknown. */
@@ -540,6 +562,7 @@ export class LockingAttempt extends Attempt {
     if (!logsIntent || votes.refusals.length > 0) return resolver.abort(id, buckets);
     // A shard that has not answered may or may not have prepared, and only recovery can find out.
     if (this.failure !== null) return resolver.recover(id, buckets);
+    assert(votes.preparedBuckets === items.length, 'a commit needs the vote of every participant');
     return resolver.commit(id, items, progress);
   }
 }

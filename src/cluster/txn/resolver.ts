@@ -6,6 +6,7 @@
  */
 
 import { RkvError } from '../../api/errors.js';
+import { assert } from '../../common/assert.js';
 import type { Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operation.js';
@@ -124,11 +125,20 @@ export class Resolver {
     try {
       const items = toItems(buckets);
       const states = new Set<OperationResults['inquire']>();
+      let answeredBuckets = 0;
+      const onResult = (state: OperationResults['inquire'], own: readonly BucketItem[]): void => {
+        states.add(state);
+        answeredBuckets += own.length;
+      };
       const inquiry = this.#operations.send(
         { kind: 'inquire', id, items },
-        { deadline: this.#deadline(), onResult: (state) => states.add(state) },
+        { deadline: this.#deadline(), onResult },
       );
       const hasAllAnswers = await succeeds(inquiry);
+      assert(
+        !hasAllAnswers || answeredBuckets === items.length,
+        'recovery must hear from every participant',
+      );
       const { recoveries } = this.#routing.metrics;
       if (states.has('committed') || (hasAllAnswers && !states.has('missing'))) {
         if (mayCommit && (await this.commit(id, items))) recoveries.committed++;

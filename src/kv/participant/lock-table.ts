@@ -14,7 +14,7 @@
 
 import { LRUCache } from 'lru-cache';
 import { isSameRequest, type RequestId } from '../../api/request.js';
-import { must, unreachable } from '../../common/assert.js';
+import { assert, must, unreachable } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
@@ -108,9 +108,12 @@ function addTo<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): void {
 }
 
 function removeFrom<Key, Item>(map: ListMap<Key, Item>, key: Key, item: Item): void {
-  const items = map.get(key) as Item[];
+  const items = map.get(key) ?? [];
+  const index = items.indexOf(item);
+  // Otherwise another attempt's lock would be released in its place.
+  assert(index >= 0, 'a lock must be indexed until it is released');
   if (items.length === 1) map.delete(key);
-  else items.splice(items.indexOf(item), 1);
+  else items.splice(index, 1);
 }
 
 const INTENT_LIST = list(INTENT);
@@ -237,11 +240,15 @@ export class LockTable {
   /** Whether a request for `wants` would have to wait for this grant. */
   isBlocking(grant: Grant, wants: LockScope | 'everything'): boolean {
     if (wants === 'everything') return true;
-    const { exclusive, shared } = this.#byKey;
-    const isExclusive = (key: KeyId) => exclusive.get(key)?.includes(grant);
-    if (wants.keys.some((key) => isExclusive(key) || shared.get(key)?.includes(grant))) return true;
+    const isExclusive = (key: KeyId) => this.isExclusive(grant, key);
+    if (wants.keys.some((key) => isExclusive(key) || this.isSharing(grant, key))) return true;
     if (wants.sharedKeys.some(isExclusive)) return true;
     return writesInRanges(wants, grant.ranges) || writesInRanges(grant, wants.ranges);
+  }
+
+  /** Whether the grant holds the key in exclusive mode. */
+  isExclusive(grant: Grant, key: KeyId): boolean {
+    return this.#byKey.exclusive.get(key)?.includes(grant) ?? false;
   }
 
   /** Whether the grant holds the key in shared mode. */

@@ -44,6 +44,7 @@ import {
   toKeyId,
   writesOf,
 } from './intent.js';
+import { assertMayPrepare, assertMayStage } from './invariants.js';
 import { conflictsWith, NO_LOCKS } from './lock-scope.js';
 import {
   type Grant,
@@ -227,6 +228,7 @@ export class Participant {
     const changes = items
       .filter(({ sequence }) => this.#locks.findChunk(id, sequence) === undefined)
       .map(({ token: _, ...item }) => ({ kind: 'chunk', chunk: { ...common, ...item } }) as const);
+    for (const { chunk } of changes) assertMayStage(this.#locks, grant, chunk.keys);
     return effects({ logTime: now }, changes);
   }
 
@@ -238,9 +240,10 @@ export class Participant {
    *   stored.
    */
   prepare(
-    { id, leaseMs, participants, items }: OperationOf<'prepare'>,
+    operation: OperationOf<'prepare'>,
     checkReply: (reply: IntentReply) => Refusal | null,
   ): Effects<'prepare'> | Blocked {
+    const { id, leaseMs, participants, items } = operation;
     const { now } = this.#source;
     const buckets = items.map(({ bucket }) => bucket);
     if (this.#attemptState(id, buckets) !== 'missing') return effects({ outcome: 'prepared' });
@@ -273,6 +276,7 @@ export class Participant {
     );
     if (writesSharedKey || expiryConflict !== null)
       return this.#refuse(id, { outcome: 'needs-exclusive' });
+    assertMayPrepare(this.#locks, grant, { keys, sharedKeys }, operation);
     if (grant.isLong || grant.ranges.length > 0) this.#timestamps.recordAll();
     for (const id of [...keys, ...sharedKeys]) this.#timestamps.record(keyIdName(id));
     for (const bucket of buckets) grant.unprepared.delete(bucket);

@@ -12,3 +12,11 @@ it('recovers a transaction again after an unexpected error', async () => {
   await expect(resolver.recover('id', [1])).rejects.toThrow('unexpected');
   await expect(resolver.recover('id', [1])).rejects.toThrow('unexpected');
 });
+
+it('asserts that it has heard from every participant before it commits', async () => {
+  const send = vi.fn(async (_, { onResult }) => onResult('prepared', [{ bucket: 1 }]));
+  const routing = environment(manualClock()) as unknown as Routing;
+  const resolver = new Resolver(routing, { send } as unknown as OperationClient);
+  await expect(resolver.recover('id', [1, 2])).rejects.toThrow('every participant');
+  expect(send).toHaveBeenCalledOnce();
+});

@@ -1,6 +1,7 @@
 /** One shard receives transaction steps late, twice and out of order. */
 
-import { beforeEach, describe, expect, it } from 'vitest';
+import fc from 'fast-check';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
 import type {
@@ -332,6 +333,96 @@ it('sees the intents that a new leader applies after recovery has asked it for a
   const time = { now: at(driver.time), wallOffsetMs: 0 };
   expect(next.evaluate({ work: INQUIRE, requestId: null }, time)).toMatchObject({
     outcome: { result: 'prepared' },
+  });
+});
+
+describe('a leader asserts', () => {
+  const stage = (token: string, key: string): Operation => {
+    const chunk = {
+      bucket: bucketOf(key),
+      keys: [`\0${key}`],
+      writes: encodeWrites([]),
+      weight: 1,
+    };
+    return { kind: 'stage', id: 'txn', leaseMs: 2000, items: [{ ...chunk, token, sequence: 0 }] };
+  };
+
+  it('that a written key is locked', async () => {
+    const step = prepare(driver.lock('txn', ['b']), {}, ['{b}unlocked']);
+    await expect(driver.send(step)).rejects.toThrow('a written key must be locked');
+  });
+
+  it('that a staged key is locked', async () => {
+    const step = stage(driver.lock('txn', ['b']), '{b}unlocked');
+    await expect(driver.send(step)).rejects.toThrow('only keys of its grant');
+  });
+
+  it.each([
+    ['an intent', (token: string) => prepare(token)],
+    ['a chunk', (token: string) => stage(token, 'b')],
+  ])('that no other attempt holds a key of %s', async (_, step) => {
+    const token = driver.lock('txn', KEYS);
+    const overlook = vi.spyOn(LockTable.prototype, 'findConflict').mockReturnValue(undefined);
+    driver.lock('other', ['b'], { mode: 'shared' });
+    overlook.mockRestore();
+    await expect(driver.send(step(token))).rejects.toThrow('conflicting locks');
+  });
+
+  it('that a read-only attempt logs no intent', async () => {
+    const step = prepare(driver.lock('txn', ['b'], { mode: 'shared' }), { writes: [] }, ['b']);
+    await expect(driver.send(step)).rejects.toThrow('a read-only attempt');
+  });
+
+  it('that recovery would ask each prepared bucket', async () => {
+    const participants = Uint8Array.of(bucketOf('b'));
+    const step = { ...prepare(driver.lock('txn', KEYS)), participants };
+    await expect(driver.send(step)).rejects.toThrow('must be a participant');
+  });
+
+  it('that writes and replies are in their own buckets', async () => {
+    const token = driver.lock('txn', KEYS);
+    const { writes, bucket } = prepare(token).items[1]!;
+    await expect(driver.send(prepare(token, { writes }))).rejects.toThrow('its own bucket');
+    const replies = [{ requestId: driver.nextRequestId(), bucket, result: { reply: 1 } }];
+    await expect(driver.send(prepare(token, { replies }))).rejects.toThrow('its primary bucket');
+  });
+
+  it("that an attempt does not release another's lock", async () => {
+    const granted = vi.spyOn(LockTable.prototype, 'grant');
+    driver.lock('txn', ['b']);
+    const [grant] = granted.mock.calls[0]!;
+    granted.mockRestore();
+    driver.lock('other', ['c']);
+    grant.keys.push('\0c');
+    await expect(driver.send(ABORT)).rejects.toThrow('a lock must be indexed');
+  });
+
+  it('nothing that late or repeated operations can violate', async () => {
+    const OTHER = ['{b}other', 'c'];
+    const late = fc.array(fc.nat(), { minLength: 20, maxLength: 40 });
+    const property = fc.asyncProperty(late, async (choices) => {
+      driver = await Driver.open({ descriptor: { range: { first: 0, last: 127 } } });
+      const sent: Operation[] = [];
+      for (const choice of choices) {
+        const [id, keys] = choice % 2 === 0 ? ['txn', KEYS] : ['other', OTHER];
+        const pick = choice >> 1;
+        if (pick % 16 === 0) driver = await driver.restart();
+        else if (pick % 16 > 4 && sent.length > 0)
+          await driver.send(sent[(pick >> 4) % sent.length]!);
+        else {
+          // A coordinator uses a token only for the keys that it has locked under it.
+          const token = driver.lock(id, keys);
+          sent.push(
+            lockOperation(id, keys.slice(0, 1)),
+            { ...stage(token, 'c'), id } as Operation,
+            prepare(token, {}, keys, id),
+            ...keys.map((key) => prepare(token, {}, [key], id)),
+            ...[INQUIRE, COMMIT, ABORT].map((step) => ({ ...step, id })),
+          );
+        }
+      }
+    });
+    await fc.assert(property, { numRuns: 50 });
   });
 });
 

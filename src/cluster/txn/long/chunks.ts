@@ -6,7 +6,7 @@
  */
 
 import { MAX_VALUE_BYTES } from '../../../api/limits.js';
-import { must } from '../../../common/assert.js';
+import { assert, must } from '../../../common/assert.js';
 import { NameMap, NameSet } from '../../../common/map-key.js';
 import type { Mutation } from '../../../kv/handler/source.js';
 import type { NewChunk } from '../../../kv/operation.js';
@@ -101,10 +101,14 @@ export function* toChunks(
       targets.set(toKeyId(mutation.base), id);
   }
   const byBucket: KeyId[][] = [];
+  let lockedWrites = 0;
   for (const { id, bucket } of keys) {
+    if (byKey.has(id)) lockedWrites++;
     byBucket[bucket] ??= [];
     byBucket[bucket].push(id);
   }
+  // The chunks are built from the keys, so any other write would be left out.
+  assert(lockedWrites === mutations.length, 'each write must have a locked key of its own');
   const done = new NameSet();
   for (const [bucket, ids] of byBucket.entries()) {
     const builder = new ChunkBuilder(bucket, revision, chunkEdits);
