@@ -304,6 +304,9 @@ export class Participant {
     this.#locks.revoke(id);
     this.#locks.recentlyResolved.set(id, true);
     const buckets = items.map(({ bucket }) => bucket);
+    // A commit marker outranks an abort. After `rkv recover` has lost an intent, recovery can decide to
+    // abort without hearing from this shard, which would leave a collection half written.
+    if (!isCommit && this.#attemptState(id, buckets) === 'committed') return effects(null);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
     const chunks = this.#nextChunks(id, buckets);
     if (chunks.length > 0) return this.#resolveChunks(chunks, isCommit ? intents : NONE);

@@ -10,7 +10,7 @@ import type {
   OperationResults,
   PrepareItem,
 } from '../../../src/kv/operation.js';
-import { encodeWrites } from '../../../src/kv/participant/intent.js';
+import { encodeWrites, FULL_CHUNK_WEIGHT } from '../../../src/kv/participant/intent.js';
 import { LockTable } from '../../../src/kv/participant/lock-table.js';
 import { revision } from '../../../src/shard/ids.js';
 import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
@@ -301,6 +301,29 @@ it('blocks reads with staged locks, which do not count as prepared', async () =>
   expect(await driver.send(INQUIRE)).toBe('missing');
   await driver.send(ABORT);
   expect(await driver.read('get', 'b')).toBe('old');
+});
+
+it('ignores an abort once it has applied a chunk', async () => {
+  const token = driver.lock('txn', KEYS, { isLong: true });
+  const { items } = prepare(token);
+  const chunks = items.map(({ bucket, writes }, sequence) => {
+    const keys = [`\0${KEYS[sequence]}`];
+    return {
+      bucket,
+      token,
+      sequence,
+      keys,
+      writes: encodeWrites(writes),
+      weight: FULL_CHUNK_WEIGHT,
+    };
+  });
+  await driver.send({ kind: 'stage', id: 'txn', leaseMs: 2000, items: chunks });
+  await driver.send({ ...prepare(token), items: items.map((item) => ({ ...item, writes: [] })) });
+  await driver.send(COMMIT);
+  expect([await driver.read('get', 'b'), await driver.read('get', 'c')]).toEqual(['new', 'locked']);
+  // After `rkv recover`, another shard's recovery may hear `missing`, and nothing from this shard.
+  for (const step of [ABORT, ABORT, COMMIT, COMMIT]) await driver.send(step);
+  expect(await driver.read('mget', 'b', 'c')).toBe('[new, new]');
 });
 
 it.each(['leader', 'follower'])(
