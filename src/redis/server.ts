@@ -17,6 +17,7 @@ import type { RedisGateway } from '../server/redis-gateway.js';
 import { SlowRequests } from '../server/slow-requests.js';
 import { AclLog } from './acl-log.js';
 import { type ClientSocket, Clients, MAX_CLIENTS_ERROR, type Mode } from './client.js';
+import { sizeLimitText } from './codec/request-parser.js';
 import { notifySentinelClients } from './commands/sentinel.js';
 import { RESP_SPECS, SENTINEL_PORT_SPECS } from './commands/table.js';
 import { Connection, LARGE_REQUEST_LIMITS } from './connection.js';
@@ -100,6 +101,11 @@ function accept(
 function createGateway(context: RespContext, connections: Set<Connection>): RedisGateway {
   return {
     needsOwnConnection: (tokens) => needsOwnConnection(context.registry, tokens),
+    checkSize(tokenCount, bytes) {
+      const { limits } = context;
+      if (tokenCount <= limits.maxArguments && bytes <= limits.maxRequestBytes) return null;
+      return `ERR the command is too large${sizeLimitText(limits)}`;
+    },
     connect(origin, caller, onClose) {
       if (context.draining) throw new RkvError('NOT_READY', 'this node is stopping');
       const socket = new GatewaySocket(origin, caller);

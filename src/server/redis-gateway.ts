@@ -31,4 +31,11 @@ export interface RedisGateway {
    * @param tokens - The command's name and first arguments, including all options of a stream read.
    */
   needsOwnConnection(tokens: readonly string[]): boolean;
+  /**
+   * Returns the error for a command that is too large, or null. Sending it would close the connection.
+   *
+   * @param tokenCount - The number of arguments, including the command's name.
+   * @param bytes - The length of the command's RESP encoding.
+   */
+  checkSize(tokenCount: number, bytes: number): string | null;
 }

@@ -16,6 +16,8 @@ const NULL_ARGUMENT = 'ERR null arguments are not supported';
 const NEEDS_CONNECTION =
   'ERR this command blocks or needs its own connection, so it is not available over REST';
 
+type CommandChecks = Pick<RedisGateway, 'needsOwnConnection' | 'checkSize'>;
+
 export const encodeCommand = (tokens: readonly Buffer[]): Buffer[] => [
   Buffer.from(`*${tokens.length}\r\n`),
   ...tokens.flatMap((token) => [Buffer.from(`$${token.length}\r\n`), token, Buffer.from('\r\n')]),
@@ -27,14 +29,14 @@ export class CommandList {
   count = 0;
   /** The errors of the commands that must not be sent, by position. */
   readonly refusals = new Map<number, string>();
-  readonly #gateway: Pick<RedisGateway, 'needsOwnConnection'>;
+  readonly #gateway: CommandChecks;
   readonly #reserve: (bytes: number) => void;
   #chunks: Buffer[] = [];
   /** The encoded commands that follow `#chunks`. */
   #text = '';
 
   /** @param reserve - Charges memory to the client, or throws. */
-  constructor(gateway: Pick<RedisGateway, 'needsOwnConnection'>, reserve: (bytes: number) => void) {
+  constructor(gateway: CommandChecks, reserve: (bytes: number) => void) {
     this.#gateway = gateway;
     this.#reserve = reserve;
   }
@@ -49,9 +51,10 @@ export class CommandList {
     const head = tokens
       .slice(0, HEAD.tokens)
       .map((token) => token.toString('latin1', 0, HEAD.tokenLength));
-    if (!this.#admit(this.#refusalOf(head))) return;
+    const encoded = Buffer.concat(encodeCommand(tokens));
+    if (!this.#admit(this.#refusalOf(head, tokens.length, encoded.length))) return;
     this.#flush();
-    this.#chunks.push(Buffer.concat(encodeCommand(tokens)));
+    this.#chunks.push(encoded);
   }
 
   /**
@@ -77,6 +80,7 @@ export class CommandList {
     const chunks: Buffer[] = [];
     let text = '';
     let count = 0;
+    let bytes = 0;
     let hasNull = false;
     for (; json.hasNextItem(count); count++) {
       if (json.isStepOver()) yield;
@@ -84,21 +88,27 @@ export class CommandList {
       hasNull ||= token === null;
       if (token === null) continue;
       if (head.length < HEAD.tokens) head.push(token.slice(0, HEAD.tokenLength));
-      text += `$${Buffer.byteLength(token)}\r\n${token}\r\n`;
+      const tokenBytes = Buffer.byteLength(token);
+      const prefix = `$${tokenBytes}\r\n`;
+      text += `${prefix}${token}\r\n`;
+      bytes += prefix.length + tokenBytes + '\r\n'.length;
       if (text.length < CHUNK_LENGTH) continue;
       chunks.push(this.#toChunk(text));
       text = '';
     }
-    if (!this.#admit(hasNull ? NULL_ARGUMENT : this.#refusalOf(head))) return;
-    this.#text += `*${count}\r\n`;
+    const header = `*${count}\r\n`;
+    const refusal = hasNull ? NULL_ARGUMENT : this.#refusalOf(head, count, header.length + bytes);
+    if (!this.#admit(refusal)) return;
+    this.#text += header;
     if (chunks.length > 0 || this.#text.length >= CHUNK_LENGTH) this.#flush();
     this.#chunks.push(...chunks);
     this.#text += text;
   }
 
-  #refusalOf(head: readonly string[]): string | null {
+  #refusalOf(head: readonly string[], tokenCount: number, bytes: number): string | null {
     if (head.length === 0) return EMPTY;
-    return this.#gateway.needsOwnConnection(head) ? NEEDS_CONNECTION : null;
+    if (this.#gateway.needsOwnConnection(head)) return NEEDS_CONNECTION;
+    return this.#gateway.checkSize(tokenCount, bytes);
   }
 
   /** Counts a command, and returns whether to send it. */

@@ -92,7 +92,8 @@ it('encodes short and long commands in order, and reserves their memory', () => 
   fc.assert(
     fc.property(fc.array(fc.array(token, { minLength: 1 })), (commands) => {
       let reserved = 0;
-      const list = new CommandList({ needsOwnConnection: () => false }, (bytes) => {
+      const checks = { needsOwnConnection: () => false, checkSize: () => null };
+      const list = new CommandList(checks, (bytes) => {
         reserved += bytes;
       });
       Array.from(list.addJson(Buffer.from(JSON.stringify(commands)), true));
