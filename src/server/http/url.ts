@@ -36,12 +36,15 @@ function splitTokens(text: string, separator: RegExp): Buffer[] {
 /**
  * Returns the path segments after the prefix of Upstash's protocol, and the query's names and values.
  *
- * @throws {RkvError} `LIMIT`, or `USAGE` for another spelling of the prefix.
+ * @throws {RkvError} `LIMIT`, or `USAGE` for another spelling of the prefix or a token in the query.
  */
 export function upstashTokens(url: string): { path: Buffer[]; query: Buffer[] } {
   const match = UPSTASH_URL.exec(url);
   if (match === null) throw new RkvError('USAGE', `the URL must start with ${UPSTASH_PATH}`);
   const [, path = '', query = ''] = match;
+  // Upstash takes this parameter for the token. As an argument, it could be stored or logged.
+  if (/(?:^|&)_token=/.test(query))
+    throw new RkvError('USAGE', 'send the token only in the Authorization header, not as ?_token=');
   return { path: splitTokens(path, /\//), query: splitTokens(query.replaceAll('+', ' '), /[&=]/) };
 }
 
