@@ -74,8 +74,7 @@ class Session {
     socket.once('end', close).once('close', close);
   }
 
-  /** Resolves with the body, unless it has been streamed. */
-  async handle(request: FastifyRequest, reply: FastifyReply): Promise<string | undefined> {
+  async handle(request: FastifyRequest, reply: FastifyReply): Promise<void> {
     if ((request.headers['upstash-response-format'] ?? 'json') !== 'json')
       throw new RkvError('USAGE', 'the only supported Upstash-Response-Format is json');
     const body = (request.body as Buffer | undefined) ?? NO_BODY;
@@ -94,15 +93,10 @@ class Session {
       this.#connection?.close();
       if (!reply.raw.headersSent) throw error;
       this.#socket.destroy();
-      return undefined;
     }
   }
 
-  async #run(
-    kind: RequestKind,
-    commands: CommandList,
-    reply: FastifyReply,
-  ): Promise<string | undefined> {
+  async #run(kind: RequestKind, commands: CommandList, reply: FastifyReply): Promise<void> {
     const [refusal] = commands.refusals.values();
     if (refusal !== undefined && kind !== 'pipeline') return fail(reply, refusal);
     const chunks = commands.take();
@@ -120,9 +114,8 @@ class Session {
     connection.send(chunks);
     await this.#receive(connection, results, reply);
     if (results.failure !== null) return fail(reply, results.failure);
-    if (reply.raw.headersSent) return void reply.raw.end(results.take());
-    reply.headers(JSON_HEADERS);
-    return results.take();
+    if (reply.raw.headersSent) reply.raw.end(results.take());
+    else respond(reply, 200, results.take());
   }
 
   /** Formats all replies, and starts to stream them if they are long. */
@@ -141,7 +134,7 @@ class Session {
     }
   }
 
-  async #subscribe(command: readonly Buffer[], reply: FastifyReply): Promise<string | undefined> {
+  async #subscribe(command: readonly Buffer[], reply: FastifyReply): Promise<void> {
     const { scheduler, connections } = this.#app;
     const response = reply.raw;
     const events = new EventFormatter();
@@ -167,8 +160,8 @@ class Session {
       clearInterval(heartbeat);
       connection.close();
     }
-    if (response.headersSent) return void response.end();
-    return fail(reply, events.failure ?? 'ERR the node closed the subscription');
+    if (response.headersSent) response.end();
+    else fail(reply, events.failure ?? 'ERR the node closed the subscription');
   }
 
   /** Behind a proxy, consecutive requests can have different users. */
@@ -189,11 +182,17 @@ class Session {
   };
 }
 
-/** The protocol reports every failed command with status 400. */
-function fail(reply: FastifyReply, error: string): string {
-  reply.code(400).headers(JSON_HEADERS);
-  return errorJson(error);
+/** Bypasses the `onSend` hook, which takes a GET for a read, and refuses its response if memory is short. */
+function respond(reply: FastifyReply, status: number, body: string): void {
+  const bytes = Buffer.byteLength(body);
+  // The commands have run, so the response is sent even if it does not fit.
+  if (bytes > WRITE_LENGTH) reply.server.connections.reserve(reply.request.socket, bytes);
+  const response = reply.hijack().raw;
+  response.writeHead(status, { ...JSON_HEADERS, 'content-length': bytes }).end(body);
 }
+
+/** The protocol reports every failed command with status 400. */
+const fail = (reply: FastifyReply, error: string): void => respond(reply, 400, errorJson(error));
 
 /** Returns about `WRITE_LENGTH` characters, or none at the end. */
 function joinPieces(pieces: Iterator<string, void>): string {
