@@ -313,7 +313,9 @@ export function limitBodies(app: FastifyInstance): void {
 
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', async (request: FastifyRequest) => {
-    const body = await readBody(request);
+    // Node's parser is still at the end of the headers. A small body usually follows in the same step.
+    await Promise.resolve();
+    const body = takeCompleteBody(request) ?? (await readBody(request));
     if (request.routeOptions.config.rawBody || request.is404) return body;
     if (body.length === 0) return undefined;
     const value = await scheduler.runSteps(parseJson(body));
@@ -333,6 +335,13 @@ export function limitBodies(app: FastifyInstance): void {
 
 /** Estimates the time to validate, decode and route a JSON body that consists of small items. */
 const costMs = (bytes: number): number => bytes / 4096;
+
+/** Returns a body that has been parsed already, which saves the events of a stream, or else null. */
+function takeCompleteBody({ raw, socket, server, routeOptions }: FastifyRequest): Buffer | null {
+  const size = raw.readableLength;
+  if (!raw.complete || raw.destroyed || size > routeOptions.bodyLimit) return null;
+  return server.connections.reserve(socket, size) ? raw.read() : null;
+}
 
 /** Copies the chunks, since each would otherwise keep an object and a socket buffer alive. */
 function readBody({ raw, socket, server, routeOptions }: FastifyRequest) {
