@@ -44,6 +44,8 @@ async function runProgram(command: string, args: readonly string[], input = ''):
   child.stderr.on('data', (bytes: Buffer) => {
     text += bytes.toString('latin1');
   });
+  // A program that reads no input may exit before it is written.
+  child.stdin.on('error', () => undefined);
   child.stdin.end(input);
   const [code] = (await once(child, 'close')) as [number | null];
   expect([code, code === 0 ? '' : text]).toEqual([0, '']);
