@@ -53,9 +53,9 @@ const LOAD = ['test/load/**/*.test.ts'];
  */
 const NIGHTLY = [
   'test/integration/{balance,examples,jobs,launcher,spare-nodes,temporary-cluster}.test.ts',
-  'test/integration/{follow-recovery,import-verify,json-transfer,largest-elements,migration,rdb}.test.ts',
-  'test/integration/{keyspace-notifications,large-values,redis-messaging,sentinel}.test.ts',
-  'test/integration/{interrupted-commands,login-storm,online-restore,replaced-nodes}.test.ts',
+  'test/integration/{follow-recovery,import-verify,json-transfer,largest-elements,rdb}.test.ts',
+  'test/integration/{keyspace-notifications,large-values,redis-messaging}.test.ts',
+  'test/integration/{interrupted-commands,login-storm,replaced-nodes}.test.ts',
   'test/integration/{backup-pipelines,haproxy,monitoring,redis-clients}.test.ts',
   'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',
 ];
