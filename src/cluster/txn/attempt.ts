@@ -97,7 +97,7 @@ export abstract class Attempt {
     };
   }
 
-  /** Ends the attempt with this outcome, unless it has failed already. */
+  /** Records the attempt's failure, unless it has one already. Releases no locks. */
   fail(outcome: Outcome): null {
     this.failure ??= outcome;
     return null;

@@ -3,7 +3,7 @@
  *
  * That is the last point at which a crash is harmless: the grant is lost with the leader, and the attempt
  * aborts. An assertion in a resolve would crash each new leader as recovery repeats the operation, and one
- * in log application would crash every replica.
+ * in log application would crash every replica. Those paths assert only that `LockTable`'s in-memory index is consistent.
  *
  * Call these only once the operation's token has been checked. A grant only grows while it keeps its
  * token, so they then hold however late or often the operation arrives.
