@@ -22,8 +22,8 @@ export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
   mutant(
     'an abort applies the chunks of a prepared bucket',
     PARTICIPANT,
-    'isCommit ? intents : NONE',
-    'intents',
+    'if (!isCommit) {',
+    'if (!isCommit && chunks.length === 0) {',
   ),
   mutant(
     'a chunk that is sent twice is logged twice',

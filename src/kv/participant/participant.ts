@@ -309,9 +309,14 @@ export class Participant {
     if (!isCommit && this.#attemptState(id, buckets) === 'committed') return effects(null);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
     const chunks = this.#nextChunks(id, buckets);
-    if (chunks.length > 0) return this.#resolveChunks(chunks, isCommit ? intents : NONE);
+    if (!isCommit) {
+      // The intents end with the first chunks, so that a later commit cannot apply only the rest.
+      const changes: LockChange[] = intents.length > 0 ? [{ kind: 'abort', id, buckets }] : [];
+      for (const { sequence } of chunks) changes.push({ kind: 'end-chunk', id, sequence });
+      return effects(chunks.length > 0 ? { endedChunks: chunks.length } : null, changes);
+    }
+    if (chunks.length > 0) return this.#resolveChunks(chunks, intents);
     if (intents.length === 0) return effects(null);
-    if (!isCommit) return effects(null, [{ kind: 'abort', id, buckets }]);
     const byRevision = new Map<Revision, Mutation[]>();
     const replies: IntentReply[] = [];
     for (const intent of intents) {

@@ -303,7 +303,8 @@ it('blocks reads with staged locks, which do not count as prepared', async () =>
   expect(await driver.read('get', 'b')).toBe('old');
 });
 
-it('ignores an abort once it has applied a chunk', async () => {
+/** Prepares a long command with one full chunk for each key, so that it takes several resolves. */
+async function prepareInChunks(): Promise<void> {
   const token = driver.lock('txn', KEYS, { isLong: true });
   const { items } = prepare(token);
   const chunks = items.map(({ bucket, writes }, sequence) => {
@@ -319,11 +320,23 @@ it('ignores an abort once it has applied a chunk', async () => {
   });
   await driver.send({ kind: 'stage', id: 'txn', leaseMs: 2000, items: chunks });
   await driver.send({ ...prepare(token), items: items.map((item) => ({ ...item, writes: [] })) });
+}
+
+it('ignores an abort once it has applied a chunk', async () => {
+  await prepareInChunks();
   await driver.send(COMMIT);
   expect([await driver.read('get', 'b'), await driver.read('get', 'c')]).toEqual(['new', 'locked']);
   // After `rkv recover`, another shard's recovery may hear `missing`, and nothing from this shard.
   for (const step of [ABORT, ABORT, COMMIT, COMMIT]) await driver.send(step);
   expect(await driver.read('mget', 'b', 'c')).toBe('[new, new]');
+});
+
+it('applies no chunk once it has dropped one', async () => {
+  const before = await driver.read('mget', 'b', 'c');
+  await prepareInChunks();
+  // After `rkv recover`, a later recovery may hear `committed` from a shard that was unavailable.
+  for (const step of [ABORT, COMMIT, COMMIT, COMMIT]) await driver.send(step);
+  expect(await driver.read('mget', 'b', 'c')).toBe(before);
 });
 
 it.each(['leader', 'follower'])(
