@@ -17,7 +17,7 @@ import { REQUIRED_COVERAGE } from './required-coverage.js';
 const REGRESSION_SEEDS = [
   4, // An isolated node adjusted cluster time on its own.
   15, // A write was rejected although an earlier attempt had been applied.
-  31, // A snapshot was corrupted before installation.
+  31, // A snapshot was corrupted before installation. A failed apply left the core's applied index behind.
   123, // A lagging clock.
   148, // An installed snapshot was deleted.
   1002, // A commit larger than the write queue was refused on every retry.

@@ -114,6 +114,10 @@ export class Applier {
         if (!this.#prepare(stateMachine, entry)) break;
         commands += this.#apply(stateMachine, entry);
       } catch (error) {
+        // The batch's earlier entries will be flushed, and the core compacts only what it knows as
+        // applied. Waiting reads are not woken, since the state may include part of the failed entry.
+        if (this.#applied > from)
+          this.#replica.raft.advance({ kind: 'applied', index: this.#applied });
         this.#onError(entry, error);
         return;
       }
