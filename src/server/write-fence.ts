@@ -148,18 +148,21 @@ interface Write {
   readonly done: (response: RoutedResponse) => void;
   /** Null until the write is abandoned. */
   claim: WriteClaim | null;
-  /** Whether the write is a long command, which runs in a worker thread, or waits for one. */
-  isLong: boolean;
+  /**
+   * Whether the response must wait for a long command, which runs in a worker thread. That command is
+   * the write itself once it is routed, and one of its blockers before.
+   */
+  dependsOnLongCommand: boolean;
 }
 
 const writeSetOf = ({ claim, routed }: Write): WriteSet =>
   claim?.writeSet ?? new WriteSet(routed.user).add(routed.work);
 
 /** Whether waiting for this blocker means waiting for a long command. */
-const isLongBlocker = (blocker: Blocker): boolean =>
+const blockerDependsOnLongCommand = (blocker: Blocker): boolean =>
   blocker.kind === 'backlog'
-    ? [...blocker.client.writes].some(({ isLong }) => isLong)
-    : blocker.write.isLong;
+    ? [...blocker.client.writes].some((write) => write.dependsOnLongCommand)
+    : blocker.write.dependsOnLongCommand;
 
 /** A backlog can be stuck behind replies that its half-closed client does not read. This frees it. */
 function reportOverdue(blocker: Blocker | null): void {
@@ -270,13 +273,21 @@ export class WriteFence {
 
   #submit(client: Client, router: Router, routed: Routed, done: Write['done']): void {
     const position = this.#nextPosition(client);
-    const write: Write = { client, position, router, routed, done, claim: null, isLong: false };
+    const write: Write = {
+      client,
+      position,
+      router,
+      routed,
+      done,
+      claim: null,
+      dependsOnLongCommand: false,
+    };
     client.writes.add(write);
     const { onLong } = routed;
     // V8 allocates a function literal that is assigned directly to a property in the old generation,
     // from where it would keep each finished request alive until the next full collection.
     const markLong = () => {
-      write.isLong = true;
+      write.dependsOnLongCommand = true;
       onLong?.();
     };
     routed.onLong = markLong;
@@ -377,11 +388,12 @@ export class WriteFence {
     const groups: OpenGroups = new Map();
     for (const waiter of [...this.#waiters].sort((a, b) => a.position - b.position)) {
       const { write } = waiter;
-      const { routed, isLong: wasLong } = write;
+      const { routed, dependsOnLongCommand: waitedForLongCommand } = write;
       const waitedMs = now - waiter.checkedAt;
-      if (wasLong) routed.deadline = deadlineAfter(routed, { reason: 'long-command', waitedMs });
+      if (waitedForLongCommand)
+        routed.deadline = deadlineAfter(routed, { reason: 'long-command', waitedMs });
       waiter.checkedAt = now;
-      write.isLong = false;
+      write.dependsOnLongCommand = false;
       // An abandoned pop would remove an element that no client receives.
       if (write.claim !== null && isBlockingPop(routed.work)) this.#fail(waiter, DROPPED);
       else if (now >= routed.deadline) {
@@ -395,8 +407,8 @@ export class WriteFence {
           continue;
         }
         if (now - waiter.queuedAt >= BACKLOG_GRACE_MS) reportOverdue(blocker);
-        write.isLong = isLongBlocker(blocker);
-        if (write.isLong && !wasLong) routed.onLong?.();
+        write.dependsOnLongCommand = blockerDependsOnLongCommand(blocker);
+        if (write.dependsOnLongCommand && !waitedForLongCommand) routed.onLong?.();
       }
     }
     for (const { waiters } of groups.values()) this.#routeGroup(waiters);

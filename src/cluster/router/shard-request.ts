@@ -216,7 +216,7 @@ export class ShardRequest {
   /** Makes the first or the next try, unless the request must fail or wait. */
   run(): void {
     const { routing } = this.#context;
-    if (this.#tries > 0) this.#extendDeadline();
+    if (this.#tries > 0) this.#recordFailedTry();
     const { deadline, authority } = this.#routed;
     const revoked = authority?.recheck();
     if (revoked) {
@@ -248,8 +248,8 @@ export class ShardRequest {
     }
   }
 
-  /** Call after a failed try. Returns whether `RebalanceGrace` has given the request more time. */
-  #extendDeadline(): boolean {
+  /** Tells `RebalanceGrace` of a failed try. Returns whether that has extended the deadline. */
+  #recordFailedTry(): boolean {
     const { grace } = this.#context.routing;
     grace.onFailedTry(this.#bucket);
     const originalDeadline = this.#original.deadline;
@@ -536,7 +536,7 @@ export class ShardRequest {
         return;
       case 'late':
         this.#mayBeApplied = true;
-        if (this.#extendDeadline()) this.#retry();
+        if (this.#recordFailedTry()) this.#retry();
         else this.#finish(this.#deadlineError());
         return;
       case 'not-leader':
@@ -598,7 +598,7 @@ export class ShardRequest {
     } else if (code === 'QUARANTINED' || (code === 'TIMEOUT' && this.#access === 'read')) {
       // Only this replica is damaged or behind. Another may serve the request.
       this.#retry();
-    } else if ((code === 'TIMEOUT' || code === 'NOT_READY') && this.#extendDeadline()) {
+    } else if ((code === 'TIMEOUT' || code === 'NOT_READY') && this.#recordFailedTry()) {
       this.#retry();
     } else if (code === 'RESTORING' && this.#routed.read === UNCONFIRMED && !this.#readsAtLeader) {
       // A follower may not have applied the end of the restore, and a refusal is never validated.

@@ -208,7 +208,7 @@ export class PendingRequests {
   }
 
   rejectTimedOut(now: MonoMs): void {
-    this.#writes?.rejectTimedOut(now);
+    this.#writes?.tick(now);
     this.reads.rejectTimedOut(now);
     this.#internal.rejectTimedOut(now);
   }

@@ -497,7 +497,7 @@ export class WriteQueue {
   }
 
   /** Periodic upkeep: fails overdue writes, expires grants, and lets parked writes try again. */
-  rejectTimedOut(now: MonoMs): void {
+  tick(now: MonoMs): void {
     this.#timeOutEvaluated(now);
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
