@@ -83,7 +83,7 @@ export const SINGLE_SHARD_CLUSTER_VERSION = 10;
 /** Merges may leave nodes without replicas. An older metadata leader would split again to use them. */
 export const SPARE_NODES_CLUSTER_VERSION = 10;
 
-// Version 11, for 1.0.0-rc.4.
+// Version 11, released in 1.0.0-rc.4.
 
 /** The metadata commands `cordon-node` and `uncordon-node`, which an older replica cannot apply. */
 export const CORDON_CLUSTER_VERSION = 11;
