@@ -48,6 +48,8 @@ export class MemoryBudget {
   readonly heapBytes: number;
   /** Returns the resident memory. Null if it is not measured, as when the node shares its process. */
   residentBytes: (() => number) | null = null;
+  /** Makes the allocator return its free pages to the operating system. Null if that is not possible. */
+  trimHeap: (() => void) | null = null;
   readonly #usage = emptyUsage();
   readonly #refreshers: (() => void)[] = [];
   #usedBytes = 0;

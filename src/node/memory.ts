@@ -6,6 +6,7 @@ import { meterInterpreters } from '../kv/scripting/interpreter.js';
 import type { MemoryComponent } from '../memory/budget.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { Replica } from '../raftstore/replica/replica.js';
+import { levelBinary } from '../storage/engine/level-binary.js';
 import type { NodeState } from '../storage/store/node-state.js';
 import type { NodeContext } from './context.js';
 
@@ -54,6 +55,7 @@ export function startMemoryAccounting(
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
   memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;
+  if (monitor) memory.trimHeap = levelBinary().trimHeap ?? null;
   return () => ({
     limitBytes,
     source,

@@ -9,12 +9,15 @@ export interface LevelBinary {
   readonly isPatched: boolean;
   /** Why the patched binary could not be loaded. */
   readonly loadError?: string;
+  /** Returns the process's freed memory to the operating system, as malloc_trim(3). Only if patched. */
+  readonly trimHeap?: () => void;
 }
 
 /** Loads the patched binary from `dir`, or returns the stock one, which reads the same files. */
 export function loadLevelBinary(dir: string): LevelBinary {
   try {
-    return { Level: createRequire(import.meta.url)(dir).ClassicLevel, isPatched: true };
+    const { ClassicLevel, trimHeap } = createRequire(import.meta.url)(dir);
+    return { Level: ClassicLevel, isPatched: true, trimHeap };
   } catch (error) {
     return { Level, isPatched: false, loadError: String(error).replace(/\n.*/s, '') };
   }

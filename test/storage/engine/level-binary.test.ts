@@ -27,6 +27,7 @@ import { openShard, put } from '../store/helpers.js';
 import { HAS_PATCH, STOCK } from './binaries.js';
 
 const THREAD_IO = '/proc/thread-self/io';
+const IS_GLIBC = JSON.stringify(process.report.getReport()).includes('glibcVersionRuntime');
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 const KEYS = Array.from({ length: 100 }, (_, i) => Buffer.from(`k${1000 + i}`));
 const valueFor = (key: Uint8Array, version = 'new') => `${key} ${version} `.repeat(30);
@@ -247,6 +248,20 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     await mkdir(join(dir, 'node_modules'));
     await symlink(resolve('node_modules/classic-level'), join(dir, 'node_modules/classic-level'));
     await execa({ cwd: dir, env: { NODE_PATH: '' } })`${process.execPath} patched`;
+  });
+
+  it.runIf(IS_GLIBC)('returns freed buffers between live ones to the system', async () => {
+    const program = `
+      const { trimHeap } = require('./dist/classic-level');
+      const buffers = Array.from({ length: 4000 }, () => Buffer.allocUnsafeSlow(32768).fill(1));
+      for (let i = 0; i < buffers.length; i++) if (i % 100 !== 99) buffers[i] = null;
+      gc();
+      gc();
+      const before = process.memoryUsage.rss();
+      trimHeap();
+      console.log((before - process.memoryUsage.rss()) / 2 ** 20);`;
+    const { stdout: freedMib } = await execa`${process.execPath} --expose-gc --eval ${program}`;
+    expect(Number(freedMib)).toBeGreaterThan(100);
   });
 
   it('does not give a damaged block a new checksum in a compaction', async () => {

@@ -10,6 +10,12 @@ const IDLE_MS = 10_000;
 const SPARED_SHARE = 1 / 16;
 /** A worker allocates a few megabytes in this time. */
 const POLL_INTERVAL_MS = 10;
+/**
+ * A reservation that grows by this much at once is for one large buffer. glibc maps such a buffer
+ * separately, in addition to the small ones that earlier commands have freed, which are still resident.
+ * Those can take hundreds of megabytes, so the heap is trimmed first.
+ */
+const TRIM_HEAP_GROWTH_BYTES = 128 * 1024 * 1024;
 
 /**
  * A node's worker threads, and their reservations in its memory budget. A thread is charged from its
@@ -68,6 +74,7 @@ export class WorkerPool {
     const growth = bytes - (this.reserved.get(worker) ?? -Infinity);
     if (growth <= 0) return true;
     if (growth > this.freeBytes) return false;
+    if (growth >= TRIM_HEAP_GROWTH_BYTES) this.#memory.trimHeap?.();
     this.#resize(worker, bytes);
     return true;
   }

@@ -1,0 +1,19 @@
+import { expect, it, vi } from 'vitest';
+import { MIN_WORKER_BYTES } from '../../../../src/cluster/txn/long/protocol.js';
+import { fakeLongCommands } from './fake-long-commands.js';
+
+const MIB = 1024 * 1024;
+
+it('trims the heap only before a worker allocates a large buffer', () => {
+  const { workers, memory } = fakeLongCommands({}, 1024 * MIB).queue;
+  memory.trimHeap = vi.fn();
+  const worker = workers.take(MIN_WORKER_BYTES)!;
+
+  for (let mib = 64; mib <= 512; mib += 32)
+    expect(workers.tryReserve(worker, mib * MIB)).toBe(true);
+  expect(workers.tryReserve(worker, 2048 * MIB)).toBe(false);
+  expect(memory.trimHeap).not.toHaveBeenCalled();
+
+  expect(workers.tryReserve(worker, 768 * MIB)).toBe(true);
+  expect(memory.trimHeap).toHaveBeenCalledOnce();
+});
