@@ -48,15 +48,13 @@ const INTEGRATION = [
 ];
 const LOAD = ['test/load/**/*.test.ts'];
 /**
- * Slow suites on which no mutant and no entry of
- * docs/internals/safety-bugs.md depends. Tests of durability and linearizability do not belong here.
+ * Stress tests, and tests at extreme sizes, of features that also have an end-to-end test above. No mutant
+ * and no entry of docs/internals/safety-bugs.md may depend on them, and tests of durability and
+ * linearizability do not belong here.
  */
 const NIGHTLY = [
-  'test/integration/{balance,examples,jobs,launcher,spare-nodes,temporary-cluster}.test.ts',
-  'test/integration/{follow-recovery,import-verify,json-transfer,largest-elements,rdb}.test.ts',
-  'test/integration/{keyspace-notifications,large-values,redis-messaging}.test.ts',
-  'test/integration/{interrupted-commands,login-storm,replaced-nodes}.test.ts',
-  'test/integration/{backup-pipelines,haproxy,monitoring,redis-clients}.test.ts',
+  'test/integration/{follow-recovery,interrupted-commands}.test.ts',
+  'test/integration/{large-values,largest-elements,login-storm}.test.ts',
   'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',
 ];
 
@@ -80,8 +78,8 @@ const PROJECTS = [
   { name: 'slow', include: SLOW },
   { name: 'simulation', include: SIMULATION, exclude: [...SMOKE, ...SEEDS] },
   { name: 'seeds', include: SEEDS },
-  // One cluster at a time, so that no timeout has to allow for the load of another test.
-  { name: 'integration', include: INTEGRATION, exclude: [...SMOKE, ...NIGHTLY], maxWorkers: 1 },
+  { name: 'integration', include: INTEGRATION, exclude: [...SMOKE, ...NIGHTLY] },
+  // These saturate the machine, so they run one at a time.
   { name: 'load', include: LOAD, exclude: NIGHTLY, maxWorkers: 1 },
   { name: 'nightly', include: NIGHTLY, maxWorkers: 1 },
 ];
