@@ -8,9 +8,9 @@
  * them also with `--against`. So does `--chart FILE`, which draws the throughput of one scenario as SVG.
  */
 
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
@@ -28,7 +28,7 @@ import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
 import { SOAK_SCENARIO } from './bench/soak.js';
 import { STALL_SCENARIO } from './bench/stalls.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
-import { SPLIT_SIZE_SCENARIO, WEB_SCENARIO } from './bench/web.js';
+import { WEB_SCENARIO } from './bench/web.js';
 import { ZONE_SCENARIO } from './bench/zones.js';
 import { buildCommit } from './lib/build-commit.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
@@ -40,7 +40,6 @@ import { FAIL_ON_SKIP } from './lib/test-results.js';
 /** Each supports a figure in docs/benchmarks.md. */
 const SCENARIOS = [
   WEB_SCENARIO,
-  SPLIT_SIZE_SCENARIO,
   LARGE_VALUES_SCENARIO,
   SCALE_OUT_SCENARIO,
   ...THROUGHPUT_SCENARIOS,
@@ -166,7 +165,10 @@ async function runScenario(
   }
   if (flags.chart !== undefined) {
     const caption = 'Operations per second (higher is better; each workload has its own scale)';
-    const groups = scenario.chart?.(results) ?? results.toBarGroups('ops/s', charted);
+    const groups = (scenario.chart?.(results) ?? results.toBarGroups('ops/s', charted)).filter(
+      ({ title }) => scenario.chartedWorkloads?.test(title) ?? true,
+    );
+    mkdirSync(dirname(flags.chart), { recursive: true });
     writeFileSync(flags.chart, barChart(caption, groups));
   }
   return results;

@@ -47,5 +47,6 @@ async function* failover({ scope, root, repeats }: BenchContext): AsyncGenerator
 export const FAILOVER_SCENARIO: Scenario = {
   name: 'failover',
   description: 'the first write through a follower after the leader is killed',
+  releaseParts: [{ flags: '--repeats 5' }],
   run: failover,
 };

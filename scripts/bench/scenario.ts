@@ -53,10 +53,12 @@ export interface Scenario {
   /** Other systems that run the same workloads. */
   readonly references?: readonly Reference[];
   readonly defaultRounds?: number;
-  /** Defaults to one run without flags. */
+  /** The runs that give the figures in docs/benchmarks.md. Defaults to one run without flags. */
   readonly releaseParts?: readonly ReleasePart[];
   /** Replaces the standard Markdown table. */
   readonly report?: (results: Results) => string;
+  /** The workloads that a chart shows. Defaults to all that have a rate. */
+  readonly chartedWorkloads?: RegExp;
   /** Replaces the standard chart, which has a bar for each system. */
   readonly chart?: (results: Results) => BarGroup[];
 }

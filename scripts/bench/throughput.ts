@@ -179,6 +179,8 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
       'kvrocks',
     ],
     run: rkvOverResp,
+    releaseParts: [{ flags: '--chart test-results/throughput.svg' }],
+    chartedWorkloads: /^(?!.*cold start)/,
     references: [
       { name: 'etcd', run: etcd },
       { name: 'Redis', run: referenceServer(startRedis) },

@@ -97,11 +97,6 @@ export const WEB_SCENARIO: Scenario = {
   description: 'the mixed traffic of a web application, and plain SET and GET',
   ...onServers,
   references: [withShards(4), ...onServers.references],
-};
-
-export const SPLIT_SIZE_SCENARIO: Scenario = {
-  name: 'split-size',
-  description: 'web traffic on one shard, and on the eight that a limit of 5 GiB makes of 40 GB',
-  run: onServers.run,
-  references: [withShards(8)],
+  releaseParts: [{ flags: '--repeats 3 --chart test-results/web.svg' }],
+  chartedWorkloads: /^Web traffic, (shared connections|pool)$/,
 };

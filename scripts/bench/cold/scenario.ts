@@ -145,8 +145,9 @@ export const COLD_SCENARIO: Scenario = {
   // Loading every kind of data takes hours. The second part reuses the data that the first loads.
   releaseParts: [
     { name: 'load', flags: `--cases '^strings, ${DISK_SPACE}'`, minutes: 45 },
-    { name: 'strings', flags: "--cases '^strings, '", minutes: 45 },
+    { name: 'strings', flags: "--cases '^strings, ' --chart test-results/cold.svg", minutes: 45 },
   ],
+  chartedWorkloads: /^strings, (reads|20% writes), pool$/,
   run: (context) => run(context, rkvSystem(context.root, context.nodeCount ?? 3)),
   references: [{ name: 'Kvrocks', program: 'kvrocks', run: (context) => run(context, KVROCKS) }],
 };

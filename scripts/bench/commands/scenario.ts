@@ -90,6 +90,7 @@ const measureOn = (start: (context: BenchContext) => Promise<RespServer>) =>
 
 export const COMMAND_SCENARIO: Scenario = {
   name: 'commands',
+  releaseParts: [{ flags: "--cases '^(HKEYS|COPY|RENAME|ZREMRANGEBYSCORE) '" }],
   description: 'every command family on large, realistic data, directly and from a script',
   requires: ['redis-cli', 'redis-server'],
   // Each case is repeated within the round.

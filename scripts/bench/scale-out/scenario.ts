@@ -54,10 +54,14 @@ export const SCALE_OUT_SCENARIO: Scenario = {
   name: 'scale-out',
   description: 'web traffic on 3, 5 and 9 nodes with equal CPU quotas, for each kind of client',
   defaultRounds: 1,
-  releaseParts: CLIENT_KINDS.map(({ name }) => ({
-    name: name.toLowerCase().replaceAll(' ', '-'),
-    flags: `--cases '^${name}, '`,
-  })),
+  releaseParts: [
+    {
+      name: 'sizes',
+      flags:
+        "--repeats 3 --cases '^(Shared connections|Pool|Slot-aware), uniform, [39] nodes' --chart test-results/scale-out.svg",
+    },
+    { name: 'mget', flags: "--repeats 3 --cases '^Slot-aware, (uniform|with MGET), 9 shards'" },
+  ],
   async *run(context) {
     assert(canLimitCpu(), 'scale-out creates cgroups. Run it as root on Linux.');
     const clusters = new Map<Layout, LimitedCluster>();
