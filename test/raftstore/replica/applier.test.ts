@@ -7,6 +7,8 @@ const COMMIT_MERGE = 2;
 
 interface Setup {
   readonly log: string[];
+  /** The applied indexes that were reported to waiting reads. */
+  readonly readsWokenAt: number[];
   readonly applier: Applier;
   readonly entries: Map<number, CommittedEntry>;
   loading: (() => void) | null;
@@ -25,6 +27,7 @@ const EMPTY: AppliedEntry = { payload: null };
 function setup(loads: (index: number) => boolean = () => false): Setup {
   const state: Setup = {
     log: [],
+    readsWokenAt: [],
     entries: new Map(),
     loading: null,
     fetched: null,
@@ -96,7 +99,10 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
     trim: () => undefined,
     fill: () => undefined,
   };
-  const requests = { onEntryApplied: () => undefined, onBatchApplied: () => undefined };
+  const requests = {
+    onEntryApplied: () => undefined,
+    onBatchApplied: (index: number) => state.readsWokenAt.push(index),
+  };
   const applier = new Applier(
     context as never,
     replica as never,
@@ -131,6 +137,18 @@ describe('Applier', () => {
     state.applier.run();
     expect(state.applier.applied).toBe(13);
     expect(state.applier.blocked).toBe(false);
+  });
+
+  it('reports the entries before one that fails to the Raft core, but not to reads', () => {
+    const state = setup();
+    state.applier.onCommitted(to(11));
+    state.applier.run();
+    state.log.length = 0;
+    state.corrupt = 14;
+    state.applier.onCommitted(to(15));
+    state.applier.run();
+    expect(state.log).toEqual(['apply 12', 'apply 13', 'run to 13', 'Error: corrupt 14']);
+    expect(state.readsWokenAt).toEqual([11]);
   });
 
   it('applies nothing while a prefetch is pending', async () => {
