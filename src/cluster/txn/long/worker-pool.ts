@@ -11,7 +11,7 @@ const SPARED_SHARE = 1 / 16;
 /** A worker allocates a few megabytes in this time. */
 const POLL_INTERVAL_MS = 10;
 /**
- * A reservation that grows by this much at once is for one large buffer. glibc maps such a buffer
+ * A reservation that grows by this much at once is usually for large buffers. glibc maps those
  * separately, in addition to the small ones that earlier commands have freed, which are still resident.
  * Those can take hundreds of megabytes, so the heap is trimmed first.
  */
@@ -74,7 +74,6 @@ export class WorkerPool {
     const growth = bytes - (this.reserved.get(worker) ?? -Infinity);
     if (growth <= 0) return true;
     if (growth > this.freeBytes) return false;
-    if (growth >= TRIM_HEAP_GROWTH_BYTES) this.#memory.trimHeap?.();
     this.#resize(worker, bytes);
     return true;
   }
@@ -134,6 +133,7 @@ export class WorkerPool {
 
   #resize(worker: CommandWorker, bytes: number): void {
     const growth = bytes - (this.reserved.get(worker) ?? 0);
+    if (growth >= TRIM_HEAP_GROWTH_BYTES) this.#memory.trimHeap?.();
     this.reserved.set(worker, bytes);
     this.#memory.charge('longCommands', growth);
   }

@@ -17,3 +17,14 @@ it('trims the heap only before a worker allocates a large buffer', () => {
   expect(workers.tryReserve(worker, 768 * MIB)).toBe(true);
   expect(memory.trimHeap).toHaveBeenCalledOnce();
 });
+
+it('trims the heap for a command that starts with a large reservation', () => {
+  const { workers, memory } = fakeLongCommands({}, 1024 * MIB).queue;
+  memory.trimHeap = vi.fn();
+
+  // A command that was refused 320 MiB queues again for twice as much.
+  const worker = workers.take(640 * MIB)!;
+  expect(workers.tryReserve(worker, 320 * MIB)).toBe(true);
+
+  expect(memory.trimHeap).toHaveBeenCalledOnce();
+});
