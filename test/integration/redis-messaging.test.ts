@@ -21,6 +21,8 @@ let ports: number[];
 const clients: Redis[] = [];
 
 beforeAll(async () => {
+  // Endless scripts run until this limit, which still exceeds the request timeout of 5 s.
+  sandbox.env.RKV_SCRIPT_TIMEOUT_MS = '7s';
   cluster = await sandbox.up(['-n', '3']);
   await spreadLeaders(cluster);
   ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
