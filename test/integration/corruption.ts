@@ -3,6 +3,7 @@ import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect } from 'vitest';
+import { clusterStatus } from '../../src/launcher/operations.js';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
 import { TABLE_CODES, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import {
@@ -199,8 +200,9 @@ export class Victim {
     this.#name = cluster.name;
   }
 
+  /** Bypasses the CLI, because polling it would start a process each time. */
   async #status() {
-    const { nodes } = await this.#sandbox.cluster(this.#name);
+    const { nodes } = await clusterStatus({ home: this.#sandbox.home, name: this.#name });
     return nodes.find((node) => node.id === this.id) ?? expect.fail(`no node ${this.id}`);
   }
 
@@ -240,6 +242,6 @@ export class Victim {
   }
 
   async logs(): Promise<string> {
-    return (await this.#command('logs', `${this.id}`)).stdout;
+    return readFile((await this.#status()).log, 'utf8');
   }
 }
