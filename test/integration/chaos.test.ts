@@ -1,6 +1,6 @@
 /** `rkv chaos` and fault injection against real nodes. */
 import { readFile } from 'node:fs/promises';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { ClusterStatus } from '../../src/api/status.js';
 import { connect } from '../../src/client/connect.js';
 import type { Fault } from '../../src/launcher/fault-injector.js';
@@ -16,6 +16,13 @@ beforeAll(async () => {
   sandbox.env.RKV_DIGEST_EVERY_MS = '2s';
   cluster = await sandbox.up(['-n', '3', '--proxied']);
 });
+
+/** Starts a cluster for the current test only, so that it takes no CPU time from later ones. */
+async function startOwnCluster(args: readonly string[]): Promise<LocalCluster> {
+  const own = await sandbox.up(args);
+  onTestFinished(async () => void (await sandbox.rkv(['cluster', 'down', '--name', own.name])));
+  return own;
+}
 
 interface Report {
   readonly operations: { readonly ok: number; readonly unknown: number };
@@ -65,7 +72,7 @@ async function expectHealthy(cluster: LocalCluster): Promise<void> {
 
 describe('a proxied cluster', () => {
   it('proxies the links of nodes that are added later', async () => {
-    const cluster = await sandbox.up(['-n', '1', '--proxied']);
+    const cluster = await startOwnCluster(['-n', '1', '--proxied']);
     for (const nodes of [2, 3]) {
       const added = await cluster.rkv('node', 'add');
       expect(added).toMatchObject({ code: 0, stderr: '' });
@@ -179,7 +186,7 @@ describe('an impaired leader', () => {
       }),
     ],
   ])('%s loses its shards, and the others serve', async (_, faultOn) => {
-    const cluster = await sandbox.up(['-n', '3', '--proxied']);
+    const cluster = await startOwnCluster(['-n', '3', '--proxied']);
     const client = await connectToCluster(cluster);
     try {
       const before = await client.admin.status();
@@ -210,7 +217,6 @@ describe('an impaired leader', () => {
       await expectHealthy(cluster);
     } finally {
       await client.close();
-      await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
     }
   });
 });
@@ -302,7 +308,7 @@ describe('disk and clock faults', () => {
 });
 
 it('stays linearizable with one shard', async () => {
-  const { name } = await sandbox.up(['--proxied', '--shards', '1']);
+  const { name } = await startOwnCluster(['--proxied', '--shards', '1']);
   const args = ['chaos', '--name', name, '--via', 'redis', '--duration', DURATION, '--seed', '8'];
   const result = await sandbox.rkv([...args, '--verify', '--json']);
   expect(result.stderr).toBe('');
