@@ -194,7 +194,8 @@ describe('with a running cluster', () => {
 
   it('warns that two nodes get replication factor 1', async () => {
     const name = sandbox.newName();
-    const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name]);
+    const ports = ['--base-port', `${await reserveBasePort()}`];
+    const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name, ...ports]);
     expect(up.code).toBe(0);
     expect(up.stderr).toMatch(/^.*\ndashboard: \S+\n$/);
     expect(up.stderr).toMatch(/factor 1|one replica/);

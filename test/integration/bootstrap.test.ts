@@ -4,13 +4,12 @@ import { once } from 'node:events';
 import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ephemeralPorts } from '../../src/launcher/ports.js';
 import { GRPC_ONLY, isAlive, kill, useSandbox, waitFor } from './support.js';
 
 const sandbox = useSandbox('each');
 let peers: readonly string[];
 beforeEach(async () => {
-  peers = (await ephemeralPorts(3)).map((ports) => `127.0.0.1:${ports.peer}`);
+  peers = (await sandbox.reservePorts(3)).map((ports) => `127.0.0.1:${ports.peer}`);
 });
 
 const dirOf = (id: number): string => sandbox.path(`n${id}`);

@@ -7,7 +7,7 @@ import type { Server } from 'node:net';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { bind, ephemeralPorts } from '../../src/launcher/ports.js';
+import { bind } from '../../src/launcher/ports.js';
 import { STOP_GRACE_MS } from '../../src/launcher/supervised-node.js';
 import { GRPC_ONLY, isAlive, kill, PROJECT, useSandbox, waitFor } from './support.js';
 
@@ -143,7 +143,7 @@ describe('cluster up', () => {
 
 /** Starts three nodes on free ports and waits until they are ready. */
 async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: string[] }> {
-  const [first, second, third] = await ephemeralPorts(3);
+  const [first, second, third] = await sandbox.reservePorts(3);
   const peers = [first, second, third].map((ports) => `127.0.0.1:${ports?.peer}`);
   const bootstrap = peers.map((address, i) => `${i + 1}=${address}`).join(',');
   const nodes = peers.map((address, i) => {

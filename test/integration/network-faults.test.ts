@@ -118,16 +118,8 @@ describe('a node behind a network that loses its replies', () => {
     };
   }
 
-  const freePort = async (): Promise<number> => {
-    const server = createServer().listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address() as { port: number };
-    await new Promise((closed) => server.close(closed));
-    return port;
-  };
-
   it('applies a retried write once and returns its original reply', async () => {
-    const port = await freePort();
+    const port = (await sandbox.reservePorts(1))[0]!.grpc;
     const proxy = await lossyProxy(port);
     const child = sandbox.start([
       'serve',

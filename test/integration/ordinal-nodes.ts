@@ -5,24 +5,22 @@ import { rm } from 'node:fs/promises';
 import { onTestFailed, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { ephemeralPorts } from '../../src/launcher/ports.js';
+import type { NodePorts } from '../../src/launcher/ports.js';
 import { type Sandbox, waitFor } from './support.js';
-
-type Ports = Awaited<ReturnType<typeof ephemeralPorts>>;
 
 export class OrdinalNodes {
   /** The length of the bootstrap list, and further options, for later starts. */
   size = 3;
   env: Record<string, string> = {};
   readonly #sandbox: Sandbox;
-  readonly #ports: Ports;
+  readonly #ports: readonly NodePorts[];
   readonly #processes = new Map<number, { child: ChildProcess; log: string }>();
 
   static async create(sandbox: Sandbox): Promise<OrdinalNodes> {
-    return new OrdinalNodes(sandbox, await ephemeralPorts(5));
+    return new OrdinalNodes(sandbox, await sandbox.reservePorts(5));
   }
 
-  private constructor(sandbox: Sandbox, ports: Ports) {
+  private constructor(sandbox: Sandbox, ports: readonly NodePorts[]) {
     this.#sandbox = sandbox;
     this.#ports = ports;
     onTestFailed(() => {

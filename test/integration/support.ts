@@ -15,6 +15,7 @@ import {
   BASE_STEP,
   bind,
   MAX_NODES_PER_BASE,
+  type NodePorts,
   portsForNode,
   portsInUse,
 } from '../../src/launcher/ports.js';
@@ -322,6 +323,15 @@ export class Sandbox {
       throw new Error(`cluster up exited ${result.code}: ${result.stderr}${result.stdout}`);
     }
     return this.cluster(name);
+  }
+
+  /**
+   * Reserves ports for nodes that a test starts itself. Unlike ephemeral ports, they cannot be
+   * taken by another test while a node is starting or stopped.
+   */
+  async reservePorts(nodeCount: number): Promise<NodePorts[]> {
+    const base = await this.#newBase();
+    return Array.from({ length: nodeCount }, (_, i) => portsForNode(base, i + 1));
   }
 
   async #newBase(): Promise<number> {

@@ -1,8 +1,6 @@
 /** Mixed-version clusters and rolling upgrades and rollbacks. */
 
-import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
 import type { Client } from '../../src/client/client.js';
@@ -16,14 +14,6 @@ import { findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 const CURRENT = SUPPORTED_VERSIONS.max;
 
 const sandbox = useSandbox('each');
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
 
 /** The node that is called may have just stopped. */
 const SHORT_TIMEOUT = { timeoutMs: 1_000 };
@@ -46,15 +36,15 @@ async function transferAllLeaders(
 async function threeNodes(raised = '') {
   // Saves the wrapper process of each start.
   sandbox.env.UV_THREADPOOL_SIZE = '16';
-  const ports = await freePorts(6);
-  const peers = ports.slice(3);
-  const bootstrap = peers.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
+  const ports = await sandbox.reservePorts(3);
+  const bootstrap = ports.map(({ peer }, i) => `${i + 1}=127.0.0.1:${peer}`).join(',');
   return (id: number, build: 'this' | 'raised', env = {}): Promise<Running> => {
+    const { grpc, peer } = ports[id - 1]!;
     const listen = [
       '--listen-grpc',
-      `127.0.0.1:${ports[id - 1]}`,
+      `127.0.0.1:${grpc}`,
       '--listen-peer',
-      `127.0.0.1:${peers[id - 1]}`,
+      `127.0.0.1:${peer}`,
       ...GRPC_ONLY,
     ];
     const identity = ['--node-id', `${id}`, '--data-dir', sandbox.path(`n${id}`)];
