@@ -146,11 +146,12 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['object|encoding', 'object|idletime', 'object|refcount'],
     description: 'Emulated: rkv has its own storage format and does not track access times.',
-    covers: ({ ours, theirs }) =>
+    covers: ({ tokens, ours, theirs }) =>
+      // In Redis, keys with the same small integer share one object, and so its idle time.
+      (tokens[1]?.toLowerCase() === 'idletime' && ours === ':0\r\n' && /^:\d+\r\n$/.test(theirs)) ||
       [
         /^\$\d+\r\n(int|embstr|raw)\r\n$/,
         /^\$\d+\r\n(listpack|hashtable)\r\n$/,
-        /^:(0|1|2|3)\r\n$/,
         // Redis reports INT_MAX as the reference count of shared integers.
         /^:(1|2147483647)\r\n$/,
       ].some((kind) => kind.test(ours) && kind.test(theirs)),

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { expect } from 'vitest';
 import { type Sandbox, waitFor } from '../../integration/support.js';
 import type { Family } from './arbitraries.js';
-import { BITS, HYPERLOGLOGS } from './families/bits.js';
+import { BITS, BITS_WITH_VALID_RANGES, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
 import { HASHES } from './families/hashes.js';
 import { KEYS_FAMILY } from './families/keys.js';
@@ -26,7 +26,7 @@ const without = (family: Family, ...names: string[]): Family =>
 /** Commands that can be queued and whose replies must match exactly. */
 const IN_TRANSACTIONS = [
   without(STRINGS, 'getex', 'lcs'),
-  BITS,
+  BITS_WITH_VALID_RANGES,
   without(
     KEYS_FAMILY,
     ...['keys', 'dbsize', 'randomkey', 'scan', 'dump', 'restore'],

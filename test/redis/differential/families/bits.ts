@@ -75,6 +75,15 @@ export const BITS: Family = {
   ),
 };
 
+const unit = token('BIT', 'BYTE');
+
+/** Without malformed ranges, which Redis 7.2 rejects only if the key holds a string. */
+export const BITS_WITH_VALID_RANGES: Family = {
+  ...BITS,
+  bitcount: fc.oneof(tail(key), tail(key, bound, bound, many(unit, 0, 1))),
+  bitpos: fc.oneof(tail(key, bit, many(bound, 0, 2)), tail(key, bit, bound, bound, unit)),
+};
+
 const element = fc.integer({ min: 0, max: 5000 }).map(String);
 
 export const HYPERLOGLOGS: Family = {
