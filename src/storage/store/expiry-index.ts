@@ -25,6 +25,12 @@ const MAX_PAGE_BYTES = 128 * 1024;
 const MIN_PAGE_RECORDS = 4;
 /** Buckets that the node reads at once. One by one, a busy node takes seconds to visit them all. */
 const CONCURRENT_READS = 4;
+/**
+ * A search that has found `ENOUGH_KEYS` reads no more buckets than this, and the next one continues.
+ * Clients keep writing during each read, so reading them all would let the backlog grow meanwhile.
+ */
+const BUCKETS_PER_SEARCH = BUCKETS / 4;
+const ENOUGH_KEYS = 2048;
 /** How long a backlog must last before `#overtaking` is used, which first reads every bucket. */
 const OVERTAKE_AFTER_MS = 500;
 
@@ -47,6 +53,8 @@ class Sweep {
   readonly resumeAt = new Map<number, Buffer>();
   /** Records to request per read. Adapts to the number that the last bucket needed. */
   pageRecords = MIN_PAGE_RECORDS;
+  /** The buckets that the running search has read. */
+  bucketsRead = 0;
 
   constructor(from: number, bounds: Float64Array) {
     this.from = from;
@@ -164,10 +172,11 @@ export class ExpiryIndex {
     return [...search.found.values()].sort((a, b) => a.expiresAt - b.expiresAt);
   }
 
-  /** Continues a sweep until the search is full, or every due bucket has been read. */
+  /** Continues a sweep until the search has enough keys, or every due bucket has been read. */
   async #advance(sweep: Sweep, search: Search): Promise<void> {
     if (!this.#queueDueBuckets(sweep, search.until)) return;
     sweep.earliest.fill(Infinity);
+    sweep.bucketsRead = 0;
     const dirty = this.#findInOverlay(sweep, search);
     // Keys that expire before they are flushed must not starve the stored ones.
     const storedShare = Math.floor(search.remaining / 4);
@@ -211,12 +220,14 @@ export class ExpiryIndex {
     const shard = this.#shard;
     const { bounds, queue, resumeAt } = sweep;
     while (search.remaining > 0 && queue.length > 0 && !shard.detached) {
+      if (sweep.bucketsRead >= BUCKETS_PER_SEARCH && search.found.size >= ENOUGH_KEYS) return;
       const bucket = queue.shift() as number;
       const resumeKey = resumeAt.get(bucket);
       resumeAt.delete(bucket);
       const prefix = shard.prefixForBucket(bucket);
       const bound = bounds[bucket] as number;
       if (prefix === 0 || bound > search.until) continue;
+      sweep.bucketsRead++;
       // The bound skips the tombstones of keys that expired earlier.
       const gte = resumeKey ?? expiryKey(prefix, bucket, bound, 0, '');
       const lt = tableStart(prefix, bucket, TABLE_CODES.expiryIndex + 1);

@@ -195,7 +195,8 @@ export interface ShardState {
   scan(range: ScanRange): Promise<ScanPage>;
   /**
    * Returns up to `count` keys that expire at or before `until`. The next call continues after them.
-   * Keys that expire during a backlog get up to half of `count`.
+   * Keys that expire during a backlog get up to half of `count`. A call that has found thousands
+   * of keys may return before it has `count`.
    */
   findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]>;
   /** A cheap lower bound on the next expiry time, or null if nothing expires. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
 import type { EpochMs } from '../../../src/common/time.js';
+import { BUCKETS } from '../../../src/shard/slot.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreIterator, StoreRange } from '../../../src/storage/engine/ordered-store.js';
 import { del, GROUP, openShard, openState, put } from './helpers.js';
@@ -65,6 +66,23 @@ describe('expiry index', () => {
     expect(second.map(({ expiresAt }) => expiresAt)).toEqual(
       Array.from({ length: 130 }, (_, i) => 871 + i),
     );
+    await state.close();
+  });
+
+  it('reads a quarter of the buckets per search while many unflushed keys have expired', async () => {
+    const { state, shard } = await openShard();
+    for (let i = 0; i < 1000; i++) await put(shard, `stored${i}`, 'v', 100);
+    await state.flush();
+    for (let i = 0; i < 3000; i++) await put(shard, `unflushed${i}`, 'v', 100);
+    const stored = new Set<string>();
+    for (let search = 0; search < 4; search++) {
+      const found = (await shard.findExpired(at(100), 10_000)).map(({ ref }) => ref);
+      const fromStore = found.filter(({ key }) => key.startsWith('stored'));
+      expect(found.length - fromStore.length).toBe(3000);
+      expect(new Set(fromStore.map(({ bucket }) => bucket)).size).toBeLessThanOrEqual(BUCKETS / 4);
+      for (const { key } of fromStore) stored.add(key);
+    }
+    expect(stored.size).toBe(1000);
     await state.close();
   });
 
