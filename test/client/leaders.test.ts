@@ -27,6 +27,8 @@ describe('following leaders', () => {
     expect([a.requests.length, b.requests.length, b.watchers]).toEqual([7, 0, 0]);
     await writeMany(client, 1, 3);
     await until(() => b.watchers === 1);
+    // The client keeps using the first node until the leader's first message has arrived.
+    while (b.requests.length === 0) await writeMany(client, 1, 1);
     b.requests.length = 0;
     await writeMany(client, 1, 5);
     expect(b.requests.length).toBe(5);
