@@ -28,6 +28,7 @@ const CONCURRENT_READS = 4;
 /**
  * A search that has found `ENOUGH_KEYS` reads no more buckets than this, and the next one continues.
  * Clients keep writing during each read, so reading them all would let the backlog grow meanwhile.
+ * Both limits are for the whole keyspace, and each shard gets its share.
  */
 const BUCKETS_PER_SEARCH = BUCKETS / 4;
 const ENOUGH_KEYS = 2048;
@@ -219,8 +220,10 @@ export class ExpiryIndex {
   async #readQueuedBuckets(sweep: Sweep, search: Search): Promise<void> {
     const shard = this.#shard;
     const { bounds, queue, resumeAt } = sweep;
+    const maxBuckets = limitShare(BUCKETS_PER_SEARCH, shard.descriptor.range, 0);
+    const enoughKeys = limitShare(ENOUGH_KEYS, shard.descriptor.range);
     while (search.remaining > 0 && queue.length > 0 && !shard.detached) {
-      if (sweep.bucketsRead >= BUCKETS_PER_SEARCH && search.found.size >= ENOUGH_KEYS) return;
+      if (sweep.bucketsRead >= maxBuckets && search.found.size >= enoughKeys) return;
       const bucket = queue.shift() as number;
       const resumeKey = resumeAt.get(bucket);
       resumeAt.delete(bucket);

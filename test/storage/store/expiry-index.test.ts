@@ -4,7 +4,7 @@ import type { EpochMs } from '../../../src/common/time.js';
 import { BUCKETS } from '../../../src/shard/slot.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreIterator, StoreRange } from '../../../src/storage/engine/ordered-store.js';
-import { del, GROUP, openShard, openState, put } from './helpers.js';
+import { del, descriptorAt, GROUP, openShard, openState, put, refFor } from './helpers.js';
 
 const at = (ms: number): EpochMs => ms as EpochMs;
 
@@ -69,22 +69,35 @@ describe('expiry index', () => {
     await state.close();
   });
 
-  it('reads a quarter of the buckets per search while many unflushed keys have expired', async () => {
-    const { state, shard } = await openShard();
-    for (let i = 0; i < 1000; i++) await put(shard, `stored${i}`, 'v', 100);
-    await state.flush();
-    for (let i = 0; i < 3000; i++) await put(shard, `unflushed${i}`, 'v', 100);
-    const stored = new Set<string>();
-    for (let search = 0; search < 4; search++) {
-      const found = (await shard.findExpired(at(100), 10_000)).map(({ ref }) => ref);
-      const fromStore = found.filter(({ key }) => key.startsWith('stored'));
-      expect(found.length - fromStore.length).toBe(3000);
-      expect(new Set(fromStore.map(({ bucket }) => bucket)).size).toBeLessThanOrEqual(BUCKETS / 4);
-      for (const { key } of fromStore) stored.add(key);
-    }
-    expect(stored.size).toBe(1000);
-    await state.close();
-  });
+  it.each([BUCKETS, BUCKETS / 4])(
+    'reads a quarter of %i buckets per search while many unflushed keys have expired',
+    async (buckets) => {
+      const { state } = await openState();
+      const range = { first: 0, last: buckets - 1 };
+      const shard = state.create(descriptorAt(state.allocatePrefix(), { range }));
+      const putOwned = async (prefix: string, count: number) => {
+        const keys = Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+        const owned = keys.filter((key) => refFor(key).bucket <= range.last);
+        for (const key of owned) await put(shard, key, 'v', 100);
+        return owned.length;
+      };
+      const storedCount = await putOwned('stored', 1000);
+      await state.flush();
+      const unflushedCount = await putOwned('unflushed', 3000);
+      const stored = new Set<string>();
+      for (let search = 0; search < 4; search++) {
+        const found = (await shard.findExpired(at(100), 10_000)).map(({ ref }) => ref);
+        const fromStore = found.filter(({ key }) => key.startsWith('stored'));
+        expect(found.length - fromStore.length).toBe(unflushedCount);
+        expect(new Set(fromStore.map(({ bucket }) => bucket)).size).toBeLessThanOrEqual(
+          buckets / 4,
+        );
+        for (const { key } of fromStore) stored.add(key);
+      }
+      expect(stored.size).toBe(storedCount);
+      await state.close();
+    },
+  );
 
   it('lets every key overtake a backlog that began before it expired', async () => {
     const { state, shard } = await openShard();
