@@ -172,6 +172,28 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     expect(store.tables!.indexBytes()).toBeLessThanOrEqual(tableIndexBytes);
   });
 
+  // docs/deployment.md sizes memory by these figures.
+  it.each([
+    { valueBytes: 10_000, mibPerGib: 8 },
+    { valueBytes: 1000, mibPerGib: 9 },
+    { valueBytes: 100, mibPerGib: 19 },
+  ])(
+    'indexes a GiB of $valueBytes-byte values in up to about $mibPerGib MiB',
+    async ({ valueBytes, mibPerGib }) => {
+      const { state, shard } = await openShard({ store });
+      const keyBytes = 20;
+      const keys = Math.floor(2 ** 22 / (keyBytes + valueBytes));
+      for (let i = 0; i < keys; i++)
+        await put(shard, `${i}`.padStart(keyBytes, 'k'), Buffer.alloc(valueBytes));
+      await state.flush();
+      await store.makeDurable();
+      const measured = (1024 * store.tables!.indexBytes()) / (keys * (keyBytes + valueBytes));
+      await state.close();
+      expect(measured).toBeGreaterThan(mibPerGib / 2);
+      expect(measured).toBeLessThan(1.1 * mibPerGib);
+    },
+  );
+
   it('never returns missing or older data after a bit flip', async () => {
     await writeTable('old');
     const table = await writeTable('new');
