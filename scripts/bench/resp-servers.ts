@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process';
 import { execa } from 'execa';
 import { TempCluster } from '../lib/cluster.js';
-import { freePort, waitFor, waitUntilIdle } from '../lib/process.js';
+import { freePort } from '../lib/free-port.js';
+import { waitFor, waitUntilIdle } from '../lib/process.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 export interface RespServer {

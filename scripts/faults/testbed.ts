@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ShardStatus } from '../../src/index.js';
-import { freePort, timeMs, waitFor } from '../lib/process.js';
+import { freePort } from '../lib/free-port.js';
+import { timeMs, waitFor } from '../lib/process.js';
 import type { Scope } from '../lib/scope.js';
 import { ClientProcess, NodeProcess, type NodeSpec } from './processes.js';
 

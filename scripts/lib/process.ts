@@ -2,7 +2,6 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -63,15 +62,6 @@ export async function timeMs(action: () => unknown): Promise<number> {
   const start = performance.now();
   await action();
   return performance.now() - start;
-}
-
-/** Finds a currently unused loopback port, for servers that cannot listen on port 0. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
 }
 
 /** Resident memory in MB (10^6 bytes). `VmHWM` is the peak, `RssFile` the reclaimable part and `RssAnon` the rest. Linux only. */

@@ -5,8 +5,9 @@ import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../scripts/lib/free-port.js';
 import type { Verification } from '../../src/tools/migrate/verify.js';
-import { freePort, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
+import { REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
 import { canRun } from '../support/dependencies.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
 

@@ -3,12 +3,13 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../scripts/lib/free-port.js';
 import { toPairs } from '../../src/api/reply.js';
 import { connect } from '../../src/index.js';
 import { createCa, issueCertificate } from '../../src/launcher/certificates.js';
 import { importRecords } from '../../src/tools/migrate/import.js';
 import type { SourceRecord } from '../../src/tools/migrate/records.js';
-import { freePort, REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
+import { REDIS_SERVER, RedisServer } from '../redis/differential/server.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
 const MIB = 1024 * 1024;

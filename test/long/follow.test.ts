@@ -5,6 +5,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { execa } from 'execa';
 import type { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
+import { freePort } from '../../scripts/lib/free-port.js';
 import { keySlot } from '../../src/shard/slot.js';
 import { cutOver } from '../../src/tools/migrate/cutover.js';
 import { parseRedisUrl } from '../../src/tools/migrate/redis-source.js';
@@ -17,7 +18,7 @@ import {
   runWriteCommands,
 } from '../integration/follow-support.js';
 import { waitFor } from '../integration/support.js';
-import { freePort, REDIS_SERVER } from '../redis/differential/server.js';
+import { REDIS_SERVER } from '../redis/differential/server.js';
 import { useCertificates } from '../support/certificates.js';
 import { canRun } from '../support/dependencies.js';
 

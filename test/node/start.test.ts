@@ -1,9 +1,11 @@
 /** A failed start reports its cause and leaves nothing behind that blocks the next one. */
+
 import { mkdtemp, rename, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { freePort } from '../../scripts/lib/free-port.js';
 import { type Clock, systemClock } from '../../src/common/clock.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
 import { NO_FAULTS } from '../../src/config/launcher-ipc.js';
@@ -84,8 +86,9 @@ describe('a start that fails', () => {
   ] as const)('on a taken port (%s) can be retried in the same process', async (listener) => {
     // A stray connection from another test would keep `close` waiting.
     const other = createServer((socket) => socket.destroy());
-    await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
-    const options = { [listener]: `127.0.0.1:${(other.address() as { port: number }).port}` };
+    const port = await freePort();
+    await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve));
+    const options = { [listener]: `127.0.0.1:${port}` };
     expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
     await new Promise((resolve) => other.close(resolve));
     await (await start({ options })).stop();

@@ -1,6 +1,8 @@
 /** Fake nodes, clients and proxies that are cleaned up after each test. */
+
 import net from 'node:net';
 import { afterEach } from 'vitest';
+import { freePort } from '../../../scripts/lib/free-port.js';
 import type { Topology } from '../../../src/api/status.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
@@ -41,13 +43,7 @@ export async function loopIterations(count: number): Promise<'nothing'> {
 }
 
 /** Returns an address that refuses connections. */
-export async function deadAddress(): Promise<string> {
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await new Promise((resolve) => server.once('listening', resolve));
-  const { port } = server.address() as net.AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${port}`;
-}
+export const deadAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** Returns an address that accepts connections but never responds. */
 export async function silentAddress(): Promise<string> {
