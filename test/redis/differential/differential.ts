@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import fc from 'fast-check';
 import { expect } from 'vitest';
+import { freePort } from '../../../scripts/lib/free-port.js';
 import { type Sandbox, waitFor } from '../../integration/support.js';
 import type { Family } from './arbitraries.js';
 import { BITS, BITS_WITH_VALID_RANGES, HYPERLOGLOGS } from './families/bits.js';
@@ -87,7 +88,8 @@ export async function startSingleNode(sandbox: Sandbox, env = {}): Promise<Ports
 
 /** Starts a single-node Redis Cluster that owns all slots. */
 export async function startRedisCluster(): Promise<RedisServer> {
-  const server = await RedisServer.start(['--cluster-enabled', 'yes']);
+  const busPort = `${await freePort()}`;
+  const server = await RedisServer.start(['--cluster-enabled', 'yes', '--cluster-port', busPort]);
   const client = await RawClient.connect(server.port);
   expect(await client.call(['cluster', 'addslotsrange', '0', '16383'])).toBe('+OK\r\n');
   await waitFor('the Redis cluster to serve', async () =>
