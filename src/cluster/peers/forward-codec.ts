@@ -116,7 +116,8 @@ export function* encodeRequestInSteps(request: SingleRequest): Steps<Buffer> {
 export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): Steps<ShardWork> {
   const tag = reader.byte();
   if (tag === WORK_TAGS.operation) {
-    const operation = readValue(reader) as Operation;
+    const operation = readValue(reader) as Operation | null;
+    if (typeof operation?.kind !== 'string') throw new MalformedRecord('operation without a kind');
     if (isOperationKind(operation.kind)) return operation;
     throw new RkvError('UNKNOWN_COMMAND', `unknown operation '${operation.kind}'`);
   }

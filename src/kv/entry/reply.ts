@@ -95,7 +95,8 @@ export function writeResult(out: ByteWriter, { reply, messages, keyReport }: Sin
 
 /** Builds a result from the three values that `writeResult` writes. */
 function toResult(reply: Reply, messages: Reply, report: Reply): SingleResult {
-  const [scriptReads, writes, revision] = (report ?? []) as readonly Reply[];
+  if (report !== null && !isArrayReply(report)) throw new MalformedRecord('key report');
+  const [scriptReads, writes, revision] = report ?? [];
   return {
     reply,
     messages: (messages as readonly ChannelMessage[] | null) ?? undefined,

@@ -9,6 +9,8 @@ import {
   encodeForwardResponse,
 } from '../../../src/cluster/peers/forward-codec.js';
 import { epochMs } from '../../../src/common/time.js';
+import { UnknownEntryError } from '../../../src/kv/entry/errors.js';
+import { encodeReply } from '../../../src/kv/entry/reply.js';
 import type { ShardWork } from '../../../src/kv/operation.js';
 import {
   batchRequest,
@@ -17,7 +19,12 @@ import {
   onceRequest,
 } from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
+import { MalformedRecord } from '../../../src/rpc/codec/byte-codec.js';
 import { groupId } from '../../../src/shard/ids.js';
+
+/** A write to group 0 without a timeout, request ID or waiting time. */
+const WRITE_HEADER = [1, 0, 0, 0, 0];
+const OPERATION_TAG = 3;
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value));
 const natural = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -138,13 +145,38 @@ describe('forward codec', () => {
         });
   });
 
-  it('throws only decoding errors on random input', () => {
+  it('reports an operation that is not an object as corrupt', () => {
+    expect(() => decodeForward(Uint8Array.of(...WRITE_HEADER, OPERATION_TAG, 0))).toThrow(
+      MalformedRecord,
+    );
+  });
+
+  it('reports a response whose key report is not an array as corrupt', () => {
+    const result = { reply: null, keyReport: { scriptReads: [], writes: [], revision: 1 } };
+    const encoded = encodeForwardResponse({ kind: 'reply', ...result } as RouteResult);
+    // Keeps the response kind, the result tag, the reply and the messages.
+    const malformed = Buffer.concat([encoded.subarray(0, 4), encodeReply(7).subarray(1)]);
+    expect(() => decodeForwardResponse(malformed)).toThrow(MalformedRecord);
+  });
+
+  it.each([
+    ['request', decodeForward, []],
+    ['operation', decodeForward, [...WRITE_HEADER, OPERATION_TAG]],
+    ['response', decodeForwardResponse, []],
+  ])('throws only decoding errors on a random %s', (_, decode, header) => {
+    // Small bytes are often valid tags and lengths, so that decoding gets further.
+    const garbage = fc.oneof(
+      fc.uint8Array({ maxLength: 60 }),
+      fc.uint8Array({ maxLength: 60, max: 25 }),
+    );
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
+      fc.property(garbage, (body) => {
         try {
-          decodeForward(garbage);
+          decode(Uint8Array.of(...header, ...body));
         } catch (error) {
-          expect(error instanceof RkvError || error instanceof RangeError).toBe(true);
+          // Only requests have IDs, which may be out of range.
+          if (error instanceof RangeError && decode === decodeForward) return;
+          if (!(error instanceof RkvError || error instanceof UnknownEntryError)) throw error;
         }
       }),
     );
