@@ -3,7 +3,15 @@ import { describe, expect, it } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
 import { DOCUMENT_TOO_LARGE, JsonEditor } from '../../../src/kv/json/editor.js';
 import type { JsonNode } from '../../../src/kv/json/node.js';
-import { canonical, documentOf, find, isRecord, nested, plainValue } from './support.js';
+import {
+  canonical,
+  documentOf,
+  find,
+  isRecord,
+  nested,
+  plainValue,
+  referenceParse,
+} from './support.js';
 
 function edit(
   json: string,
@@ -64,7 +72,7 @@ describe('JsonEditor', () => {
           }
           if (node.type === 'array') return entries.map(([, element]) => element);
           if (node.type === 'object') return Object.fromEntries(entries);
-          return node.type === 'string' ? `${node.string()}\n` : JSON.parse(String(node.bytes));
+          return node.type === 'string' ? `${node.string()}\n` : referenceParse(String(node.bytes));
         };
         const expected = JSON.stringify(visit(root));
         expect(String(editor.finish())).toBe(expected);

@@ -4,7 +4,7 @@ import { CommandError } from '../../../src/kv/handler/errors.js';
 import { prettyPrint, stringText } from '../../../src/kv/json/format.js';
 import { UNMETERED } from '../../../src/kv/json/node.js';
 import { parseJson } from '../../../src/kv/json/parse.js';
-import { canonical, documentOf, nested, plainValue } from './support.js';
+import { canonical, documentOf, nested, plainValue, referenceParse } from './support.js';
 
 describe('parseJson', () => {
   it.each([
@@ -72,12 +72,12 @@ describe('parseJson', () => {
         const json = characters.toSpliced(position % characters.length, removed, inserted).join('');
         let expected: unknown;
         try {
-          expected = JSON.parse(json);
+          expected = referenceParse(json);
         } catch {
           expect(() => canonical(json)).toThrow(CommandError);
           return;
         }
-        expect(JSON.parse(String(canonical(json)))).toEqual(expected);
+        expect(referenceParse(String(canonical(json)))).toEqual(expected);
       }),
       { numRuns: 500 },
     );

@@ -13,6 +13,25 @@ export const find = (root: JsonNode, path: string): JsonNode[] =>
 export const nested = (depth: number, inner = ''): string =>
   '['.repeat(depth) + inner + ']'.repeat(depth);
 
+/** A private-use character, which no test has in its input. */
+const BACKSLASH_STAND_IN = '\ue000';
+
+function restoreBackslashes(value: unknown): unknown {
+  if (typeof value === 'string') return value.replaceAll(BACKSLASH_STAND_IN, '\\');
+  if (Array.isArray(value)) return value.map(restoreBackslashes);
+  if (!isRecord(value)) return value;
+  return Object.fromEntries(Object.entries(value).map((entry) => entry.map(restoreBackslashes)));
+}
+
+/**
+ * `JSON.parse`, without a bug of Node.js 24.16: after it has seen a backslash as a member's name,
+ * it can return that name for any other that is a single escape sequence.
+ */
+export function referenceParse(json: string): unknown {
+  const masked = json.replace(/\\./gs, (pair) => (pair === '\\\\' ? BACKSLASH_STAND_IN : pair));
+  return restoreBackslashes(JSON.parse(masked));
+}
+
 const name = fc.constantFrom('a', 'b', '', 'é', '"', '\\', '],', '{:', '\n');
 
 /** Values whose canonical text is that of `JSON.stringify`, with strings that resemble syntax. */
