@@ -72,6 +72,17 @@ const termsOf = ({ meta, shards }: ClusterStatus) => [meta, ...shards].map(({ te
 const hasPreferredLeaders = ({ meta, shards }: ClusterStatus): boolean =>
   [meta, ...shards].every(({ leader }) => leader === 1);
 
+/** A replica that keeps up is tens of entries behind; one that receives a snapshot, thousands. */
+const MAX_LAG_ENTRIES = 100;
+
+/** Like `isCaughtUp`, but for a cluster under writes, where some follower nearly always lags. */
+const isKeepingUp = ({ meta, shards }: ClusterStatus): boolean =>
+  [meta, ...shards].every(
+    (shard) =>
+      shard.state === 'serving' &&
+      shard.members.every(({ state, lag }) => state === 'replicate' && lag <= MAX_LAG_ENTRIES),
+  );
+
 describe('three nodes', () => {
   /** Forces an early snapshot that takes several seconds. */
   const OPTIONS = `options:
@@ -179,11 +190,12 @@ describe('three nodes', () => {
     const sender = again.leader ?? expect.fail('no sender');
     kill(await pidOf(cluster, sender));
     await waitFor(
-      'node 3 to catch up',
-      async () => isCaughtUp(await client.admin.status()),
+      'node 3 to catch up while the writes continue',
+      async () => isKeepingUp(await client.admin.status()),
       60_000,
     );
     expect(await puts.stop()).toEqual([]);
+    await waitFor('the lag to end', async () => isCaughtUp(await client.admin.status()));
     const { nodes } = await sandbox.cluster(cluster.name);
     const third = nodes.find((node) => node.id !== 3 && node.id !== sender);
     expect(third?.restarts).toBe(0);
