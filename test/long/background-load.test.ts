@@ -194,6 +194,13 @@ describe('three nodes', () => {
       async () => isKeepingUp(await client.admin.status()),
       60_000,
     );
+    // The kills stall the writers, so node 3 may have caught up under little load.
+    puts.take();
+    await waitFor(
+      'node 3 to keep up with further writes',
+      async () => puts.done >= 20 * MAX_LAG_ENTRIES && isKeepingUp(await client.admin.status()),
+      60_000,
+    );
     expect(await puts.stop()).toEqual([]);
     await waitFor('the lag to end', async () => isCaughtUp(await client.admin.status()));
     const { nodes } = await sandbox.cluster(cluster.name);
