@@ -22,7 +22,7 @@ import { MAX_SMALL_MEMBER_BYTES } from './limits.js';
  * builds can bootstrap together.
  */
 export const MIN_CLUSTER_VERSION = 9;
-const MAX_CLUSTER_VERSION = 11;
+const MAX_CLUSTER_VERSION = 12;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };
 
@@ -126,3 +126,5 @@ export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
 
 /** Cheaper locks on missing keys. Adds `unusedSince` to the answer to a `lock`. */
 export const UNUSED_SINCE_CLUSTER_VERSION = 11;
+
+// Version 12, not released yet.
