@@ -1,6 +1,7 @@
 /**
  * Runs every static check and both test tiers, continuing after failures, and prints the totals.
- * Called by .ci/run with a directory for the test reports, and one that has the image's `node`.
+ * Called by .ci/run with a directory for the test reports, one that has the image's `node`, and one
+ * that has the newest supported `node`.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
@@ -12,6 +13,7 @@ const REPORTERS = ['default', 'json', './test/support/failure-reporter.ts'];
 const SLOWEST_FILES = 20;
 const reportDir = process.argv[2] ?? exitWithUsage('.ci/run', 'The report directory is missing.');
 const ltsDir = process.argv[3] ?? exitWithUsage('.ci/run', 'The Node.js directory is missing.');
+const newestDir = process.argv[4] ?? exitWithUsage('.ci/run', 'The newest Node.js is missing.');
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const failedScripts: string[] = [];
 const fileTimes: { readonly path: string; readonly seconds: number }[] = [];
@@ -51,6 +53,8 @@ function runTier(tier: string, ...filters: string[]): void {
 }
 
 runTier('test', 'smoke.test.ts');
+process.env.PATH = `${newestDir}${delimiter}${process.env.PATH}`;
+runTier('test');
 process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
 runTier('test');
 runTier('test:integration');

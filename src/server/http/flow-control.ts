@@ -340,7 +340,8 @@ const costMs = (bytes: number): number => bytes / 4096;
 function takeCompleteBody({ raw, socket, server, routeOptions }: FastifyRequest): Buffer | null {
   const size = raw.readableLength;
   if (!raw.complete || raw.destroyed || size > routeOptions.bodyLimit) return null;
-  return server.connections.reserve(socket, size) ? raw.read() : null;
+  // Without a size, Node.js 26 returns only the first buffered chunk.
+  return size > 0 && server.connections.reserve(socket, size) ? raw.read(size) : null;
 }
 
 /** Copies the chunks, since each would otherwise keep an object and a socket buffer alive. */

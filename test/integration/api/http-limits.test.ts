@@ -49,6 +49,13 @@ describe('large requests', () => {
     expect([page.items.length, typeof page.cursor]).toEqual([500, 'string']);
   });
 
+  it('stores every chunk of a body that arrives in one packet', async () => {
+    const put = head('PUT /v1/kv/packet', 'Transfer-Encoding: chunked');
+    const get = head('GET /v1/kv/packet', 'Connection: close');
+    const socket = await open(node.http, `${put}3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n${get}`);
+    expect(await text(socket)).toMatch(/\r\n\r\nabcdef$/);
+  });
+
   it('answers a deep pipeline, and reads a body of one-byte chunks', async () => {
     const chunked = head('PUT /v1/kv/chunks', 'Transfer-Encoding: chunked');
     const socket = await open(
