@@ -53,7 +53,6 @@ function outputError(error: NodeJS.ErrnoException): RkvError {
 
 type OnError = (error: NodeJS.ErrnoException) => void;
 let onStdoutError: OnError | null = null;
-let onStderrError: OnError | null = null;
 let shutdownHook: (() => Promise<void>) | null = null;
 let isExiting = false;
 
@@ -70,6 +69,9 @@ function exitOnce(getExitCode: () => number): void {
  * Exits as soon as a write to stdout fails. oclif's own error listeners throw, giving exit code 1,
  * so ours is prepended and exits synchronously.
  *
+ * Errors on stderr are ignored. It carries only logs and progress, and a node, an import or a lock
+ * holder must outlive the reader of its log.
+ *
  * @param json - Report the error as JSON.
  */
 export function exitOnOutputError(json: boolean): void {
@@ -78,12 +80,8 @@ export function exitOnOutputError(json: boolean): void {
     exitOnce(() =>
       error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : reportError(outputError(error), json),
     );
-  onStderrError = (error) => {
-    // Other stderr errors cannot be reported anywhere, so keep the command's own exit code.
-    if (error.code === 'EPIPE') exitOnce(() => EXIT_BROKEN_PIPE);
-  };
   process.stdout.prependListener('error', onStdoutError);
-  process.stderr.prependListener('error', onStderrError);
+  process.stderr.on('error', () => undefined);
 }
 
 /**
@@ -91,10 +89,9 @@ export function exitOnOutputError(json: boolean): void {
  * removes oclif's listeners, which would throw in the meantime.
  */
 export function setShutdownHook(stop: () => Promise<void>): void {
-  if (onStdoutError === null || onStderrError === null) return;
+  if (onStdoutError === null) return;
   shutdownHook = stop;
   process.stdout.removeAllListeners('error').on('error', onStdoutError);
-  process.stderr.removeAllListeners('error').on('error', onStderrError);
 }
 
 /**
