@@ -16,6 +16,7 @@ import { type ControlRequest, type ControlServer, startControlServer } from './c
 import { archiveDataDir, checkNodeData, hasPersistentData, removeDataDirs } from './data-dirs.js';
 import { FaultInjector } from './fault-injector.js';
 import { clusterDir } from './home.js';
+import { rotateLog } from './logs.js';
 import { type ClusterPlan, portLayouts } from './plan.js';
 import { allocatePorts } from './ports.js';
 import { Proxies } from './proxies.js';
@@ -36,6 +37,7 @@ import { PORT_WAIT_MS, SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
 const POLL_MS = 500;
+const LOG_CHECK_MS = 2000;
 /** Record fields of a node that joins an existing cluster with an empty data directory. */
 const JOINING_NODE = { addresses: null, process: null, joined: true, fresh: true } as const;
 
@@ -106,6 +108,7 @@ export class Supervisor {
   #lock: FileLock | null = null;
   #controlServer: ControlServer | null = null;
   #directory: DirectoryMonitor | null = null;
+  #logRotation: NodeJS.Timeout | undefined;
   #recordWrites: Promise<void> = Promise.resolve();
   #nodeOperations: Promise<void> = Promise.resolve();
   #started: Promise<void> = Promise.resolve();
@@ -170,6 +173,7 @@ export class Supervisor {
         control: this.#controlServer.path,
       });
       this.#monitorDirectory();
+      this.#startLogRotation();
       await this.#startNodes(deadline);
       await this.#waitUntilServing(deadline, this.#plan.record.bootstrapped ? [] : this.#nodes);
       await this.#updateRecord({ state: 'running' });
@@ -189,6 +193,14 @@ export class Supervisor {
       // A graceful stop would write to paths that a new cluster may be using by now.
       this.killAll();
     });
+  }
+
+  /** The supervisor's own log needs no rotation: it gets a line only if a start or stop fails. */
+  #startLogRotation(): void {
+    if (this.#stopping !== null) return;
+    this.#logRotation = setInterval(() => {
+      for (const { log } of this.#record.nodes) rotateLog(log);
+    }, LOG_CHECK_MS).unref();
   }
 
   get #ownsDirectory(): boolean {
@@ -538,6 +550,7 @@ export class Supervisor {
       }
     }
     this.#directory?.stop();
+    clearInterval(this.#logRotation);
     this.#resolveEnded();
     for (const reject of this.#readinessRejecters) reject(stoppingError(this.#record.name));
   }
