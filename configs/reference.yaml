@@ -25,6 +25,10 @@ dataDir: ./data
 # one of level, memory · --engine · RKV_ENGINE
 engine: level
 
+# Open a compressed store even if the patched LevelDB does not load. A damaged table can then return overwritten values.
+# true or false · --allow-stock-leveldb · RKV_ALLOW_STOCK_LEVELDB
+allowStockLeveldb: false
+
 # Keep the cluster version from rising, so that an upgrade can still be rolled back.
 # true or false · --hold-cluster-version · RKV_HOLD_CLUSTER_VERSION
 holdClusterVersion: false

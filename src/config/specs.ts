@@ -53,6 +53,9 @@ export const OPTION_SPECS = {
       'Storage engine. With `memory`, a restarted node is empty and must rejoin as a new ' +
       'member.',
   },
+  allowStockLeveldb: flag(
+    'Open a compressed store even if the patched LevelDB does not load. A damaged table can then return overwritten values.',
+  ),
   holdClusterVersion: flag(
     'Keep the cluster version from rising, so that an upgrade can still be rolled back.',
   ),

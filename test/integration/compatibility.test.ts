@@ -40,7 +40,8 @@ function unpack(release: string): string {
 
 function serve(dataDir: string, now = Date.now()): Promise<Running> {
   const { args, env } = serveAt(dataDir, now);
-  return waitUntilReady(sandbox.start(args, { env }));
+  // The newer fixtures are compressed, and a build without a compiler must read them too.
+  return waitUntilReady(sandbox.start(args, { env: { ...env, RKV_ALLOW_STOCK_LEVELDB: 'true' } }));
 }
 
 async function adminClient({ grpc }: Running) {

@@ -1,6 +1,6 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
 import { existsSync } from 'node:fs';
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
@@ -8,6 +8,11 @@ import { requestCollection } from '../../memory/gc.js';
 import { nodeDiskSpaceFs } from '../disk-space.js';
 import { isDiskFull } from '../wal/log.js';
 import { createReadSlots, type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
+import {
+  isMarkedCompressed,
+  refuseCompressedStore,
+  tryMarkCompressed,
+} from './compression-marker.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
 import { type LevelBinary, levelBinary } from './level-binary.js';
 import { deleteOrphanTables } from './manifest.js';
@@ -36,6 +41,8 @@ export interface LevelStoreOptions {
    */
   readonly tableIndexBytes: number;
   readonly binary: LevelBinary;
+  /** Lets the stock binary open a compressed store. */
+  readonly allowStock: boolean;
   /** Returns the free space on a directory's disk, which limits the SSTable size. */
   readonly freeBytes: (dir: string) => Promise<number>;
 }
@@ -44,6 +51,7 @@ const DEFAULTS: Omit<LevelStoreOptions, 'binary'> = {
   blockCacheBytes: 32 * 1024 * 1024,
   writeBufferBytes: 8 * 1024 * 1024,
   readSlots: 2,
+  allowStock: false,
   tableIndexBytes: 64 * 1024 * 1024,
   // Assume unlimited space if the directory does not exist yet.
   freeBytes: (dir) => nodeDiskSpaceFs.freeBytes(dir).catch(() => Number.POSITIVE_INFINITY),
@@ -55,16 +63,13 @@ const PATCHED_OPTIONS = {
   mmap: false,
   compactOnGet: false,
   verifyChecksums: true,
-  compression: true,
   blockSize: 8 * 1024,
 };
 /**
- * The stock binary silently skips a compressed block that is damaged. It reads mapped blocks in
- * place, so large ones cost little, and save system calls when they are written.
+ * The stock binary reads mapped blocks in place, so large ones cost little, and save system calls
+ * when they are written.
  */
-const STOCK_OPTIONS = { compression: false, blockSize: 32 * 1024 };
-/** An empty file that tells the stock binary that the patched one has written to this store. */
-const COMPRESSED_MARKER = 'COMPRESSED';
+const STOCK_OPTIONS = { blockSize: 32 * 1024 };
 /** An operator creates this file to keep a store with a damaged table running on the patched binary. */
 export const NO_COMPACTION_MARKER = 'NO_COMPACTION';
 /** Each open table takes a file descriptor or one of 1,000 mappings. The default is 2 MiB. */
@@ -87,13 +92,20 @@ interface ClassicLevel extends LevelDatabase {
 /** Sorts after every stored key. */
 const MAX_KEY = Buffer.alloc(8, 0xff);
 
-/** Opens or creates the database in `dir`. Throws `StoreOpenFailed`. */
+/**
+ * Opens or creates the database in `dir`.
+ *
+ * @throws `StoreOpenFailed`, or `USAGE` if the store is compressed and the binary is the stock one.
+ */
 export async function openLevelStore(
   dir: string,
   options: Partial<LevelStoreOptions> = {},
 ): Promise<OrderedStore> {
   const config = { ...DEFAULTS, binary: levelBinary(), ...options };
   const { isPatched } = config.binary;
+  // Opening a store already writes and compacts tables.
+  if (isPatched) await tryMarkCompressed(dir);
+  else if (!config.allowStock) refuseCompressedStore(dir, config.binary);
   const db = await openDatabase(dir, config)
     .catch((error: unknown) => {
       // LevelDB locks before writing, so a disk-full error implies that no other process has it
@@ -104,9 +116,6 @@ export async function openLevelStore(
     .catch((error: unknown) => {
       throw new StoreOpenFailed(dir, error);
     });
-  const marker = join(dir, COMPRESSED_MARKER);
-  // The marker only causes a warning, so a full disk may postpone it to the next start.
-  if (isPatched) await writeFile(marker, '', { mode: 0o600 }).catch(() => undefined);
   const property = (name: string): string =>
     db.status === 'open' ? db.getProperty(`leveldb.${name}`) : '';
   /** Sums a column of a report whose rows are: level, files, MiB, seconds, MiB read, MiB written. */
@@ -130,7 +139,7 @@ export async function openLevelStore(
       tableBytesWritten: () => sumLevelBytes(/(\d+)$/gm),
       tables: {
         isPatched,
-        isCompressed: isPatched || existsSync(marker),
+        isCompressed: isMarkedCompressed(dir),
         isSalvaging: isPatched && existsSync(join(dir, NO_COMPACTION_MARKER)),
         reads,
         level0Count: () => Number(property('num-files-at-level0')),
@@ -183,6 +192,7 @@ async function openDatabase(dir: string, config: LevelStoreOptions) {
     ),
     ...(isPatched ? { ...PATCHED_OPTIONS, tableCacheSize: config.tableIndexBytes } : STOCK_OPTIONS),
     ...(names.includes(NO_COMPACTION_MARKER) && { compactTables: false }),
+    compression: isPatched && isMarkedCompressed(dir),
     maxFileSize: tableBytes,
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,

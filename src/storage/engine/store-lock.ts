@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
 import { isDiskFull } from '../wal/log.js';
+import { isMarkedCompressed } from './compression-marker.js';
 import { levelBinary } from './level-binary.js';
 import { StoreOpenFailed, storeErrorCode } from './ordered-store.js';
 
@@ -30,9 +31,11 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
   };
   // Fall back to opening the store itself. LevelDB takes the lock before it writes.
-  const { Level } = levelBinary();
+  const { Level, isPatched } = levelBinary();
+  // The stock binary must not open a compressed store. With `errorIfExists`, it only tests the lock.
+  const errorIfExists = proxyDir === null && !isPatched && isMarkedCompressed(dir);
   // Opening can start a compaction, which must not give a damaged block a new checksum.
-  const options = { compression: false, verifyChecksums: true };
+  const options = { compression: false, verifyChecksums: true, errorIfExists };
   const db = new Level(proxyDir ?? dir, options);
   try {
     await db.open();
@@ -40,7 +43,7 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
   } catch (error) {
     await remove();
     if (storeErrorCode(error) === 'LEVEL_LOCKED') return null;
-    if (isDiskFull(storeErrorCode(error))) return NO_LOCK;
+    if (errorIfExists || isDiskFull(storeErrorCode(error))) return NO_LOCK;
     throw new StoreOpenFailed(dir, error);
   }
 }

@@ -8,6 +8,7 @@ import { hasLostFrames, isStaleCopy } from '../../cluster/membership/peer-valida
 import { replaceFile } from '../../common/atomic-file.js';
 import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
+import { loadOptions } from '../../config/load.js';
 import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import { type Environment, systemEnvironment } from '../../node/environment.js';
 import { FailureSignal, toNodeError } from '../../node/errors.js';
@@ -35,6 +36,7 @@ async function lockSystemDir(dir: string): Promise<LockedDir> {
   const identity = await readIdentity(dir);
   if (identity === null)
     throw new RkvError('USAGE', `${dir} is not a node data directory: it has no node.json`);
+  const { allowStockLeveldb } = (await loadOptions({ env: process.env })).options;
   const boots = await readPeerBoots(dir);
   const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {
@@ -51,7 +53,11 @@ async function lockSystemDir(dir: string): Promise<LockedDir> {
         replaceFile(join(dir, 'node.json'), encodeIdentity(Object.assign(identity, changes))),
       release: () => result.lock.release(),
     },
-    options: inheritStoredOptions(defaultOptions({ dataDir: dir }), () => false, identity),
+    options: inheritStoredOptions(
+      defaultOptions({ dataDir: dir, allowStockLeveldb }),
+      () => false,
+      identity,
+    ),
     environment: systemEnvironment,
   };
 }

@@ -94,9 +94,10 @@ it('falls back to the stock binary if the patched one does not load', async () =
 });
 
 describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
-  it('compresses tables, which the stock binary notices and reads', async () => {
+  it('compresses tables, which the stock binary reads only if allowed', async () => {
     const compressed = await stat(await writeTable('new'));
-    await reopen({ binary: STOCK });
+    await expect(reopen({ binary: STOCK })).rejects.toMatchObject({ code: 'USAGE' });
+    await reopen({ binary: STOCK, allowStock: true });
     expect(store.tables).toMatchObject({ isPatched: false, isCompressed: true });
     await expectScan(store);
     expect((await stat(await writeTable('new'))).size).toBeGreaterThan(4 * compressed.size);
@@ -120,7 +121,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     const table = await writeTable('new');
     await expectScan(store);
     expect(await readFile('/proc/self/maps', 'utf8')).not.toContain(table);
-    await reopen({ binary: STOCK });
+    await reopen({ binary: STOCK, allowStock: true });
     await expectScan(store);
     expect(await readFile('/proc/self/maps', 'utf8')).toContain(table);
   });
@@ -147,7 +148,7 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
       return listTables();
     };
     for (let i = 0; i < 5; i++) expect(await tablesAfterReads()).toHaveLength(2);
-    await reopen({ binary: STOCK });
+    await reopen({ binary: STOCK, allowStock: true });
     await expect.poll(tablesAfterReads).toHaveLength(1);
   });
 
