@@ -27,6 +27,7 @@ const SLOW = [
   'test/server/admission.test.ts',
   'test/server/grpc/call-guard.test.ts',
   'test/storage/engine/zeroed-sector.test.ts',
+  'test/storage/engine/read-errors.test.ts',
   'test/storage/store/gc/cleared-key-gc.test.ts',
   'test/storage/store/{counters,integrity,merge,power-cut,split}.test.ts',
   'test/storage/tree/tree.test.ts',

@@ -1,7 +1,9 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
-import { existsSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+
+import { createReadStream, existsSync } from 'node:fs';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
 import { requestCollection } from '../../memory/gc.js';
@@ -19,9 +21,10 @@ import { deleteOrphanTables } from './manifest.js';
 import {
   isStoreCorruption,
   type OrderedStore,
-  type StoreFailed,
+  StoreFailed,
   StoreOpenFailed,
   storeErrorCode,
+  storeErrorText,
 } from './ordered-store.js';
 import { ReadMeter } from './read-meter.js';
 
@@ -114,7 +117,7 @@ export async function openLevelStore(
       return openDatabase(dir, config);
     })
     .catch((error: unknown) => {
-      throw new StoreOpenFailed(dir, error);
+      throw withReread(new StoreOpenFailed(dir, error));
     });
   const property = (name: string): string =>
     db.status === 'open' ? db.getProperty(`leveldb.${name}`) : '';
@@ -122,6 +125,7 @@ export async function openLevelStore(
   const sumLevelBytes = (column: RegExp): number =>
     [...property('stats').matchAll(column)].reduce((sum, [, mib]) => sum + Number(mib) * MIB, 0);
   let damage: StoreFailed | null = null;
+  let readError: StoreFailed | null = null;
   // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
   const reads = new ReadMeter();
@@ -135,6 +139,7 @@ export async function openLevelStore(
       ...(!isPatched && { onGarbage: createGarbageCounter() }),
       onReadError(error) {
         if (isStoreCorruption(error)) damage ??= error;
+        else if (withReread(error).reread) readError = error;
       },
       tableBytesWritten: () => sumLevelBytes(/(\d+)$/gm),
       tables: {
@@ -154,7 +159,32 @@ export async function openLevelStore(
     getSync: reads.wrapSync(store.getSync),
     getIfCached: store.getIfCached && reads.wrapSync(store.getIfCached),
     getMany: reads.wrapPool(store.getMany),
+    takeReadError() {
+      const error = readError;
+      readError = null;
+      if (error !== null) return error;
+      const status = property('take-read-error');
+      return status === '' ? null : withReread(new StoreFailed('compact', new Error(status)));
+    },
   };
+}
+
+/** The patched binary's message for a failed read. */
+const READ_ERROR = /^IO error: (.+): reading from byte (\d+): /;
+/** The stock binary does not say what failed. An open also writes tables, so this only suits reads. */
+const TABLE_ERROR = /^IO error: (.+\.ldb): (?!No such file)/;
+
+/** Sets `reread` if the error is a failed read. */
+function withReread<Failure extends StoreFailed | StoreOpenFailed>(error: Failure): Failure {
+  const text = storeErrorText(error);
+  const match = READ_ERROR.exec(text) ?? (error instanceof StoreFailed && TABLE_ERROR.exec(text));
+  if (!match) return error;
+  const [, path = '', offset = 0] = match;
+  error.reread = async () => {
+    const file = await open(path);
+    await file.read({ position: Number(offset) }).finally(() => file.close());
+  };
+  return error;
 }
 
 /** Native garbage that may accumulate between full collections, unless the heap is large. */
@@ -177,8 +207,15 @@ function createGarbageCounter(): (bytes: number) => void {
 
 async function openDatabase(dir: string, config: LevelStoreOptions) {
   const tableBytes = chooseTableBytes(await config.freeBytes(dir));
-  const names = await readdir(dir).catch((): string[] => []);
+  const names = await readdir(dir).catch((error: unknown): string[] => {
+    if (storeErrorCode(error) === 'ENOENT') return [];
+    throw error;
+  });
   const { Level, isPatched } = config.binary;
+  // The stock binary skips a log that it cannot read, and deletes it. Once read, the log is cached.
+  for (const name of isPatched ? [] : names)
+    if (name.endsWith('.log'))
+      await finished(createReadStream(join(dir, name), { start: 0 }).resume());
   const db = new Level<Buffer, Buffer>(dir, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',

@@ -83,6 +83,8 @@ export interface OrderedStore {
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /** Bytes written to SSTables since the store was opened, to about a MiB. Absent without tables. */
   readonly tableBytesWritten?: (() => number) | undefined;
+  /** Returns and forgets the last failed read, which may be a compaction's. Absent without a disk. */
+  takeReadError?(): StoreFailed | null;
   batch(): StoreBatch;
   iterate(range: StoreRange): StoreIterator;
   snapshot(): StoreSnapshot;
@@ -169,7 +171,7 @@ export function storeErrorCode(error: unknown): string {
 }
 
 /** The innermost message: LevelDB names the file there. */
-const storeErrorText = (error: unknown): string =>
+export const storeErrorText = (error: unknown): string =>
   String(causeChain(error).at(-1)?.message ?? error);
 
 /** The store could not be opened; nothing was changed. */
@@ -177,6 +179,8 @@ export class StoreOpenFailed extends Error {
   override readonly name = 'StoreOpenFailed';
   readonly code: string;
   readonly dir: string;
+  /** See `StoreFailed.reread`. */
+  reread: (() => Promise<void>) | undefined;
 
   constructor(dir: string, cause: unknown) {
     super(`cannot open the store in ${dir}: ${storeErrorText(cause)}`, { cause });
@@ -189,6 +193,8 @@ export class StoreOpenFailed extends Error {
 export class StoreFailed extends Error {
   override readonly name = 'StoreFailed';
   readonly code: string;
+  /** Set by the engine if it could not read a file. Reads the same place again, even after `close`. */
+  reread: (() => Promise<void>) | undefined;
 
   constructor(operation: string, cause: unknown) {
     super(`the store failed to ${operation}: ${storeErrorText(cause)}`, { cause });

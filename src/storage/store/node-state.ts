@@ -19,7 +19,8 @@ import {
   ZERO_TERM,
 } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
-import { isStoreCorruption, type OrderedStore } from '../engine/ordered-store.js';
+import { isStoreCorruption, type OrderedStore, type StoreFailed } from '../engine/ordered-store.js';
+import { ReadErrorTracker } from '../engine/read-errors.js';
 import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
 import { BatchWriter, type PrefixCounter, putNodeRecord } from './batch-writer.js';
 import { type Overlay, reportCorruption } from './context.js';
@@ -125,6 +126,7 @@ export class NodeState {
   readonly #clearedKeyGc: ClearedKeyGc;
   readonly #reclaimer: Reclaimer;
   readonly #gc: GcContext;
+  readonly #readErrors: ReadErrorTracker;
   readonly #tasks: BackgroundTasks;
   /** Split children announced with `expectSplitChild`. */
   readonly #expectedChildren = new Set<GroupId>();
@@ -141,6 +143,7 @@ export class NodeState {
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
     this.pacer = new Pacer(store, clock);
+    this.#readErrors = new ReadErrorTracker(options.store, clock);
     this.damage = opened.damage;
     this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
@@ -455,6 +458,11 @@ export class NodeState {
 
   get pageCache(): ResizableCache {
     return this.#context.pages;
+  }
+
+  /** See `ReadErrorTracker.findPersistent`. */
+  findUnreadable(): Promise<StoreFailed | null> {
+    return this.#readErrors.findPersistent();
   }
 
   get tables(): OrderedStore['tables'] {

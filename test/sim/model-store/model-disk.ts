@@ -68,6 +68,8 @@ export class ModelDisk {
   };
   /** Returns corrupted bytes for one read, or null. The stored record is unchanged. */
   misread: ((key: ByteKey, value: Buffer) => Buffer | null) | null = null;
+  /** Selects the records whose reads fail with EIO. */
+  unreadable: ((key: ByteKey) => boolean) | null = null;
   /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
   /** Set before `open` to give reads a latency. If null, every record counts as cached. */
@@ -337,6 +339,7 @@ export class ModelStore implements OrderedStore {
   readonly getIfCached: OrderedStore['getIfCached'];
   readonly #disk: ModelDisk;
   #state: 'open' | 'closed' | 'dead' = 'open';
+  #readError: StoreFailed | null = null;
   #whenIdle: (() => void) | null = null;
 
   constructor(disk: ModelDisk, data: VersionedMap) {
@@ -397,7 +400,23 @@ export class ModelStore implements OrderedStore {
     return value === undefined ? undefined : this.#copyOrCorrupt(key, value);
   }
 
+  takeReadError(): StoreFailed | null {
+    const error = this.#readError;
+    this.#readError = null;
+    return error;
+  }
+
+  #failRead(key: ByteKey): never {
+    const error = new StoreFailed('read', new Error('IO error: Input/output error'));
+    error.reread = async () => {
+      if (this.#disk.unreadable?.(key)) throw error;
+    };
+    this.#readError = error;
+    throw error;
+  }
+
   #copyOrCorrupt(key: ByteKey, value: Buffer): Buffer {
+    if (this.#disk.unreadable?.(key)) this.#failRead(key);
     return this.#disk.misread?.(key, value) ?? copyBytes(value);
   }
 
@@ -418,9 +437,11 @@ export class ModelStore implements OrderedStore {
     }
     const sequence = this.data.pin();
     return this.#runAsync('read', names, () => {
-      const values = names.map((name) => this.#read(name, sequence));
-      this.data.unpin(sequence);
-      return values;
+      try {
+        return names.map((name) => this.#read(name, sequence));
+      } finally {
+        this.data.unpin(sequence);
+      }
     });
   }
 
