@@ -12,6 +12,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { execa } from 'execa';
+import { AGING_SCENARIO } from './bench/aging.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
@@ -54,6 +55,7 @@ const SCENARIOS = [
   BACKUP_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
+  AGING_SCENARIO,
 ];
 const USAGE =
   'npm run bench -- [--only NAME,... | --all] [--except NAME,...] [--against GIT_REF|BUILT_DIR] [--references | --no-references] [--chart FILE] [--rounds N] [--repeats N] [--keys N] [--nodes 1|3] [--memory-mib N] [--seconds N] [--cases REGEX] [--quick] [--list]';

@@ -10,7 +10,7 @@ type Nodes = Awaited<ReturnType<TempCluster['runningNodes']>>;
 const SAMPLE_INTERVAL_MS = 250;
 
 /** Reads `/metrics` of all nodes. Returns a function that sums one metric over nodes and labels. */
-async function scrape(nodes: Nodes): Promise<(metric: string) => number> {
+export async function scrape(nodes: Nodes): Promise<(metric: string) => number> {
   const pages = await Promise.all(
     nodes.map(async ({ addresses }) => (await fetch(`http://${addresses.http}/metrics`)).text()),
   );
