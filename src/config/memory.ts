@@ -37,6 +37,10 @@ const MAX_RECORD_CACHE_BYTES = 2048 * MIB;
 /** Limits the indexes and filters of open tables, which take about 1% of the data's size. */
 const TABLE_INDEX_SHARE = 0.25;
 const MAX_TABLE_INDEX_BYTES = 2048 * MIB;
+/** The most that the WAL's index and the Raft core together keep for a small log entry. */
+export const LOG_INDEX_BYTES_PER_ENTRY = 25;
+/** The share of `sharedBytes` for the index of the log that is retained for slow followers. */
+const LOG_INDEX_SHARE = 0.15;
 
 /** All sizes are in bytes. `reserved` and `sharedBytes` add up to `limitBytes`. */
 export interface MemoryPlan {
@@ -61,6 +65,8 @@ export interface MemoryPlan {
   readonly pageCacheBytes: number;
   /** The most that the store's open tables take from `sharedBytes`. */
   readonly tableIndexBytes: number;
+  /** How many applied log entries all shards together retain for slow followers. */
+  readonly logEntries: number;
 }
 
 /** The memory that is available to the process, in bytes. */
@@ -137,6 +143,7 @@ export function planMemory(options: Options, host: HostMemory): MemoryPlan {
     sharedBytes,
     pageCacheBytes: Math.floor(pageCacheBytes),
     tableIndexBytes: Math.floor(Math.min(TABLE_INDEX_SHARE * sharedBytes, MAX_TABLE_INDEX_BYTES)),
+    logEntries: Math.floor((LOG_INDEX_SHARE * sharedBytes) / LOG_INDEX_BYTES_PER_ENTRY),
     // The memory engine would only hold each record twice.
     recordCacheBytes: options.engine === 'memory' ? 0 : Math.floor(recordCacheBytes),
   };

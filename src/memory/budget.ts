@@ -30,6 +30,8 @@ const emptyUsage = () => ({
   sessions: 0,
   /** Indexes and filters of the store's open tables. */
   tableIndexes: 0,
+  /** The locations of the entries in the WAL. */
+  logIndex: 0,
   /** What the process was measured to hold beyond its reserve and the other components. */
   other: 0,
 });

@@ -2,13 +2,11 @@
 
 import { LEASE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { SLICE_MS } from '../common/steps.js';
+import { LOG_INDEX_BYTES_PER_ENTRY } from '../config/memory.js';
 import type { Options } from '../config/options.js';
 import { shortBudget } from '../kv/handler/budget.js';
 import type { RaftStoreLimits } from '../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../rpc/transport/options.js';
-
-/** The approximate memory that the WAL's index takes for an entry with a frame of its own. */
-const INDEX_BYTES_PER_ENTRY = 250;
 
 export function raftStoreLimits(options: Options, memoryBytes: number): RaftStoreLimits {
   return {
@@ -26,7 +24,7 @@ export function raftStoreLimits(options: Options, memoryBytes: number): RaftStor
     maxUncommittedBytes: options.maxInflightBytes,
     logBytesPerGroup: options.logBytesPerGroup,
     snapshotLogBytes: options.snapshotLogBytes,
-    maxHeldEntries: memoryBytes / 5 / INDEX_BYTES_PER_ENTRY,
+    maxHeldEntries: memoryBytes / 50 / LOG_INDEX_BYTES_PER_ENTRY,
     jobBytesPerSecond: options.jobBytesPerSecond,
     // Commands in one Raft entry.
     maxBatchCommands: 256,

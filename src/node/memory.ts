@@ -7,8 +7,8 @@ import type { MemoryComponent } from '../memory/budget.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import type { Replica } from '../raftstore/replica/replica.js';
 import { levelBinary } from '../storage/engine/level-binary.js';
-import type { NodeState } from '../storage/store/node-state.js';
 import type { NodeContext } from './context.js';
+import type { Storage } from './storage.js';
 
 /** The page cache keeps this share of its size, so that the inner pages of trees stay cached. */
 const MIN_PAGE_CACHE_SHARE = 1 / 8;
@@ -24,7 +24,7 @@ const SOURCES = {
 export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
-  { pageCache, recordCache, tables }: NodeState,
+  { log, state: { pageCache, recordCache, tables } }: Storage,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
   logger.info(
@@ -38,6 +38,7 @@ export function startMemoryAccounting(
   meterReplicas('watches', ({ stateMachine }) => stateMachine?.watches.bytes ?? 0);
   meterReplicas('sessions', ({ stateMachine }) => stateMachine?.sessions.memoryBytes ?? 0);
   meterReplicas('longCommands', ({ lockBytes }) => lockBytes);
+  memory.meter('logIndex', () => log.stats().indexBytes);
   if (tables) memory.meter('tableIndexes', tables.indexBytes);
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);

@@ -194,7 +194,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, transport, peers);
   context.raftStore = raftStore;
-  const memoryStatus = startMemoryAccounting(context, raftStore, storage.state);
+  const memoryStatus = startMemoryAccounting(context, raftStore, storage);
   const { clusterId } = context.dataDir.identity;
   const load = createLoadMeter(
     environment,

@@ -170,6 +170,7 @@ export async function openLog(request: StorageOptions, files: LogFs): Promise<Lo
       throw new LostLogError(`${dir} has no segments`);
     }
   }
+  const memory = environment.planMemory(options);
   return openFileLog({
     dir,
     clusterId: identity.clusterId,
@@ -183,7 +184,8 @@ export async function openLog(request: StorageOptions, files: LogFs): Promise<Lo
     segmentBytes: options.segmentBytes,
     maxFrameBytes: options.frameBytes,
     // The cache of frames read from disk adds half as much again.
-    cacheBytes: environment.planMemory(options).reserved.walCache / 1.5,
+    cacheBytes: memory.reserved.walCache / 1.5,
+    keepEntries: memory.logEntries,
     // Every replica keeps this much, in case it becomes the leader of a lagging follower.
     maxLogBytesPerGroup: Math.min(options.logBytesPerGroup, 64 * 1024 * 1024),
   });
@@ -225,8 +227,7 @@ async function reconcileWalAndStore(
   if (request.identity.recoveryPlan !== undefined) return;
   for (const [group, descriptor] of state.descriptors) {
     const restored = log.restored.groups.get(group);
-    const end =
-      restored === undefined ? 0 : (restored.entries.at(-1)?.index ?? restored.lastCompacted.index);
+    const end = restored?.last.index ?? 0;
     // An interrupted bootstrap recreates the missing logs.
     if (restored === undefined && request.isBootstrapping) continue;
     if (descriptor.applied.index > end)

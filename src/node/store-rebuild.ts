@@ -140,11 +140,7 @@ async function requestApproval(
   damage: string,
 ): Promise<void> {
   const logs = [...log.restored.groups.values()].map(
-    ({ group, replica, entries, lastCompacted }): LogEnd => [
-      group,
-      replica,
-      (entries.at(-1) ?? lastCompacted).index,
-    ],
+    ({ group, replica, last }): LogEnd => [group, replica, last.index],
   );
   try {
     await joiner.fetchMembership(dataDir.identity, logs);

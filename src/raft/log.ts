@@ -8,6 +8,7 @@
  * - A completed write marks entries durable only if they were not overwritten in the meantime.
  */
 import { assert } from '../common/assert.js';
+import { PackedArray } from '../common/packed-array.js';
 import type { LogIndex, Term } from '../shard/ids.js';
 import type {
   EntryId,
@@ -404,36 +405,36 @@ export class TermRuns {
   }
 }
 
-/** Compacted sums are removed in bulk, once they reach this count and half of the array. */
-const TRIM_THRESHOLD = 1024;
-
 /**
  * Prefix sums of entry sizes: the size of a range is a subtraction, and a size limit is a binary
  * search.
  */
 export class EntrySizes {
-  /** `sums[i]` is the cumulative size of all entries up to and including index `base + i`. */
-  #sums: number[] = [0];
-  #base: LogIndex;
+  /** By index, the cumulative size of all entries up to and including it. */
+  readonly #sums = new PackedArray();
+  #lastCompacted: LogIndex;
+  #last: LogIndex;
 
   constructor(lastCompacted: LogIndex) {
-    this.#base = lastCompacted;
+    this.#lastCompacted = lastCompacted;
+    this.#last = lastCompacted;
+    this.#sums.set(lastCompacted, 0);
   }
 
   append(size: number): void {
     assert(size >= 0, 'entry size must not be negative');
-    this.#sums.push(this.#sums[this.#sums.length - 1]! + size);
+    const sum = this.#sums.get(this.#last) + size;
+    this.#last = after(this.#last);
+    this.#sums.set(this.#last, sum);
   }
 
   truncate(last: LogIndex): void {
-    this.#sums.length = last - this.#base + 1;
+    this.#last = last;
   }
 
   compact(index: LogIndex): void {
-    const compacted = index - this.#base;
-    if (compacted < TRIM_THRESHOLD || compacted * 2 < this.#sums.length) return;
-    this.#sums.splice(0, compacted);
-    this.#base = index;
+    this.#lastCompacted = index;
+    this.#sums.retain(index, this.#last);
   }
 
   /** Total bytes of the entries in (after, to]. */
@@ -463,8 +464,7 @@ export class EntrySizes {
   }
 
   #at(index: LogIndex): number {
-    const sum = this.#sums[index - this.#base];
-    assert(sum !== undefined, 'index is out of the log bounds');
-    return sum;
+    assert(index >= this.#lastCompacted && index <= this.#last, 'index is out of the log bounds');
+    return this.#sums.get(index);
   }
 }

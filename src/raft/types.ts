@@ -315,7 +315,7 @@ export interface InitialState {
   /** The last compacted entry; index 0 and term 0 for a new log. */
   readonly lastCompacted: EntryId;
   /** The contiguous entries after `lastCompacted`. */
-  readonly entries: readonly EntryMeta[];
+  readonly entries: Iterable<EntryMeta>;
   /** The state machine's applied index. The commit index starts no lower than this. */
   readonly applied: LogIndex;
   /**

@@ -260,10 +260,9 @@ export class RaftStore {
   /** The store is durable up to these indexes, so the WAL may release the entries up to them. */
   onFlushed(groups: readonly { readonly group: GroupId; readonly index: LogIndex }[]): void {
     this.mergeApplier.onFlushed(groups);
-    for (const { group, index } of groups) {
-      this.#context.wal.release(group, index);
-      this.replicas.get(group)?.compact();
-    }
+    for (const { group, index } of groups) this.#context.wal.release(group, index);
+    // Removing a segment also compacts the logs of idle groups.
+    for (const replica of this.replicas.values()) replica.compact();
   }
 
   /** Starts transferring all leaderships away before shutdown. Does not wait for the transfers. */

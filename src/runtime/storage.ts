@@ -208,9 +208,7 @@ async function alignLog(
   let state = stored?.hardState ?? { term: ZERO_TERM, vote: null, commit: ZERO_INDEX };
   const records: LogRecord[] = [];
   if (snapshot !== null) {
-    const entries = stored === null ? [] : [stored.lastCompacted, ...stored.entries];
-    if (entries.some((entry) => entry.index === snapshot.index && entry.term === snapshot.term))
-      return;
+    if (stored?.termAt(snapshot.index) === snapshot.term) return;
     records.push(snapshotRecord(replica, snapshot, false));
     if (state.term < snapshot.term) state = { ...state, term: snapshot.term, vote: null };
   }

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { MalformedRecord } from '../rpc/codec/byte-codec.js';
+import type { SegmentRef } from '../storage/wal/entry-index.js';
 import { type FoundFrame, segmentName, segmentNumber } from '../storage/wal/format.js';
 import { type LogFs, nodeLogFs } from '../storage/wal/fs.js';
 import { LogCorruption } from '../storage/wal/log.js';
@@ -11,7 +12,7 @@ import {
   type ScannedSegment,
   scanLog,
 } from '../storage/wal/scan.js';
-import { LogState, type MetaRecord, type SegmentRef } from '../storage/wal/state.js';
+import { LogState, type MetaRecord } from '../storage/wal/state.js';
 
 /** Whether a directory listing contains WAL segments. */
 export const containsWal = (names: readonly string[]): boolean =>
@@ -33,7 +34,7 @@ export async function verifyWal(dir: string, files: LogFs = nodeLogFs) {
     const segmentPath = (number: number) => path.join(dir, segmentName(number));
     const scan = await scanLog(files, numbers, segmentPath, null, (segment, found, again) => {
       const { offset, sequence, payload } = found;
-      const frame = { segment, offset, length: payload.length, sequence, payload: null };
+      const frame = { segment, offset, length: payload.length, sequence };
       replayer.frame(frame, payload, again);
       frames += 1;
     });

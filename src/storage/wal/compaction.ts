@@ -8,14 +8,15 @@
  */
 
 import { must } from '../../common/assert.js';
+import type { EntryRef, SegmentRef } from './entry-index.js';
 import type { Segments } from './segments.js';
-import type { EntryRef, GroupLog, LogState, MetaRecord, MetaRef, SegmentRef } from './state.js';
+import type { GroupLog, LogState, MetaRecord, MetaRef } from './state.js';
 import type { BatchItem, FrameWriter } from './writer.js';
 
 /** Entry bytes relocated per step: a quarter of a frame, leaving capacity for foreground writes. */
 const STEP_BYTES = 256 * 1024;
 /** The active segment and its predecessor, since a write may span both. */
-const LOW_DISK_SEGMENTS = 2;
+const MIN_SEGMENTS = 2;
 
 export interface CompactionOptions {
   readonly state: LogState;
@@ -23,6 +24,8 @@ export interface CompactionOptions {
   readonly segmentBytes: number;
   /** Segments retained for slow followers, in addition to the required ones. */
   readonly keepSegments: number;
+  /** Limits the released entries of all groups, and with them the memory of the index. */
+  readonly keepEntries: number;
   readonly writer: FrameWriter;
   readonly onError: (error: unknown) => void;
 }
@@ -78,11 +81,16 @@ export class Compactor {
    * half full; with a tighter limit, compaction could copy forever without reaching it.
    */
   #hasExcessSegments(): boolean {
-    const { segments, state, segmentBytes, keepSegments } = this.#options;
-    const kept = this.diskLow ? Math.min(LOW_DISK_SEGMENTS, keepSegments) : keepSegments;
-    if (segments.oldest === null || segments.count <= kept) return false;
+    const { segments, state, segmentBytes, keepSegments, keepEntries } = this.#options;
+    if (segments.oldest === null) return false;
     let requiredBytes = 0;
-    for (const log of state.groups.values()) requiredBytes += log.bytesToKeep;
+    let releasedEntries = 0;
+    for (const log of state.groups.values()) {
+      requiredBytes += log.bytesToKeep;
+      releasedEntries += Math.max(0, log.maxCompactionIndex - log.lastCompacted.index);
+    }
+    const mustShrink = this.diskLow || releasedEntries > keepEntries;
+    const kept = mustShrink ? Math.min(MIN_SEGMENTS, keepSegments) : keepSegments;
     return segments.count > kept + Math.ceil((2 * requiredBytes) / segmentBytes);
   }
 
@@ -96,6 +104,7 @@ export class Compactor {
       await this.#writeDurably([]);
       if (this.#stopped) return;
       await this.#options.segments.removeOldest();
+      this.#options.state.segments.delete(oldest.number);
     }
   }
 
@@ -103,9 +112,8 @@ export class Compactor {
   #advanceCompactionPoints(oldest: SegmentRef): void {
     for (const log of this.#options.state.groups.values()) {
       for (let index = log.maxCompactionIndex; index > log.lastCompacted.index; index--) {
-        const ref = log.get(index);
-        if (ref?.frame?.segment !== oldest) continue;
-        this.#rewrite(log.floorAt(ref));
+        if (!log.isInSegment(index, oldest)) continue;
+        this.#rewrite(log.floorAt(must(log.get(index), 'entry')));
         break;
       }
     }
@@ -115,17 +123,17 @@ export class Compactor {
   async #relocateLive(oldest: SegmentRef): Promise<boolean> {
     const metas = this.#liveMetas(oldest);
     for (const record of metas) this.#rewrite(record);
-    const live = this.#liveEntries(oldest);
-    for (let index = 0; index < live.length && !this.#stopped; ) {
-      const step = takeStep(live, index);
-      index += step.length;
+    let hadEntries = false;
+    for (const step of this.#liveEntrySteps(oldest)) {
+      if (this.#stopped) return false;
+      hadEntries = true;
       const entries = await this.#options.segments.readEntries(step.map(({ ref }) => ref));
       if (this.#stopped) return false;
       await this.#writeDurably(
         step.map((entry, i) => copyItem(entry, oldest, must(entries[i], 'entry').bytes)),
       );
     }
-    return metas.length > 0 || live.length > 0;
+    return metas.length > 0 || hadEntries;
   }
 
   #liveMetas(oldest: SegmentRef): readonly MetaRecord[] {
@@ -144,12 +152,26 @@ export class Compactor {
     return found;
   }
 
-  #liveEntries(oldest: SegmentRef): readonly LiveEntry[] {
-    const found: LiveEntry[] = [];
+  /** Yields the segment's entries one step at a time, since a segment can hold hundreds of thousands. */
+  *#liveEntrySteps(oldest: SegmentRef): Generator<readonly LiveEntry[]> {
+    let step: LiveEntry[] = [];
+    let bytes = 0;
     for (const log of this.#options.state.groups.values()) {
-      for (const ref of log.refs()) if (ref.frame?.segment === oldest) found.push({ log, ref });
+      // A snapshot can move the compaction point far ahead between steps.
+      const next = (index: number): number => Math.max(index, log.lastCompacted.index) + 1;
+      for (let index = next(0); index <= log.last; index = next(index)) {
+        if (!log.isInSegment(index, oldest)) continue;
+        const ref = must(log.get(index), 'entry');
+        if (step.length > 0 && bytes + ref.size > STEP_BYTES) {
+          yield step;
+          step = [];
+          bytes = 0;
+        }
+        step.push({ log, ref });
+        bytes += ref.size;
+      }
     }
-    return found;
+    if (step.length > 0) yield step;
   }
 
   #rewrite(record: MetaRecord): void {
@@ -165,22 +187,14 @@ export class Compactor {
   }
 }
 
-function takeStep(live: readonly LiveEntry[], from: number): readonly LiveEntry[] {
-  let bytes = 0;
-  let to = from;
-  for (; to < live.length; to++) {
-    bytes += live[to]?.ref.size ?? 0;
-    if (to > from && bytes > STEP_BYTES) break;
-  }
-  return live.slice(from, to);
-}
-
 function copyItem({ log, ref }: LiveEntry, oldest: SegmentRef, bytes: Uint8Array): BatchItem {
   return {
     kind: 'copy',
     owner: log,
     refs: [ref],
     bytes,
-    live: () => log.get(ref.index) === ref && ref.frame?.segment === oldest,
+    // An entry that has replaced this one is in a newer segment.
+    live: () => log.isInSegment(ref.index, oldest),
+    onPlaced: () => log.insert(ref),
   };
 }

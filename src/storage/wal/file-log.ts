@@ -5,7 +5,7 @@
  * The log is a series of preallocated segment files. A segment holds frames, and a frame holds
  * records: entries, hard states, compaction points, snapshots and tombstones (`format.ts`,
  * `records.ts`). Segments have no index. `LogState` keeps the location of every live record in
- * memory, and is rebuilt by reading the whole log at startup.
+ * memory (`entry-index.ts`), and is rebuilt by reading the whole log at startup.
  *
  * Writing (`writer.ts`). `write` applies its records to `LogState` at once, so they can be read
  * before they are durable, and queues them as one batch. One frame is in flight at a time, and what
@@ -87,7 +87,7 @@ async function open(options: FileLogOptions, files: LogFs): Promise<Log> {
   const numbers = await listSegments(files, dir);
   const scan = await scanLog(files, numbers, segmentPath, options, (segment, found, isRepeat) => {
     const { offset, sequence, payload } = found;
-    const frame = { segment, offset, length: payload.length, sequence, payload: null };
+    const frame = { segment, offset, length: payload.length, sequence };
     replayer.frame(frame, payload, isRepeat);
     tail = payload;
   });
@@ -134,6 +134,8 @@ export interface FileLogOptions extends Identity {
   readonly maxLogBytesPerGroup?: number;
   /** Segments retained for slow followers. Default: 8. */
   readonly keepSegments?: number;
+  /** Fewer segments are retained while all groups together have more released entries. Default: no limit. */
+  readonly keepEntries?: number;
   /** Size of the cache of recent frames. Default: 8 MiB. */
   readonly cacheBytes?: number;
 }
@@ -195,6 +197,7 @@ class FileLog implements Log {
       segments: this.#segments,
       segmentBytes,
       keepSegments: options.keepSegments ?? 8,
+      keepEntries: options.keepEntries ?? Infinity,
       writer: this.#writer,
       onError: fail,
     });
@@ -324,6 +327,7 @@ class FileLog implements Log {
       segments: count,
       bytes,
       cachedBytes: this.#readCache.bytes + this.#writeCache.bytes,
+      indexBytes: this.#state.indexBytes(),
       frames: this.#writer.frames,
       syncs: this.#writer.frames + syncs,
     };

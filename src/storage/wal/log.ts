@@ -48,8 +48,15 @@ export interface RestoredGroup {
   readonly replica: ReplicaId;
   readonly hardState: HardState;
   readonly lastCompacted: EntryId;
-  /** Metadata of the entries above the compaction point; their bytes are read by `entries`. */
-  readonly entries: readonly EntryMeta[];
+  /** The newest entry, or `lastCompacted` if there is none. */
+  readonly last: EntryId;
+  /**
+   * Metadata of the entries above the compaction point; their bytes are read by `Log.entries`. This
+   * is a view of the WAL's index, and is valid only until the group's log is truncated or compacted.
+   */
+  readonly entries: Iterable<EntryMeta>;
+  /** The term of an entry or of the compaction point, or else null. A view, like `entries`. */
+  readonly termAt: (index: LogIndex) => Term | null;
   /** A snapshot record that has no matching `installed` record yet. */
   readonly snapshot: Extract<LogRecord, { kind: 'snapshot' }> | null;
 }
@@ -119,7 +126,7 @@ export interface Log {
   setDiskLow(low: boolean): void;
   /** Retains released entries above `index` for a lagging follower. Null ends the hold. */
   hold(group: GroupId, index: LogIndex | null): void;
-  /** The group's current state, including unsynced records, or null if unknown. O(log length). */
+  /** The group's current state, including unsynced records, or null if unknown. */
   groupState(group: GroupId): RestoredGroup | null;
   /** The last compacted index and term, or null if the group is unknown. */
   lastCompacted(group: GroupId): EntryId | null;
@@ -134,6 +141,8 @@ export interface LogStats {
   readonly segments: number;
   readonly bytes: number;
   readonly cachedBytes: number;
+  /** Approximate memory use of the index of all groups' entries. */
+  readonly indexBytes: number;
   readonly frames: number;
   readonly syncs: number;
 }

@@ -7,9 +7,12 @@ import type { GroupId, LogIndex } from '../../shard/ids.js';
 import type { Log, LogEntry, LogRecord, LogStats } from './log.js';
 import { LogState } from './state.js';
 
+/** The approximate size of the objects that hold an entry. */
+const ENTRY_OVERHEAD_BYTES = 256;
+
 export interface MemoryLogOptions {
   readonly clock: Clock;
-  /** Released entries beyond this size are discarded. Default: 16 MiB. */
+  /** Limits the released entries' payloads, and separately their objects. Default: 16 MiB. */
   readonly maxLogBytesPerGroup?: number;
 }
 
@@ -70,7 +73,8 @@ class MemoryLog extends LogState implements Log {
     const log = this.groups.get(group);
     if (log === undefined || this.#closed) return;
     log.release(index);
-    const floor = log.floorForSizeLimit(this.#maxLogBytesPerGroup);
+    const maxBytes = this.#maxLogBytesPerGroup;
+    const floor = log.floorForSizeLimit(maxBytes, maxBytes / ENTRY_OVERHEAD_BYTES);
     if (floor !== null) this.write([floor], false, () => {});
   }
 
@@ -81,7 +85,14 @@ class MemoryLog extends LogState implements Log {
   stats(): LogStats {
     let bytes = 0;
     for (const log of this.groups.values()) bytes += log.bytes;
-    return { segments: 1, bytes, cachedBytes: bytes, frames: this.#frames, syncs: this.#frames };
+    return {
+      segments: 1,
+      bytes,
+      cachedBytes: bytes,
+      indexBytes: this.indexBytes(),
+      frames: this.#frames,
+      syncs: this.#frames,
+    };
   }
 
   /** Completes pending writes and ignores later ones. */

@@ -13,8 +13,9 @@ import {
   storagePrefix,
   term,
 } from '../../shard/ids.js';
+import type { EntryRef } from './entry-index.js';
 import type { Owner } from './log.js';
-import type { EntryRef, MetaRecord, MetaRef } from './state.js';
+import type { MetaRecord, MetaRef } from './state.js';
 
 /** Set in the payload's first byte if it continues a batch from the previous frame. */
 export const CONTINUATION_FLAG = 1;
@@ -44,7 +45,7 @@ export const MAX_ENTRY_HEADER_BYTES = 24;
 export const maxMetaBytes = (record: MetaRecord): number =>
   MAX_RECORD_HEADER_BYTES + (record.kind === 'snapshot' ? record.descriptor.length : 0);
 
-interface DecodedEntry extends EntryMeta {
+export interface DecodedEntry extends EntryMeta {
   /** Offset of the entry's bytes in the frame payload. */
   readonly position: number;
 }

@@ -15,6 +15,7 @@
 import path from 'node:path';
 import { unreachable } from '../../common/assert.js';
 import { MalformedRecord } from '../../rpc/codec/byte-codec.js';
+import type { EntryRef, FrameRef, SegmentRef } from './entry-index.js';
 import {
   decodeSegmentHeader,
   type FoundFrame,
@@ -31,8 +32,8 @@ import {
 } from './format.js';
 import { type LogFs, readFile } from './fs.js';
 import { LogCorruption } from './log.js';
-import { type DecodedRecord, decodePayload, isContinuation } from './records.js';
-import type { FrameRef, GroupLog, LogState, SegmentRef } from './state.js';
+import { type DecodedEntry, type DecodedRecord, decodePayload, isContinuation } from './records.js';
+import type { GroupLog, LogState } from './state.js';
 
 export interface ScannedSegment {
   readonly ref: SegmentRef;
@@ -89,7 +90,7 @@ export async function scanLog(
     const header = decodeSegmentHeader(bytes, file);
     if (identity !== null) verifyIdentity(header, identity, file);
     const first = header.firstSequence;
-    const ref: SegmentRef = { number, path: file, key: segmentKey(header) };
+    const ref: SegmentRef = { number, path: file, key: segmentKey(header), payloads: new Map() };
     if (expected !== null) verifySequence(header, expected, file);
     const walked = walkSegment(bytes, ref, first, (frame) => {
       visit(ref, frame, expected !== null && frame.sequence < expected);
@@ -189,16 +190,20 @@ export class Replayer {
   }
 }
 
+function toRef({ index, term, kind, size, position }: DecodedEntry, frame: FrameRef): EntryRef {
+  return { index, term, kind, size, frame, position, bytes: null };
+}
+
 function applyDecoded(state: LogState, decoded: DecodedRecord, frame: FrameRef): void {
   switch (decoded.kind) {
     case 'append':
       state.append(
         decoded,
-        decoded.entries.map((entry) => ({ ...entry, frame, bytes: null })),
+        decoded.entries.map((entry) => toRef(entry, frame)),
       );
       return;
     case 'copy':
-      for (const entry of decoded.entries) state.copy(decoded, { ...entry, frame, bytes: null });
+      for (const entry of decoded.entries) state.copy(decoded, toRef(entry, frame));
       return;
     case 'meta':
       state.meta({ record: decoded.record, relocated: decoded.relocated, frame });

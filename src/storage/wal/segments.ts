@@ -7,6 +7,7 @@
 import path from 'node:path';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
+import type { EntryRef, FrameRef, SegmentRef } from './entry-index.js';
 import {
   encodeSegmentHeader,
   FRAME_HEADER_BYTES,
@@ -21,15 +22,7 @@ import {
 import { type FdRetry, type LogFs, type OpenMode, readAll, writeSynced } from './fs.js';
 import { isDiskFull, LogCorruption, type LogEntry, LogFailure, systemErrorCode } from './log.js';
 import type { ScannedSegment } from './scan.js';
-import {
-  bytesInMemory,
-  type EntryRef,
-  type FrameRef,
-  fromMemory,
-  type SegmentRef,
-  sliceEntry,
-  withBytes,
-} from './state.js';
+import { bytesInMemory, fromMemory, sliceEntry, withBytes } from './state.js';
 
 interface LiveSegment {
   readonly ref: SegmentRef;
@@ -126,7 +119,7 @@ export class Segments {
       throw new LogFailure(file, 'creating', thrown);
     }
     this.syncs += 2;
-    const ref = { number, path: file, key: segmentKey(header) };
+    const ref = { number, path: file, key: segmentKey(header), payloads: new Map() };
     this.#add(ref, spare.size, SEGMENT_HEADER_BYTES, spare.fd);
     this.#spare = new SegmentPreallocator(this.#options);
   }
@@ -157,7 +150,7 @@ export class Segments {
   async readEntries(refs: readonly EntryRef[]): Promise<LogEntry[]> {
     const cached = fromMemory(refs);
     if (cached !== null) return cached;
-    // Copies, because compaction updates a reference in place.
+    // Copies, because the writer updates a pending reference in place.
     const locations = refs.map((ref) => ({ ...ref, bytes: bytesInMemory(ref) }));
     const pinned = new Set<LiveSegment>();
     for (const { bytes, frame } of locations) if (!bytes) pinned.add(this.#segmentOf(frame));
@@ -181,7 +174,9 @@ export class Segments {
 
   /** Reads and verifies a frame in a pinned segment, unless it is cached. Rejects with a `LogError`. */
   async #payload(frame: FrameRef): Promise<Buffer> {
-    if (frame.payload !== null) return frame.payload;
+    const { payloads } = frame.segment;
+    const cached = payloads.get(frame.offset);
+    if (cached !== undefined) return cached;
     const bytes = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + frame.length);
     const bytesRead = await this.#readFrom(this.#segmentOf(frame), bytes, frame.offset);
     const found = readFrame(bytes.subarray(0, bytesRead), 0, frame.segment.key, frame.offset);
@@ -192,7 +187,7 @@ export class Segments {
         'frame checksum or sequence mismatch on read',
       );
     }
-    if (frame.payload === null) this.#options.readCache.add(frame, found.payload);
+    if (!payloads.has(frame.offset)) this.#options.readCache.add(frame, found.payload);
     return found.payload;
   }
 
@@ -249,6 +244,9 @@ export class Segments {
   }
 }
 
+/** The objects of a cached frame, and the garbage that V8 allows in proportion to them. */
+const CACHED_FRAME_BYTES = 512;
+
 /**
  * A size-limited FIFO cache of frame payloads. Frames are built in arena chunks that are never
  * overwritten, so one copy of an entry serves both the disk write and replication.
@@ -263,15 +261,15 @@ export class FrameCache {
     this.#maxBytes = maxBytes;
   }
 
-  /** Keeps `payload` readable as `frame.payload`; the newest frame stays whatever its size. */
+  /** Keeps `payload` readable in `SegmentRef.payloads`; the newest frame stays whatever its size. */
   add(frame: FrameRef, payload: Buffer): void {
-    frame.payload = payload;
+    frame.segment.payloads.set(frame.offset, payload);
     this.#frames.push(frame);
-    this.bytes += payload.length;
+    this.bytes += frame.length + CACHED_FRAME_BYTES;
     while (this.bytes > this.#maxBytes && this.#head < this.#frames.length - 1) {
       const oldest = this.#frames[this.#head++] as FrameRef;
-      this.bytes -= oldest.payload?.length ?? 0;
-      oldest.payload = null;
+      this.bytes -= oldest.length + CACHED_FRAME_BYTES;
+      oldest.segment.payloads.delete(oldest.offset);
     }
     if (this.#head > 1024 && this.#head * 2 > this.#frames.length) {
       this.#frames = this.#frames.slice(this.#head);

@@ -11,37 +11,8 @@ import {
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../shard/ids.js';
-import type { SegmentKey } from './format.js';
+import { EntryIndex, type EntryRef, type FrameRef, type SegmentRef } from './entry-index.js';
 import type { LogEntry, LogRecord, Owner, RestoredGroup, RestoredLog } from './log.js';
-
-// Locations within the WAL: an entry or record refers to its frame, and a frame to its segment.
-// Each entry has one `EntryRef`, which compaction updates in place when it relocates the entry.
-
-export interface SegmentRef {
-  readonly number: number;
-  readonly path: string;
-  readonly key: SegmentKey;
-}
-
-export interface FrameRef {
-  readonly segment: SegmentRef;
-  /** Offset of the frame header in the segment. */
-  readonly offset: number;
-  /** Payload length, set once the frame is built. */
-  length: number;
-  readonly sequence: number;
-  /** The payload while a cache holds it. */
-  payload: Buffer | null;
-}
-
-export interface EntryRef extends EntryMeta {
-  /** Null until the entry was put into a frame. */
-  frame: FrameRef | null;
-  /** Offset of the entry's bytes in the frame payload. */
-  position: number;
-  /** The caller's bytes until the entry is in a frame. */
-  bytes: Uint8Array | null;
-}
 
 type SnapshotRecord = Extract<LogRecord, { kind: 'snapshot' }>;
 export type MetaRecord = Exclude<LogRecord, { kind: 'append' }>;
@@ -58,7 +29,13 @@ export interface MetaRef {
 
 /** A new record that is in the in-memory state. Its location is set when its frame is built. */
 export type AppliedRecord =
-  | { readonly kind: 'append'; readonly owner: Owner; readonly refs: readonly EntryRef[] }
+  | {
+      readonly kind: 'append';
+      readonly owner: Owner;
+      readonly refs: readonly EntryRef[];
+      /** Must be called for each entry once its frame is built. */
+      readonly onPlaced: (ref: EntryRef) => void;
+    }
   | { readonly kind: 'meta'; readonly ref: MetaRef };
 
 /** An entry not yet in a frame. */
@@ -72,7 +49,7 @@ const EMPTY_PAYLOAD = Buffer.alloc(0);
 export function bytesInMemory(ref: EntryRef): Uint8Array | null {
   if (ref.size === 0) return EMPTY_PAYLOAD;
   if (ref.bytes !== null) return ref.bytes;
-  const payload = ref.frame?.payload ?? null;
+  const payload = ref.frame?.segment.payloads.get(ref.frame.offset) ?? null;
   return payload === null ? null : sliceEntry(payload, ref);
 }
 
@@ -123,9 +100,11 @@ export class GroupLog {
   last = 0;
   /** Bytes of the entries. */
   bytes = 0;
-  readonly #entries = new Map<number, EntryRef>();
+  readonly #entries: EntryIndex;
 
-  constructor(group: GroupId, replica: ReplicaId) {
+  /** @param segments - See `LogState.segments`. */
+  constructor(group: GroupId, replica: ReplicaId, segments: Map<number, SegmentRef>) {
+    this.#entries = new EntryIndex(segments);
     this.group = group;
     this.replica = replica;
   }
@@ -145,14 +124,23 @@ export class GroupLog {
     return this.#entries.get(index);
   }
 
-  /** In no particular order. */
-  refs(): IterableIterator<EntryRef> {
-    return this.#entries.values();
+  isInSegment(index: number, segment: SegmentRef): boolean {
+    return this.#entries.isInSegment(index, segment);
+  }
+
+  /** See `EntryIndex.onPlaced`. */
+  onPlaced(ref: EntryRef): void {
+    this.#entries.onPlaced(ref);
+  }
+
+  /** Approximate memory use of the index. */
+  get indexBytes(): number {
+    return this.#entries.bytes;
   }
 
   /** The first missing index between compaction point and end; null when there is none. */
   firstMissingIndex(): number | null {
-    if (this.#entries.size === this.last - this.lastCompacted.index) return null;
+    if (this.#entries.count === this.last - this.lastCompacted.index) return null;
     for (let i = this.lastCompacted.index + 1; i <= this.last; i++)
       if (!this.#entries.has(i)) return i;
     return null;
@@ -169,9 +157,8 @@ export class GroupLog {
   /** Inserts an entry, such as a relocated one, without truncating the log. */
   insert(ref: EntryRef): void {
     if (ref.index <= this.lastCompacted.index) return;
-    this.#delete(ref.index);
-    this.#entries.set(ref.index, ref);
-    this.#addBytes(ref.index, ref.size);
+    this.#addBytes(ref.index, ref.size - this.#entries.sizeAt(ref.index));
+    this.#entries.set(ref);
     if (ref.index > this.last) this.last = ref.index;
   }
 
@@ -179,7 +166,7 @@ export class GroupLog {
   advanceCompactionPoint(lastCompacted: EntryId, ref: MetaRef): void {
     if (lastCompacted.index < this.lastCompacted.index) return;
     this.compactionRef = ref;
-    this.#dropRange(this.lastCompacted.index + 1, Math.min(lastCompacted.index, this.last));
+    this.#retain(lastCompacted.index + 1, this.last);
     this.lastCompacted = lastCompacted;
     if (this.last < lastCompacted.index) this.last = lastCompacted.index;
   }
@@ -194,13 +181,14 @@ export class GroupLog {
     return Math.min(this.discardable, this.last);
   }
 
-  /** The record that brings the log's size toward `maxBytes`, or null to leave the log as it is. */
-  floorForSizeLimit(maxBytes: number): MetaRecord | null {
+  /** The record that brings the log toward both limits, or null to leave the log as it is. */
+  floorForSizeLimit(maxBytes: number, maxEntries = Infinity): MetaRecord | null {
     let { bytes } = this;
     let index: number = this.lastCompacted.index;
-    while (bytes > maxBytes && index < this.maxCompactionIndex) {
+    while (index < this.maxCompactionIndex) {
+      if (bytes <= maxBytes && this.last - index <= maxEntries) break;
       index += 1;
-      bytes -= this.get(index)?.size ?? 0;
+      bytes -= this.#entries.sizeAt(index);
     }
     const lastDiscarded = this.get(index);
     return lastDiscarded === undefined ? null : this.floorAt(lastDiscarded);
@@ -226,13 +214,6 @@ export class GroupLog {
     if (record?.kind === 'snapshot' && record.index <= index) this.snapshotRef = null;
   }
 
-  #delete(index: number): void {
-    const ref = this.#entries.get(index);
-    if (ref === undefined) return;
-    this.#addBytes(index, -ref.size);
-    this.#entries.delete(index);
-  }
-
   #addBytes(index: number, bytes: number): void {
     this.bytes += bytes;
     if (index > this.discardable) this.bytesToKeep += bytes;
@@ -247,7 +228,7 @@ export class GroupLog {
     const after = Math.min(this.released, this.held ?? this.released) as LogIndex;
     const top = Math.min(Math.max(before, after), this.last);
     for (let i = Math.max(Math.min(before, after), this.lastCompacted.index) + 1; i <= top; i++) {
-      const bytes = this.#entries.get(i)?.size ?? 0;
+      const bytes = this.#entries.sizeAt(i);
       this.bytesToKeep += after > before ? -bytes : bytes;
     }
     this.discardable = after;
@@ -256,19 +237,12 @@ export class GroupLog {
   #dropFrom(index: number): void {
     const first = Math.max(index, this.lastCompacted.index + 1);
     if (first > this.last) return;
-    this.#dropRange(first, this.last);
+    this.#retain(this.lastCompacted.index + 1, first - 1);
     this.last = first - 1;
   }
 
-  /** Iterates over the map when the range is sparse, as when replay has not seen the compaction point yet. */
-  #dropRange(from: number, to: number): void {
-    if (to - from < this.#entries.size) {
-      for (let i = from; i <= to; i++) this.#delete(i);
-      return;
-    }
-    for (const index of [...this.#entries.keys()]) {
-      if (index >= from && index <= to) this.#delete(index);
-    }
+  #retain(from: number, to: number): void {
+    this.#entries.retain(from, to, (index, size) => this.#addBytes(index, -size));
   }
 }
 
@@ -278,12 +252,15 @@ export class LogState {
   readonly groups = new Map<GroupId, GroupLog>();
   /** The newest tombstone of each group. Kept forever, because replica IDs must not be reused. */
   readonly tombstones = new Map<GroupId, MetaRef>();
+  /** The segments that entries refer to, by number. Compaction deletes those that it removes. */
+  readonly segments = new Map<number, SegmentRef>();
 
   apply(record: LogRecord): AppliedRecord {
     if (record.kind === 'append') {
       const refs = record.entries.map(pendingRef);
-      this.append(record, refs);
-      return { kind: 'append', owner: record, refs };
+      const log = this.#getOrCreate(record);
+      log?.append(refs);
+      return { kind: 'append', owner: record, refs, onPlaced: (ref) => log?.onPlaced(ref) };
     }
     const ref: MetaRef = { record, relocated: false, frame: null };
     this.meta(ref);
@@ -326,6 +303,13 @@ export class LogState {
 
   hold(group: GroupId, index: LogIndex | null): void {
     this.groups.get(group)?.hold(index);
+  }
+
+  /** See `LogStats.indexBytes`. */
+  indexBytes(): number {
+    let bytes = 0;
+    for (const log of this.groups.values()) bytes += log.indexBytes;
+    return bytes;
   }
 
   groupState(group: GroupId): RestoredGroup | null {
@@ -375,7 +359,7 @@ export class LogState {
     const tombstone = this.tombstones.get(group);
     if (tombstone !== undefined && replica <= tombstone.record.replica) return null;
     if (log !== undefined && replica < log.replica) return null;
-    const created = new GroupLog(group, replica);
+    const created = new GroupLog(group, replica, this.segments);
     this.groups.set(group, created);
     return created;
   }
@@ -390,11 +374,14 @@ export class LogState {
 }
 
 function restoreGroup(log: GroupLog): RestoredGroup {
-  const entries: EntryMeta[] = [];
-  for (let i = log.lastCompacted.index + 1; i <= log.last; i++) {
-    const ref = log.get(i);
-    if (ref === undefined) continue;
-    entries.push({ index: i as LogIndex, term: ref.term, kind: ref.kind, size: ref.size });
+  const { lastCompacted } = log;
+  const last = log.get(log.last) ?? lastCompacted;
+  const lastIndex = last.index;
+  function* entries(): Generator<EntryMeta> {
+    for (let i = lastCompacted.index + 1; i <= lastIndex; i++) {
+      const { index, term, kind, size } = must(log.get(i), 'a restored entry');
+      yield { index, term, kind, size };
+    }
   }
   const hard = log.hardState?.record;
   const snapshot = log.snapshotRef?.record;
@@ -402,8 +389,11 @@ function restoreGroup(log: GroupLog): RestoredGroup {
     group: log.group,
     replica: log.replica,
     hardState: hard?.kind === 'hard-state' ? hard.state : NO_HARD_STATE,
-    lastCompacted: log.lastCompacted,
-    entries,
+    lastCompacted,
+    last: { index: lastIndex, term: last.term },
+    entries: { [Symbol.iterator]: entries },
+    termAt: (index) =>
+      (index === lastCompacted.index ? lastCompacted : log.get(index))?.term ?? null,
     snapshot: snapshot?.kind === 'snapshot' ? snapshot : null,
   };
 }

@@ -11,6 +11,7 @@ import { must, unreachable } from '../../common/assert.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
 import { ByteWriter } from '../../rpc/codec/byte-codec.js';
+import type { EntryRef, FrameRef } from './entry-index.js';
 import { FRAME_HEADER_BYTES, writeFrameHeader } from './format.js';
 import { type LogFs, writeAll } from './fs.js';
 import { type LogError, LogFailure, type Owner } from './log.js';
@@ -26,7 +27,7 @@ import {
   maxMetaBytes,
 } from './records.js';
 import type { FrameCache, Segments } from './segments.js';
-import type { AppliedRecord, EntryRef, FrameRef } from './state.js';
+import type { AppliedRecord } from './state.js';
 
 /** Maximum delay for writes that need no sync, and the idle time after which the tail is sealed. */
 const LINGER_MS = 100;
@@ -110,7 +111,8 @@ export class FrameWriter {
       const frame = this.#newFrame();
       const buffer = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + payload.length);
       payload.copy(buffer, FRAME_HEADER_BYTES);
-      this.#writeFrame(buffer, frame, payload.length, false, [() => resolve(frame)]);
+      frame.length = payload.length;
+      this.#writeFrame(buffer, frame, false, [() => resolve(frame)]);
     });
   }
 
@@ -198,7 +200,7 @@ export class FrameWriter {
 
   #newFrame(): FrameRef {
     const { ref, end } = this.#options.segments.current;
-    return { segment: ref, offset: end, length: 0, sequence: this.#nextSequence, payload: null };
+    return { segment: ref, offset: end, length: 0, sequence: this.#nextSequence };
   }
 
   #buildFrame(capacity: number): void {
@@ -209,7 +211,7 @@ export class FrameWriter {
     const sealOnly = this.#sealQueued && this.#queue.length === 1;
     this.#queue.fill({ out, start: FRAME_HEADER_BYTES, capacity, frame }, done);
     if (this.#queue.empty) this.#isSyncRequested = false;
-    const length = out.offset - FRAME_HEADER_BYTES;
+    const { length } = frame;
     // Nothing needs writing if the batches were empty, or held only copies of entries that are
     // gone.
     if (length === 0) {
@@ -217,19 +219,18 @@ export class FrameWriter {
       return;
     }
     this.#arena.commit(FRAME_HEADER_BYTES + length);
-    this.#writeFrame(buffer, frame, length, sealOnly, done);
+    this.#writeFrame(buffer, frame, sealOnly, done);
   }
 
   #writeFrame(
     buffer: Buffer,
     frame: FrameRef,
-    length: number,
     sealOnly: boolean,
     done: readonly (() => void)[],
   ): void {
     const { files, clock, segments, cache } = this.#options;
     const { current } = segments;
-    frame.length = length;
+    const { length } = frame;
     writeFrameHeader(buffer, length, frame.segment.key, frame);
     cache.add(frame, buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length));
     this.#nextSequence += 1;
@@ -306,6 +307,7 @@ export type BatchItem =
       readonly refs: readonly [EntryRef];
       readonly bytes: Uint8Array;
       readonly live: () => boolean;
+      readonly onPlaced: (ref: EntryRef) => void;
     }
   | { readonly kind: 'seal' };
 
@@ -355,6 +357,8 @@ export class FrameQueue {
   #batches: QueuedBatch[] = [];
   /** Upper bound on the encoded size of the queue. */
   #queuedBytes = 0;
+  /** The entries of the frame under construction. Their location includes its final length. */
+  readonly #placed: Pick<Extract<BatchItem, { kind: 'append' }>, 'refs' | 'onPlaced'>[] = [];
 
   /** @param maxPayloadBytes - Only a single oversized entry may exceed this limit. */
   constructor(maxPayloadBytes: number) {
@@ -406,6 +410,8 @@ export class FrameQueue {
     }
     if (taken > 0) this.#batches = this.#batches.slice(taken);
     if (isEmpty(into)) out.offset = start;
+    into.frame.length = out.offset - start;
+    for (const { refs, onPlaced } of this.#placed.splice(0)) for (const ref of refs) onPlaced(ref);
   }
 
   /** The capacity needed to make progress: one record, or one entry with its record header. */
@@ -441,6 +447,7 @@ export class FrameQueue {
         if (!item.live()) return true;
         beginEntries(out, 'copy', endFlag, item.owner, item.refs[0].index, 1);
         placeEntry(into, item.refs[0], item.bytes);
+        this.#placed.push(item);
         return true;
       case 'meta':
         encodeMeta(out, item.ref, endFlag);
@@ -480,6 +487,7 @@ export class FrameQueue {
     beginEntries(into.out, 'append', flags, owner, taken[0]!.index, taken.length);
     for (const ref of taken)
       placeEntry(into, ref, must(ref.bytes, 'the payload of a queued entry'));
+    this.#placed.push({ refs: taken, onPlaced: item.onPlaced });
     // The remaining entries need a record header again in the next frame.
     this.#queuedBytes -= isComplete ? maxBytes : maxBytes - MAX_RECORD_HEADER_BYTES;
     batch.nextEntry = to;

@@ -61,7 +61,6 @@ export interface ReplayFailure {
 
 interface SurvivingLog extends RestoredGroup {
   readonly survivor: Survivor;
-  readonly last: EntryId;
 }
 
 /** Returns the group's logs, the most up-to-date first (Raft dissertation, section 3.6.1). */
@@ -69,14 +68,13 @@ export function findLogs(survivors: readonly Survivor[], group: GroupId): Surviv
   return survivors
     .flatMap((survivor) => {
       const log = survivor.log.restored.groups.get(group);
-      return log ? { ...log, survivor, last: log.entries.at(-1) ?? log.lastCompacted } : [];
+      return log ? { ...log, survivor } : [];
     })
     .sort((a, b) => b.last.term - a.last.term || b.last.index - a.last.index);
 }
 
-function hasEntry({ entries, lastCompacted }: RestoredGroup, { index, term }: EntryId): boolean {
-  const offset = index - lastCompacted.index;
-  return (offset === 0 ? lastCompacted : entries[offset - 1])?.term === term;
+function hasEntry(log: RestoredGroup, { index, term }: EntryId): boolean {
+  return log.termAt(index) === term;
 }
 
 /** Whether a log proves that the entry is committed. */

@@ -68,7 +68,9 @@ export class AcknowledgedIsDurable implements Invariant {
   onRestored(node: NodeId, log: Log): void {
     for (const [group, restored] of log.restored.groups) {
       const mirror = this.#deps.mirror.get(node, group);
-      const terms = new Map(restored.entries.map((entry) => [entry.index as number, entry.term]));
+      const terms = new Map(
+        Array.from(restored.entries, (entry) => [entry.index as number, entry.term]),
+      );
       for (const [index, { term }] of mirror.durable) {
         if (index <= restored.lastCompacted.index) continue;
         this.checks++;

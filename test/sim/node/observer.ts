@@ -170,7 +170,7 @@ export class Observer {
     const { coverage } = this.#deps;
     if (hasFlushedRecords(machine.state)) coverage.hit('gc: flushed records found at startup');
     if (hasSharedIntent(machine)) coverage.hitKind('shared intent', 'loaded from the store');
-    const logEnd = running.restored?.groups.get(group)?.entries.at(-1)?.index ?? 0;
+    const logEnd = running.restored?.groups.get(group)?.last.index ?? 0;
     if (machine.state.descriptor.applied.index < logEnd) {
       coverage.hit('recovery: log replayed');
     }

@@ -274,3 +274,20 @@ test('keeps only the tombstone of a removed replica and starts a newer one empty
     tombstones: [[1, 4]],
   });
 });
+
+test('bounds the released entries of all groups together, and keeps unreleased ones', async () => {
+  const opened = await openOn(new CrashFs(), { ...OPTIONS, keepSegments: 100, keepEntries: 80 });
+  const { log, clock } = opened;
+  const groups = [2, 3, 4, 5, 6];
+  await appendMany(opened, 1, 5);
+  for (const group of groups) {
+    await appendMany(opened, 1, 50, group);
+    log.release(G(group), I(50));
+  }
+  const retained = () =>
+    groups.reduce((sum, group) => sum + 50 - log.lastCompacted(G(group))!.index, 0);
+  await until(() => retained() <= 80, clock);
+  expect(await awaitWithClock(clock, log.entries(G(1), I(1), I(5), 1e9))).toHaveLength(5);
+  await awaitWithClock(clock, log.close());
+  expect(retained()).toBeGreaterThan(50);
+});

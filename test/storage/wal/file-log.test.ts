@@ -132,7 +132,7 @@ test('short writes are continued at their position', async () => {
     }
     await awaitWithClock(clock, log.close());
     const again = await openOn(files);
-    expect(again.log.restored.groups.get(G(1))?.entries.length).toBe(10);
+    expect([...(again.log.restored.groups.get(G(1))?.entries ?? [])].length).toBe(10);
   }
 });
 
@@ -286,7 +286,7 @@ test.each([true, false])(
       expect(await awaitWithClock(cut.clock, contents(cut.log))).toEqual(restored);
       await writeDurably(cut.log, [append(1, [entry(3, 1, 'goes on')])]);
       const third = await openOn(cut.files.kill());
-      expect(third.log.restored.groups.get(G(1))?.entries.length).toBe(3);
+      expect([...(third.log.restored.groups.get(G(1))?.entries ?? [])].length).toBe(3);
     }
   },
 );
@@ -309,7 +309,7 @@ test('a batch spanning frames stays atomic if an unsynced frame is lost', async 
     const second = await openOn(killed, options);
     const restored = await awaitWithClock(second.clock, contents(second.log));
     const whole = synced === 3;
-    expect(second.log.restored.groups.get(G(1))?.entries.length).toBe(whole ? 4 : 0);
+    expect([...(second.log.restored.groups.get(G(1))?.entries ?? [])].length).toBe(whole ? 4 : 0);
     for (let seed = 0; seed < 8; seed++) {
       const cut = await openOn(killed.powerCut(seed), options);
       expect(await awaitWithClock(cut.clock, contents(cut.log))).toEqual(restored);
@@ -329,7 +329,7 @@ test('drops an incomplete batch that starts in the frame that ends another', asy
   log.write([append(2, entries(150, 400))], true, () => undefined);
   await until(() => syncs === 2);
   const { groups } = (await openOn(files.kill(), options)).log.restored;
-  expect([1, 2].map((group) => groups.get(G(group))?.entries.length ?? 0)).toEqual([2, 0]);
+  expect([1, 2].map((group) => [...(groups.get(G(group))?.entries ?? [])].length)).toEqual([2, 0]);
 });
 
 test('repeated restarts preserve the contents and old segments are removed', async () => {

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/rpc/codec/byte-codec.js';
+import type { FrameRef } from '../../../src/storage/wal/entry-index.js';
 import { newHeader, segmentKey } from '../../../src/storage/wal/format.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
 import {
@@ -9,7 +10,7 @@ import {
   isContinuation,
   maxMetaBytes,
 } from '../../../src/storage/wal/records.js';
-import { type FrameRef, type MetaRecord, pendingRef } from '../../../src/storage/wal/state.js';
+import { type MetaRecord, pendingRef } from '../../../src/storage/wal/state.js';
 import { type BatchItem, FrameQueue } from '../../../src/storage/wal/writer.js';
 import { mutationsOf } from '../../support/mutations.js';
 
@@ -20,11 +21,10 @@ const key = segmentKey(
   ),
 );
 const frameRef = (): FrameRef => ({
-  segment: { number: 1, path: '/wal/1', key },
+  segment: { number: 1, path: '/wal/1', key, payloads: new Map() },
   offset: 0,
   length: 0,
   sequence: 1,
-  payload: null,
 });
 
 const safe = fc.oneof(
@@ -76,7 +76,7 @@ function asRecord(generated: Generated): LogRecord {
 
 const asItem = (it: LogRecord): BatchItem =>
   it.kind === 'append'
-    ? { kind: 'append', owner: it, refs: it.entries.map(pendingRef) }
+    ? { kind: 'append', owner: it, refs: it.entries.map(pendingRef), onPlaced: () => {} }
     : { kind: 'meta', ref: { record: it, relocated: false, frame: null } };
 
 /** Packs the batches into frames and returns the payloads. */

@@ -231,7 +231,7 @@ test('a log waiting for space can still be closed', async () => {
   expect(fatal).toEqual([]);
   expect(files.names()).not.toContain(`${DIR}/${SPARE_NAME}`);
   const again = await openOn(files.clone(), OPTIONS);
-  expect(again.log.restored.groups.get(G(1))?.entries.length).toBeGreaterThan(0);
+  expect([...(again.log.restored.groups.get(G(1))?.entries ?? [])].length).toBeGreaterThan(0);
 });
 
 test.each([
@@ -247,7 +247,7 @@ test.each([
   await awaitWithClock(clock, log.close());
   expect([fatal, clock.pendingTimers]).toEqual([[], 0]);
   const again = await openOn(files.clone(), OPTIONS);
-  expect(again.log.restored.groups.get(G(1))?.entries.length).toBeGreaterThan(0);
+  expect([...(again.log.restored.groups.get(G(1))?.entries ?? [])].length).toBeGreaterThan(0);
 });
 
 test('a log that waits for space for an entry larger than a segment closes each file once', async () => {

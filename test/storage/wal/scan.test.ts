@@ -173,7 +173,7 @@ test('the last frame is all or nothing for any pattern of lost sectors', async (
       files.put(file(1), bytes);
       const opened = await openOn(files, { segmentBytes: 32_768 });
       const group = [...opened.log.restored.groups.values()][0];
-      expect(group?.entries.length).toBe(bytes.equals(whole) ? 2 : 1);
+      expect([...(group?.entries ?? [])].length).toBe(bytes.equals(whole) ? 2 : 1);
     }),
     { numRuns: 30 },
   );

@@ -6,7 +6,8 @@ import { entry, G, I, R, T } from './support/harness.js';
 /** Recomputes `bytesToKeep` from scratch. */
 function toKeep(log: GroupLog): number {
   let bytes = 0;
-  for (const { index, size } of log.refs()) {
+  for (let index = log.lastCompacted.index + 1; index <= log.last; index++) {
+    const { size } = log.get(index)!;
     if (index > log.released || index > (log.held ?? index)) bytes += size;
   }
   return bytes;
@@ -20,7 +21,7 @@ const move = fc.record({
 
 test('bytesToKeep equals the size of unreleased or held entries', () => {
   const property = fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
-    const log = new GroupLog(G(1), R(1));
+    const log = new GroupLog(G(1), R(1), new Map());
     for (const { kind, at, size } of moves) {
       const index = log.lastCompacted.index + at;
       const record = { group: G(1), replica: R(1), index: I(index), term: T(1) };

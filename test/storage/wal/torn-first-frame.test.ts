@@ -30,6 +30,9 @@ test('recovers from a crash at any startup step and keeps later writes', async (
     const again = await openOn(files.powerCut(at));
     await writeDurably(again.log, [append(1, [entry(1, 1, 'kept')])]);
     const last = await openOn(again.files.powerCut(at));
-    expect(last.log.restored.groups.get(G(1))?.entries.length, `before step ${at}`).toBe(1);
+    expect(
+      [...(last.log.restored.groups.get(G(1))?.entries ?? [])].length,
+      `before step ${at}`,
+    ).toBe(1);
   }
 });

@@ -75,8 +75,8 @@ async function recordRestart(node: number, other: number): Promise<void> {
 /** Appends an entry to one node's log, without committing it. */
 const append = (node: number, id: number, payload: EntryPayload | Buffer): Promise<void> =>
   withNode(node, ({ log }) => {
-    const { group, replica, entries, lastCompacted } = log.restored.groups.get(groupId(id))!;
-    const { index, term } = entries.at(-1) ?? lastCompacted;
+    const { group, replica, last } = log.restored.groups.get(groupId(id))!;
+    const { index, term } = last;
     const bytes = Buffer.isBuffer(payload) ? payload : encodeEntry(payload);
     const entry = { index: logIndex(index + 1), term, kind: 'normal', bytes } as const;
     return new Promise((resolve) =>

@@ -163,8 +163,8 @@ export async function contents(log: Log): Promise<unknown> {
   const byGroup: Record<string, unknown> = {};
   for (const [group, it] of [...groups].sort((a, b) => a[0] - b[0])) {
     const { replica, hardState: hard, lastCompacted, entries, snapshot: snap } = it;
-    const first = entries[0];
-    const last = entries.at(-1);
+    const [first] = entries;
+    const last = [...entries].at(-1);
     const read = first && last ? await log.entries(group, first.index, last.index, 1e9) : [];
     byGroup[group] = {
       replica,
@@ -181,4 +181,4 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 /** Bytes of the entries above the compaction point. */
 export const liveBytes = (log: Log, group: GroupId): number =>
-  (log.groupState(group)?.entries ?? []).reduce((sum, { size }) => sum + size, 0);
+  [...(log.groupState(group)?.entries ?? [])].reduce((sum, { size }) => sum + size, 0);

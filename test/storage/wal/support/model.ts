@@ -104,8 +104,8 @@ export async function observe(log: Log): Promise<Model> {
   for (const [group, replica] of restored.tombstones) seen.tombstones.set(group, replica);
   for (const [id, it] of restored.groups) {
     const entries = new Map<number, string>();
-    const first = it.entries[0]?.index;
-    const last = it.entries.at(-1)?.index;
+    const first = [...it.entries][0]?.index;
+    const last = [...it.entries].at(-1)?.index;
     if (first !== undefined && last !== undefined) {
       for (const entry of (await log.entries(id, first, last, 1e9)) ?? []) {
         const text = `${entry.index}/${entry.term}/${entry.kind}/${Buffer.from(entry.bytes)}`;
