@@ -26,3 +26,13 @@ export function findData(dataDir: string): string | null {
   };
   return DATA_FOLDERS.find(isNonEmpty) ?? null;
 }
+
+/**
+ * Whether the error or a cause of it is EIO, or EROFS, as from a file system that has turned
+ * read-only after such an error. Both can end without any change to the files.
+ */
+export function isDiskError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'EIO' || code === 'EROFS' || isDiskError(error.cause);
+}

@@ -3,8 +3,10 @@
  * sends requests, but only to nodes started with `--inject-faults`. A closed channel means that the
  * launcher has exited.
  */
+
 import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
+import { isDiskError } from '../common/volume.js';
 
 export type ChildReport =
   /** All listeners are bound and the WAL is replayed. Raft groups may not have leaders yet. */
@@ -52,11 +54,13 @@ export interface ErrorReport {
   readonly code: ErrorCode;
   readonly message: string;
   readonly hint?: string | undefined;
+  /** The cause is a disk that fails I/O. */
+  readonly isDiskError?: true;
 }
 
 export function toErrorReport(thrown: unknown): ErrorReport {
   const { code, message, details } = toRkvError(thrown);
-  return { code, message, hint: details.hint };
+  return { code, message, hint: details.hint, ...(isDiskError(thrown) && { isDiskError: true }) };
 }
 
 /** The other process may run another version, with codes that this one does not know. */

@@ -6,6 +6,7 @@
 import { RkvError, toRkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
+import { isDiskError } from '../common/volume.js';
 import type { Child, ChildExit } from './child.js';
 
 const BACKOFF = new Backoff(200, 10_000);
@@ -25,6 +26,8 @@ export interface NodeExit {
   readonly code: number | null;
   readonly signal?: string | null;
   readonly wasReady: boolean;
+  /** The disk of a node that was running fails I/O. This is retried indefinitely. */
+  readonly awaitsDisk?: boolean;
   /** Consecutive earlier starts that exited before becoming ready. */
   readonly failedStarts: number;
 }
@@ -35,12 +38,12 @@ export type RestartDecision =
 
 /** Restarts with exponential backoff, unless the exit is fatal or keeps recurring. */
 export function onUnexpectedExit(exit: NodeExit): RestartDecision {
-  if (exit.code !== null && FATAL_EXIT_CODES.includes(exit.code)) {
+  if (!exit.awaitsDisk && exit.code !== null && FATAL_EXIT_CODES.includes(exit.code)) {
     return { kind: 'failed', reason: `exited with ${exit.code}` };
   }
   if (exit.wasReady) return { kind: 'restart', delayMs: BACKOFF.delayMs(0), failedStarts: 0 };
   const failedStarts = exit.failedStarts + 1;
-  if (failedStarts >= MAX_FAILED_STARTS && exit.code !== TRANSIENT_EXIT_CODE) {
+  if (failedStarts >= MAX_FAILED_STARTS && exit.code !== TRANSIENT_EXIT_CODE && !exit.awaitsDisk) {
     // LevelDB memory-maps its tables, so a disk read error arrives as SIGBUS.
     if (exit.signal === 'SIGBUS') {
       const reason = 'part of its store cannot be read from disk (SIGBUS on every start)';
@@ -102,6 +105,8 @@ export class SupervisedNode {
   lastExit: LastExit | null = null;
   readonly #settings: SupervisedNodeOptions;
   #failedStarts = 0;
+  /** Until then, `cluster up` is waiting, and must report a disk error instead of hanging. */
+  #hasBeenUp = false;
   /** True if `kill` or `stop` requested the next exit. */
   #exitExpected = false;
   readonly #waiters: { resolve: () => void; reject: (error: RkvError) => void }[] = [];
@@ -141,6 +146,7 @@ export class SupervisedNode {
     void child.ready.then(({ addresses }) => {
       if (this.state.kind !== 'starting' || this.state.child !== child) return;
       this.#failedStarts = 0;
+      this.#hasBeenUp = true;
       this.#setState({ kind: 'up', child, addresses });
     });
     void child.exit.then((exit) => this.#onExit(child, exit));
@@ -204,7 +210,14 @@ export class SupervisedNode {
       this.#fail(new RkvError('CONFLICT', `node ${this.id} exited: ${reason}`));
       return;
     }
-    const decision = onUnexpectedExit({ code, signal, wasReady, failedStarts: this.#failedStarts });
+    const awaitsDisk = this.#hasBeenUp && (exit.failure?.isDiskError ?? signal === 'SIGBUS');
+    const decision = onUnexpectedExit({
+      code,
+      signal,
+      wasReady,
+      awaitsDisk,
+      failedStarts: this.#failedStarts,
+    });
     if (decision.kind === 'failed') {
       if (decision.isDamaged) {
         const hint = `rkv node replace ${this.id}`;
@@ -219,7 +232,11 @@ export class SupervisedNode {
     }
     this.#failedStarts = decision.failedStarts;
     this.restarts += 1;
-    const timer = setTimeout(() => this.#restart(), decision.delayMs);
+    this.#scheduleRestart(decision.delayMs);
+  }
+
+  #scheduleRestart(delayMs: number): void {
+    const timer = setTimeout(() => this.#restart(), delayMs);
     this.#setState({ kind: 'restarting', timer });
   }
 
@@ -227,7 +244,9 @@ export class SupervisedNode {
     try {
       this.start(PORT_WAIT_MS);
     } catch (error) {
-      this.#fail(toRkvError(error));
+      // The node's log file may be on the same disk as its data.
+      if (isDiskError(error)) this.#scheduleRestart(BACKOFF.delayMs(this.#failedStarts++));
+      else this.#fail(toRkvError(error));
     }
   }
 

@@ -1,6 +1,7 @@
 /** Fatal node errors and their mapping to rkv error codes. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../api/errors.js';
+import { isDiskError } from '../common/volume.js';
 import { UnknownEntryError } from '../kv/entry/errors.js';
 import { StoreFailed, StoreOpenFailed, storeErrorCode } from '../storage/engine/ordered-store.js';
 import {
@@ -32,6 +33,7 @@ function errorCodeOf(thrown: unknown): ErrorCode | null {
   if (thrown instanceof LogFailure) return storageErrorCode(thrown.systemCode);
   if (thrown instanceof StoreOpenFailed || thrown instanceof StoreFailed)
     return storageErrorCode(storeErrorCode(thrown));
+  if (isDiskError(thrown)) return 'STORAGE_FAILED';
   return thrown instanceof UnknownEntryError ? 'CONFLICT' : null;
 }
 

@@ -7,6 +7,7 @@ import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
 import { createLog, type Logger } from '../common/logging/logger.js';
+import { type ChildReport, reportToParent, toErrorReport } from '../config/launcher-ipc.js';
 import { type LoadedOptions, loadOptions } from '../config/load.js';
 import {
   bootstrapFromYaml,
@@ -53,7 +54,10 @@ const SERVER_FILE_KEYS = ['labels', 'bootstrap', 'join'];
 
 /** Resolves with the exit code of the process; rejects when the node does not start. */
 export async function serve(request: ServeRequest): Promise<number> {
-  const { nodeOptions, warn } = await resolveServe(request);
+  const { nodeOptions, warn } = await resolveServe(request).catch(async (thrown: unknown) => {
+    await reportToParent<ChildReport>({ kind: 'failed', ...toErrorReport(thrown) });
+    throw thrown;
+  });
   const { options } = nodeOptions;
   const log = createLog({
     level: options.logLevel,

@@ -293,12 +293,11 @@ describe('disk and clock faults', () => {
       await expectHealthy(cluster);
       const failing = inject({ kind: 'disk-error', node: 2, forMs: 4_000 });
       await client.set('k', 'v');
-      const failed = await waitFor('node 2 to give up', async () => {
+      await waitFor('node 2 to exit and return', async () => {
         const { nodes } = await sandbox.cluster(cluster.name);
         const node = nodes.find(({ id }) => id === 2);
-        return node?.state === 'failed' && node;
+        return node?.state === 'up' && node.lastExit?.code === 8;
       });
-      expect(failed.lastExit?.code).toBe(8);
       expect((await client.get('k'))?.value.toString()).toBe('v');
       expect(await failing).toEqual({ hits: 1 });
     } finally {

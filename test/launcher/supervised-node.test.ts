@@ -81,6 +81,11 @@ describe('restart policy', () => {
     expect(delays(null, 9)).toEqual([200, 400, 800, 1600, 'failed']);
   });
 
+  it('never gives up on a node that waits for its disk', () => {
+    const exit = { code: 8, wasReady: false, failedStarts: 1000, awaitsDisk: true };
+    expect(onUnexpectedExit(exit)).toMatchObject({ kind: 'restart', delayMs: 10_000 });
+  });
+
   it('reports disk damage after repeated SIGBUS', () => {
     const exit = { code: null, signal: 'SIGBUS', wasReady: false } as const;
     expect(onUnexpectedExit({ ...exit, failedStarts: 3 }).kind).toBe('restart');

@@ -26,7 +26,7 @@ import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
 import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
-import { DATA_FOLDERS, findData, withoutPlaceholders } from '../../common/volume.js';
+import { DATA_FOLDERS, findData, isDiskError, withoutPlaceholders } from '../../common/volume.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import { type NodeId, nodeId } from '../../shard/ids.js';
 import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/disk-space.js';
@@ -113,7 +113,8 @@ export async function openDataDir(request: DataDirOptions): Promise<DataDir> {
   try {
     return await retryWithReserve(dir, isUnlocked, () => lockAndOpen(request));
   } catch (error) {
-    throw mapDiskFull(error, dir);
+    if (error instanceof RkvError || !isDiskError(error)) throw mapDiskFull(error, dir);
+    throw new RkvError('STORAGE_FAILED', `cannot open ${dir}: ${error}`, { cause: error });
   }
 }
 
@@ -194,7 +195,11 @@ async function prepareDirectory({ dir, logger }: DataDirOptions): Promise<void> 
   } catch (error) {
     if (error instanceof RkvError) throw error;
     const { code, message } = error as NodeJS.ErrnoException;
-    throw new RkvError('CONFLICT', `cannot use ${dir} as data directory: ${code ?? message}`);
+    const reason = `cannot use ${dir} as data directory: ${code ?? message}`;
+    // Supervisors do not restart a node after a conflict.
+    throw new RkvError(isDiskError(error) ? 'STORAGE_FAILED' : 'CONFLICT', reason, {
+      cause: error,
+    });
   }
 }
 

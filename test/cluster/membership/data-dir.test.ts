@@ -280,7 +280,7 @@ describe('openDataDir rejects', () => {
       failSyscall('chmod', code);
       failSyscall('access', 'EACCES');
       await expect(openDataDir(request())).rejects.toMatchObject({
-        code: 'CONFLICT',
+        code: code === 'EROFS' ? 'STORAGE_FAILED' : 'CONFLICT',
         message: `cannot use ${dir} as data directory: ${code}`,
       });
       expect(await readdir(dir)).toEqual([]);
