@@ -93,7 +93,10 @@ export const ERRORS = {
   IN_USE: refused(7, 'the data directory is in use by another process'),
   WRONG_IDENTITY: refused(7, 'the data directory belongs to another cluster, node or version'),
   CORRUPT: fatal(8, 'stored data is corrupt'),
-  STORAGE_FAILED: fatal(8, 'a write or sync to the WAL or the store failed'),
+  STORAGE_FAILED: fatal(
+    8,
+    'the disk failed a write, a sync, or a read that the node needs to go on',
+  ),
   QUARANTINED: {
     ...fatal(5, 'this replica is quarantined and will be rebuilt from a snapshot'),
     retryable: true,

@@ -92,9 +92,10 @@ export interface StateMachineOptions {
 
 /** Loads sessions, locks and watches, and returns a state machine at `state.descriptor.applied`. */
 export async function createStateMachine(options: StateMachineOptions): Promise<StateMachine> {
-  const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
   const locks = await LockTable.load(options.state);
   const watches = await WatchHistory.load(options.state, options.history ?? defaultOptions());
+  // Last, because it registers with the store, and a failed read must leave nothing behind.
+  const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
   return new StateMachine(options, sessions, locks, watches);
 }
 

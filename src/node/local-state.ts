@@ -73,6 +73,7 @@ function storageOptions(context: NodeContext): StorageOptions {
     hooks: {
       onFlushed: (groups) => context.raftStore?.onFlushed(groups),
       onFatal: failure.report,
+      onReadError: ({ message }) => logger.warn({ error: message }, 'the disk failed a read'),
       onDrained: () => context.raftStore?.scheduler.wakeAll(),
       onCorrupt: (group, reason) => context.raftStore?.quarantine.add(group, reason),
     },

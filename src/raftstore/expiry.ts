@@ -15,6 +15,7 @@ import type { MonoMs } from '../common/time.js';
 import { MAX_PURGE_KEYS, maxPurgedElements, PURGE_COMMAND } from '../kv/commands/purge.js';
 import { commandRequest } from '../kv/request.js';
 import type { GroupId } from '../shard/ids.js';
+import { isReadFailure } from '../storage/engine/read-errors.js';
 import { weightOf } from '../storage/store/expiry-index.js';
 import type { KeyRef } from '../storage/store/types.js';
 import type { RaftStoreContext } from './context.js';
@@ -104,7 +105,8 @@ export class ExpiryScheduler {
         if (!hasBacklog) return;
       }
     } catch (error) {
-      // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
+      // A failed read, too many concurrent scans, or a snapshot replaced the data. The next tick retries.
+      if (isReadFailure(error)) return;
       if (!(error instanceof RkvError && error.kind === 'refused')) replica.fail(error);
     } finally {
       this.#busy.delete(replica.group);

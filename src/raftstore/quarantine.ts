@@ -11,6 +11,7 @@ import type { StateMachine } from '../kv/state-machine.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
 import { isStoreCorruption } from '../storage/engine/ordered-store.js';
+import { isReadFailure } from '../storage/engine/read-errors.js';
 import type { RaftStoreContext } from './context.js';
 import type { Replica } from './replica/replica.js';
 
@@ -63,12 +64,16 @@ export class Quarantine {
    * Stops a replica at an entry that it cannot apply. The store keeps its last flush and the WAL every
    * later entry, so the next start tries again. A halted replica accepts no snapshot, which could
    * replace the last good state with whatever the entry did to the sender.
+   *
+   * If a read failed in the middle of the entry, a restart is all it takes, so the node also exits.
    */
   halt(shard: GroupId, index: LogIndex, error: unknown): void {
     const { store, replicas, logError } = this.#context;
     const failure = { shard, index, reason: String(error) };
     const stack = error instanceof Error ? error.stack : undefined;
-    logError(`replica halted: ${describeApplyFailure(failure)}`, { group: shard, index, stack });
+    if (isReadFailure(error)) this.onReplicaFatal(shard, error);
+    else
+      logError(`replica halted: ${describeApplyFailure(failure)}`, { group: shard, index, stack });
     store.abandon(shard);
     for (const replica of replicas.values())
       if (replica.stateMachine?.state.detached) replica.halt(failure);
@@ -110,6 +115,8 @@ export class Quarantine {
       this.add(group, (error as Error).message);
       return;
     }
+    // A read that reaches this point has interrupted a change, on which nothing may build.
+    if (isReadFailure(error)) this.#context.replicas.get(group)?.stop();
     this.#context.logError('replica failed', { group, error: String(error) });
     this.#context.onFatal(error, group);
   }

@@ -14,6 +14,7 @@ import type { SnapshotHeader, SnapshotSink } from '../rpc/transport/transport.js
 import type { Descriptor } from '../shard/descriptor.js';
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';
+import { isReadFailure } from '../storage/engine/read-errors.js';
 import { encodeDescriptor } from '../storage/store/encoding/descriptor.js';
 import type { IncomingSnapshot } from '../storage/store/snapshot/transfer.js';
 import type { CatchUp } from './catch-up.js';
@@ -69,7 +70,8 @@ export class SnapshotManager {
         this.#context.logEvent('failed to send snapshot', { group, to, error: String(error) });
         this.stats.sendFailures++;
         this.#catchUp.onSnapshot(group, to, null);
-        if (isRejection(error)) return this.#backoff.add(key, () => report('failed'));
+        if (isRejection(error) || isReadFailure(error))
+          return this.#backoff.add(key, () => report('failed'));
         this.#backoff.reset(key);
         report('failed');
       },
@@ -205,9 +207,10 @@ export class SnapshotManager {
           descriptor: encoded,
         },
         install: () =>
-          this.#quarantine.openVerified(group, async () =>
-            openStateMachine(group, await store.install(group, descriptor)),
-          ),
+          this.#quarantine.openVerified(group, async () => {
+            const state = await store.install(group, descriptor);
+            return store.retryReads(() => openStateMachine(group, state));
+          }),
         onRejected(reason) {
           incoming.abort().then(() => reject(new Error(reason)), reject);
         },

@@ -203,10 +203,10 @@ export class SplitManager {
   ): Promise<void> {
     const pending = this.#pendingChildren.get(group);
     if (pending !== undefined) pending.opening = true;
-    const { factory, wrapChildStateMachine } = this.#context;
+    const { factory, store, wrapChildStateMachine } = this.#context;
     const replica =
       stateMachine === null
-        ? await factory.fromStore(group, false)
+        ? await store.retryReads(() => factory.fromStore(group, false))
         : factory.fromStateMachine(group, wrapChildStateMachine(group, stateMachine), false);
     // Quarantine at this point means that a snapshot reset the child's log before the split
     // applied.

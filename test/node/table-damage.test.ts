@@ -4,6 +4,7 @@ import { Quarantine } from '../../src/raftstore/quarantine.js';
 import { groupId } from '../../src/shard/ids.js';
 import { StoreFailed } from '../../src/storage/engine/ordered-store.js';
 import { BackgroundTasks } from '../../src/storage/store/gc/context.js';
+import { manualClock } from '../support/manual-clock.js';
 
 const DAMAGE = new StoreFailed('read', new Error('Corruption: block checksum mismatch'));
 const HEALTHY = { group: 1, quarantined: false };
@@ -46,7 +47,7 @@ it.each([
 
 it('does not stop the node when garbage collection reads a damaged table', async () => {
   const onFatal = vi.fn();
-  const tasks = new BackgroundTasks(onFatal);
+  const tasks = new BackgroundTasks(manualClock(), onFatal);
   const diskError = new StoreFailed('read', new Error('IO error'));
   for (const error of [DAMAGE, diskError]) tasks.run(() => Promise.reject(error));
   await tasks.wait();

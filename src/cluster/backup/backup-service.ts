@@ -12,6 +12,7 @@ import { asBuffer } from '../../common/bytes.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { type NodeId, shardId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { RemoteCall } from '../peers/messenger.js';
 import { BackupPart, type BackupServiceDeps, type CapturedShard, notReady } from './backup-part.js';
@@ -176,7 +177,13 @@ export class BackupService {
         await this.#use(id).confirm();
         return null;
       case 'read':
-        return this.#use(id).read(request.index);
+        return this.#use(id)
+          .read(request.index)
+          .catch((error: unknown) => {
+            if (!isReadFailure(error)) throw error;
+            // LevelDB's iterators never recover from an error, so this view is lost.
+            throw new RkvError('EXPIRED', `the backup must be started again: ${error.message}`);
+          });
       case 'close':
         await this.#closePart(id);
         return null;

@@ -21,6 +21,7 @@ import { unreachable } from '../../common/assert.js';
 import type { EpochMs } from '../../common/time.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
@@ -66,6 +67,7 @@ import {
   type RunContext,
   requestSeed,
   ShardSource,
+  UNREADABLE,
 } from './shard-source.js';
 
 export interface WriteRequest {
@@ -94,6 +96,7 @@ export type Evaluation =
   | Blocked
   | { readonly kind: 'busy' }
   | typeof DISK_FULL
+  | typeof UNREADABLE
   | Exclude<Interruption, { kind: 'needs-time' | 'locked' }>;
 
 const NOTHING: readonly never[] = [];
@@ -254,6 +257,7 @@ export class Evaluator {
    * @param time - Not before the timestamp of any earlier entry.
    * @param waiters - The earlier writes that are blocked. A lock request does not overtake them.
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
+   * @throws {StoreFailed} If a read fails between two batches. The evaluator must then be discarded.
    */
   evaluate(
     { work, requestId }: WriteRequest,
@@ -268,7 +272,15 @@ export class Evaluator {
     const locks = isRequest(work) ? this.#locks : null;
     source.begin(time, locks, this.#revision + 1);
     this.#proposed.timestamps.advance(source.now);
-    const evaluation = this.#evaluate(source, requestId, waiters);
+    const revision = this.#revision;
+    let evaluation: Evaluation;
+    try {
+      evaluation = this.#evaluate(source, requestId, waiters);
+    } catch (error) {
+      // A batch that has been accepted cannot be taken back.
+      if (!isReadFailure(error) || this.#revision !== revision) throw error;
+      evaluation = UNREADABLE;
+    }
     if (evaluation.kind === 'loading') this.#suspended.set(work, source);
     else if (suspended !== undefined && evaluation.kind !== 'blocked') this.#suspended.delete(work);
     return evaluation;
@@ -520,9 +532,8 @@ export class Evaluator {
       // The coordinator chose the keys' revision, which this shard may have passed since. The
       // shard's own revision must still rise with each write, and never be below a key's.
       const keyRevision = own?.revision ?? minRevision ?? (0 as Revision);
-      if (keyRevision > 0 || clears.length > 0)
-        this.#revision = Math.max(this.#revision + 1, keyRevision);
-      const revision = this.#revision as Revision;
+      const isWrite = keyRevision > 0 || clears.length > 0;
+      const revision = Math.max(this.#revision + Number(isWrite), keyRevision) as Revision;
       source.beginWrites(revision);
       const fitted = fitBatch({
         requestId: reply?.requestId ?? null,
@@ -536,6 +547,7 @@ export class Evaluator {
         extra: { changes: i === 0 ? changes : NOTHING, keyRevision },
         intentData: changes[0]?.kind === 'commit' ? 'included' : undefined,
       });
+      this.#revision = revision;
       this.#proposed.add(fitted.batch);
       batches.push(fitted.batch);
       bytes += fitted.bytes;

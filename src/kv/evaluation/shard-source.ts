@@ -16,6 +16,7 @@ import type { EpochMs, MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
 import { contains } from '../../shard/descriptor.js';
 import type { Revision } from '../../shard/ids.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { Cached, KeyRecord, KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import { visitNames, visitRange } from '../../storage/tree/read-ahead.js';
@@ -110,6 +111,12 @@ export type ReadResult =
   /** Transactions that may have committed hold these locks. Read again once they are released. */
   | { readonly kind: 'locked'; readonly locks: readonly Lock[] };
 
+/**
+ * The answer to work whose data the disk could not read. Clients do not see this code: it makes the
+ * router of any release try again until the deadline, and take a read to another replica.
+ */
+export const UNREADABLE = { kind: 'refused', code: 'QUARANTINED' } as const;
+
 export class ShardSource implements TxnSource {
   now = 0 as EpochMs;
   wallOffsetMs = 0;
@@ -195,6 +202,7 @@ export class ShardSource implements TxnSource {
    * Runs the request.
    *
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
+   * @throws {StoreFailed} If the disk fails a read.
    */
   run(request: Request): HandlerOutcome {
     const isBounded = request.kind === 'command' && request.spec.isBounded;
@@ -207,6 +215,7 @@ export class ShardSource implements TxnSource {
     } catch (thrown) {
       if (thrown === OVER_BUDGET) return { kind: 'over-budget' };
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
+      if (isReadFailure(thrown)) throw thrown;
       const error = toRkvError(thrown);
       if (error.code !== 'INTERNAL') throw error;
       // Nothing was changed. Crashing instead would let the retries take down every replica.

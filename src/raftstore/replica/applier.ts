@@ -5,11 +5,13 @@
  */
 
 import { assert, must } from '../../common/assert.js';
+import { sleep } from '../../common/clock.js';
 import { isCommitMerge, isSplit } from '../../kv/entry/codec.js';
 import { EntryVersionError } from '../../kv/entry/errors.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine.js';
 import type { LogIndex } from '../../shard/ids.js';
 import { StoreFailed } from '../../storage/engine/ordered-store.js';
+import { isReadFailure, READ_BACKOFF } from '../../storage/engine/read-errors.js';
 import { applyConfChange } from './conf-change.js';
 import type { EntryCache } from './entry-cache.js';
 import type { PendingRequests } from './pending-requests.js';
@@ -30,6 +32,8 @@ export class Applier {
   #paused = false;
   /** Incremented on pause, to invalidate loads started for the previous state machine. */
   #generation = 0;
+  /** Failed tries to load the data of the next entry. */
+  #failedLoads = 0;
 
   constructor(
     context: ReplicaContext,
@@ -138,10 +142,19 @@ export class Applier {
       isNormal && isSplit(entry.bytes)
         ? observer.beforeSplit(this.#replica.descriptor, entry)
         : undefined;
-    const loading = preparing ?? stateMachine.prefetch(entry, this.#findCommitted);
+    const loading = preparing ?? this.#prefetch(stateMachine, entry);
     if (loading === undefined) return true;
     this.#suspendUntil(loading, () => this.#applySingle(stateMachine, entry), entry);
     return false;
+  }
+
+  #prefetch(stateMachine: StateMachine, entry: CommittedEntry): Promise<void> | undefined {
+    try {
+      return stateMachine.prefetch(entry, this.#findCommitted);
+    } catch (error) {
+      if (isReadFailure(error)) return Promise.reject(error);
+      throw error;
+    }
   }
 
   readonly #findCommitted = (index: LogIndex): CommittedEntry | undefined =>
@@ -149,7 +162,8 @@ export class Applier {
 
   /** Halts the replica at `entry`, unless the error is node-wide or the replica is unavailable. */
   #onError(entry: CommittedEntry | undefined, error: unknown): void {
-    const isNodeFault = error instanceof StoreFailed || error instanceof EntryVersionError;
+    const isNodeFault =
+      (error instanceof StoreFailed && !isReadFailure(error)) || error instanceof EntryVersionError;
     if (entry === undefined || this.#replica.unavailable || isNodeFault) this.#replica.fail(error);
     else this.#context.observer.onApplyFailed(this.#replica.group, entry.index, error);
   }
@@ -160,7 +174,7 @@ export class Applier {
     this.#cache.fill(must(found, `entries ${from} to ${to} of the log`));
   }
 
-  /** Suspends applying until `loading` resolves and `next` has run. */
+  /** Suspends applying until `loading` resolves and `next` has run. After a failed read, tries again. */
   #suspendUntil(loading: Promise<void>, next: () => void, entry?: CommittedEntry): void {
     this.#loading = true;
     const generation = this.#generation;
@@ -178,7 +192,10 @@ export class Applier {
         }
       },
       (error: unknown) => {
-        if (generation === this.#generation) this.#onError(entry, error);
+        if (generation !== this.#generation) return;
+        if (!isReadFailure(error)) return this.#onError(entry, error);
+        const delayMs = READ_BACKOFF.delayMs(this.#failedLoads++);
+        this.#suspendUntil(sleep(this.#context.clock, delayMs), () => undefined);
       },
     );
   }
@@ -197,6 +214,7 @@ export class Applier {
     assert(entry.index === this.#applied + 1, 'entries must be applied in index order');
     const applied = stateMachine.apply(entry);
     this.#applied = entry.index;
+    this.#failedLoads = 0;
     this.#onEntryApplied(entry, applied);
     return 1 + (applied.payload?.kind === 'writes' ? applied.payload.batches.length : 0);
   }

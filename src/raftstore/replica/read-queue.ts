@@ -17,13 +17,15 @@ import { RkvError } from '../../api/errors.js';
 import type { MonoMs } from '../../common/time.js';
 import { Phase } from '../../common/trace.js';
 import type { ReadResult } from '../../kv/evaluation/shard-source.js';
+import { UNREADABLE } from '../../kv/evaluation/shard-source.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { Lock } from '../../kv/participant/lock-table.js';
 import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import type { ReadState } from '../../raft/types.js';
 import type { LogIndex } from '../../shard/ids.js';
-import { isStoreCorruption, lacksDescriptors } from '../../storage/engine/ordered-store.js';
+import { isStoreCorruption } from '../../storage/engine/ordered-store.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { InternalProposals } from './internal-proposals.js';
 import { LeaderLease, type LeaseStart } from './leader-lease.js';
 import type { PendingRead, ReplicaContext, ReplicaHandle } from './types.js';
@@ -373,8 +375,8 @@ export class ReadQueue {
       read.done(code === 'NOT_READY' ? { kind: 'not-leader' } : { kind: 'refused', code });
       return;
     }
-    if (lacksDescriptors(error)) {
-      read.done({ kind: 'refused', code: 'OVERLOADED' });
+    if (isReadFailure(error)) {
+      read.done(UNREADABLE);
       return;
     }
     read.done({ kind: 'refused', code: 'QUARANTINED' });

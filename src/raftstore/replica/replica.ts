@@ -38,6 +38,7 @@ import type {
 import { type Descriptor, emptyDescriptor, limitShare } from '../../shard/descriptor.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../shard/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../shard/members.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { LogRecord } from '../../storage/wal/log.js';
@@ -218,7 +219,7 @@ export class Replica implements ReplicaHandle {
     try {
       return work();
     } catch (error) {
-      this.fail(error);
+      if (!isReadFailure(error)) this.fail(error);
       return null;
     }
   }

@@ -49,6 +49,7 @@ import {
   type Outcome,
 } from '../../kv/evaluation/evaluator.js';
 import type { RunContext } from '../../kv/evaluation/shard-source.js';
+import { UNREADABLE } from '../../kv/evaluation/shard-source.js';
 import { MAX_ABANDONED_LOADS } from '../../kv/loading/loader.js';
 import {
   isRequest,
@@ -65,6 +66,7 @@ import type { StateMachine } from '../../kv/state-machine.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { limitShare } from '../../shard/descriptor.js';
 import type { LogIndex, Term } from '../../shard/ids.js';
+import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { pageMemory } from '../../storage/tree/page.js';
 import { KeyOrder } from './key-order.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
@@ -724,6 +726,8 @@ export class WriteQueue {
         this.#abandonedLoads.delete(pending);
         if (error instanceof RkvError && error.kind === 'refused')
           this.#rejectWaiting((other) => other === pending, { kind: 'refused', code: error.code });
+        else if (isReadFailure(error))
+          this.#rejectWaiting((other) => other === pending, UNREADABLE);
         else if (!this.#isClosed) this.#replica.fail(error);
       },
     );

@@ -202,10 +202,6 @@ export class StoreFailed extends Error {
   }
 }
 
-/** Whether the process or the system ran out of file descriptors. Both have the code `EMFILE` here. */
-export const lacksDescriptors = (error: unknown): error is StoreFailed =>
-  error instanceof StoreFailed && error.code === 'EMFILE';
-
 /** Whether LevelDB found its files corrupt or incomplete, as opposed to being unable to use the disk. */
 export function isStoreCorruption(error: unknown): boolean {
   if (!(error instanceof StoreOpenFailed || error instanceof StoreFailed)) return false;

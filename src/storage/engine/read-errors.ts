@@ -2,12 +2,16 @@
  * Handles reads that the disk has failed. Unlike wrong bytes, such an error says nothing about the
  * data, and often reaches all nodes at once.
  */
+import { Backoff } from '../../common/backoff.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { type OrderedStore, StoreFailed, StoreOpenFailed } from './ordered-store.js';
 
 /** A read error that lasts this long is persistent. */
 const PERSISTENT_AFTER_MS = 10_000;
 const REREAD_INTERVAL_MS = 1000;
+
+/** The delays between tries of work that could not read. Shutdown may wait for one. */
+export const READ_BACKOFF = new Backoff(20, 500);
 
 type StoreError = StoreFailed | StoreOpenFailed;
 
@@ -48,10 +52,13 @@ export async function keepsFailing(
 export class ReadErrorTracker {
   readonly #store: OrderedStore;
   readonly #clock: Clock;
+  readonly #onError: (error: StoreFailed) => void;
   #error: StoreFailed | null = null;
   #persistentAt = 0;
 
-  constructor(store: OrderedStore, clock: Clock) {
+  /** @param onError - Called for each failed read that the tracker starts to follow. */
+  constructor(store: OrderedStore, clock: Clock, onError = (_error: StoreFailed): void => {}) {
+    this.#onError = onError;
     this.#store = store;
     this.#clock = clock;
   }
@@ -60,6 +67,7 @@ export class ReadErrorTracker {
   async findPersistent(): Promise<StoreFailed | null> {
     if (this.#error === null) {
       this.#error = this.#store.takeReadError?.() ?? null;
+      if (this.#error !== null) this.#onError(this.#error);
       this.#persistentAt = this.#clock.monotonic() + PERSISTENT_AFTER_MS;
     }
     if (this.#error !== null && !(await failsAgain(this.#error))) this.#error = null;

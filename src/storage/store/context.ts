@@ -3,7 +3,8 @@
 import { RkvError } from '../../api/errors.js';
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, StoragePrefix } from '../../shard/ids.js';
-import { lacksDescriptors, type OrderedStore } from '../engine/ordered-store.js';
+import type { OrderedStore } from '../engine/ordered-store.js';
+import { isReadFailure } from '../engine/read-errors.js';
 import type { BucketCounters } from './counters.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { Pacer } from './pacer.js';
@@ -82,8 +83,8 @@ export function reportCorruption(context: StoreContext, group: GroupId, reason: 
   return new RkvError('CORRUPT', reason, { shard: group });
 }
 
-/** Treats a read error from the engine as corruption of the replica, unless it lacked a file descriptor. */
+/** Treats an error in a read as corruption of the replica, unless the disk returned no bytes to judge. */
 export function toCorruptionError({ context, descriptor }: ShardAccess, error: unknown): Error {
-  if (error instanceof RkvError || lacksDescriptors(error)) return error;
+  if (error instanceof RkvError || isReadFailure(error)) return error;
   return reportCorruption(context, descriptor.shard, `the store cannot be read: ${error}`);
 }

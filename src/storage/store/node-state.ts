@@ -143,7 +143,7 @@ export class NodeState {
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
     this.pacer = new Pacer(store, clock);
-    this.#readErrors = new ReadErrorTracker(options.store, clock);
+    this.#readErrors = new ReadErrorTracker(options.store, clock, options.hooks.onReadError);
     this.damage = opened.damage;
     this.#scrubPosition = opened.scrubPosition;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
@@ -193,7 +193,7 @@ export class NodeState {
       detachReplica: (group) => this.#replicas.unregister(group),
       findOwner: (storagePrefix, bucket) => this.#replicas.findOwner(storagePrefix, bucket),
     };
-    this.#tasks = new BackgroundTasks(hooks.onFatal);
+    this.#tasks = new BackgroundTasks(clock, hooks.onFatal);
     this.#gc = {
       store,
       clock,
@@ -314,9 +314,8 @@ export class NodeState {
   async install(group: GroupId, descriptor: Descriptor): Promise<ShardState> {
     const previous = this.#replicas.shards.get(group);
     const { storagePrefix } = must(descriptor.spans[0], 'the span of a received snapshot');
-    const counts =
-      this.#replicas.incoming.get(storagePrefix) ??
-      readIncomingCounts(this.#context, group, storagePrefix);
+    const received = this.#replicas.incoming.get(storagePrefix);
+    const counts = received ?? readIncomingCounts(this.#context, group, storagePrefix);
     if (counts === null) {
       if (previous) return previous;
       throw reportCorruption(
@@ -340,7 +339,8 @@ export class NodeState {
     this.#replicas.flushedPositions.set(group, { ...descriptor.applied });
     this.corrupt.delete(group);
     try {
-      await this.#openShard(shard);
+      // A node that is starting must fail instead of waiting, or a bad sector would go unreported.
+      await (received ? this.retryReads(() => this.#openShard(shard)) : this.#openShard(shard));
     } finally {
       // Register the replica even if it is corrupt, so that the next snapshot can replace it.
       this.#replicas.register(shard);
@@ -362,10 +362,12 @@ export class NodeState {
       if (this.#hold !== null) await this.#hold;
       // Until the next flush, a split child may exist on disk only as part of this replica.
       await this.flush();
-      await this.#writer.write((batch) => {
-        for (const source of shard.mergedSources) deleteReplica(batch, source);
-        return deleteDroppedReplica(this.#context.store, batch, shard.descriptor);
-      });
+      await this.retryReads(() =>
+        this.#writer.write((batch) => {
+          for (const source of shard.mergedSources) deleteReplica(batch, source);
+          return deleteDroppedReplica(this.#context.store, batch, shard.descriptor);
+        }),
+      );
       await this.#spanGc.remove(shard.descriptor.spans);
     });
   }
@@ -416,8 +418,8 @@ export class NodeState {
         .sweep()
         .then(() => this.#reclaimer.scheduleBloatCheck(end))
         .catch((error: unknown) => {
-          // As in `BackgroundTasks`, reading a damaged table is not fatal.
-          if (!isStoreCorruption(error)) throw error;
+          // As in `BackgroundTasks`, neither a shutdown nor reading a damaged table is fatal.
+          if (!(error instanceof RkvError || isStoreCorruption(error))) throw error;
         }),
       this.#loadKeyFilter(),
     ]);
@@ -431,6 +433,11 @@ export class NodeState {
     // A rate-limited scrub of a large bucket would delay a pending compaction for minutes.
     const isUrgent = () => this.#reclaimer.isWaitingForReaders;
     return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
+  }
+
+  /** Scrubs what is stored of a replica at full speed. Unlike `scrub`, it works while writes are held. */
+  verify(group: GroupId): Promise<ScrubResult> {
+    return scrubReplica(this.#context, group, { bytesPerSecond: Infinity, readsClearedKeys: true });
   }
 
   /** The next bucket to scrub. It survives a restart. */
@@ -458,6 +465,11 @@ export class NodeState {
 
   get pageCache(): ResizableCache {
     return this.#context.pages;
+  }
+
+  /** See `BackgroundTasks.retryReads`. */
+  retryReads<T>(step: () => Promise<T>): Promise<T> {
+    return this.#tasks.retryReads(step);
   }
 
   /** See `ReadErrorTracker.findPersistent`. */

@@ -31,6 +31,8 @@ export interface ScrubOptions {
   readonly buckets?: BucketRange | undefined;
   /** Approximate read rate limit. */
   readonly bytesPerSecond: number;
+  /** Verifies at least the checksums of a replica whose keys await GC after FLUSHDB. */
+  readonly readsClearedKeys?: boolean;
   /** Polled after every page. Return true to end the scrub early. */
   readonly stopped?: () => boolean;
   /** Polled after every page. While it returns true, the rate limit does not apply. */
@@ -69,7 +71,7 @@ export async function scrubReplica(
     try {
       const { descriptor, counts } = await readReplica(context, snapshot, group);
       // The counters exclude keys awaiting GC after FLUSHDB, so leave this to the next scrub.
-      if (counts.cleared.size === 0) {
+      if (counts.cleared.size === 0 || options.readsClearedKeys) {
         const span = nextSpan(descriptor, counts, next, last);
         if (span === null) return result;
         range = span.range;
@@ -79,7 +81,7 @@ export async function scrubReplica(
           await throttle(scrubCost(page.length, verifier.bytes - before));
           if (options.stopped?.()) return result;
         }
-        check(verifier.findMismatch(counts, range));
+        if (counts.cleared.size === 0) check(verifier.findMismatch(counts, range));
       }
     } catch (error) {
       if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;

@@ -264,6 +264,8 @@ export interface NodeStateHooks {
   onFlushed(groups: readonly (EntryId & { readonly group: GroupId })[]): void;
   /** The store failed. The process must exit (code 8, or 5 if the disk is full). */
   onFatal(error: unknown): void;
+  /** The disk has failed a read. Called at most once for each call of `findUnreadable`. */
+  onReadError?(error: Error): void;
   /** Back-pressure has ended, and apply may resume. */
   onDrained(): void;
   /** A record failed verification. The replica must be quarantined. */

@@ -157,11 +157,13 @@ export async function readFile(files: LogFs, path: string): Promise<Buffer> {
 }
 
 const RETRY_MS = 200;
+/** A WAL that stays unreadable stops the node, whose followers or state machine would wait forever. */
+const READ_RETRY_LIMIT_MS = 30_000;
 
 /**
  * Retries operations that fail with EMFILE or ENFILE. File descriptor exhaustion is usually
  * temporary (caused by client connections) and loses no data, so the WAL waits instead of failing,
- * except during shutdown.
+ * except during shutdown. The same holds for a failed read.
  */
 export class FdRetry {
   readonly #clock: Clock;
@@ -185,6 +187,20 @@ export class FdRetry {
           this.#logger(
             'write-ahead log is waiting for a free file descriptor; consider raising ulimit -n',
           );
+      }
+      await this.#pause();
+    }
+  }
+
+  /** Retries a read that fails with EIO, for up to `READ_RETRY_LIMIT_MS`. */
+  async read<T>(operation: () => Promise<T>): Promise<T> {
+    for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
+      try {
+        return await operation();
+      } catch (thrown) {
+        const mayRetry = !this.#isClosing && waitedMs < READ_RETRY_LIMIT_MS;
+        if (!mayRetry || systemErrorCode(thrown) !== 'EIO') throw thrown;
+        if (waitedMs === 0) this.#logger(`write-ahead log is retrying a read: ${thrown}`);
       }
       await this.#pause();
     }

@@ -204,8 +204,10 @@ export class Segments {
 
   async #readFrom(segment: LiveSegment, into: Buffer, position: number): Promise<number> {
     try {
-      const fd = await this.#ensureOpen(segment);
-      return await readAll(this.#options.files, fd, into, position);
+      const { fdRetry, files } = this.#options;
+      return await fdRetry.read(async () =>
+        readAll(files, await this.#ensureOpen(segment), into, position),
+      );
     } catch (thrown) {
       throw new LogFailure(segment.ref.path, 'reading', thrown);
     }

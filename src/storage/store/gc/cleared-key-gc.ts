@@ -83,8 +83,9 @@ export class ClearedKeyGc {
       if (this.#shouldStop(shard)) return false;
       // The bucket has moved to another shard, along with its watermark.
       if (shard.prefixForBucket(bucket) === 0) return true;
-      const next = await this.#context.pacer.run(() =>
-        this.#cleanSlice(shard, bucket, database, from),
+      const { tasks, pacer } = this.#context;
+      const next = await tasks.retryReads(() =>
+        pacer.run(() => this.#cleanSlice(shard, bucket, database, from)),
       );
       if (next === from) continue;
       await this.#context.flusher.flush();

@@ -1,7 +1,9 @@
 /** What the garbage collectors share. */
+
 import { RkvError } from '../../../api/errors.js';
-import type { Clock } from '../../../common/clock.js';
+import { type Clock, sleep } from '../../../common/clock.js';
 import { isStoreCorruption, type OrderedStore } from '../../engine/ordered-store.js';
+import { isReadFailure, READ_BACKOFF } from '../../engine/read-errors.js';
 import type { BatchWriter } from '../batch-writer.js';
 import type { Flusher } from '../overlay/flusher.js';
 import type { Pacer } from '../pacer.js';
@@ -25,8 +27,10 @@ export class BackgroundTasks {
   stopped = false;
   readonly #running = new Set<Promise<void>>();
   readonly #onFatal: (error: unknown) => void;
+  readonly #clock: Clock;
 
-  constructor(onFatal: (error: unknown) => void) {
+  constructor(clock: Clock, onFatal: (error: unknown) => void) {
+    this.#clock = clock;
     this.#onFatal = onFatal;
   }
 
@@ -41,6 +45,24 @@ export class BackgroundTasks {
       })
       .finally(() => this.#running.delete(running));
     this.#running.add(running);
+  }
+
+  /**
+   * Repeats an idempotent step, with backoff, for as long as its reads fail. Do not call it inside
+   * `BatchWriter.write`, where it would block flushes.
+   *
+   * @throws {RkvError} `NOT_READY` if the store closes first.
+   */
+  async retryReads<T>(step: () => Promise<T>): Promise<T> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await step();
+      } catch (error) {
+        if (!isReadFailure(error)) throw error;
+      }
+      if (!this.stopped) await sleep(this.#clock, READ_BACKOFF.delayMs(failures));
+      if (this.stopped) throw new RkvError('NOT_READY', 'the node is stopping');
+    }
   }
 
   /** Resolves when the tasks that are running now have ended. */

@@ -59,8 +59,9 @@ export class PageGc {
 
   /** Queues the stored markers of a replica that was just opened or has gained buckets. */
   loadMarkers(shard: ShardStore): void {
-    this.#context.tasks.run(async () => {
-      if (this.#context.tasks.stopped) return;
+    const { tasks } = this.#context;
+    const load = async (): Promise<void> => {
+      if (tasks.stopped) return;
       const found: GcMarker[] = [];
       await withShardIterator(shard, {}, async (iterator) => {
         const reader = new PrefixReader(iterator, MARKERS_PER_READ);
@@ -73,14 +74,17 @@ export class PageGc {
         }
       });
       this.add(found);
-    });
+    };
+    tasks.run(() => tasks.retryReads(load));
   }
 
   async #collect(): Promise<void> {
     const { writer, tasks, pacer } = this.#context;
     try {
       while (this.#queue.size > 0 && !tasks.stopped)
-        await pacer.run(() => writer.write((batch) => this.#fillSlice(batch)));
+        await tasks.retryReads(() =>
+          pacer.run(() => writer.write((batch) => this.#fillSlice(batch))),
+        );
     } finally {
       this.#running = false;
     }
@@ -95,15 +99,18 @@ export class PageGc {
     const stored = await store.getMany(markers.map(([key]) => fromByteKey(key)));
     const time = new TimeSlice(clock, MAX_FILL_MS);
     let budget = sliceRecords;
+    const finished: ByteKey[] = [];
     for (const [i, [key, marker]] of markers.entries()) {
       const value = stored[i];
       const step =
         value && (await this.#advance(batch, fromByteKey(key), value, marker, budget, time));
-      if (step?.hasMore) return;
-      this.#queue.delete(key);
+      if (step?.hasMore) break;
+      finished.push(key);
       budget -= step?.cost ?? 0;
-      if (budget <= 0 || time.isSpent) return;
+      if (budget <= 0 || time.isSpent) break;
     }
+    // Only now, because a failed read abandons the whole batch.
+    for (const key of finished) this.#queue.delete(key);
   }
 
   /** Deletes about `budget` pages of one marker. Returns undefined if GC must leave it alone. */

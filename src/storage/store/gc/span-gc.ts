@@ -45,7 +45,7 @@ export class SpanGc {
     // Spans that are released during the sweep are left to `remove`.
     const excluded = this.#context.replicas.liveSpans;
     await this.#context.flusher.flush();
-    await this.#removeIncoming();
+    await this.#context.tasks.retryReads(() => this.#removeIncoming());
     if (this.#context.tasks.stopped) return;
     await this.#removeRange(ALL_PREFIXES, excluded);
   }
@@ -75,15 +75,18 @@ export class SpanGc {
   }
 
   async #removeRange({ gte, lt }: StoreRange, excluded: readonly Span[] = []): Promise<void> {
+    const { store, tasks } = this.#context;
     const removed = new Map<StoragePrefix, number>();
     let cursor = gte;
     for (;;) {
-      const [first] = await readFirstPage(this.#context.store, { gte: cursor, lt }, 1);
-      if (this.#context.tasks.stopped) return;
+      const [first] = await tasks.retryReads(() => readFirstPage(store, { gte: cursor, lt }, 1));
+      if (tasks.stopped) return;
       if (first === undefined) break;
       const storagePrefix = storagePrefixOf(first[0]) as StoragePrefix;
       const bucket = bucketOfKey(first[0]);
-      const bytes = await this.#removeBucket(storagePrefix, bucket, excluded);
+      const bytes = await tasks.retryReads(() =>
+        this.#removeBucket(storagePrefix, bucket, excluded),
+      );
       removed.set(storagePrefix, (removed.get(storagePrefix) ?? 0) + bytes);
       cursor = bucketStart(storagePrefix, bucket + 1);
     }

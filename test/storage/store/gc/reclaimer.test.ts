@@ -65,7 +65,7 @@ function createReclaimer(
   shards: ShardStore[],
   flush: () => Promise<void>,
 ): Reclaimer {
-  const tasks = new BackgroundTasks(expect.unreachable as never);
+  const tasks = new BackgroundTasks(systemClock, expect.unreachable as never);
   const pacer = new Pacer(readers.store, systemClock);
   const context = { store: readers.store, pacer, replicas: { shards }, flusher: { flush }, tasks };
   return new Reclaimer(context as never, readers, { size: 0 } as never);

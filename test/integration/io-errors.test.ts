@@ -1,0 +1,61 @@
+/** The disks of all nodes return EIO for a while. Service must resume without an operator. */
+import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { canInjectIoErrors, createIoErrors } from '../support/io-errors.js';
+import { type LocalNode, useSandbox, waitFor } from './support.js';
+import { connectToCluster, findLostWrites } from './writers.js';
+
+const sandbox = useSandbox('each');
+
+it.skipIf(!canInjectIoErrors).each([1, 3])(
+  'a cluster of %i outlasts failed writes, starts and reads',
+  async (count) => {
+    const io = await createIoErrors(sandbox.path());
+    Object.assign(sandbox.env, io.env, { RKV_FLUSH_AGE_MS: '50' });
+    const cluster = await sandbox.up(['--nodes', `${count}`, '--shards', '1']);
+    const nodes = async () => (await sandbox.cluster(cluster.name)).nodes;
+    const untilLogged = (pattern: RegExp) =>
+      Promise.all(
+        cluster.nodes.map(({ log }) =>
+          waitFor(`${pattern}`, async () => pattern.test(await readFile(log, 'utf8')), 90_000),
+        ),
+      );
+    const client = await connectToCluster(cluster);
+    onTestFinished(() => client.close());
+    const written = new Map(
+      Array.from({ length: 200 }, (_, i) => [`{a}${i}`, randomBytes(5000).toString('hex')]),
+    );
+    for (const [key, value] of written) await client.set(key, value);
+
+    // The restart also moves the keys into a table, and empties the caches.
+    const unreadable = { path: '*/db/*.log' };
+    await io.set({ path: '*/db/*.log', operation: 'write' }, unreadable);
+    await client.set('trigger', '1', { timeoutMs: 5000 }).catch(() => undefined);
+    await untilLogged(/the store failed to write/);
+    await untilLogged(/cannot open the store/);
+    await io.set();
+    const isUp = ({ state }: LocalNode) => state === 'up';
+    await waitFor('the nodes to return', async () => (await nodes()).every(isUp), 90_000);
+    await client.set('warm', '1', { timeoutMs: 60_000 });
+    const pids = (await nodes()).map(({ pid }) => pid);
+
+    await io.set({ path: '*.ldb' });
+    const [backup, ...reads] = await Promise.all([
+      cluster.rkv('backup', 'create', sandbox.path('backup')),
+      ...cluster.nodes.map(({ addresses }) =>
+        sandbox.rkv(['get', '{a}20', '--endpoints', addresses.grpc!, '--timeout', '1s']),
+      ),
+    ]);
+    expect(backup).toMatchObject({ code: 5, stderr: expect.stringContaining('Input/output') });
+    for (const read of reads) expect(read).toMatchObject({ code: 5 });
+    await io.set();
+    expect(await findLostWrites(client, written)).toEqual([]);
+    expect(await cluster.rkv('backup', 'create', sandbox.path('backup'))).toMatchObject({
+      code: 0,
+    });
+    expect((await nodes()).map(({ pid }) => pid)).toEqual(pids);
+    for (const { log } of cluster.nodes)
+      expect(await readFile(log, 'utf8')).not.toContain('quarantined');
+  },
+);
