@@ -20,7 +20,10 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
   };
 
   static override flags = {
-    force: Flags.boolean({ description: 'Make a plan even if no recovery appears to be needed' }),
+    force: Flags.boolean({
+      description:
+        'Make a plan even if no recovery appears to be needed, and use quarantined replicas that pass verification',
+    }),
     out: Flags.string({
       description: 'File to write the plan to',
       default: 'recovery.json',

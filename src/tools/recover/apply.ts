@@ -76,7 +76,8 @@ export function applyPlan(plan: RecoveryPlan, lockDir?: LockDir): Promise<void> 
       .filter((survivor) => !isRewritten(survivor, plan))
       .map((survivor) => new Replay(survivor, survivors, plan.failures));
     for (const replay of replays) {
-      const failure = await replay.run();
+      // The replicas that the plan does not trust are among its failures.
+      const failure = await replay.run({ trustsVerified: true });
       if (failure !== null) throw outOfDate(`${replay.survivor.dir}: ${failure.reason}`);
     }
     const rewritten = survivors.find((survivor) => isRewritten(survivor, plan));

@@ -3,7 +3,7 @@
 import { RkvError } from '../../api/errors.js';
 import { INITIAL_LOG_INDEX, INITIAL_LOG_TERM } from '../../shard/bootstrap.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
-import { META_GROUP } from '../../shard/ids.js';
+import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import { type Copy, findLogs, type Replay } from './replay.js';
 import { isRolledBack } from './survivor.js';
@@ -40,6 +40,10 @@ export function assess(replays: readonly Replay[]): { meta: Choice; shards: Choi
   const trustsQuorums = !survivors.some(
     (survivor) => survivor.dataDir.identity.fenced || isRolledBack(survivor, survivors),
   );
+  // Among equally new copies, the stable sort keeps this order.
+  const countDissenters = (copy: Copy): number =>
+    copy.wasQuarantined ? 1 + all.filter((other) => !isIdentical(copy, other)).length : 0;
+  all.sort((a, b) => countDissenters(a) - countDissenters(b));
   const findBest = (isCandidate: (copy: Copy) => boolean) =>
     all.filter(isCandidate).sort(compareCopies)[0];
 
@@ -71,7 +75,7 @@ export function assess(replays: readonly Replay[]): { meta: Choice; shards: Choi
     throw new RkvError(
       'CONFLICT',
       'Cannot recover: none of these directories has intact cluster metadata',
-      { hint: HINT },
+      { hint: hintFor(replays, META_GROUP) },
     );
   const owners = Array.from({ length: BUCKETS }, (_, bucket) => {
     const best = findBest(
@@ -89,15 +93,18 @@ export function assess(replays: readonly Replay[]): { meta: Choice; shards: Choi
   return { meta: choose(meta.descriptor.range, meta), shards };
 }
 
-const HINT = 'Include more directories, or restore a backup.';
+const hintFor = (replays: readonly Replay[], group: GroupId): string =>
+  replays.some((replay) => replay.isUntrusted(group))
+    ? 'A quarantined replica has correct checksums. To use it, although it may have diverged from its peers, add --force.'
+    : 'Include more directories, or restore a backup.';
 
 function checkNotDamaged(replays: readonly Replay[], bucket: number): void {
   for (const { shard, range } of replays.flatMap(({ damaged }) => damaged)) {
     if (shard === META_GROUP || !contains(range, bucket)) continue;
     throw new RkvError(
       'CONFLICT',
-      `Cannot recover: all surviving replicas of shard ${shard} are damaged`,
-      { hint: HINT },
+      `Cannot recover: all surviving replicas of shard ${shard} are damaged or quarantined`,
+      { hint: hintFor(replays, shard) },
     );
   }
 }

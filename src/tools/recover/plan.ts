@@ -1,8 +1,10 @@
 /** `rkv recover plan`: replays the survivors' logs in memory, and describes the resulting cluster. */
+
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
+import { groupName } from '../../api/status.js';
 import {
   type ClusterMetadata,
   findNode,
@@ -75,7 +77,8 @@ export interface PlannedShard {
 /**
  * Returns a plan for the directories without changing their data, or the plan that is half applied.
  *
- * @param options.force - Makes a plan even if the nodes appear able to serve.
+ * @param options.force - Makes a plan even if the nodes appear able to serve, and uses quarantined
+ *   replicas that pass verification.
  * @throws {RkvError} `CONFLICT` if recovery is unnecessary or impossible, or an error of `withSurvivors`.
  */
 export async function planRecovery(
@@ -89,7 +92,7 @@ export async function planRecovery(
     const replays = survivors.map((survivor) => new Replay(survivor, survivors, failures));
     const known = failures.length;
     for (const replay of replays) {
-      const failure = await replay.run();
+      const failure = await replay.run({ trustsVerified: force });
       if (failure !== null) failures.push(failure);
     }
     // A failed entry may be half applied, so start over and stop before it.
@@ -202,7 +205,10 @@ export function buildPlan(
     failures,
     inDoubt: transactions,
     droppedWrites: [...new Set(shards.flatMap(({ copies: [copy] }) => copy?.droppedWrites ?? []))],
-    warnings: [...findWarnings(repaired, meta.isComplete, locks)],
+    warnings: [
+      ...findWarnings(repaired, meta.isComplete, locks),
+      ...new Set([meta, ...shards].flatMap(warnIfQuarantined)),
+    ],
     next,
   };
   return { plan, metadata: repaired, isNeeded };
@@ -264,6 +270,18 @@ function* findWarnings(
   const isLoaded = restore?.phase === 'finishing' || restore?.phase === 'finished';
   if (isLoaded && findOpenRestore(locks) > 0)
     yield 'Some slots go back to the middle of a restore, so keys may be missing or incomplete. Consider restoring that backup instead.';
+}
+
+function warnIfQuarantined({ copies }: Choice): string[] {
+  const [first] = copies;
+  if (first === undefined || !copies.every(({ wasQuarantined }) => wasQuarantined)) return [];
+  const evidence =
+    copies.length > 1
+      ? `nodes ${copies.map(({ survivor }) => survivor.node).join(', ')} have identical copies`
+      : `no other copy confirms it. Check in the log of node ${first.survivor.node} that a digest mismatch was not the reason`;
+  return [
+    `The data of ${groupName(first.group)} was quarantined. Its checksums are correct, and ${evidence}.`,
+  ];
 }
 
 function checkMember(

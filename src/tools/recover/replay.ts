@@ -23,9 +23,10 @@ import type { Descriptor, Member } from '../../shard/descriptor.js';
 import { type GroupId, groupId, logIndex, META_GROUP } from '../../shard/ids.js';
 import { toRaftMembers } from '../../shard/members.js';
 import { canCommitMerge } from '../../shard/merge.js';
-import { StoreFailed } from '../../storage/engine/ordered-store.js';
+import { isStoreCorruption, StoreFailed } from '../../storage/engine/ordered-store.js';
 import type { LogEntry, RestoredGroup } from '../../storage/wal/log.js';
 import { type DroppedWrite, dropTransactions } from './in-doubt.js';
+import { findDamage, UNTRUSTED } from './quarantined.js';
 import type { Survivor } from './survivor.js';
 
 const PAGE_BYTES = 1024 * 1024;
@@ -44,6 +45,8 @@ export interface Copy {
   hasQuorum: boolean;
   /** Created by a split that may have been overwritten, so the group's logs may not belong to it. */
   readonly isTentative: boolean;
+  /** Holds data of a quarantined replica, which passed verification but may have diverged. */
+  wasQuarantined: boolean;
   /** Set once the copy has stopped before a failing entry. */
   droppedWrites?: readonly DroppedWrite[];
 }
@@ -145,12 +148,16 @@ export class Replay {
     return groupId(this.#nextTemporaryId++);
   }
 
-  /** Returns the first new failure, after which the store must be reopened, or null. */
-  async run(): Promise<ReplayFailure | null> {
+  /**
+   * Returns the first new failure, after which the store must be reopened, or null.
+   *
+   * @param options.trustsVerified - Uses quarantined replicas that pass verification.
+   */
+  async run({ trustsVerified = false } = {}): Promise<ReplayFailure | null> {
     for (const [group, descriptor] of [...this.survivor.state.descriptors]) {
       try {
         if (this.#stopsAt(group, null)) this.damaged.push(descriptor);
-        else await this.#open(group, descriptor);
+        else await this.#open(group, descriptor, trustsVerified);
       } catch (error) {
         return this.#toFailure(group, null, error);
       }
@@ -168,19 +175,34 @@ export class Replay {
     return null;
   }
 
+  /** Whether the group is in `damaged` only for want of `trustsVerified`. */
+  isUntrusted(group: GroupId): boolean {
+    return this.#failures.some(
+      ({ shard, reason }) => shard === group && reason.endsWith(UNTRUSTED),
+    );
+  }
+
   #stopsAt(group: GroupId, index: number | null): boolean {
     return this.#failures.some((failure) => failure.shard === group && failure.index === index);
   }
 
   #toFailure(shard: GroupId, index: number | null, error: unknown): ReplayFailure {
-    if (error instanceof StoreFailed || error instanceof EntryVersionError) throw error;
+    const isDamage = index === null && isStoreCorruption(error);
+    if ((error instanceof StoreFailed && !isDamage) || error instanceof EntryVersionError)
+      throw error;
     const lastIndex = findLogs(this.#survivors, shard)[0]?.last.index ?? 0;
     return { node: this.survivor.node, shard, index, lastIndex, reason: String(error) };
   }
 
-  async #open(group: GroupId, descriptor: Descriptor): Promise<void> {
+  async #open(group: GroupId, descriptor: Descriptor, trustsVerified: boolean): Promise<void> {
     const { survivor } = this;
     const { state, options } = survivor;
+    const wasQuarantined = descriptor.state === 'quarantined';
+    if (wasQuarantined && !state.corrupt.has(group)) {
+      const damage = await findDamage(survivor, group);
+      if (damage !== null || !trustsVerified) throw new Error(damage ?? UNTRUSTED);
+      state.shard(group).update({ state: 'live' });
+    }
     if (descriptor.state !== 'live' || state.corrupt.has(group))
       throw new Error(state.corrupt.get(group) ?? `the replica is ${descriptor.state}`);
     const machine = await openStateMachine(group, this.#meta, {
@@ -197,6 +219,7 @@ export class Replay {
       committedEpoch: descriptor.rangeEpoch,
       hasQuorum: hasQuorum(this.#survivors, group, descriptor),
       isTentative: false,
+      wasQuarantined,
     });
   }
 
@@ -246,7 +269,11 @@ export class Replay {
     await machine.prefetch(local);
     const result = machine.apply(local);
     if (entry.kind === 'config') applyConfig(copy, result.payload);
-    if (result.merge) this.copies.delete(result.merge.request.source);
+    if (result.merge) {
+      const { source } = result.merge.request;
+      if (this.copies.get(source)?.wasQuarantined) copy.wasQuarantined = true;
+      this.copies.delete(source);
+    }
     const child = result.split && payload?.kind === 'split' ? payload.request.child : null;
     const isCertain = isKnownCommitted || (child !== null && this.#wasSplit(group, entry, child));
     // The metadata group has decided a merge before it is logged.
