@@ -22,6 +22,8 @@ export interface DiskFaults {
   hangs: boolean;
   /** The next WAL write or sync fails, and its data is lost. */
   fails: boolean;
+  /** Every WAL read fails while set. */
+  failsReads: boolean;
   /** Rate of partial writes, per thousand. */
   shortWrites: number;
   /** Rate of bit flips when reading closed WAL segments, per thousand. */
@@ -38,6 +40,7 @@ export class Disk {
     maxLatencyMs: 0.4,
     hangs: false,
     fails: false,
+    failsReads: false,
     shortWrites: 0,
     misreads: 0,
     freeBytes: null,
@@ -236,6 +239,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   ): Promise<number> {
     const { file } = this.#file(fd);
     await this.#step('read');
+    if (this.#disk.faults.failsReads) throw systemError('EIO');
     const bytes = file.cache.subarray(position, position + length);
     buffer.set(bytes, offset);
     const { faults, rng, coverage } = this.#disk;
