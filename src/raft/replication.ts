@@ -123,9 +123,11 @@ function sendAppend(
     sendSnapshot(core, progress);
     return false;
   }
+  const { maxAppendBytes, maxAppendEntries = Infinity } = config;
+  const maxIndex = prevIndex + maxAppendEntries;
   const entries: readonly EntryMeta[] =
     withEntries && next <= log.last
-      ? log.slice(next, log.lastIndexWithin(next, config.maxAppendBytes))
+      ? log.slice(next, Math.min(maxIndex, log.lastIndexWithin(next, maxAppendBytes)) as LogIndex)
       : [];
   const { self: from, term } = core;
   const { round } = leader;
@@ -136,7 +138,10 @@ function sendAppend(
   const lastSent = entries[entries.length - 1];
   if (lastSent !== undefined && progress.state.kind === 'replicate') {
     progress.state.next = (lastSent.index + 1) as LogIndex;
-    progress.state.inflight.add(lastSent.index, log.retainedBytes(prevIndex, lastSent.index));
+    const share = entries.length / maxAppendEntries;
+    const minBytes = share > 0 ? Math.floor(share * maxAppendBytes) : 0;
+    const bytes = Math.max(minBytes, log.retainedBytes(prevIndex, lastSent.index));
+    progress.state.inflight.add(lastSent.index, bytes);
   }
   return true;
 }

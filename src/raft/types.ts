@@ -287,6 +287,11 @@ export interface RaftConfig {
   readonly isVoteWithheld?: () => boolean;
   /** Maximum payload bytes per append message. A larger entry is sent on its own. */
   readonly maxAppendBytes: number;
+  /**
+   * Maximum entries per append message. In the in-flight window, this many entries count as at least
+   * `maxAppendBytes`, which bounds the window's entries too. Default: no limit.
+   */
+  readonly maxAppendEntries?: number;
   /** Maximum unacknowledged append messages per follower. */
   readonly maxInflightMessages: number;
   /** Maximum unacknowledged payload bytes per follower. One message may overshoot. */

@@ -11,6 +11,7 @@ import type { ConfState, EntryId, InitialState, RaftConfig } from '../raft/types
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
+import { MAX_ENTRIES_AT_ONCE } from './replica/entry-cache.js';
 import { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
 import type { RaftStoreLimits } from './types.js';
@@ -118,6 +119,7 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     // Ticks are too coarse for short leases, so `LeaderLease` keeps them on the node's clocks.
     leaseTicks: 0,
     maxAppendBytes: limits.maxAppendBytes,
+    maxAppendEntries: MAX_ENTRIES_AT_ONCE,
     maxInflightMessages: limits.maxInflightMessages,
     maxInflightBytes: limits.maxInflightBytes,
     maxUncommittedBytes: limits.maxUncommittedBytes,

@@ -13,7 +13,7 @@ import { SLICE_MS, TimeSlice } from '../common/steps.js';
 import type { MonoMs } from '../common/time.js';
 import { createRaft } from '../raft/raw-node.js';
 import type { EntryId, Raft, RaftConfig, Ready } from '../raft/types.js';
-import { EntryCache } from '../raftstore/replica/entry-cache.js';
+import { EntryCache, MAX_ENTRIES_AT_ONCE } from '../raftstore/replica/entry-cache.js';
 import { MessageSender } from '../raftstore/replica/message-sender.js';
 import { PendingProposals, type Waiter } from '../raftstore/replica/pending-proposals.js';
 import { ReadyQueue, toWalRecords } from '../raftstore/replica/ready-queue.js';
@@ -60,6 +60,7 @@ const RAFT_CONFIG: Omit<RaftConfig, 'self'> = {
   quiesceTicks: 0,
   promoteLag: 0,
   maxAppendBytes: MIB,
+  maxAppendEntries: MAX_ENTRIES_AT_ONCE,
   maxInflightMessages: 256,
   maxInflightBytes: 8 * MIB,
   maxUncommittedBytes: MAX_CACHED_BYTES,

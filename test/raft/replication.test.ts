@@ -247,6 +247,16 @@ describe('flow control', () => {
     expect(sent(node)).toEqual(['append 1>2 t1 prev=5/1 [6/1:4] commit=5']);
   });
 
+  it('limits tiny entries by their number, per append and in flight', () => {
+    const node = createLeader({ maxInflightBytes: 200, maxAppendBytes: 100, maxAppendEntries: 2 });
+    node.raft.propose([1, 1, 1, 1, 1]);
+    expect(sent(node)).toEqual([
+      'append 1>2 t1 prev=1/1 [2/1:1 3/1:1] commit=1',
+      'append 1>2 t1 prev=3/1 [4/1:1 5/1:1] commit=1',
+    ]);
+    expect(sent(ok(node, 2, 3))).toEqual(['append 1>2 t1 prev=5/1 [6/1:1] commit=3']);
+  });
+
   it('MsgAppFlowControlRecvHeartbeat: sends an empty append when a full window stalls', () => {
     const node = createLeader({ maxInflightMessages: 1 });
     node.raft.propose([1]);

@@ -13,7 +13,7 @@ import type { LogIndex } from '../../shard/ids.js';
 import { StoreFailed } from '../../storage/engine/ordered-store.js';
 import { isReadFailure, READ_BACKOFF } from '../../storage/engine/read-errors.js';
 import { applyConfChange } from './conf-change.js';
-import type { EntryCache } from './entry-cache.js';
+import { type EntryCache, MAX_ENTRIES_AT_ONCE } from './entry-cache.js';
 import type { PendingRequests } from './pending-requests.js';
 import type { ReplicaContext, ReplicaHandle } from './types.js';
 
@@ -170,7 +170,8 @@ export class Applier {
 
   /** Loads at least one entry, starting at `from`, into the cache. */
   async #fetch(from: LogIndex, to: LogIndex): Promise<void> {
-    const found = await this.#context.wal.entries(this.#replica.group, from, to, FETCH_BYTES);
+    const last = Math.min(to, from + MAX_ENTRIES_AT_ONCE - 1) as LogIndex;
+    const found = await this.#context.wal.entries(this.#replica.group, from, last, FETCH_BYTES);
     this.#cache.fill(must(found, `entries ${from} to ${to} of the log`));
   }
 

@@ -16,6 +16,12 @@ export interface CachedEntry extends LogEntry {
   readonly payload?: EntryPayload;
 }
 
+/**
+ * The most entries that are sent in one append or read back at once. The objects of a tiny entry take
+ * ten times its payload, so a limit in bytes does not bound them.
+ */
+export const MAX_ENTRIES_AT_ONCE = 1024;
+const MAX_CACHED_ENTRIES = 2 * MAX_ENTRIES_AT_ONCE;
 const LARGE_ENTRY_BYTES = 64 * 1024;
 
 const stagingKey = ({ index, term }: EntryMeta): string => `${index}:${term}`;
@@ -69,7 +75,7 @@ export class EntryCache {
    * @param isApplyStalled - Evicts large entries anyway, or every shard would fill its cache at once.
    */
   onDurable(entries: readonly EntryMeta[], isApplyStalled = false): void {
-    const isFull = this.#bytes > this.#maxBytes;
+    const isFull = this.#bytes > this.#maxBytes || this.size > MAX_CACHED_ENTRIES;
     if (!isFull && !isApplyStalled) return;
     for (const { index, term, size } of entries) {
       if ((isFull || size >= LARGE_ENTRY_BYTES) && this.get(index, term) !== undefined)

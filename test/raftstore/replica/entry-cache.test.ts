@@ -36,6 +36,16 @@ describe('EntryCache', () => {
     expect(cache.size).toBe(1);
   });
 
+  it('bounds the number of tiny durable entries, and keeps those that are applied next', () => {
+    const cache = new EntryCache(Infinity);
+    for (let i = 1; i <= 10_000; i++) {
+      cache.put(entry(i, 1, 1));
+      cache.onDurable([{ ...entry(i, 1, 1), size: 1 }]);
+    }
+    expect(cache.size).toBe(2048);
+    expect(cache.get(logIndex(1), null)).toBeDefined();
+  });
+
   it('evicts durable entries when over its size limit', () => {
     const cache = new EntryCache(MAX_BYTES);
     const all = Array.from({ length: 6 }, (_, i) => entry(i + 1, 1, 30));
