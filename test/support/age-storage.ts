@@ -9,6 +9,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { systemClock } from '../../src/common/clock.js';
 import { RaftLog } from '../../src/raft/log.js';
 import { nodeId } from '../../src/shard/ids.js';
+import { BatchHistory } from '../../src/storage/store/batch-history.js';
 import { openFileLog } from '../../src/storage/wal/file-log.js';
 import { type LogFs, nodeLogFs } from '../../src/storage/wal/fs.js';
 import type { Log } from '../../src/storage/wal/log.js';
@@ -85,6 +86,12 @@ async function ageFileLog(groups: number): Promise<number[]> {
 const CASES: Record<string, () => Promise<number[]>> = {
   'the WAL of one shard': () => ageFileLog(1),
   'the WAL of 100 shards': () => ageFileLog(100),
+  async 'the history of batches'() {
+    const history = new BatchHistory();
+    const growth = await growthPerWrite(async (i) => void history.append(200 + (i % 300)));
+    assert.equal(history.next - history.oldest, WRITES);
+    return [growth];
+  },
   async 'the log of the memory engine'() {
     const log = await openMemoryLog({ clock: systemClock, maxLogBytesPerGroup: 4 * MIB });
     const growth = await growthPerWrite(appendTo(log, 1));

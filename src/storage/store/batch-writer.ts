@@ -6,8 +6,9 @@
  * means that a batch was lost. A failed write is fatal, and nothing is written after it.
  */
 import { type Clock, yieldToEventLoop } from '../../common/clock.js';
-import { getUint56, putUint56 } from '../../common/integers.js';
+import { putUint56 } from '../../common/integers.js';
 import type { BatchBuilder, OrderedStore } from '../engine/ordered-store.js';
+import type { BatchHistory } from './batch-history.js';
 import { NODE_RECORDS, nodeKey, TABLE_CODES, tableOfKey } from './encoding/keys.js';
 import { encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
@@ -18,17 +19,6 @@ export const LOSS_DETECTION_WINDOW_BYTES = 64 * 1024 * 1024;
 
 /** Caching this many records blocks the event loop for a few milliseconds. */
 const CACHED_RECORDS_PER_STEP = 2000;
-
-export interface BatchSequence {
-  readonly number: number;
-  readonly bytes: number;
-}
-
-export interface BatchHistory {
-  /** Oldest first. */
-  readonly retained: readonly BatchSequence[];
-  readonly next: number;
-}
 
 export interface PrefixCounter {
   /** The next storage prefix to allocate. `durable` is its last persisted value. */
@@ -54,9 +44,6 @@ export interface BatchWriterOptions {
 
 export class BatchWriter {
   readonly #options: BatchWriterOptions;
-  readonly #retained: BatchSequence[];
-  #retainedBytes: number;
-  #nextNumber: number;
   #tail: Promise<void> = Promise.resolve();
   #failure: { readonly error: unknown } | null = null;
   /** Batches written since the start. */
@@ -66,9 +53,6 @@ export class BatchWriter {
 
   constructor(options: BatchWriterOptions) {
     this.#options = options;
-    this.#retained = [...options.numbers.retained];
-    this.#retainedBytes = this.#retained.reduce((sum, { bytes }) => sum + bytes, 0);
-    this.#nextNumber = options.numbers.next;
   }
 
   /** The error that stopped the writer, or null. */
@@ -152,20 +136,12 @@ export class BatchWriter {
 
   /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
   #seal(batch: TrackedBatch): void {
-    const { prefixes } = this.#options;
+    const { prefixes, numbers } = this.#options;
     const windowBytes = this.#options.lossDetectionWindowBytes ?? LOSS_DETECTION_WINDOW_BYTES;
-    const number = this.#nextNumber++;
     const { bytes } = batch;
-    this.#retained.push({ number, bytes });
-    this.#retainedBytes += bytes;
-    let oldest = this.#retained[0] as BatchSequence;
-    while (oldest.number < number && this.#retainedBytes - oldest.bytes >= windowBytes) {
-      this.#retained.shift();
-      this.#retainedBytes -= oldest.bytes;
-      batch.del(nodeKey(NODE_RECORDS.batch, oldest.number));
-      oldest = this.#retained[0] as BatchSequence;
-    }
-    putNodeRecord(batch, NODE_RECORDS.batch, number, encodeUint56s(bytes, oldest.number));
+    const number = numbers.append(bytes);
+    numbers.trim(windowBytes, (old) => batch.del(nodeKey(NODE_RECORDS.batch, old)));
+    putNodeRecord(batch, NODE_RECORDS.batch, number, encodeUint56s(bytes, numbers.oldest));
     if (prefixes.next > prefixes.durable)
       putNodeRecord(batch, NODE_RECORDS.nextPrefix, 0, encodeUint56s(prefixes.next));
   }
@@ -185,37 +161,6 @@ function encodeUint56s(...numbers: number[]): Buffer {
   const value = Buffer.alloc(7 * numbers.length);
   for (const [i, number] of numbers.entries()) putUint56(value, 7 * i, number);
   return value;
-}
-
-export interface NodeRecord {
-  readonly number: number;
-  /** Null on a checksum mismatch. */
-  readonly payload: Buffer | null;
-}
-
-/** Decodes the stored sequence numbers. `damage` describes a gap or a corrupt record, if any. */
-export function decodeBatchHistory(records: readonly NodeRecord[]): {
-  readonly numbers: BatchHistory;
-  readonly damage: string | null;
-} {
-  const retained: BatchSequence[] = [];
-  let oldest = 1;
-  for (const { number, payload: value } of records) {
-    if (value === null || value.length !== 14) {
-      return {
-        numbers: { retained, next: number + 1 },
-        damage: `batch number ${number} is damaged`,
-      };
-    }
-    retained.push({ number, bytes: getUint56(value, 0) });
-    oldest = getUint56(value, 7);
-  }
-  const numbers = { retained, next: (retained.at(-1)?.number ?? 0) + 1 };
-  const present = new Set(retained.map(({ number }) => number));
-  for (let number = oldest; number < numbers.next; number++) {
-    if (!present.has(number)) return { numbers, damage: `batch ${number} of the store is missing` };
-  }
-  return { numbers, damage: null };
 }
 
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */

@@ -15,7 +15,7 @@ import {
   readPages,
   type StoreSnapshot,
 } from '../engine/ordered-store.js';
-import { type BatchHistory, decodeBatchHistory, type NodeRecord } from './batch-writer.js';
+import { BatchHistory } from './batch-history.js';
 import { reportCorruption, type StoreContext } from './context.js';
 import { type BucketCounters, decodeCounts } from './counters.js';
 import { decodeDescriptor } from './encoding/descriptor.js';
@@ -27,6 +27,12 @@ import {
   storagePrefixOf,
 } from './encoding/keys.js';
 import { decodeRecord } from './encoding/records.js';
+
+interface NodeRecord {
+  readonly number: number;
+  /** Null on a checksum mismatch. */
+  readonly payload: Buffer | null;
+}
 
 interface StoredReplica {
   readonly descriptor: Descriptor;
@@ -46,6 +52,7 @@ const PAGE_SIZE = 1000;
 
 export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore> {
   const byKind = new Map<number, NodeRecord[]>();
+  const numbers = new BatchHistory();
   let damage: string | null = null;
   const range = { gte: Buffer.alloc(4), lt: ALL_PREFIXES.gte };
   for await (const pairs of readPages(store, range, PAGE_SIZE)) {
@@ -55,14 +62,17 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
         damage ??= 'a node-level record has a malformed key';
         continue;
       }
+      if (name.kind === NODE_RECORDS.batch) {
+        numbers.restore(name.number, decodeRecord(key, value));
+        continue;
+      }
       const records = byKind.get(name.kind) ?? [];
       records.push({ number: name.number, payload: decodeRecord(key, value) });
       byKind.set(name.kind, records);
     }
   }
-  const { numbers, damage: lost } = decodeBatchHistory(byKind.get(NODE_RECORDS.batch) ?? []);
-  damage ??= lost;
-  if (numbers.retained.length === 0 && byKind.size > 0)
+  damage ??= numbers.findDamage();
+  if (numbers.oldest === numbers.next && byKind.size > 0)
     damage ??= 'all batch sequence numbers are missing';
   const nextPrefix = readNextPrefix(byKind.get(NODE_RECORDS.nextPrefix)?.[0]);
   if (nextPrefix === null) damage ??= 'the storage prefix counter is damaged';
