@@ -42,7 +42,11 @@ import {
 import { Flusher, type FlusherOptions, type SealedShard } from './overlay/flusher.js';
 import { Pacer } from './pacer.js';
 import { PageStore } from './pages/page-store.js';
-import { createKeyCaches, MAX_LOADED_STORE_BYTES } from './read/key-filter.js';
+import {
+  createKeyCaches,
+  MAX_LOADED_STORE_BYTES,
+  RELOAD_WRITTEN_SHARE,
+} from './read/key-filter.js';
 import { PointReader } from './read/point-reader.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
@@ -133,6 +137,7 @@ export class NodeState {
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
   #filterLoads = 0;
+  #writtenBytesAtFilterReset = 0;
   #scrubPosition: number;
   /** Resolves once the changes held by `holdWrites` are committed or discarded. */
   #hold: Promise<void> | null = null;
@@ -546,20 +551,27 @@ export class NodeState {
   #reloadKeyFilterIfStale(): void {
     let keys = 0;
     for (const shard of this.#replicas.shards.values()) keys += shard.counts().keys;
-    if (this.#filterLoads === 0 && !this.#tasks.stopped && this.#context.keyFilter.isStale(keys))
-      this.#tasks.run(() => this.#loadKeyFilter(undefined, { reset: true }));
+    const { keyFilter, store } = this.#context;
+    if (this.#filterLoads > 0 || this.#tasks.stopped || !keyFilter.isStale(keys)) return;
+    const diskBytes = store.tables?.diskBytes() ?? 0;
+    const writtenBytes = this.#writer.writtenBytes - this.#writtenBytesAtFilterReset;
+    const paysOff = keyFilter.canHold(keys) && writtenBytes >= RELOAD_WRITTEN_SHARE * diskBytes;
+    if (diskBytes > MAX_LOADED_STORE_BYTES && !paysOff) return;
+    this.#writtenBytesAtFilterReset = this.#writer.writtenBytes;
+    this.#tasks.run(() => this.#loadKeyFilter(undefined, { reset: true }));
   }
 
   /** @param spans - The spans whose keys to add. Default: all live spans. */
   async #loadKeyFilter(spans?: readonly Span[], { reset = false } = {}): Promise<void> {
     const { keyFilter, store } = this.#context;
-    if ((store.tables?.diskBytes() ?? 0) > MAX_LOADED_STORE_BYTES) return;
+    const isLarge = (store.tables?.diskBytes() ?? 0) > MAX_LOADED_STORE_BYTES;
+    if (isLarge && !reset) return;
     this.#filterLoads++;
     try {
       // Reset between two batches, or the filter would miss the keys of a batch in progress.
       if (reset) await this.#writer.write(() => keyFilter.reset(this.#prefixes.next));
       const stopped = () => this.#tasks.stopped;
-      await keyFilter.load(this.#context, spans ?? this.#replicas.liveSpans, stopped);
+      await keyFilter.load(this.#context, spans ?? this.#replicas.liveSpans, stopped, isLarge);
     } finally {
       this.#filterLoads--;
     }

@@ -32,10 +32,15 @@ import { KeyMetaCache } from './key-meta-cache.js';
 const FILTER_SHARE = 3 / 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
 /**
- * The filter of a larger store is not loaded. That would read all values too, and push the data that
- * requests need out of the operating system's cache.
+ * The filter of a larger store is not loaded at startup. That would read all values too, and push the
+ * data that requests need out of the operating system's cache.
  */
 export const MAX_LOADED_STORE_BYTES = 256 * 1024 * 1024;
+/**
+ * A larger store reloads a stale filter once it has written this share of its size since the last
+ * time. The load then reads about as much as the compactions of those writes did.
+ */
+export const RELOAD_WRITTEN_SHARE = 1 / 16;
 const TWO_32 = 2 ** 32;
 /** Reading and adding a page of keys blocks the event loop for about a millisecond. */
 const LOAD_PAGE_KEYS = 250;
@@ -104,6 +109,11 @@ export class KeyFilter {
     return this.#entries > Math.max(capacity, 2 * liveKeys, 2 * this.#loadedEntries);
   }
 
+  /** Whether this many keys leave the false positive rate low. */
+  canHold(keys: number): boolean {
+    return keys <= ENTRIES_PER_WORD * this.#words.length;
+  }
+
   /**
    * Forgets all keys. No batch may be in progress: its keys would be missed by both `add` and `load`.
    *
@@ -123,11 +133,13 @@ export class KeyFilter {
    * use. Each bucket is trusted as soon as it has been read. Unreadable buckets are skipped.
    *
    * @param stopped - Polled before every read. Return true to end early.
+   * @param isLarge - Pause after every page, to leave the disk to requests.
    */
   async load(
     { store, clock }: { readonly store: OrderedStore; readonly clock: Clock },
     spans: readonly Span[],
     stopped: () => boolean,
+    isLarge = false,
   ): Promise<void> {
     for (const { storagePrefix, range } of spans) {
       if (storagePrefix >= this.#firstNewPrefix) continue;
@@ -146,7 +158,7 @@ export class KeyFilter {
           // one fails every later read, so each bucket needs its own iterator.
           for await (const page of readPages(store, keys, LOAD_PAGE_KEYS)) {
             for (const [key] of page) this.#readEntries += this.add(key);
-            if (this.#loadCredit > 0) this.#loadCredit -= page.length;
+            if (this.#loadCredit > 0 && !isLarge) this.#loadCredit -= page.length;
             else await sleep(clock, LOAD_PAUSE_MS);
             if (stopped()) return;
           }

@@ -15,6 +15,7 @@ import {
   KeyFilter,
   MAX_INDEXED_PREFIXES,
   MAX_LOADED_STORE_BYTES,
+  RELOAD_WRITTEN_SHARE,
 } from '../../../../src/storage/store/read/key-filter.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
 import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from '../helpers.js';
@@ -347,3 +348,27 @@ it.each([
     await state.close();
   },
 );
+
+it('reloads the stale filter of a large store, once its writes justify reading it', async () => {
+  const bytes = MAX_LOADED_STORE_BYTES + 1;
+  const tables = { diskBytes: () => bytes, reads: { pendingReads: 0 } } as StoreTables;
+  const store = spyStore({ ...(await openMemoryStore()), tables });
+  const { state, shard } = await openShard({ store, keyCacheBytes: 1024, clock: systemClock });
+  const names = (round: number) => Array.from({ length: 40 }, (_, i) => `${round}-${i}`);
+  await put(shard, 'kept', 'one');
+  let round = 0;
+  for (; round < 50; round++) {
+    for (const key of names(round)) await put(shard, key, 'two');
+    await state.flush();
+    for (const key of names(round)) await del(shard, key);
+  }
+  expect(await countLookups(store, shard, names(round++))).toBeGreaterThan(20);
+
+  for (let i = 0; i < 16; i++) {
+    await put(shard, 'large', Buffer.alloc(Math.ceil((RELOAD_WRITTEN_SHARE * bytes) / 16)));
+    await state.flush();
+  }
+  await expect.poll(() => countLookups(store, shard, names(round++))).toBeLessThan(8);
+  expect(await get(shard, 'kept')).toBe('one');
+  await state.close();
+});
