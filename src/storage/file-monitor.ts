@@ -4,11 +4,11 @@
  * It polls, because file notifications miss unmounts and changes made by other machines.
  */
 import type { BigIntStats } from 'node:fs';
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import type { Clock, Timer } from '../common/clock.js';
-import { liveTables } from './engine/manifest.js';
+import { MANIFEST_READ_BYTES, ManifestParser } from './engine/manifest.js';
 import { segmentName } from './wal/format.js';
 import type { LogFs } from './wal/fs.js';
 import { systemErrorCode } from './wal/log.js';
@@ -17,8 +17,6 @@ import { listSegments } from './wal/scan.js';
 const POLL_MS = 500;
 /** Other errors, such as running out of file descriptors, say nothing about the files. */
 const GONE_CODES = ['ENOENT', 'ENOTDIR', 'ESTALE', 'ENOTCONN', 'ENODEV'];
-/** Parsing a larger LevelDB manifest after each compaction would stall the event loop. */
-const MAX_MANIFEST_BYTES = 1024 * 1024;
 
 export interface FileMonitorOptions {
   /** The data directory. */
@@ -48,6 +46,8 @@ export class FileMonitor {
   readonly #required = new Set<string>();
   readonly #storeLock: string | null;
   #tables: readonly string[] = [];
+  /** LevelDB starts a new manifest only when it opens. */
+  readonly #manifest = new ManifestParser();
   #loss: RkvError | null = null;
   /** Null unless the monitor is running. */
   #timer: Timer | null = null;
@@ -143,13 +143,30 @@ export class FileMonitor {
     if (!names.some((name) => name.endsWith('.log'))) return join(db, '*.log');
     const tables = new Set(names.filter((name) => name.endsWith('.ldb')));
     const removed = this.#tables.filter((name) => !tables.has(name));
-    if (removed.length > 0 && (await stat(join(db, manifest))).size <= MAX_MANIFEST_BYTES) {
+    if (removed.length > 0) {
       // A compaction drops a table from the manifest before it deletes the file.
-      const live = liveTables(await readFile(join(db, manifest)));
+      const live = await this.#readLiveTables(join(db, manifest));
       const lost = removed.find((name) => live?.has(Number.parseInt(name, 10)));
       if (lost !== undefined) return join(db, lost);
     }
     this.#tables = [...tables];
     return null;
+  }
+
+  /** Parses what the manifest has gained since the last call. */
+  async #readLiveTables(path: string): Promise<ReadonlySet<number> | null> {
+    const parser = this.#manifest;
+    const buffer = Buffer.allocUnsafe(MANIFEST_READ_BYTES);
+    const file = await open(path);
+    try {
+      for (let offset = -1; offset < parser.offset; ) {
+        offset = parser.offset;
+        const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
+        parser.parse(buffer.subarray(0, bytesRead));
+      }
+      return parser.liveTables;
+    } finally {
+      await file.close();
+    }
   }
 }

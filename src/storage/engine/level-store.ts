@@ -15,6 +15,7 @@ import {
   refuseCompressedStore,
   tryMarkCompressed,
 } from './compression-marker.js';
+import { limitInfoLog } from './info-log.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
 import { type LevelBinary, levelBinary } from './level-binary.js';
 import { deleteOrphanTables } from './manifest.js';
@@ -154,8 +155,12 @@ export async function openLevelStore(
       },
     },
   );
+  const stopLimitingInfoLog = limitInfoLog(dir);
   return {
     ...store,
+    async close() {
+      await Promise.all([stopLimitingInfoLog(), store.close()]);
+    },
     getSync: reads.wrapSync(store.getSync),
     getIfCached: store.getIfCached && reads.wrapSync(store.getIfCached),
     getMany: reads.wrapPool(store.getMany),

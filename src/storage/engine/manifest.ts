@@ -4,7 +4,16 @@
  * result is used to delete files.
  */
 
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { ByteReader, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 
@@ -14,47 +23,73 @@ const BLOCK_BYTES = 32 * 1024;
 const FRAGMENT_HEADER_BYTES = 7;
 const FRAGMENT = { full: 1, first: 2, middle: 3, last: 4 } as const;
 
-/** Returns the file numbers of the live SSTables, or null if the manifest cannot be parsed. */
-export function liveTables(manifest: Buffer): ReadonlySet<number> | null {
-  const live = new Set<number>();
-  try {
-    for (const record of readRecords(manifest)) applyEdit(record, live);
-    return live;
-  } catch (error) {
-    if (error instanceof MalformedRecord) return null;
-    throw error;
+/** Exceeds a block, so that every read completes a fragment. Takes a few milliseconds to parse. */
+export const MANIFEST_READ_BYTES = 2 * BLOCK_BYTES;
+
+/** Parses a manifest incrementally, since it grows for as long as the database is open. */
+export class ManifestParser {
+  /** The position in the file of the first fragment that has not been parsed. */
+  offset = 0;
+  /** The file numbers of the live SSTables as of `offset`, or null if the manifest cannot be parsed. */
+  liveTables: Set<number> | null = new Set();
+  /** The fragments of an incomplete record. */
+  #fragments: Buffer[] = [];
+
+  /** Parses the complete fragments in `bytes`, which were read at `offset`. */
+  parse(bytes: Buffer): void {
+    if (this.liveTables === null) return;
+    try {
+      for (const record of this.#readRecords(bytes)) applyEdit(record, this.liveTables);
+    } catch (error) {
+      if (!(error instanceof MalformedRecord)) throw error;
+      this.liveTables = null;
+    }
+  }
+
+  *#readRecords(bytes: Buffer): Iterable<Buffer> {
+    const start = this.offset;
+    for (let at = 0; at + FRAGMENT_HEADER_BYTES <= bytes.length; at = this.offset - start) {
+      const left = BLOCK_BYTES - (this.offset % BLOCK_BYTES);
+      if (left < FRAGMENT_HEADER_BYTES) {
+        this.offset += left;
+        continue;
+      }
+      const end = at + FRAGMENT_HEADER_BYTES + bytes.readUInt16LE(at + 4);
+      if (end - at > left) throw new MalformedRecord('fragment crosses a block boundary');
+      // The rest is in the next read, unless the writer crashed in the middle of this record.
+      if (end > bytes.length) return;
+      if (crc32c(bytes.subarray(at + 6, end)) !== unmaskCrc(bytes.readUInt32LE(at)))
+        throw new MalformedRecord('checksum mismatch');
+      this.offset = start + end;
+      const kind = bytes[at + 6];
+      const begins = kind === FRAGMENT.full || kind === FRAGMENT.first;
+      if (begins !== (this.#fragments.length === 0))
+        throw new MalformedRecord('fragments are out of order');
+      // Copied, because the caller may reuse its buffer.
+      this.#fragments.push(Buffer.from(bytes.subarray(at + FRAGMENT_HEADER_BYTES, end)));
+      if (kind === FRAGMENT.full || kind === FRAGMENT.last)
+        yield Buffer.concat(this.#fragments.splice(0));
+      else if (kind !== FRAGMENT.first && kind !== FRAGMENT.middle)
+        throw new MalformedRecord(`unknown fragment type ${kind}`);
+    }
   }
 }
 
-function* readRecords(file: Buffer): Iterable<Buffer> {
-  let partial: Buffer[] | null = null;
-  for (let offset = 0; offset < file.length; ) {
-    const left = BLOCK_BYTES - (offset % BLOCK_BYTES);
-    if (left < FRAGMENT_HEADER_BYTES) {
-      offset += left;
-      continue;
+function readLiveTables(path: string): ReadonlySet<number> | null {
+  const parser = new ManifestParser();
+  const buffer = Buffer.allocUnsafe(MANIFEST_READ_BYTES);
+  const fd = openSync(path, 'r');
+  try {
+    const { size } = fstatSync(fd);
+    for (let end = 0; end < size && parser.liveTables !== null; ) {
+      const length = Math.min(buffer.length, size - parser.offset);
+      if (readSync(fd, buffer, 0, length, parser.offset) < length) return null;
+      end = parser.offset + length;
+      parser.parse(buffer.subarray(0, length));
     }
-    const end =
-      offset +
-      FRAGMENT_HEADER_BYTES +
-      (offset + FRAGMENT_HEADER_BYTES > file.length ? 0 : file.readUInt16LE(offset + 4));
-    // The writer crashed in the middle of this record.
-    if (end > file.length) return;
-    if (end - offset > left) throw new MalformedRecord('fragment crosses a block boundary');
-    const kind = file[offset + 6];
-    if (crc32c(file.subarray(offset + 6, end)) !== unmaskCrc(file.readUInt32LE(offset))) {
-      throw new MalformedRecord('checksum mismatch');
-    }
-    const bytes = file.subarray(offset + FRAGMENT_HEADER_BYTES, end);
-    offset = end;
-    const begins = kind === FRAGMENT.full || kind === FRAGMENT.first;
-    if (begins !== (partial === null)) throw new MalformedRecord('fragments are out of order');
-    const fragments: Buffer[] = [...(partial ?? []), bytes];
-    if (kind === FRAGMENT.first || kind === FRAGMENT.middle) partial = fragments;
-    else if (kind === FRAGMENT.full || kind === FRAGMENT.last) {
-      partial = null;
-      yield Buffer.concat(fragments);
-    } else throw new MalformedRecord(`unknown fragment type ${kind}`);
+    return parser.liveTables;
+  } finally {
+    closeSync(fd);
   }
 }
 
@@ -89,9 +124,9 @@ const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-function crc32c(bytes: Buffer): number {
+export function crc32c(bytes: Buffer): number {
   let crc = 0xffff_ffff;
-  for (const byte of bytes) crc = (CRC_TABLE[(crc ^ byte) & 255] as number) ^ (crc >>> 8);
+  for (let i = 0; i < bytes.length; i++) crc = CRC_TABLE[(crc ^ bytes[i]!) & 255]! ^ (crc >>> 8);
   return (crc ^ 0xffff_ffff) >>> 0;
 }
 
@@ -114,9 +149,10 @@ export function deleteOrphanTables(dir: string): number {
   const currentPath = join(dir, 'CURRENT');
   if (!existsSync(currentPath)) return 0;
   const current = readFileSync(currentPath, 'latin1');
-  const live = liveTables(readFileSync(join(dir, current.trim())));
-  if (live === null) return 0;
+  // List first: another process could open the database and add tables while a long manifest is parsed.
   const names = readdirSync(dir);
+  const live = readLiveTables(join(dir, current.trim()));
+  if (live === null) return 0;
   const tables = new Map(
     names.flatMap((name) => {
       const number = TABLE_FILE_NAME.exec(name)?.[1];

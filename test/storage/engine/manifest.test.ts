@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
-import { deleteOrphanTables, liveTables } from '../../../src/storage/engine/manifest.js';
+import { deleteOrphanTables, ManifestParser } from '../../../src/storage/engine/manifest.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 
 let dir = '';
@@ -11,6 +11,14 @@ beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-leftovers-'));
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
+
+/** Parses the manifest as it grows by `step` bytes at a time. */
+function liveTables(bytes: Buffer, step = bytes.length) {
+  const parser = new ManifestParser();
+  for (let end = step; end < bytes.length + step; end += step)
+    parser.parse(bytes.subarray(parser.offset, end));
+  return parser.liveTables;
+}
 
 const keyAt = (i: number) => Buffer.from(`key ${i}`);
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
@@ -89,4 +97,11 @@ it('deletes nothing if the manifest is unreliable', async () => {
   expect(deleteOrphanTables(dir)).toBe(0);
   await rm(join(dir, 'CURRENT'));
   expect(deleteOrphanTables(dir)).toBe(0);
+});
+
+it('finds the same tables in a manifest that is read while it grows', async () => {
+  await makeDatabase();
+  const bytes = await readFile(await manifest());
+  expect(liveTables(bytes)?.size).toBeGreaterThan(0);
+  for (const step of [1, 1000]) expect(liveTables(bytes, step)).toEqual(liveTables(bytes));
 });
