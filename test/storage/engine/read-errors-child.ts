@@ -1,6 +1,8 @@
 /** The cases of read-errors.test.ts. They run in a process that has loaded the injector. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
@@ -15,7 +17,7 @@ import { manualClock } from '../../support/manual-clock.js';
 const [dir = '', name = ''] = process.argv.slice(2);
 const KEYS = Array.from({ length: 50 }, (_, i) => Buffer.of(i));
 const ALL = { gte: Buffer.of(0), lt: Buffer.of(255) };
-const options = name === 'stock log' ? { binary: { Level, isPatched: false } } : {};
+const options = name.startsWith('stock') ? { binary: { Level, isPatched: false } } : {};
 const open = () => openLevelStore(join(dir, name), options);
 const clock = manualClock();
 await setIoErrors(dir);
@@ -52,6 +54,17 @@ if (name === 'sector') {
   await store.compact(ALL);
   await expectPersistentUntilHealed();
   while (store.tables!.level0Count() > 4) await writeAll().then(store.makeDurable);
+} else if (name.endsWith('descriptors')) {
+  await store.makeDurable();
+  await store.close();
+  store = await open();
+  execFileSync('prlimit', [`--pid=${process.pid}`, '--nofile=256']);
+  const held: number[] = [];
+  assert.throws(() => {
+    for (;;) held.push(openSync('/dev/null', 'r'));
+  }, /EMFILE/);
+  assert.throws(() => store.getSync(KEYS[0]!), isReadFailure);
+  for (const fd of held) closeSync(fd);
 } else {
   await store.close();
   await setIoErrors(dir, { path: name === 'manifest' ? '*/MANIFEST-*' : '*.log', offset: 10 });

@@ -10,6 +10,8 @@ const CHILD = join(import.meta.dirname, 'read-errors-child.ts');
 it.skipIf(!canInjectIoErrors).each([
   ['does not mistake a bad sector inside a block for corruption', 'sector'],
   ['stays writable while compactions cannot read, and resumes them', 'compaction'],
+  ['treats a lack of file descriptors as a failed read', 'descriptors'],
+  ['treats it so on the stock binary too', 'stock descriptors'],
   ['keeps a log that it cannot read', 'log'],
   ['keeps a log that the stock binary cannot read', 'stock log'],
   ['opens once the manifest is readable', 'manifest'],
