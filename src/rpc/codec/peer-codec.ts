@@ -26,6 +26,8 @@ export interface HelloFrame extends PeerHello {
   readonly to: NodeId;
   /** Shared by all streams of one dial attempt. 0 in a welcome. */
   readonly dialAttempt: number;
+  /** The hello fills at least one packet, and the welcome must too, to test the path's MTU. */
+  readonly isPadded?: boolean | undefined;
 }
 
 export type WelcomeFrame =
@@ -70,10 +72,14 @@ export type Received<Frame> =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
   | { readonly kind: 'frame'; readonly frame: Frame };
 
+/** Larger than a jumbo frame. */
+const HELLO_PADDING = new Uint8Array(10_000);
+
 function helloProperties(hello: HelloFrame): rkv.peer.Hello.$Properties {
-  const { versions, earlierBoots, earlierBootEnds, ...rest } = hello;
+  const { versions, earlierBoots, earlierBootEnds, isPadded, ...rest } = hello;
   return {
     ...rest,
+    ...(isPadded && { padding: HELLO_PADDING }),
     earlierBoots: [...earlierBoots],
     earlierBootEnds: [...earlierBootEnds],
     magic: PEER_MAGIC,
@@ -101,6 +107,7 @@ function helloFrom(properties: rkv.peer.Hello.$Properties): HelloFrame {
     metadataAt: wire.metadataAt,
     earlierBoots: wire.earlierBoots,
     earlierBootEnds: wire.earlierBootEnds,
+    ...(wire.padding.length > 0 && { isPadded: true }),
   };
 }
 

@@ -21,9 +21,14 @@ import { passThrough } from '../codec/wire.js';
 import { createInjector } from '../grpc-injector.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
-import type { TransportLimits } from './options.js';
+import type { GrpcTransportOptions, TransportLimits } from './options.js';
+import {
+  destroyOnStall,
+  progressIntervalMs,
+  SocketObservingCredentials,
+} from './stall-detector.js';
 
-/** The long-lived streams of a peer connection. Snapshots use separate connections. */
+/** The long-lived streams between two nodes. Snapshots use separate connections. */
 export type StreamName = 'control' | 'append' | 'call';
 export const STREAM_NAMES: readonly StreamName[] = ['control', 'append', 'call'];
 
@@ -39,12 +44,17 @@ export const JOIN_PATH = '/rkv.peer.Peer/Join';
 
 /** The dialing side sends only small messages, and may not be authenticated yet. */
 const MAX_CLIENT_MESSAGE_BYTES = 64 * 1024;
-/** Per connection. Three are in use; the rest is headroom for streams that are closing. */
+/** Per connection. Up to three are in use; the rest is headroom for streams that are closing. */
 const MAX_STREAMS = 16;
+/**
+ * For a ping that may wait behind a full flow-control window, which takes 67 s at 1 Mbit/s. The dialer
+ * detects a dead connection much sooner, so this only frees the server's socket.
+ */
+const QUEUED_PING_TIMEOUT_MS = 120_000;
 
 const commonOptions = (limits: TransportLimits): ChannelOptions => ({
   'grpc.keepalive_time_ms': limits.keepaliveMs,
-  'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+  'grpc.keepalive_timeout_ms': Math.max(limits.keepaliveTimeoutMs, QUEUED_PING_TIMEOUT_MS),
   'grpc.enable_channelz': 0,
 });
 
@@ -83,18 +93,39 @@ export async function bindPeerServer(
   }
 }
 
+const clientOptions = (limits: TransportLimits): ChannelOptions => ({
+  ...commonOptions(limits),
+  'grpc.max_send_message_length': MAX_CLIENT_MESSAGE_BYTES,
+  'grpc.max_receive_message_length': limits.maxEnvelopeBytes,
+  'grpc-node.flow_control_window': limits.flowWindowBytes,
+  'grpc.keepalive_permit_without_calls': 1,
+  ...DIRECT_CONNECTION,
+});
+
+/** Opens a connection for small messages. It fails when the reply to a ping is late. */
 export function createPeerClient(
   address: string,
   limits: TransportLimits,
   tls?: TlsDialOptions,
 ): Client {
   return new Client(grpcTarget(address), channelCredentials(address, tls), {
-    ...commonOptions(limits),
-    'grpc.max_send_message_length': MAX_CLIENT_MESSAGE_BYTES,
-    'grpc.max_receive_message_length': limits.maxEnvelopeBytes,
-    'grpc-node.flow_control_window': limits.flowWindowBytes,
-    'grpc.keepalive_permit_without_calls': 1,
-    ...DIRECT_CONNECTION,
+    ...clientOptions(limits),
+    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+  });
+}
+
+/** Opens a connection for bulk data. It fails, after calling `onStall`, when bytes stop arriving. */
+export function createDataClient(
+  address: string,
+  { limits, clock, tls }: Pick<GrpcTransportOptions, 'limits' | 'clock' | 'tls'>,
+  onStall: () => void,
+): Client {
+  const credentials = new SocketObservingCredentials(channelCredentials(address, tls), (socket) =>
+    destroyOnStall(socket, limits, clock, onStall),
+  );
+  return new Client(grpcTarget(address), credentials, {
+    ...clientOptions(limits),
+    'grpc.keepalive_time_ms': progressIntervalMs(limits),
   });
 }
 

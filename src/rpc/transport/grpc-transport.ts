@@ -1,9 +1,9 @@
 /**
  * The peer transport over gRPC.
  *
- * The receiver dials: each node opens three streams (control, append, call) to each peer and
- * receives that peer's traffic on them. Bulk data thus flows from server to client, because grpc-js
- * lets only clients enlarge the flow-control window.
+ * The receiver dials: each node opens three streams (control, append, call) to each peer, over two
+ * TCP connections, and receives that peer's traffic on them. Bulk data thus flows from server to
+ * client, because grpc-js lets only clients enlarge the flow-control window.
  *
  * Two nodes are connected once each has dialed the other. Only one needs to know the other's
  * address, since a node dials back the address in a hello.

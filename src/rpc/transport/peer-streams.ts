@@ -22,7 +22,13 @@ import {
   type WelcomeFrame,
 } from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
-import { createPeerClient, openStream, STREAM_NAMES, type StreamName } from './channel.js';
+import {
+  createDataClient,
+  createPeerClient,
+  openStream,
+  STREAM_NAMES,
+  type StreamName,
+} from './channel.js';
 import type { GrpcTransportOptions, TransportLimits } from './options.js';
 import type { PeerQueues } from './peer-queues.js';
 import type { PeerProcess } from './transport.js';
@@ -36,6 +42,8 @@ interface DialEvents {
   onRefusedByPeer(reason: string, refuser: HelloFrame | null): void;
   /** All three streams completed the handshake with the same process. */
   onReady(): void;
+  /** The data connection has stopped making progress. `onDisconnect` follows. */
+  onStall(): void;
   /** The final event, emitted once. `refused` is set if either side refused the handshake. */
   onDisconnect(attempt: DialAttempt, reason: string, refused: boolean): void;
 }
@@ -44,11 +52,15 @@ interface DialEvents {
  * One connection attempt to a peer, with the three streams this node receives on. Each stream sends
  * a hello and must get a welcome from the same peer process. Streams stay paused until both
  * directions are connected, so no message is delivered before `onPeerUp`.
+ *
+ * The control stream has a TCP connection of its own, so that heartbeats and votes never wait in a
+ * socket buffer behind appends and calls.
  */
 export class DialAttempt {
   readonly address: string;
   readonly #events: DialEvents;
-  readonly #client: Client;
+  readonly #controlClient: Client;
+  readonly #dataClient: Client;
   readonly #streams: ClientReadableStream<Buffer>[] = [];
   readonly #timer: Timer;
   #welcomedStreams = 0;
@@ -59,13 +71,18 @@ export class DialAttempt {
   constructor(
     address: string,
     hello: HelloFrame,
-    { limits, clock, tls }: GrpcTransportOptions,
+    options: GrpcTransportOptions,
     queues: PeerQueues,
     events: DialEvents,
   ) {
+    const { limits, clock, tls } = options;
     this.address = address;
     this.#events = events;
-    this.#client = createPeerClient(address, limits, tls);
+    this.#controlClient = createPeerClient(address, limits, tls);
+    this.#dataClient = createDataClient(address, options, () => {
+      if (!this.#closed) events.onStall();
+      this.#fail('the data connection has stalled');
+    });
     this.#timer = clock.after(limits.handshakeTimeoutMs, () => this.#fail('handshake timed out'));
     const bytes = encodeHello(hello);
     this.#open('control', bytes, decodeControl, (frame) => queues.onControl(frame));
@@ -96,7 +113,8 @@ export class DialAttempt {
     this.#closed = true;
     this.#timer.cancel();
     for (const stream of this.#streams) stream.cancel();
-    this.#client.close();
+    this.#controlClient.close();
+    this.#dataClient.close();
   }
 
   #fail(reason: string, refused = false): void {
@@ -111,7 +129,8 @@ export class DialAttempt {
     decode: (bytes: Uint8Array) => Received<Frame>,
     deliver: (frame: Frame) => void,
   ): void {
-    const stream = openStream(this.#client, name, hello);
+    const client = name === 'control' ? this.#controlClient : this.#dataClient;
+    const stream = openStream(client, name, hello);
     let isWelcomed = false;
     stream.on('data', (bytes: Buffer) => {
       if (this.#closed) return;

@@ -50,6 +50,11 @@ export class Peer {
   #sendStreams: SendStreams | null = null;
   #isUp = false;
   #lastRefusal: string | null = null;
+  /**
+   * Set from a stall until the peer is up again. Over a path that drops only full-sized packets, a small
+   * handshake would succeed at once, and heartbeats would keep a leader that cannot replicate.
+   */
+  #padsHandshake = false;
   #closed = false;
 
   constructor(context: PeerContext, node: NodeId) {
@@ -105,7 +110,8 @@ export class Peer {
       this.#closeSendStreams();
     }
     this.#sendStreams ??= this.#createSendStreams(hello);
-    this.#sendStreams.add(name, call, this.#context.handshaker.hello(this.node));
+    const welcome = { ...this.#context.handshaker.hello(this.node), isPadded: hello.isPadded };
+    this.#sendStreams.add(name, call, welcome);
     this.#maybeUp();
   }
 
@@ -123,6 +129,7 @@ export class Peer {
     const { peerProcess } = current;
     if (!sendStreams.complete || peerProcess?.bootId !== sendStreams.bootId) return;
     this.#isUp = true;
+    this.#padsHandshake = false;
     this.#lastRefusal = null;
     this.#failures = 0;
     this.#attemptCount = 0;
@@ -226,10 +233,16 @@ export class Peer {
     const address = known[this.#attemptCount++ % Math.max(1, known.length)];
     if (this.#closed || address === undefined) return;
     this.#dialedAt = this.#options.clock.monotonic();
-    const hello = this.#context.handshaker.dialHello(this.node);
+    const hello = {
+      ...this.#context.handshaker.dialHello(this.node),
+      isPadded: this.#padsHandshake,
+    };
     this.#attempt = new DialAttempt(address, hello, this.#options, this.queues, {
       onWelcome: (welcome, attempt) => this.#onWelcome(welcome, attempt),
       onRefusedByPeer: (reason, refuser) => this.#onRefusedByPeer(reason, refuser),
+      onStall: () => {
+        this.#padsHandshake = true;
+      },
       onReady: () => this.#maybeUp(),
       onDisconnect: (attempt, reason, refused) => this.#onAttemptEnded(attempt, reason, refused),
     });

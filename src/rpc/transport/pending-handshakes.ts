@@ -8,8 +8,8 @@ import { peerAddress } from '../../common/listener.js';
 import { stripPort } from '../../common/logging/rate-limited-log.js';
 
 /**
- * Enough for a whole cluster connecting at once, and within the file descriptors reserved for
- * non-client use.
+ * Enough for 32 peers connecting at once, and within the file descriptors reserved for non-client
+ * use. An evicted peer dials again.
  */
 export const MAX_PENDING_HANDSHAKES = 64;
 

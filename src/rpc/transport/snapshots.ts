@@ -19,7 +19,7 @@ import {
   type SnapshotSenderMessage,
 } from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
-import { createPeerClient, openSnapshotStream } from './channel.js';
+import { createDataClient, openSnapshotStream } from './channel.js';
 import type { Handshaker } from './handshake.js';
 import type { GrpcTransportOptions } from './options.js';
 import type { PendingHandshakes } from './pending-handshakes.js';
@@ -273,7 +273,9 @@ export class SnapshotFetch {
     this.from = request.from;
     this.#options = options;
     this.#request = request;
-    this.#client = createPeerClient(request.address, options.limits, options.tls);
+    this.#client = createDataClient(request.address, options, () =>
+      this.abort('the connection has stalled'),
+    );
     this.#stream = openSnapshotStream(this.#client);
     this.#stream.on('data', (bytes: Buffer) => this.#onData(bytes));
     this.#stream.on('error', (error) => this.abort(error.message));

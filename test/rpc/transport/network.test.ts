@@ -25,7 +25,7 @@ import {
   until,
   waitUntilConnected,
 } from './harness.js';
-import { openTcpProxy } from './tcp-proxy.js';
+import { type ChunkGate, openTcpProxy } from './tcp-proxy.js';
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {
@@ -37,9 +37,9 @@ const node = async (spec: NodeSpec): Promise<TestNode> => {
   return created;
 };
 /** Puts node 1 behind a proxy, which then carries its traffic to node 2. */
-async function behindTcpProxy(limits: NodeSpec['limits'] = {}) {
+async function behindTcpProxy(limits: NodeSpec['limits'] = {}, gate?: ChunkGate) {
   let target = '';
-  const proxy = await openTcpProxy(() => target);
+  const proxy = await openTcpProxy(() => target, gate);
   cleanups.push(() => proxy.close());
   const a = await node({ id: 1, limits, over: { advertise: proxy.address } });
   target = a.transport.address;
@@ -195,6 +195,45 @@ describe('bad networks', () => {
       a.transport.flush();
       return b.handler.messages().length > 0;
     }, 'an append');
+  });
+
+  /** Blocks each connection at its first large chunk, as a path with a wrong MTU does. */
+  function mtuBlackHole() {
+    const path = { isBroken: true, drops: 0 };
+    const gate: ChunkGate = ({ length }) => {
+      if (!path.isBroken || length < 9000) return;
+      path.drops++;
+      return new Promise(() => undefined);
+    };
+    return { path, gate };
+  }
+
+  test('delivers a heartbeat while an append is stuck', async () => {
+    const { path, gate } = mtuBlackHole();
+    const { a, b } = await behindTcpProxy({ keepaliveMs: 60_000 }, gate);
+    a.transport.send(b.id, append(1, 0, [MIB]));
+    a.transport.flush();
+    await until(() => path.drops > 0, 'the append to be stuck');
+    a.transport.send(b.id, heartbeat(1, 7));
+    a.transport.flush();
+    await until(() => b.handler.messages().length > 0, 'the heartbeat');
+    expect(b.handler.messages()).toEqual([heartbeat(1, 7)]);
+  });
+
+  test('stays disconnected for as long as the path drops large packets', async () => {
+    const { path, gate } = mtuBlackHole();
+    const limits = { keepaliveMs: 150, keepaliveTimeoutMs: 500, handshakeTimeoutMs: 500 };
+    const { a, b } = await behindTcpProxy(limits, gate);
+    await until(() => {
+      a.transport.send(b.id, append(1, 0, [20_000]));
+      a.transport.flush();
+      return b.log.lines.some(({ fields }) => fields.reason === 'the data connection has stalled');
+    }, 'the stall');
+    const [events, drops] = [b.handler.events.length, path.drops];
+    await until(() => path.drops > drops + 2, 'a second handshake');
+    expect(b.handler.events.slice(events)).toEqual([]);
+    path.isBroken = false;
+    await waitUntilConnected(a, b);
   });
 
   test('preserves order across repeated disconnects under load', async () => {

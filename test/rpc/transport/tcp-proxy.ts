@@ -1,5 +1,6 @@
-/** A TCP proxy that tests can stall or disconnect. */
+/** A TCP proxy that tests can stall, throttle or disconnect. */
 import net from 'node:net';
+import { Transform } from 'node:stream';
 
 export interface TcpProxy {
   readonly address: string;
@@ -11,7 +12,18 @@ export interface TcpProxy {
   close(): Promise<void>;
 }
 
-export async function openTcpProxy(target: () => string): Promise<TcpProxy> {
+/** Holds back a chunk from the target, and all later ones of its connection, until it settles. */
+export type ChunkGate = (chunk: Buffer) => Promise<unknown> | undefined;
+
+const gated = (gate: ChunkGate) =>
+  new Transform({
+    async transform(chunk, _encoding, done) {
+      await gate(chunk);
+      done(null, chunk);
+    },
+  });
+
+export async function openTcpProxy(target: () => string, gate?: ChunkGate): Promise<TcpProxy> {
   const sockets = new Set<net.Socket>();
   let stalled = false;
   const server = net.createServer((client) => {
@@ -21,7 +33,7 @@ export async function openTcpProxy(target: () => string): Promise<TcpProxy> {
       [upstream, client],
     ] as const) {
       sockets.add(from);
-      from.pipe(to);
+      (gate && from === upstream ? from.pipe(gated(gate)) : from).pipe(to);
       if (stalled) from.pause();
       from.on('error', () => to.destroy());
       from.on('close', () => {
