@@ -1,5 +1,5 @@
 /** The dialing side of TLS, for clients and peers. */
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls';
 import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
@@ -57,19 +57,24 @@ export function startTls(raw: Duplex, dialedHost: string, tls: TlsDialOptions): 
 /**
  * Replaces `ChannelCredentials.createSsl`, which drops error codes, sends IP addresses as server
  * names, and leaks the socket if the channel closes while a hung node stalls the handshake.
+ *
+ * Also replaces `createInsecure`. A channel that is closed after a refused connection dials once more,
+ * and would keep that connection forever.
  */
-class TlsCredentials extends ChannelCredentials {
-  readonly #host: string;
-  readonly #tls: TlsDialOptions;
+class DialCredentials extends ChannelCredentials {
+  readonly #address: string;
+  readonly #tls: TlsDialOptions | undefined;
+  readonly #onSocket: ((socket: Socket) => void) | undefined;
 
-  constructor(host: string, tls: TlsDialOptions) {
+  constructor(address: string, tls?: TlsDialOptions, onSocket?: (socket: Socket) => void) {
     super();
-    this.#host = host;
+    this.#address = address;
     this.#tls = tls;
+    this.#onSocket = onSocket;
   }
 
   _isSecure(): boolean {
-    return true;
+    return this.#tls !== undefined;
   }
 
   _equals(other: ChannelCredentials): boolean {
@@ -82,8 +87,10 @@ class TlsCredentials extends ChannelCredentials {
     return {
       connect: async (raw) => {
         if (destroyed) throw new Error('the channel is closed');
+        this.#onSocket?.(raw);
+        if (this.#tls === undefined) return { socket: raw, secure: false };
         handshaking = raw;
-        const socket = await startTls(raw, this.#host, this.#tls);
+        const socket = await startTls(raw, splitAddress(this.#address).host, this.#tls);
         handshaking = null;
         return { socket, secure: true };
       },
@@ -97,8 +104,13 @@ class TlsCredentials extends ChannelCredentials {
   }
 }
 
-/** Returns the credentials of a gRPC channel to `host:port`: plaintext if `tls` is undefined. */
-export const channelCredentials = (address: string, tls?: TlsDialOptions): ChannelCredentials =>
-  tls === undefined
-    ? ChannelCredentials.createInsecure()
-    : new TlsCredentials(splitAddress(address).host, tls);
+/**
+ * Returns the credentials of a gRPC channel to `host:port`: plaintext if `tls` is undefined.
+ *
+ * @param onSocket - Receives each TCP socket of the channel, which grpc-js shows only to credentials.
+ */
+export const channelCredentials = (
+  address: string,
+  tls?: TlsDialOptions,
+  onSocket?: (socket: Socket) => void,
+): ChannelCredentials => new DialCredentials(address, tls, onSocket);

@@ -22,11 +22,7 @@ import { createInjector } from '../grpc-injector.js';
 import { DIRECT_CONNECTION, grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import type { GrpcTransportOptions, TransportLimits } from './options.js';
-import {
-  destroyOnStall,
-  progressIntervalMs,
-  SocketObservingCredentials,
-} from './stall-detector.js';
+import { destroyOnStall, progressIntervalMs } from './stall-detector.js';
 
 /** The long-lived streams between two nodes. Snapshots use separate connections. */
 export type StreamName = 'control' | 'append' | 'call';
@@ -120,7 +116,7 @@ export function createDataClient(
   { limits, clock, tls }: Pick<GrpcTransportOptions, 'limits' | 'clock' | 'tls'>,
   onStall: () => void,
 ): Client {
-  const credentials = new SocketObservingCredentials(channelCredentials(address, tls), (socket) =>
+  const credentials = channelCredentials(address, tls, (socket) =>
     destroyOnStall(socket, limits, clock, onStall),
   );
   return new Client(grpcTarget(address), credentials, {

@@ -5,7 +5,6 @@
  * @see docs/adr/0058-control-connection.md
  */
 import type { Socket } from 'node:net';
-import { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../common/clock.js';
 import type { TransportLimits } from './options.js';
 
@@ -36,34 +35,4 @@ export function destroyOnStall(
     } else clock.after(intervalMs, check, { unref: true });
   };
   clock.after(intervalMs, check, { unref: true });
-}
-
-/** Reports each TCP socket that a channel opens. grpc-js shows sockets only to credentials. */
-export class SocketObservingCredentials extends ChannelCredentials {
-  readonly #inner: ChannelCredentials;
-  readonly #onSocket: (socket: Socket) => void;
-
-  constructor(inner: ChannelCredentials, onSocket: (socket: Socket) => void) {
-    super();
-    this.#inner = inner;
-    this.#onSocket = onSocket;
-  }
-
-  _isSecure(): boolean {
-    return this.#inner._isSecure();
-  }
-
-  _equals(other: ChannelCredentials): boolean {
-    return other === this;
-  }
-
-  _createSecureConnector(...args: Parameters<ChannelCredentials['_createSecureConnector']>) {
-    const connector = this.#inner._createSecureConnector(...args);
-    const connect = connector.connect.bind(connector);
-    connector.connect = (socket) => {
-      this.#onSocket(socket);
-      return connect(socket);
-    };
-    return connector;
-  }
 }

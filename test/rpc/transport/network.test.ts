@@ -1,4 +1,5 @@
 /** The gRPC transport under refused handshakes, network faults and malformed input. */
+import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
 import fc from 'fast-check';
@@ -261,6 +262,21 @@ describe('bad networks', () => {
       );
       expect(kinds).toEqual(kinds.map((_, i) => (i % 2 === 0 ? 'up' : 'down')));
     }
+  });
+
+  test('a client that was refused and closed leaves no connection behind', async () => {
+    const server = net.createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as net.AddressInfo;
+    await once(server.close(), 'close');
+    const client = createPeerClient(`127.0.0.1:${port}`, DEFAULT_TRANSPORT_LIMITS);
+    await once(openStream(client, 'control', Buffer.alloc(1)), 'error');
+    client.close();
+    cleanups.push(async () => void server.close());
+    // grpc-js dials once more after its backoff.
+    const [socket] = await once(server.listen(port, '127.0.0.1'), 'connection');
+    await once(socket.resume(), 'close');
+    expect(socket.bytesRead).toBe(0);
   });
 
   test('five nodes started together form a full mesh', async () => {
