@@ -5,6 +5,7 @@
  * | Delay | The request gets | Which requests |
  * |---|---|---|
  * | `back-pressure` | The time back | Patient ones |
+ * | `transfer` | The time that a narrow link needs | Patient ones |
  * | `rebalance` | A timeout from its shards' last progress | Patient ones |
  * | `long-command`, `write-group` | The time back | All |
  * | `write-fence` | At least `MIN_REMAINING_MS` | Those whose client set no deadline, even if it has left |
@@ -27,9 +28,15 @@ import { isPatient, type Routed } from './types.js';
 /** Enough for one try. A write that timed out in flight would have an unknown outcome. */
 const MIN_REMAINING_MS = 1000;
 
+/** A link of 20 Mbit/s that carries a write five times: to the leader, and on to four followers. */
+const TRANSFER_BYTES_PER_MS = 500;
+const MAX_TRANSFER_MS = 30_000;
+
 export type Delay =
   /** The request has waited for admission, or for a write window. */
   | { readonly reason: 'back-pressure'; readonly waitedMs: number }
+  /** It is about to be sent, and shares the links with this many bytes of large writes. */
+  | { readonly reason: 'transfer'; readonly bytes: number }
   /** It has waited for a long command, directly or behind a write that does. */
   | { readonly reason: 'long-command'; readonly waitedMs: number }
   /** The write fence sent it in a request group that ended before it, perhaps for another member's shard. */
@@ -55,6 +62,9 @@ export function deadlineAfter(
   switch (delay.reason) {
     case 'back-pressure':
       return isPatient(requester) ? ((deadline + delay.waitedMs) as MonoMs) : deadline;
+    case 'transfer':
+      if (!isPatient(requester)) return deadline;
+      return (deadline + Math.min(delay.bytes / TRANSFER_BYTES_PER_MS, MAX_TRANSFER_MS)) as MonoMs;
     case 'rebalance':
       if (!isPatient(requester)) return deadline;
       return later(deadline, delay.grace.deadline(delay.originalDeadline, delay.targets));

@@ -43,7 +43,7 @@ import { NodeSession } from './node-session.js';
 import { Relays } from './relays.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
 import { isPatient, type Routed } from './types.js';
-import { createWriteWindows, type WriteWindow } from './write-window.js';
+import { WriteWindows } from './write-window.js';
 
 /** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
@@ -71,7 +71,7 @@ export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 
 export class RoutingContext {
   readonly routing: Routing;
   readonly relays: Relays;
-  readonly writeWindow: (commandBytes: number) => WriteWindow | null;
+  readonly writeWindows: WriteWindows;
   /**
    * Keeps a client session's writes in order under flow control. While one of them waits for a
    * `WriteWindow`, the session has an entry here, which collects its later writes and their timeouts.
@@ -87,7 +87,7 @@ export class RoutingContext {
   constructor(routing: Routing) {
     this.routing = routing;
     this.relays = new Relays(routing);
-    this.writeWindow = createWriteWindows(routing.clock);
+    this.writeWindows = new WriteWindows(routing.clock);
     routing.onChange(() => {
       this.changeCount++;
       if (this.#awaitingRetry.length > 0) routing.clock.defer(this.#runRetries);
@@ -177,6 +177,7 @@ export class ShardRequest {
   /** See `ForwardRequest.waitingSince`. */
   #waitingSince: EpochMs | undefined;
   #changeCountAtLastTry = 0;
+  #hasTransferTime = false;
   /** End of the `LOCAL_WAIT_MS` that start with a read on a local follower or the first retry. 0 before. */
   #localWaitEnd = 0 as MonoMs;
   /** Set once a `WriteWindow` has let this try start. A successor keeps the place until it ends. */
@@ -242,10 +243,24 @@ export class ShardRequest {
     if (route === null) this.#retry();
     else if (this.#spansShards(route)) this.#handOver('spans-shards');
     else {
-      if (routing.leader(route.group) !== null) this.#context.relays.onLeader(route.group);
+      if (routing.leader(route.group) !== null) {
+        this.#context.relays.onLeader(route.group);
+        this.#allowForTransfer();
+      }
       if (this.#access === 'read') this.#read(route);
       else this.#write(route);
     }
+  }
+
+  /**
+   * Extends the deadline once for this node's large writes, which may include this request. It does so in
+   * advance, because a try that timed out would be sent over the same narrow link again.
+   */
+  #allowForTransfer(): void {
+    const bytes = this.#context.writeWindows.unansweredBytes;
+    if (bytes === 0 || this.#hasTransferTime) return;
+    this.#hasTransferTime = true;
+    this.#onDelay({ reason: 'transfer', bytes });
   }
 
   /** Tells `RebalanceGrace` of a failed try. Returns whether that has extended the deadline. */
@@ -272,7 +287,7 @@ export class ShardRequest {
   #queueInWindow({ group }: ShardRoute): boolean {
     const { work, deadline, requestId, requester } = this.#routed;
     if (this.#access !== 'write' || this.#releaseWindow !== null || !isRequest(work)) return false;
-    const { heldWrites, writeWindow, routing } = this.#context;
+    const { heldWrites, writeWindows, routing } = this.#context;
     const held = heldWrites.size > 0 && requestId !== null && heldWrites.get(requestId.session);
     if (held) {
       this.#routed.trace?.enter(Phase.admission);
@@ -284,7 +299,9 @@ export class ShardRequest {
       return true;
     }
     // The average command decides, so that a pipeline of small writes does not count as a large one.
-    const window = writeWindow(work.bytes / (work.kind === 'group' ? work.members.length : 1));
+    const window = writeWindows.pick(
+      work.bytes / (work.kind === 'group' ? work.members.length : 1),
+    );
     if (window === null || routing.leader(group) === null) return false;
     const laterWrites = new Map<ShardRequest, Timer>();
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);

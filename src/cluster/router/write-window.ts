@@ -43,9 +43,15 @@ export class WriteWindow {
   readonly #inFlightBytes = { regular: 0, stalledBuckets: 0 };
   /** The number of stalled writes by bucket. */
   readonly #stalled = new Map<number, number>();
+  #unansweredBytes = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The size of the writes that have started and are not answered, including stalled ones. */
+  get unansweredBytes(): number {
+    return this.#unansweredBytes;
   }
 
   /**
@@ -90,6 +96,7 @@ export class WriteWindow {
     account: 'regular' | 'stalledBuckets',
   ): () => void {
     this.#inFlightBytes[account] += bytes;
+    this.#unansweredBytes += bytes;
     const queuedBytes = this.#inFlightBytes[account];
     const startedAt = this.#clock.monotonic();
     let state: 'counted' | 'stalled' | 'answered' = 'counted';
@@ -101,6 +108,7 @@ export class WriteWindow {
         if (account === 'regular') this.#resize(queuedBytes, this.#clock.monotonic() - startedAt);
       } else this.#countStalled(bucket, -1);
       if (next === 'stalled') this.#countStalled(bucket, 1);
+      else this.#unansweredBytes -= bytes;
       state = next;
       if (this.#waiting.size > 0) this.#clock.defer(() => this.#startWaiting());
     };
@@ -120,12 +128,23 @@ export class WriteWindow {
   }
 }
 
-/**
- * Returns a function that picks the window for commands of a size in bytes, or null for small ones.
- * There are two, so that a write of 50 kB does not wait for dozens of 1 MiB.
- */
-export function createWriteWindows(clock: Clock): (commandBytes: number) => WriteWindow | null {
-  const medium = new WriteWindow(clock);
-  const large = new WriteWindow(clock);
-  return (bytes) => (bytes < MIB / 32 ? null : bytes < MIB / 4 ? medium : large);
+/** A node's two windows, so that a write of 50 kB does not wait for dozens of 1 MiB. */
+export class WriteWindows {
+  readonly #medium: WriteWindow;
+  readonly #large: WriteWindow;
+
+  constructor(clock: Clock) {
+    this.#medium = new WriteWindow(clock);
+    this.#large = new WriteWindow(clock);
+  }
+
+  /** Returns the window for commands of this size, or null for small ones. */
+  pick(commandBytes: number): WriteWindow | null {
+    if (commandBytes < MIB / 32) return null;
+    return commandBytes < MIB / 4 ? this.#medium : this.#large;
+  }
+
+  get unansweredBytes(): number {
+    return this.#medium.unansweredBytes + this.#large.unansweredBytes;
+  }
 }

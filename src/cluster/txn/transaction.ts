@@ -151,7 +151,8 @@ export class Transaction {
     const isLarge = request.work.bytes >= LARGE_REQUEST_BYTES && memberIds === null;
     this.leaseMs = isLarge ? LONG_TXN_LEASE_MS : TXN_LEASE_MS;
     const now = environment.clock.monotonic();
-    this.#timeoutMs = request.deadline - now;
+    const bytes = isLarge ? request.work.bytes : 0;
+    this.#timeoutMs = deadlineAfter(request, { reason: 'transfer', bytes }) - now;
     this.#startTimeout(now, this.#timeoutMs);
   }
 
