@@ -128,3 +128,6 @@ export const ONE_ROUND_READ_CLUSTER_VERSION = 11;
 export const UNUSED_SINCE_CLUSTER_VERSION = 11;
 
 // Version 12, not released yet.
+
+/** The answer to `delays` counts the node's link outages, and a node can be slow because of `flapping`. */
+export const FLAPPING_LINK_CLUSTER_VERSION = 12;

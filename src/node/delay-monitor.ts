@@ -3,7 +3,11 @@
  * links to them. Sets `NodeHealth.slowness` to the verdict of the `SlownessDetector`.
  */
 
-import { SLOW_NODE_CLUSTER_VERSION } from '../api/cluster-versions.js';
+import {
+  FLAPPING_LINK_CLUSTER_VERSION,
+  SLOW_NODE_CLUSTER_VERSION,
+} from '../api/cluster-versions.js';
+import type { Slowness } from '../api/status.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
@@ -33,8 +37,13 @@ class SlidingWindow {
   }
 }
 
+/** The answer to `delays`. */
+interface Report extends Delays {
+  readonly outages?: { readonly count: number; readonly totalMs: number };
+}
+
 interface Peer {
-  readonly delays: Delays;
+  readonly delays: Report;
   readonly roundTripsMs: SlidingWindow;
   /** The shortest round trip since this node started. It counts as distance, not as delay. */
   readonly bestRoundTripMs: number;
@@ -64,7 +73,7 @@ export class DelayMonitor {
   readonly #context: NodeContext;
   readonly #raftStore: RaftStore;
   readonly #local: LocalState;
-  readonly #fetchDelays: RemoteCall<{ readonly probeDisk: boolean }, Delays>;
+  readonly #fetchDelays: RemoteCall<{ readonly probeDisk: boolean }, Report>;
   readonly #detector = new SlownessDetector();
   readonly #peers = new Map<NodeId, Peer>();
   readonly #syncMs = new SlidingWindow();
@@ -83,7 +92,9 @@ export class DelayMonitor {
     this.#counters = readCounters(context, local);
     this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk }) => {
       if (probeDisk) this.#probeDisk();
-      return this.#delays;
+      if (local.meta.clusterVersion < FLAPPING_LINK_CLUSTER_VERSION) return this.#delays;
+      const { count, totalMs } = raftStore.heartbeats.outages;
+      return { ...this.#delays, outages: { count, totalMs } };
     });
   }
 
@@ -116,11 +127,24 @@ export class DelayMonitor {
       usedCores: this.#usedCores.median,
       reads: { perSecond: this.#readsPerSecond.median, meanMs: this.#readMs.median },
     };
-    health.setSlowness(this.#detector.update(this.#delays, usage, successors, this.#counters.at));
+    const slowness = this.#detector.update(this.#delays, usage, successors, this.#counters.at);
+    health.setSlowness(this.#checkFlapping() ?? slowness);
     // An idle node repeats its last sync time. After a long sync, this node and its peers measure again.
     const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
     if (probeDisk) this.#probeDisk();
     for (const node of voters) void this.#poll(node, probeDisk);
+  }
+
+  /** Uses the last reports of unreachable peers too, so that the verdict lasts through an outage. */
+  #checkFlapping(): Slowness | null {
+    const { outages } = this.#raftStore.heartbeats;
+    const peers = this.#otherVoters().flatMap(
+      (node) => this.#peers.get(node)?.delays.outages ?? [],
+    );
+    const peerCount = lowerMedian(peers.map(({ count }) => count));
+    if (peers.length === 0 || !outages.isFlapping(this.#counters.at, peerCount)) return null;
+    const peerDelayMs = lowerMedian(peers.map(({ totalMs }) => totalMs));
+    return { cause: 'flapping', delayMs: outages.totalMs, peerDelayMs };
   }
 
   /**
@@ -171,12 +195,14 @@ export class DelayMonitor {
   async #poll(node: NodeId, probeDisk: boolean): Promise<void> {
     const { clock } = this.#context;
     const sentAt = clock.monotonic();
+    const isQueued = this.#raftStore.hasBulkTransfer;
     const delays = await this.#fetchDelays(node, { probeDisk });
     if (delays === undefined) return;
     const roundTripMs = clock.monotonic() - sentAt;
     const known = this.#peers.get(node);
     const roundTripsMs = known?.roundTripsMs ?? new SlidingWindow();
-    roundTripsMs.add(roundTripMs);
+    // Behind this node's own data, a round trip is only an upper bound of the link's delay.
+    roundTripsMs.add(isQueued ? Math.min(roundTripMs, ...roundTripsMs.samples) : roundTripMs);
     const bestRoundTripMs = Math.min(roundTripMs, known?.bestRoundTripMs ?? Infinity);
     this.#peers.set(node, { delays, roundTripsMs, bestRoundTripMs });
   }

@@ -46,6 +46,7 @@ export async function openPeerLink(
   const { options } = nodeOptions;
   const { clusterId, diskId, bootCount, boots, bootEnds } = dataDir.identity;
   const maxVersions = new Map<NodeId, number>();
+  const bootIds = new Map<NodeId, string>();
   const link: Omit<PeerLink, 'transport'> & { connected: Map<NodeId, EpochMs> } = {
     connected: new Map(),
     maxVersions,
@@ -105,6 +106,9 @@ export async function openPeerLink(
       if (dataDir.identity.bootstrapped) adoptBootstrapVersion(process.versions.min);
       link.onPeerConnected?.();
       context.raftStore?.heartbeats.onPeerUp(peer);
+      if (bootIds.get(peer) !== process.bootId)
+        context.raftStore?.heartbeats.outages.onPeerStarted();
+      bootIds.set(peer, process.bootId);
       const members = meta.metadata.nodes.map(({ id }) => nodeId(id));
       if (members.every((id) => id === self || link.connected.has(id))) releaseMessages();
       else if (heldBack !== null) releaseAfter(HOLD_STEPS);

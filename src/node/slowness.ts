@@ -63,7 +63,7 @@ const typical = (peers: readonly Delays[], field: keyof Delays): number =>
   lowerMedian(peers.map((peer) => peer[field]));
 
 /** The delay above which a node becomes slow. Without peers, nothing is slow. */
-const thresholdMs = (peers: readonly Delays[], cause: Slowness['cause']): number =>
+const thresholdMs = (peers: readonly Delays[], cause: (typeof CAUSES)[number]): number =>
   peers.length === 0 ? Infinity : Math.max(FLOOR_MS[cause], SLOW_FACTOR * typical(peers, cause));
 
 /** Whether a WAL sync took long enough to make a node slow, or to keep it slow. */

@@ -3,6 +3,7 @@
  * term wins.
  */
 import type { GroupId, NodeId, Term } from '../shard/ids.js';
+import type { Election } from './election-log.js';
 
 export interface LeaderInfo {
   readonly node: NodeId | null;
@@ -13,6 +14,12 @@ export class LeaderCache {
   readonly #known = new Map<GroupId, LeaderInfo>();
   readonly #elections = new Map<GroupId, { readonly count: number; readonly term: Term }>();
   readonly #listeners = new Set<(group: GroupId) => void>();
+  readonly #onElection: ((election: Election) => void) | undefined;
+
+  /** @param onElection - Called once for each term in which a group's leader becomes known. */
+  constructor(onElection?: (election: Election) => void) {
+    this.#onElection = onElection;
+  }
 
   get(group: GroupId): NodeId | null {
     return this.#known.get(group)?.node ?? null;
@@ -33,6 +40,7 @@ export class LeaderCache {
     this.#known.set(group, { node, term });
     if (node !== null && term !== this.#elections.get(group)?.term) {
       this.#elections.set(group, { count: this.electionCount(group) + 1, term });
+      this.#onElection?.({ group, leader: node, term });
     }
     this.#notify(group);
   }

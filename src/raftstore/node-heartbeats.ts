@@ -13,6 +13,7 @@ import type { Timer } from '../common/clock.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { GroupId, NodeId } from '../shard/ids.js';
 import type { LeaderCache } from './leader-cache.js';
+import { LinkOutages } from './link-outages.js';
 import { NodeQuorums } from './node-quorums.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaContext } from './replica/types.js';
@@ -28,6 +29,7 @@ const NO_NODES: ReadonlySet<NodeId> = new Set();
 const QUIESCED_HEARTBEATS_PER_ELECTION = 4;
 
 export class NodeHeartbeats {
+  readonly outages = new LinkOutages();
   readonly #context: ReplicaContext;
   readonly #replicas: ReadonlyMap<GroupId, Replica>;
   readonly #leaders: LeaderCache;
@@ -307,8 +309,20 @@ export class NodeHeartbeats {
     this.#adjustClock();
     this.#expireSilentPeers();
     if (this.quorumAlive) this.#quorumAliveAt = this.#listeningTime();
+    this.#trackOutage();
     this.#broadcast();
     this.#arm();
+  }
+
+  #trackOutage(): void {
+    const { clock, limits } = this.#context;
+    if (this.quorumAlive) this.outages.onConnected(clock.monotonic());
+    else if (!this.quorumSeenRecently) {
+      const justLost = this.#peers.filter(
+        (node) => !this.isAlive(node) && this.silentMs(node) <= 2 * limits.electionMs,
+      );
+      this.outages.onCutOff(clock.monotonic(), justLost.length);
+    }
   }
 
   #expireSilentPeers(): void {

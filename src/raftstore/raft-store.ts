@@ -14,6 +14,7 @@ import { ClusterClock } from './cluster-clock.js';
 import { ConsistencyChecker } from './consistency-checker.js';
 import type { RaftStoreContext } from './context.js';
 import { type DesiredState, EMPTY_DESIRED_STATE } from './desired-state.js';
+import { ElectionLog } from './election-log.js';
 import { ExpiryScheduler } from './expiry.js';
 import { LeaderCache } from './leader-cache.js';
 import { EagerCampaigns, PreferredLeaders } from './leader-placement.js';
@@ -41,7 +42,7 @@ export class RaftStore {
   /** The current `notify-keyspace-events` mask. */
   readonly keyspaceEvents: () => number;
   readonly clusterClock: ClusterClock;
-  readonly leaders = new LeaderCache();
+  readonly leaders = new LeaderCache((election) => this.#electionLog.add(election));
   readonly replicas = new Map<GroupId, Replica>();
   readonly scheduler: Scheduler;
   readonly health: NodeHealth;
@@ -54,6 +55,7 @@ export class RaftStore {
   readonly mergeApplier: MergeApplier;
   readonly snapshots: SnapshotManager;
   readonly catchUp: CatchUp;
+  readonly #electionLog: ElectionLog;
   readonly #promises: VotePromises;
   readonly #context: RaftStoreContext;
   readonly #preferredLeaders: PreferredLeaders;
@@ -85,6 +87,7 @@ export class RaftStore {
     const services = { outbox, clusterClock, ticker, scheduler, health, observer };
     const replicaContext = { ...options, ...services };
     this.heartbeats = new NodeHeartbeats(replicaContext, replicas, leaders);
+    this.#electionLog = new ElectionLog(options.logEvent);
     this.#promises = new VotePromises(options);
 
     const context: RaftStoreContext = {
@@ -215,6 +218,7 @@ export class RaftStore {
     this.mergeApplier.onTick();
     this.snapshots.onTick();
     this.catchUp.onTick(now);
+    this.#electionLog.onTick(now);
     this.#promises.prune(this.replicas);
   }
 
@@ -271,6 +275,11 @@ export class RaftStore {
     // Announce it now, since peers may be about to transfer leadership to this node.
     this.heartbeats.onLeadershipChanged();
     this.#updateMayLead();
+  }
+
+  /** See `Transport.hasBulkTransfer`. */
+  get hasBulkTransfer(): boolean {
+    return this.#context.transport.hasBulkTransfer;
   }
 
   /** Whether this node still leads a group that another live node could take. */

@@ -94,7 +94,7 @@ export interface RaftStoreOptions {
   readonly store: NodeState;
   readonly transport: Pick<
     Transport,
-    'send' | 'heartbeat' | 'flush' | 'sendSnapshot' | 'connected'
+    'send' | 'heartbeat' | 'flush' | 'sendSnapshot' | 'connected' | 'hasBulkTransfer'
   >;
   readonly peers: PeerRpc;
   readonly limits: RaftStoreLimits;

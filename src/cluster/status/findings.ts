@@ -74,7 +74,8 @@ function slowNode({ id, slow }: NodeStatus): Finding[] {
   if (slow === undefined) return [];
   const { symptom, remedy } = explainSlowness(slow);
   const summary = `Node ${id} ${symptom}, against ${slow.peerDelayMs} ms on its peers. Leaders and reads avoid it.`;
-  return [{ kind: `slow-${slow.cause}`, nodes: [id], summary, remedy }];
+  const kind = slow.cause === 'flapping' ? 'flapping-link' : (`slow-${slow.cause}` as const);
+  return [{ kind, nodes: [id], summary, remedy }];
 }
 
 function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remedy: string } {
@@ -88,6 +89,11 @@ function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remed
       return {
         symptom: `took ${delayMs} ms longer than usual per network round trip`,
         remedy: 'Check its network. If the longer route is intended, restart the node.',
+      };
+    case 'flapping':
+      return {
+        symptom: `was cut off repeatedly, for ${delayMs} ms in total`,
+        remedy: 'Check its cable, network interface and switch port.',
       };
     case 'cpu':
       return {

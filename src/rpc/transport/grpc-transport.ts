@@ -133,6 +133,11 @@ class GrpcTransport implements Transport, PeerContext {
 
   // Transport implementation.
 
+  get hasBulkTransfer(): boolean {
+    if (this.#offers.isSending || this.#fetches.size > 0) return true;
+    return [...this.#peers.values()].some(({ queues }) => queues.hasAppendBacklog);
+  }
+
   send(to: NodeId, message: PeerMessage): void {
     assert(to !== this.options.self, 'a node cannot send to itself');
     this.#peers.get(to)?.queues.send(message);

@@ -67,6 +67,11 @@ export class PeerQueues {
     return this.#calls.pendingCount;
   }
 
+  /** Whether at least a full batch of appends has yet to reach the peer. */
+  get hasAppendBacklog(): boolean {
+    return this.#append.undeliveredBytes >= this.#options.limits.appendBatchBytes;
+  }
+
   connect(sink: EnvelopeSink): void {
     this.#sink = sink;
   }
@@ -354,6 +359,10 @@ export class AppendQueue {
   /** Records a counted envelope from the peer, which now needs an ack. */
   recordReceived(): void {
     this.#received += 1;
+  }
+
+  get undeliveredBytes(): number {
+    return this.#appendBytes + this.#unackedBytes;
   }
 
   get ackPending(): boolean {

@@ -54,6 +54,10 @@ export class SnapshotOffers {
     this.#limiter = createRateLimiter(() => limits.snapshotBytesPerSecond, clock);
   }
 
+  get isSending(): boolean {
+    return this.#running.size > 0;
+  }
+
   /**
    * Offers a snapshot through `announce` and resolves once it is installed. Rejects with a
    * `SnapshotError` or the source's error.
