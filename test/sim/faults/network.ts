@@ -1,5 +1,6 @@
 /**
- * Network faults: full, partial and one-way partitions, latency, loss, duplication and reordering.
+ * Network faults: full, partial and one-way partitions, latency, limited bandwidth, loss, duplication
+ * and reordering.
  */
 import type { NodeId } from '../../../src/shard/ids.js';
 import type { Cluster } from '../cluster.js';
@@ -211,6 +212,16 @@ export const NETWORK_FAULTS: readonly Fault[] = [
             maxLatencyMs: HEALTHY_WIRE.maxLatencyMs,
           });
       };
+    },
+  },
+  {
+    // The workload's values are small, so the rates are too.
+    kind: 'limited bandwidth',
+    weight: 4,
+    durationMs: [1_000, 9_000],
+    inject(cluster, rng) {
+      const wires = rng.below(2) === 0 ? pairs(cluster) : randomPairs(cluster, rng);
+      return degrade(cluster, wires, { bytesPerSecond: rng.pick([8, 32, 128]) * 1024 });
     },
   },
   {

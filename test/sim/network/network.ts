@@ -21,7 +21,7 @@ export interface Wire {
   loss: number;
   duplication: number;
   reordering: number;
-  /** Bandwidth of each stream. */
+  /** Bandwidth. Appends, calls and snapshots queue for it, and control frames pass that queue. */
   bytesPerSecond: number;
 }
 
@@ -47,6 +47,8 @@ interface WireState {
   readonly wire: Wire;
   /** Arrival time of each stream's last frame. */
   readonly arrivals: Map<StreamKind, number>;
+  /** When the queued data will have been sent. */
+  idleAt: number;
   held: HeldFrame[];
   /** Number of cuts so far, used to ignore the keepalive timer of an earlier cut. */
   cuts: number;
@@ -85,7 +87,7 @@ export class Network {
     const key = from * 1000 + to;
     let state = this.#wires.get(key);
     if (state === undefined) {
-      state = { wire: { ...HEALTHY_WIRE }, arrivals: new Map(), held: [], cuts: 0 };
+      state = { wire: { ...HEALTHY_WIRE }, arrivals: new Map(), idleAt: 0, held: [], cuts: 0 };
       this.#wires.set(key, state);
     }
     return state;
@@ -137,9 +139,11 @@ export class Network {
   /** Delivers a frame in stream order, holding it while the wire is cut. */
   transmit(from: number, to: number, stream: StreamKind, deliver: () => void, bytes = 0): void {
     const state = this.#state(from, to);
-    const arrival =
-      Math.max(this.timeline.now + this.latency(from, to), state.arrivals.get(stream) ?? 0) +
-      (1000 * bytes) / state.wire.bytesPerSecond;
+    const { now } = this.timeline;
+    const sendMs = (1000 * bytes) / state.wire.bytesPerSecond;
+    state.idleAt = Math.max(now, state.idleAt) + sendMs;
+    const sentAt = stream === 'control' ? now + sendMs : state.idleAt;
+    const arrival = Math.max(sentAt + this.latency(from, to), state.arrivals.get(stream) ?? 0);
     state.arrivals.set(stream, arrival);
     this.timeline.at(arrival, null, stream, () => {
       if (state.wire.cut || state.held.length > 0) {

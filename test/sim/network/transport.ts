@@ -53,6 +53,7 @@ export class SimTransport implements Transport {
   readonly #peers = new Map<NodeId, PeerState>();
   #listed: ReadonlySet<NodeId> = new Set();
   #flushScheduled = false;
+  #snapshots = 0;
   #sweeping = false;
   #closed = false;
 
@@ -66,6 +67,12 @@ export class SimTransport implements Transport {
   }
 
   // Transport interface.
+
+  get hasBulkTransfer(): boolean {
+    return (
+      this.#snapshots > 0 || [...this.#peers.values()].some(({ lanes }) => lanes.hasAppendBacklog)
+    );
+  }
 
   send(to: NodeId, message: PeerMessage): void {
     if (this.process.tryEffect()) this.#peers.get(to)?.lanes.send(message);
@@ -109,7 +116,8 @@ export class SimTransport implements Transport {
     if (link === null) {
       return Promise.reject(new SnapshotError('not-sent', `node ${to} is not connected`));
     }
-    return streamSnapshot(this, link, header, chunks, summary);
+    this.#snapshots++;
+    return streamSnapshot(this, link, header, chunks, summary).finally(() => this.#snapshots--);
   }
 
   setPeers(peers: ReadonlyMap<NodeId, string>): void {
@@ -474,7 +482,12 @@ const errorMessage = (error: unknown): string =>
 const MAX_SNAPSHOT_STEP_MS = 150;
 
 /** Runs `work` on the receiver and returns its result over the network. */
-function callReceiver<T>(sender: SimTransport, link: Link, work: () => T | Promise<T>): Promise<T> {
+function callReceiver<T>(
+  sender: SimTransport,
+  link: Link,
+  work: () => T | Promise<T>,
+  bytes = 0,
+): Promise<T> {
   const receiver = link.otherEnd(sender);
   const { network } = sender;
   return new Promise((resolve, reject) => {
@@ -492,7 +505,7 @@ function callReceiver<T>(sender: SimTransport, link: Link, work: () => T | Promi
         if (sender.process.alive) sender.process.schedule(0, 'snapshot', then);
       });
     };
-    network.transmit(sender.self, receiver.self, 'snapshot', () => {
+    const deliver = (): void => {
       if (!receiver.process.alive || link.ended) return;
       receiver.process.schedule(network.rng.between(0, MAX_SNAPSHOT_STEP_MS), 'snapshot', () => {
         network.onSnapshotStep?.(sender.self, receiver.self);
@@ -505,7 +518,8 @@ function callReceiver<T>(sender: SimTransport, link: Link, work: () => T | Promi
               respond(() => reject(new SnapshotError('refused', errorMessage(error)))),
           );
       });
-    });
+    };
+    network.transmit(sender.self, receiver.self, 'snapshot', deliver, bytes);
   });
 }
 
@@ -533,10 +547,11 @@ export async function streamSnapshot(
   try {
     for await (const chunk of chunks) {
       const bytes = Buffer.from(chunk);
-      await callReceiver(sender, link, () => {
+      const receive = () => {
         coverage.hit('snapshot: chunk');
         return sink.chunk(bytes);
-      });
+      };
+      await callReceiver(sender, link, receive, bytes.length);
     }
     const totals = summary();
     await callReceiver(sender, link, () => sink.finish(totals));

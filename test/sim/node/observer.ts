@@ -40,6 +40,7 @@ export interface Watcher {
   onOpened?(node: NodeId, group: GroupId, machine: StateMachine): void;
   /** Collection GC made progress. */
   onGc?(node: NodeId, step: GcStep): void;
+  onLog?(node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void;
 }
 
 export interface Applied {
@@ -96,7 +97,8 @@ export class Observer {
     this.#notify('onGc', (watcher) => watcher.onGc?.(node, step));
   }
 
-  onLog(_node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void {
+  onLog(node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#notify('onLog', (watcher) => watcher.onLog?.(node, text, fields));
     this.#deps.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
     if (text === 'disk space level changed')
       this.#deps.coverage.hit(`disk space: ${String(fields.level)}`);

@@ -129,7 +129,6 @@ describe('a follower that is no faster than the writers', () => {
 it('promotes a new learner after one slow snapshot', async () => {
   const { scenario, setLink, store, write } = await underLoad({ logBytesPerGroup: 8 * SCALED_MIB });
   await scenario.addNode();
-  setLink(4, 1);
   await write(2000);
   const { sent } = store(1).snapshots.stats;
   const move = { kind: 'move', shard: 1, from: 3, to: 4 } as const;
@@ -139,7 +138,11 @@ it('promotes a new learner after one slow snapshot', async () => {
     store(1)
       .replicas.get(groupId(1))!
       .descriptor.members.some(({ node, role }) => node === 4 && role === 'voter');
-  for (let seconds = 0; seconds < 20 && !isVoter(); seconds++) await write(1000);
+  for (let ms = 0; ms < 20_000 && !isVoter(); ms += 100) {
+    // Latency slows the snapshot, and bandwidth the log that follows it.
+    if (store(4).replicas.get(groupId(1))?.applied) setLink(4, 1);
+    await write(100);
+  }
   expect(isVoter()).toBe(true);
   expect(store(1).snapshots.stats.sent - sent).toBe(1);
 });
