@@ -1,4 +1,6 @@
 /** An rkv client in its own process, so it can run in a network namespace. Controlled over IPC. */
+import { randomBytes } from 'node:crypto';
+import { Redis } from 'ioredis';
 import { connect } from '../../src/index.js';
 import { classifyWrite, KEY_PREFIX, WriteStats } from './workload.js';
 
@@ -52,6 +54,17 @@ const methods = {
   },
   async get(key: string, timeoutMs: number) {
     return (await client.get(key, { timeoutMs }))?.value.toString() ?? null;
+  },
+  /** Sets `count` random values at once over the Redis protocol, whose clients do not retry errors. */
+  async setLarge(address: string, count: number, bytes: number) {
+    const set = async (key: string) => {
+      const redis = new Redis(`redis://${address}`);
+      await redis.set(key, randomBytes(bytes)).finally(() => redis.disconnect());
+    };
+    const results = await Promise.allSettled(
+      Array.from({ length: count }, (_, i) => set(`large:${i}`)),
+    );
+    return results.flatMap((result) => (result.status === 'rejected' ? `${result.reason}` : []));
   },
   /** Sends `count` writes at once and returns how many were acknowledged. */
   async flood(count: number) {

@@ -1,8 +1,9 @@
-/** Network partitions that drop packets silently, in one direction or both. */
+/** Network faults: silent partitions in one direction or both, and narrow or flapping links. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
-import { residentMb } from '../lib/process.js';
+import { residentMb, waitFor } from '../lib/process.js';
 import type { Scope } from '../lib/scope.js';
 import { ClientProcess } from './processes.js';
 import type { FaultScenario } from './scenario.js';
@@ -15,6 +16,7 @@ const MINORITY_CLIENT = 101;
 const ROUTER = `rkvf${process.pid}r`;
 const PARTITION_DETECTION_MS = 8_000;
 const MAX_ISOLATED_LEADER_MB = 730;
+const LARGE_VALUE_BYTES = 7_000_000;
 
 const hostIp = (host: number) => `10.77.${host}.2`;
 const hostNamespace = (host: number) => `rkvf${process.pid}n${host}`;
@@ -58,16 +60,40 @@ class Network {
     }
   }
 
+  /** Limits each node's link in both directions. Packets queue for up to 100 ms. */
+  async limitBandwidth(hosts: readonly number[], mbits: number): Promise<void> {
+    const qdisc = `root tbf rate ${mbits}mbit burst 64k latency 100ms`.split(' ');
+    for (const host of hosts) {
+      await execa`tc -n ${hostNamespace(host)} qdisc replace dev up0 ${qdisc}`;
+      await execa`tc -n ${ROUTER} qdisc replace dev d${host} ${qdisc}`;
+    }
+  }
+
+  /**
+   * Silently drops the full-sized packets that `hosts` send, like an MTU black hole (RFC 2923).
+   * Returns a function that repairs the path.
+   */
+  async dropLargePackets(hosts: readonly number[]): Promise<() => Promise<void>> {
+    // A token bucket drops every packet that is larger than the bucket.
+    const qdisc = 'root tbf rate 100mbit burst 1400 limit 1m'.split(' ');
+    const namespaces = hosts.map(hostNamespace);
+    for (const namespace of namespaces) await execa`tc -n ${namespace} qdisc add dev up0 ${qdisc}`;
+    return async () => {
+      for (const namespace of namespaces) await execa`tc -n ${namespace} qdisc del dev up0 root`;
+    };
+  }
+
   async heal(): Promise<void> {
     for (const rule of this.#rules.splice(0)) await execa`ip -n ${ROUTER} rule del ${rule}`;
   }
 }
 
-async function startInNamespaces(scope: Scope, nodes: number) {
+async function startInNamespaces(scope: Scope, nodes: number, flags: readonly string[] = []) {
   const ids = Array.from({ length: nodes }, (_, i) => i + 1);
   const network = await Network.create(scope, [...ids, MAIN_CLIENT, MINORITY_CLIENT]);
   const locations = ids.map((id) => ({ ip: hostIp(id), namespace: hostNamespace(id) }));
-  return { network, testbed: await Testbed.start(scope, locations, hostNamespace(MAIN_CLIENT)) };
+  const testbed = await Testbed.start(scope, locations, hostNamespace(MAIN_CLIENT), flags);
+  return { network, testbed };
 }
 
 async function healAndVerify(network: Network, testbed: Testbed): Promise<string> {
@@ -77,8 +103,13 @@ async function healAndVerify(network: Network, testbed: Testbed): Promise<string
 }
 
 /** Returns the write statistics and the number of term changes during `action`. */
-async function observe(testbed: Testbed, action: () => Promise<void>) {
-  const sumTerms = async () => (await testbed.shards()).reduce((sum, { term }) => sum + term, 0);
+async function observe(
+  testbed: Testbed,
+  action: () => Promise<void>,
+  excluded: readonly number[] = [],
+) {
+  const sumTerms = async () =>
+    (await testbed.shards(excluded)).reduce((sum, { term }) => sum + term, 0);
   const termsBefore = await sumTerms();
   await testbed.client.call('takeStats');
   await action();
@@ -87,14 +118,87 @@ async function observe(testbed: Testbed, action: () => Promise<void>) {
 }
 
 /** A partial partition must not cause repeated elections or fail more than 5% of writes. */
-async function expectStableLeaders(testbed: Testbed, durationMs: number): Promise<string> {
+async function expectStableLeaders(
+  testbed: Testbed,
+  durationMs: number,
+  excluded: readonly number[] = [],
+): Promise<string> {
   await sleep(PARTITION_DETECTION_MS);
-  const { ok, refused, unknown, termChanges } = await observe(testbed, () => sleep(durationMs));
+  const { ok, refused, unknown, termChanges } = await observe(
+    testbed,
+    () => sleep(durationMs),
+    excluded,
+  );
   const percent = (100 * ok) / (ok + refused + unknown);
   const summary = `${termChanges} term changes, ${percent.toFixed(1)}% of writes succeeded`;
   assert(termChanges <= 2 && percent >= 95, `The cluster is unstable: ${summary}`);
   return summary;
 }
+
+/** Sets three large values at once through a node. None may fail, and no leader may change. */
+async function expectLargeWrites(testbed: Testbed, node: number): Promise<string> {
+  const address = testbed.node(node).spec.redisAddress!;
+  let errors: string[] = [];
+  let seconds = 0;
+  const { termChanges } = await observe(testbed, async () => {
+    const startedAt = performance.now();
+    errors = await testbed.client.call('setLarge', address, 3, LARGE_VALUE_BYTES);
+    seconds = (performance.now() - startedAt) / 1000;
+    await testbed.waitUntilServing();
+  });
+  const summary = `${seconds.toFixed(1)} s, ${termChanges} term changes, ${errors.length} errors`;
+  assert(termChanges === 0 && errors.length === 0, `Through node ${node}: ${summary} ${errors}`);
+  return summary;
+}
+
+const narrowLinks = (mbits: number): FaultScenario => ({
+  name: `links-of-${mbits}-mbit`,
+  description: 'set three values of 7 MB on the leader, then three through a follower',
+  requires: [...REQUIRES, 'tc'],
+  async run(scope) {
+    const { network, testbed } = await startInNamespaces(scope, 3);
+    const leader = await testbed.busiestLeader();
+    await network.limitBandwidth([1, 2, 3], mbits);
+    const direct = await expectLargeWrites(testbed, leader);
+    const forwarded = await expectLargeWrites(testbed, otherNodes(leader)[0]!);
+    return `leader: ${direct}; follower: ${forwarded}; ${await testbed.verify()}`;
+  },
+});
+
+const narrowCatchUp = (source: 'log' | 'snapshot'): FaultScenario => ({
+  name: `narrow-catch-up-by-${source}`,
+  description: 'restart a follower that has missed 56 MB, on links of 20 Mbit/s',
+  requires: [...REQUIRES, 'tc'],
+  async run(scope) {
+    const flags =
+      source === 'snapshot' ? ['--log-bytes-per-group=2MiB', '--flush-bytes=512KiB'] : [];
+    const { network, testbed } = await startInNamespaces(scope, 3, flags);
+    const follower = testbed.node(3);
+    await follower.kill();
+    await testbed.waitUntilServing([3]);
+    const address = testbed.node(1).spec.redisAddress!;
+    assert.deepEqual(await testbed.client.call('setLarge', address, 8, LARGE_VALUE_BYTES), []);
+    await sleep(PARTITION_DETECTION_MS);
+    await network.limitBandwidth([1, 2, 3], 20);
+    const applied = async (id: number) =>
+      (await testbed.shards(otherNodes(id))).map(
+        ({ members }) => members.find(({ node }) => node === id)?.applied ?? 0,
+      );
+    const goals = await applied(1);
+    const hasCaughtUp = async () => (await applied(3)).every((index, i) => index >= goals[i]!);
+    const startedAt = performance.now();
+    const { termChanges, longestGapMs } = await observe(testbed, async () => {
+      await follower.start();
+      await waitFor('node 3 to catch up', hasCaughtUp, { timeoutMs: 120_000 });
+    });
+    const seconds = Math.round((performance.now() - startedAt) / 1000);
+    const log = readFileSync(follower.spec.logPath, 'utf8');
+    assert.equal(log.includes('snapshot installed'), source === 'snapshot');
+    assert(!log.includes('peer down'), 'Node 3 lost a connection');
+    assert(termChanges === 0, `Catching up caused ${termChanges} term changes`);
+    return `${seconds} s, write gap ${longestGapMs} ms, ${await testbed.verify()}`;
+  },
+});
 
 export const NETWORK_FAULTS: readonly FaultScenario[] = [
   {
@@ -182,6 +286,47 @@ export const NETWORK_FAULTS: readonly FaultScenario[] = [
       assert(termChanges === 0, `The returning follower caused ${termChanges} term changes`);
       assert(longestGapMs < ELECTION_TIMEOUT_MS, `Writes stalled for ${longestGapMs} ms`);
       return `write gap ${longestGapMs} ms, ${await testbed.verify()}`;
+    },
+  },
+  narrowLinks(50),
+  narrowLinks(20),
+  narrowCatchUp('log'),
+  narrowCatchUp('snapshot'),
+  {
+    name: 'mtu-black-hole',
+    description: 'drop the full-sized packets that the leader sends, then those of all nodes',
+    requires: [...REQUIRES, 'tc'],
+    async run(scope, { durationMs }) {
+      const { network, testbed } = await startInNamespaces(scope, 3);
+      const leader = await testbed.busiestLeader();
+      const repairLeader = await network.dropLargePackets([leader]);
+      const failoverMs = await testbed.expectFailover(leader);
+      const summary = await expectStableLeaders(testbed, durationMs, [leader]);
+      const repairOthers = await network.dropLargePackets(otherNodes(leader));
+      await sleep(PARTITION_DETECTION_MS);
+      await repairLeader();
+      await repairOthers();
+      return `failover ${failoverMs} ms, ${summary}, ${await healAndVerify(network, testbed)}`;
+    },
+  },
+  {
+    name: 'flapping-link',
+    description: "take the leader's link down for 4 s and up for 12 s, six times",
+    requires: REQUIRES,
+    async run(scope) {
+      const { network, testbed } = await startInNamespaces(scope, 3);
+      const leader = await testbed.busiestLeader();
+      let interruptions = 0;
+      for (let i = 0; i < 6; i++) {
+        const shards = await testbed.shards([leader]);
+        if (shards.some((shard) => shard.leader === leader)) interruptions++;
+        await network.partition(leader, otherNodes(leader));
+        await sleep(4_000);
+        await network.heal();
+        await sleep(12_000);
+      }
+      assert(interruptions <= 2, `Node ${leader} was leading at ${interruptions} of 6 outages`);
+      return `${interruptions} interruptions, ${await testbed.verify()}`;
     },
   },
 ];

@@ -73,6 +73,7 @@ export interface NodeSpec {
   readonly logPath: string;
   readonly grpcAddress: string;
   readonly peerAddress: string;
+  readonly redisAddress: string | undefined;
   readonly namespace: string | undefined;
 }
 
@@ -85,7 +86,7 @@ export class NodeProcess {
   #child!: ChildProcess;
   #ready = false;
 
-  constructor(spec: NodeSpec, members: readonly NodeSpec[]) {
+  constructor(spec: NodeSpec, members: readonly NodeSpec[], flags: readonly string[] = []) {
     this.spec = spec;
     this.#args = [
       `--node-id=${spec.id}`,
@@ -96,13 +97,14 @@ export class NodeProcess {
       `--listen-grpc=${spec.grpcAddress}`,
       `--listen-peer=${spec.peerAddress}`,
       '--listen-http=off',
-      '--listen-redis=off',
+      `--listen-redis=${spec.redisAddress ?? 'off'}`,
       '--listen-redis-cluster=off',
       '--listen-sentinel=off',
       ...(spec.namespace === undefined ? [] : ['--insecure-listen']),
       // Small files keep disk images quick to copy.
       '--segment-bytes=2MiB',
       '--disk-reserve-bytes=32MiB',
+      ...flags,
     ];
     this.launch();
   }

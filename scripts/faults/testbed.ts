@@ -32,6 +32,7 @@ export class Testbed {
     scope: Scope,
     locations: readonly NodeLocation[] = [{}, {}, {}],
     clientNamespace?: string,
+    flags: readonly string[] = [],
   ): Promise<Testbed> {
     const specs: NodeSpec[] = [];
     const logDir = scope.tempDir('logs');
@@ -42,10 +43,11 @@ export class Testbed {
         logPath: join(logDir, `node-${specs.length + 1}.log`),
         grpcAddress: `${ip}:${namespace ? 7410 : await freePort()}`,
         peerAddress: `${ip}:${namespace ? 7413 : await freePort()}`,
+        redisAddress: namespace && `${ip}:6379`,
         namespace,
       });
     }
-    const nodes = specs.map((spec) => new NodeProcess(spec, specs));
+    const nodes = specs.map((spec) => new NodeProcess(spec, specs, flags));
     scope.defer(() => Promise.all(nodes.map((node) => node.kill())));
     for (const node of nodes) await node.waitUntilReady();
     const endpoints = specs.map(({ grpcAddress }) => grpcAddress);
