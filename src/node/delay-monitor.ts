@@ -201,9 +201,10 @@ export class DelayMonitor {
     const roundTripMs = clock.monotonic() - sentAt;
     const known = this.#peers.get(node);
     const roundTripsMs = known?.roundTripsMs ?? new SlidingWindow();
-    // Behind this node's own data, a round trip is only an upper bound of the link's delay.
-    roundTripsMs.add(isQueued ? Math.min(roundTripMs, ...roundTripsMs.samples) : roundTripMs);
     const bestRoundTripMs = Math.min(roundTripMs, known?.bestRoundTripMs ?? Infinity);
+    // A wait behind this node's own data must not make it slow. It does not prove a recovery either.
+    const isOwnLoad = isQueued && this.#raftStore.health.slowness?.cause !== 'link';
+    roundTripsMs.add(isOwnLoad ? bestRoundTripMs : roundTripMs);
     this.#peers.set(node, { delays, roundTripsMs, bestRoundTripMs });
   }
 }

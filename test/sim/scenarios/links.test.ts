@@ -77,6 +77,10 @@ describe('on narrow links', () => {
     const scenario = await openNarrow(BYTES_PER_SECOND / 4);
     const { term } = (await status(scenario)).shards[0]!;
     const replies: RespValue[] = [];
+    // The clients' uploads fill the leader's inbound queue first.
+    for (const id of [2, 3])
+      Object.assign(scenario.cluster.network.wire(id, 1), { minLatencyMs: 80, maxLatencyMs: 80 });
+    await scenario.advance(6_000);
     for (let i = 0; i < 20; i++) {
       send(scenario, 1, replies, 'SET', `key${i % 2}`, VALUE.slice(0, 300_000));
       await scenario.until('one write is left', () => replies.length >= i);
