@@ -28,8 +28,8 @@ import { isPatient, type Routed } from './types.js';
 /** Enough for one try. A write that timed out in flight would have an unknown outcome. */
 const MIN_REMAINING_MS = 1000;
 
-/** A link of 20 Mbit/s that carries a write five times: to the leader, and on to four followers. */
-const TRANSFER_BYTES_PER_MS = 500;
+/** A tenth of 20 Mbit/s: a write is sent to each replica, and its reply can wait behind later writes. */
+const TRANSFER_BYTES_PER_MS = 250;
 const MAX_TRANSFER_MS = 30_000;
 
 export type Delay =
