@@ -97,11 +97,11 @@ export function checkSnapshot({ log }: Core, { index, term }: EntryId): void {
  * the log, so such a replica rejects even an append at index 0. No other replica does that, which
  * is how the leader knows to send a snapshot.
  */
-const isUninitialized = ({ members, log }: Core): boolean =>
+export const isUninitialized = ({ members, log }: Core): boolean =>
   members.voters.length === 0 && log.last === 0;
 
 /** Appends `entries` from array position `first`, truncating any conflicting suffix. */
-function appendEntries(core: Core, entries: readonly EntryMeta[], first: number): void {
+export function appendEntries(core: Core, entries: readonly EntryMeta[], first: number): void {
   const { log } = core;
   const { index, term } = entries[first]!;
   assert(index > log.committed, 'append conflicts with a committed entry');

@@ -11,6 +11,7 @@ import { maybeCampaign, onConnectionLost } from './election.js';
 import { checkSnapshot } from './follower.js';
 import { hasValidLease, leaseIndex } from './lease.js';
 import { RaftLog } from './log.js';
+import { adoptLog, offerLog } from './log-handover.js';
 import { applyConfChange, proposeConfChange, restoreConfState } from './membership.js';
 import { wake } from './quiesce.js';
 import { readIndex } from './read-index.js';
@@ -127,6 +128,8 @@ export function createRaft(
     learnCommit({ index, term }) {
       if (log.termAt(index) === term) checked(commitTo(core, index));
     },
+    offerLog: (after) => offerLog(core, after),
+    adoptLog: (offer) => checked(adoptLog(core, offer)),
     restoreConfState: (members, index) => checked(restoreConfState(core, members, index)),
     compact: (index) => checked(log.compact(index)),
     logBytes: (after, to) => log.retainedBytes(after, to),

@@ -107,6 +107,13 @@ function maybeSendEmptyAppend(core: Core, leader: Leader, progress: Progress): v
   }
 }
 
+/** The entries from `next` on that fit in one message. */
+export function sliceForAppend({ log, config }: Core, next: LogIndex): readonly EntryMeta[] {
+  const { maxAppendBytes, maxAppendEntries = Infinity } = config;
+  const last = Math.min(next - 1 + maxAppendEntries, log.lastIndexWithin(next, maxAppendBytes));
+  return log.slice(next, last as LogIndex);
+}
+
 /** Sends one append starting at `next`. Returns false if the follower needs a snapshot instead. */
 function sendAppend(
   core: Core,
@@ -124,11 +131,7 @@ function sendAppend(
     return false;
   }
   const { maxAppendBytes, maxAppendEntries = Infinity } = config;
-  const maxIndex = prevIndex + maxAppendEntries;
-  const entries: readonly EntryMeta[] =
-    withEntries && next <= log.last
-      ? log.slice(next, Math.min(maxIndex, log.lastIndexWithin(next, maxAppendBytes)) as LogIndex)
-      : [];
+  const entries = withEntries && next <= log.last ? sliceForAppend(core, next) : [];
   const { self: from, term } = core;
   const { round } = leader;
   const { replica: to } = progress;

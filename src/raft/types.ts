@@ -520,6 +520,19 @@ export interface Raft {
    */
   learnCommit(entry: EntryId): void;
   /**
+   * Returns up to `maxAppendBytes` of the retained entries after an index, for another replica's
+   * `adoptLog`. Null unless leadership is disabled and no leader is known.
+   */
+  offerLog(after: LogIndex): LogOffer | null;
+  /**
+   * Takes over the offered entries if no leader is known and their log is more up to date, so that
+   * this replica can win an election. Start with an offer of the entries after the commit index.
+   * Offers may be late or repeated.
+   *
+   * @returns The index for the next `offerLog`, or null if that log has nothing to adopt.
+   */
+  adoptLog(offer: LogOffer): LogIndex | null;
+  /**
    * Sets the configuration as of `index`, after the application skipped ahead within the log by
    * installing a snapshot instead of applying the config entries.
    */
@@ -549,4 +562,18 @@ export interface Raft {
   advance(completion: Completion): void;
   /** Returns a copy of the replica's current state. */
   status(): RaftStatus;
+}
+
+/** A part of the log of a replica that may not lead. See {@link Raft.adoptLog}. */
+export interface LogOffer {
+  /** The offering replica's current term. */
+  readonly term: Term;
+  /** The entry before `entries`. */
+  readonly prev: EntryId;
+  /** The application transfers their payloads, as for an append. */
+  readonly entries: readonly EntryMeta[];
+  /** The last entry that is known to be committed. */
+  readonly commit: EntryId;
+  /** The end of the whole log. */
+  readonly last: EntryId;
 }

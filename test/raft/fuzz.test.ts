@@ -73,6 +73,17 @@ describe('fuzz', () => {
     expect(stats.stalls).toBeLessThanOrEqual(SEEDS * 0.05);
   });
 
+  it('log handovers during membership changes', () => {
+    const options = { replicas: 4, voters: [1, 2, 3], steps: 12_000, handovers: true };
+    let adoptions = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const fuzzer = new Fuzzer({ ...options, seed, compaction: true, changes: seed % 3 > 0 });
+      expect(() => fuzzer.run(), `seed ${seed}`).not.toThrow();
+      adoptions += fuzzer.adoptions;
+    }
+    expect(adoptions).toBeGreaterThan(SEEDS);
+  });
+
   it('lease reads with synchronized clocks', () => {
     const stats = runAll({
       replicas: 3,

@@ -25,6 +25,7 @@ export interface FuzzerOptions {
   readonly duplicate?: number;
   readonly crash?: number;
   readonly changes?: boolean;
+  readonly handovers?: boolean;
   readonly transfers?: boolean;
   readonly compaction?: boolean;
   /** Keeps clocks in step, as leases require: every replica ticks once before any ticks again. */

@@ -10,6 +10,7 @@ import type {
   ConfChange,
   ConfChangeSingle,
   ConfState,
+  LogOffer,
   Message,
   Raft,
   Ready,
@@ -39,6 +40,9 @@ export class Fuzzer {
     changes: 0,
     stalls: 0,
   };
+  /** How often a replica has taken entries from an offer. */
+  adoptions = 0;
+  #offers: LogOffer[] = [];
   #network: Message[] = [];
   readonly #checker: SafetyChecker;
   #changes = new Map<string, ConfChange>();
@@ -124,7 +128,17 @@ export class Fuzzer {
       this.#crash(replica);
       return;
     }
+    if (options.handovers && this.#roll(100)) this.#handOver(replica.raft);
     this.#act(replica, replica.raft);
+  }
+
+  /** Offers are late, repeated, and go to any replica. */
+  #handOver(raft: Raft): void {
+    if (this.#roll(100)) raft.setMayLead(this.#roll(600));
+    const offer = this.#pick(this.replicas).raft?.offerLog(raft.status().commit);
+    if (offer) this.#offers = [...this.#offers.slice(-8), offer];
+    if (this.#offers.length > 0 && raft.adoptLog(this.#pick(this.#offers)) !== null)
+      this.adoptions++;
   }
 
   #act(replica: Replica, raft: Raft): void {
