@@ -24,6 +24,7 @@ const SEEDS = [
   { kind: 'transactions', parts: 2, seedsPerPart: 1000 },
   { kind: 'swarm', parts: 2, seedsPerPart: 1000 },
   { kind: 'latency', parts: 1, seedsPerPart: 300 },
+  { kind: 'damage', parts: 1, seedsPerPart: 500 },
 ];
 
 const isProseOrCi = (path: string): boolean =>

@@ -131,3 +131,6 @@ export const UNUSED_SINCE_CLUSTER_VERSION = 11;
 
 /** The answer to `delays` counts the node's link outages, and a node can be slow because of `flapping`. */
 export const FLAPPING_LINK_CLUSTER_VERSION = 12;
+
+/** The call `fetchLog`, and snapshots from a learner, which repair a group that has no leader. */
+export const LOG_HANDOVER_CLUSTER_VERSION = 12;

@@ -186,6 +186,7 @@ export const FINDING_SEVERITY = {
   'quorum-lost': 'critical',
   'no-leader': 'critical',
   'replica-halted': 'critical',
+  'store-damaged': 'critical',
   'disk-full': 'critical',
   'disk-stalled': 'critical',
   'restore-unfinished': 'critical',

@@ -16,6 +16,14 @@ import type { FailureSignal } from './errors.js';
 import type { Joiner } from './joiner.js';
 import type { NodeOptions } from './types.js';
 
+export interface StoreDamage {
+  readonly message: string;
+  /** Whether the node can run on the store until a rebuild is approved. */
+  readonly isStoreUsable: boolean;
+  /** The error of the failed start, if that found the damage. */
+  readonly cause?: unknown;
+}
+
 export interface NodeContext {
   readonly nodeOptions: NodeOptions;
   /** Keeps `nodeOptions.options` up to date. */
@@ -33,8 +41,8 @@ export interface NodeContext {
   /** The contents of `adminPasswordFile`, if it is set. */
   readonly adminPassword: string | null;
   readonly metrics: NodeMetrics;
-  /** Why this start must rebuild the store, or null for a normal start. */
-  readonly storeDamage: string | null;
+  /** Why this start asks to rebuild the store, or null for a normal start. */
+  readonly storeDamage: StoreDamage | null;
   /** Close functions of the components opened so far, in opening order. */
   readonly closers: (() => Promise<void>)[];
   /** The advertised addresses. All are null until the listeners are open. */

@@ -14,7 +14,6 @@ import {
   type DiskStatus,
   type JoinRequest,
   type JoinResponse,
-  type LogEnd,
   type MemberRequest,
   type Membership,
   parseJoinResponse,
@@ -68,11 +67,15 @@ export class Joiner {
   /**
    * Fetches the metadata for a member that has no copy of it.
    *
-   * @param rebuild - The logs in the WAL. If given, the cluster must also approve a store rebuild.
+   * @param rebuild - The logs in the WAL. If given, the answer approves a rebuild of the store, unless
+   *   it has a `rebuildBlocker`.
    */
-  async fetchMembership(identity: Identity, rebuild?: LogEnd[]): Promise<Membership> {
+  async fetchMembership(
+    identity: Identity,
+    rebuild?: Pick<MemberRequest, 'rebuild' | 'hardStates'>,
+  ): Promise<Membership> {
     const { diskId, nodeId: id, clusterId } = identity;
-    const request = { id, clusterId, fresh: false, ...(rebuild && { rebuild }) };
+    const request = { id, clusterId, fresh: false, ...rebuild };
     this.#membership ??= await this.#join(this.knownPeers(identity), diskId, request);
     return this.#membership;
   }
@@ -139,7 +142,7 @@ export class Joiner {
   async #join(
     knownPeers: readonly string[],
     diskId: string,
-    fields: Pick<MemberRequest, 'id' | 'clusterId' | 'fresh' | 'rebuild'>,
+    fields: Pick<MemberRequest, 'id' | 'clusterId' | 'fresh' | 'rebuild' | 'hardStates'>,
   ): Promise<Membership> {
     const { labels, ordinal, options, join } = this.#nodeOptions;
     const { clock, random } = this.#environment;
@@ -156,15 +159,20 @@ export class Joiner {
     const deadline = clock.monotonic() + timeoutMs;
     for (let failures = 0; ; failures++) {
       const reasons: string[] = [];
+      let unapproved: Membership | null = null;
       for await (const { endpoint, response } of this.#callSeeds(seeds, request, deadline)) {
         if (typeof response === 'string') reasons.push(response);
-        else if (response.kind === 'member') return checkVersion(response.member);
-        else if (response.kind === 'refused') {
+        else if (response.kind === 'member') {
+          if (response.member.rebuildBlocker === undefined) return checkVersion(response.member);
+          // Another seed may reach more nodes.
+          unapproved = response.member;
+        } else if (response.kind === 'refused') {
           const { code, message } = response;
           if (ERRORS[code].retryable) reasons.push(`${endpoint}: ${message}`);
           else throw new RkvError(code, `${endpoint} rejected the join request: ${message}`);
         }
       }
+      if (unapproved !== null) return checkVersion(unapproved);
       const pause = BACKOFF.equalJitterMs(failures, { below: random });
       if (clock.monotonic() + pause >= deadline) {
         const message = `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`;

@@ -12,7 +12,7 @@ import { planCluster } from './bootstrap-plan.js';
 import { maxClusterVersion, type NodeContext } from './context.js';
 import { fencedNodeError } from './fence.js';
 import { openStorage, type Storage, type StorageOptions } from './storage.js';
-import { setStoreAside } from './store-rebuild.js';
+import { prepareStore } from './store-rebuild.js';
 
 export interface LocalState {
   readonly storage: Storage;
@@ -31,9 +31,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
   if (dataDir.identity.fenced) throw fencedNodeError(self, dataDir.identity.fenced);
   const diskSpace = await monitorNodeDiskSpace(context);
   closers.push(async () => diskSpace.stop());
-  if (context.storeDamage !== null)
-    await setStoreAside(context, storageOptions(context), context.storeDamage);
-  const storage = await openStorage(storageOptions(context));
+  const storage = await openStorage(await prepareStore(context, storageOptions(context)));
   closers.push(() => storage.close());
   // Record the WAL frame at which the previous boot ended, for peers to check (ADR 44).
   // A recorded end never changes, so that later frames cannot hide the loss of earlier ones.
@@ -61,7 +59,7 @@ function storageOptions(context: NodeContext): StorageOptions {
   const { dataDir, nodeOptions, logger, failure, environment } = context;
   const { bootstrapped, seeds, peerAddresses } = dataDir.identity;
   return {
-    isRebuilding: context.storeDamage !== null,
+    isRebuilding: false,
     // A joining node counts as bootstrapped before it has a WAL, but saves its peers only afterward.
     expectsWal: bootstrapped && (seeds === undefined || peerAddresses !== undefined),
     syncLatency: context.metrics.walSync,

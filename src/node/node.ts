@@ -43,7 +43,6 @@ import { MAX_HEAP_BYTES, MemoryBudget } from '../memory/budget.js';
 import { CLOCK_TOLERANCE_MS, type ClusterClock } from '../raftstore/cluster-clock.js';
 import { RaftStore } from '../raftstore/raft-store.js';
 import { Diagnostics } from '../redis/diagnostics.js';
-import type { Transport } from '../rpc/transport/transport.js';
 import { RequestScheduler } from '../server/scheduler.js';
 import { SlowRequests } from '../server/slow-requests.js';
 import { WatchApi } from '../server/watch-api.js';
@@ -54,7 +53,8 @@ import { createAdmin } from './admin.js';
 import { startApiServers } from './api-servers.js';
 import { bootstrapCluster, resolveOrdinal } from './bootstrap.js';
 import { createConditionMeter } from './conditions.js';
-import type { NodeContext } from './context.js';
+import { maxClusterVersion, type NodeContext, type StoreDamage } from './context.js';
+import { DamageMonitor } from './damage-monitor.js';
 import { DelayMonitor } from './delay-monitor.js';
 import { type Environment, openTls, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
@@ -66,14 +66,14 @@ import { createLoadMeter } from './load-meter.js';
 import { type LocalState, openLocalState } from './local-state.js';
 import { startMemoryAccounting } from './memory.js';
 import { startMetadataPoller } from './metadata-watcher.js';
-import { openPeerLink } from './peer-link.js';
+import { openPeerLink, type PeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
 import { startScrubber } from './scrubber.js';
 import {
-  scheduleRebuild,
+  onFatalError,
+  recordedDamage,
   shouldRebuildStore,
-  watchTableDamage,
   withSalvageAdvice,
 } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
@@ -109,7 +109,7 @@ async function boot(
   requested: NodeOptions,
   logger: Logger,
   baseEnvironment: Environment,
-  storeDamage: string | null,
+  storeDamage: StoreDamage | null,
 ): Promise<RunningNode> {
   const nodeOptions =
     requested.ordinal === undefined
@@ -157,7 +157,7 @@ async function boot(
     failure: new FailureSignal(),
     joiner,
     adminPassword,
-    storeDamage: storeDamage ?? identity.storeDamage ?? null,
+    storeDamage: storeDamage ?? recordedDamage(identity),
     memory: new MemoryBudget(memoryPlan.sharedBytes, memoryPlan.limitBytes),
     metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
@@ -171,9 +171,10 @@ async function boot(
     liveOptions.stop();
     for (const close of context.closers.reverse()) await close().catch(() => undefined);
     const error = toNodeError(thrown);
-    if (context.storeDamage !== null || !shouldRebuildStore(context, error))
+    if (storeDamage !== null || !(await shouldRebuildStore(context, error)))
       throw withSalvageAdvice(error);
-    return boot(requested, logger, baseEnvironment, error.message);
+    const { message, cause } = error;
+    return boot(requested, logger, baseEnvironment, { message, cause, isStoreUsable: false });
   }
 }
 
@@ -192,7 +193,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   if (isBootstrapping) await bootstrapCluster(context, local, link);
   const messenger = new Messenger(self, transport);
   const peers = definePeerMethods(messenger, transport, () => cluster);
-  const raftStore = createRaftStore(context, local, transport, peers);
+  const raftStore = createRaftStore(context, local, link, peers);
   context.raftStore = raftStore;
   const memoryStatus = startMemoryAccounting(context, raftStore, storage);
   const { clusterId } = context.dataDir.identity;
@@ -214,8 +215,13 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     meta,
     metaClient: new MetaClient(clock, raftStore, messenger),
     peers,
-    localReport: () => ({ ...report(), conditions: conditions() }),
+    localReport: () => ({
+      ...report(),
+      conditions: conditions(),
+      storeDamage: damageMonitor.report,
+    }),
   };
+  const damageMonitor: DamageMonitor = new DamageMonitor(context, cluster, storage);
   const settings = new ClusterSettings({ ...context, cluster, messenger, store: storage.state });
   const { randomBytes } = environment;
   const routing = createRouting(cluster, context.metrics.transactions, randomBytes);
@@ -341,7 +347,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
   const scrubber = startScrubber(context, raftStore, storage.state);
-  const damageChecks = watchTableDamage(context, cluster, storage.state);
+  const damageChecks = damageMonitor.start();
   const delayChecks = delayMonitor.start();
   const txnRecovery = shardRouter.resolver.startRecovery(raftStore);
   context.liveOptions.watch(['balanceMs'], () => balancer.start());
@@ -350,7 +356,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   return {
     nodeId: self,
     addresses: context.addresses,
-    failed: failure.promise.then((error) => scheduleRebuild(context, error)),
+    failed: failure.promise.then((error) => onFatalError(context, error)),
     async stop() {
       const tasks = [
         context.liveOptions,
@@ -359,7 +365,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         txnRecovery,
         balancer,
         scrubber,
-        ...(damageChecks ? [damageChecks] : []),
+        damageChecks,
         delayChecks,
         poller,
         local.diskSpace,
@@ -384,7 +390,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
 function createRaftStore(
   context: NodeContext,
   { storage, meta, diskSpace }: LocalState,
-  transport: Transport,
+  { transport, maxVersions }: PeerLink,
   peers: PeerClient,
 ): RaftStore {
   const { memory, self, dataDir, nodeOptions, liveOptions, clock, logger, metrics } = context;
@@ -398,6 +404,7 @@ function createRaftStore(
     clock,
     wal: storage.log,
     store: storage.state,
+    isLogOnly: storage.isLogOnly,
     transport,
     peers,
     limits: liveOptions.derive((options) => raftStoreLimits(options, heapBytes)),
@@ -406,6 +413,7 @@ function createRaftStore(
     freeDiskBytes: () => diskSpace.availableBytes() ?? Infinity,
     spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
     clusterVersion: () => meta.clusterVersion,
+    peerVersion: (peer) => Math.min(maxClusterVersion(context), maxVersions.get(peer) ?? 0),
     usesLeases: () => usesLeases(liveOptions.values, meta.bootstrapVersion),
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => events.flags,

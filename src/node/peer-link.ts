@@ -52,7 +52,7 @@ export async function openPeerLink(
     maxVersions,
   };
   const applied = () => context.raftStore?.replicas.get(META_GROUP)?.applied ?? null;
-  const validator = new PeerValidator({ self, meta, dataDir, applied });
+  const validator = new PeerValidator({ self, meta, dataDir, applied, log: storage.log });
   const rejections = new PeerRejections();
   // After a restart, Raft messages wait briefly for the remaining handshakes. Otherwise a restored disk
   // could vote for the first peer to connect, or acknowledge its entries, just before another peer

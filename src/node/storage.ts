@@ -11,6 +11,7 @@ import {
   type StoreTables,
   storeErrorCode,
 } from '../storage/engine/ordered-store.js';
+import type { StoreLock } from '../storage/engine/store-lock.js';
 import { decodeDescriptor } from '../storage/store/encoding/descriptor.js';
 import { type NodeState, openNodeState } from '../storage/store/node-state.js';
 import type { NodeStateHooks } from '../storage/store/types.js';
@@ -38,6 +39,11 @@ export interface StorageOptions {
   readonly isBootstrapping: boolean;
   /** The store was set aside during this start, so it is expected to be empty. */
   readonly isRebuilding: boolean;
+  /**
+   * The lock of a damaged store that must stay untouched. If set, an empty store in memory stands in
+   * for it. The lock is released with the storage.
+   */
+  readonly damagedStore?: StoreLock;
   /** An earlier start is known to have created the WAL. */
   readonly expectsWal: boolean;
 }
@@ -45,6 +51,8 @@ export interface StorageOptions {
 export interface Storage {
   readonly log: Log;
   readonly state: NodeState;
+  /** Whether the node runs without its store: its replicas only vote and append. */
+  readonly isLogOnly: boolean;
   close(): Promise<void>;
 }
 
@@ -58,13 +66,16 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   // excludes processes in other containers.
   const store = await openStore(request);
   if (store.tables) logBinary(store.tables, request.logger);
-  const { options, environment, hooks } = request;
+  const { options, environment, hooks, damagedStore } = request;
+  const isLogOnly = damagedStore !== undefined;
+  const lock = isLogOnly ? { close: () => damagedStore.release() } : null;
   const { files, clock } = environment;
   const monitor =
     options.engine === 'memory'
       ? undefined
       : environment.createFileMonitor?.({
           dir: options.dataDir,
+          hasStore: !isLogOnly,
           files,
           clock,
           onLost: hooks.onFatal,
@@ -76,10 +87,10 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
     log = environment.observer?.log(opened) ?? opened;
     await monitor?.start();
     state = await openState(store, request);
-    await reconcileWalAndStore(log, state, request);
+    if (!isLogOnly) await reconcileWalAndStore(log, state, request);
   } catch (thrown) {
     monitor?.stop();
-    await closeAll(log, state, store).catch(() => undefined);
+    await closeAll(log, state, store, lock).catch(() => undefined);
     throw thrown;
   }
   // Delete data that no descriptor references and load the key filter, both in the background.
@@ -87,9 +98,10 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   return {
     log,
     state,
+    isLogOnly,
     close() {
       monitor?.stop();
-      return closeAll(log, state, store);
+      return closeAll(log, state, store, lock);
     },
   };
 }
@@ -110,8 +122,13 @@ async function closeAll(...components: readonly (Pick<Storage, 'close'> | null)[
   if (failures.length > 0) throw failures[0];
 }
 
-async function openStore({ options, environment }: StorageOptions): Promise<OrderedStore> {
+async function openStore({
+  options,
+  environment,
+  damagedStore,
+}: StorageOptions): Promise<OrderedStore> {
   const dir = options.dataDir;
+  if (damagedStore) return environment.openStore(dir, { ...options, engine: 'memory' });
   try {
     return await environment.openStore(dir, options).catch(async (error: unknown) => {
       if (!isDiskFull(storeErrorCode(error))) throw error;

@@ -200,6 +200,11 @@ export class NodeHeartbeats {
     return this.#behindGroups.get(peer)?.includes(group) ?? false;
   }
 
+  /** The groups for which `isBehind` holds, by peer. */
+  get behindGroups(): ReadonlyMap<NodeId, NodeHeartbeat['behindGroups']> {
+    return this.#behindGroups;
+  }
+
   get allQuiesced(): boolean {
     for (const replica of this.#replicas.values()) if (!replica.view().quiesced) return false;
     return true;

@@ -31,7 +31,7 @@ export class Quarantine {
 
   onTick(): void {
     const now = this.#context.clock.monotonic();
-    if (now < this.#nextRebuildAt) return;
+    if (now < this.#nextRebuildAt || this.#context.isLogOnly) return;
     this.#nextRebuildAt = now + REBUILD_INTERVAL_MS;
     for (const [group, replica] of this.#context.replicas) {
       if (replica.quarantined && !replica.stopped && !replica.applyFailure)

@@ -18,6 +18,7 @@ import { ElectionLog } from './election-log.js';
 import { ExpiryScheduler } from './expiry.js';
 import { LeaderCache } from './leader-cache.js';
 import { EagerCampaigns, PreferredLeaders } from './leader-placement.js';
+import { LeaderlessRepair } from './leaderless-repair.js';
 import { MergeApplier } from './merge-applier.js';
 import { MergeProposer } from './merge-proposer.js';
 import { NodeHealth } from './node-health.js';
@@ -54,6 +55,7 @@ export class RaftStore {
   readonly merges: MergeProposer;
   readonly mergeApplier: MergeApplier;
   readonly snapshots: SnapshotManager;
+  readonly repair: LeaderlessRepair;
   readonly catchUp: CatchUp;
   readonly #electionLog: ElectionLog;
   readonly #promises: VotePromises;
@@ -103,6 +105,7 @@ export class RaftStore {
     this.consistency = new ConsistencyChecker(context, this.quarantine);
     this.catchUp = new CatchUp(context);
     this.snapshots = new SnapshotManager(context, this.quarantine, this.catchUp);
+    this.repair = new LeaderlessRepair(context, this.snapshots);
     this.expiry = new ExpiryScheduler(context);
     this.#preferredLeaders = new PreferredLeaders(context);
     this.#campaigns = new EagerCampaigns(context);
@@ -210,6 +213,7 @@ export class RaftStore {
     this.consistency.onTick(now);
     this.#preferredLeaders.onTick(now);
     this.quarantine.onTick();
+    this.repair.onTick();
     this.lifecycle.onTick();
     this.#reconciler.onTick();
     this.splits.onTick();

@@ -107,7 +107,9 @@ export class ReplicaLifecycle {
 
   /** Whether the replica is a former member, according to the locally applied configuration. */
   isRemoved({ group, replica }: ReplicaRef): boolean {
-    const descriptor = this.#context.replicas.get(group)?.descriptor;
+    const local = this.#context.replicas.get(group);
+    // If the members are damaged, the former one may have the last intact copy.
+    const descriptor = local?.quarantined ? undefined : local?.descriptor;
     if (descriptor === undefined || replica >= descriptor.nextReplica) return false;
     return !descriptor.members.some((member) => member.replica === replica);
   }
@@ -125,6 +127,8 @@ export class ReplicaLifecycle {
     for (const { replica, node } of before) {
       if (!this.isRemoved({ group, replica })) continue;
       if (node === this.#context.node) {
+        // The entry may have come from a damaged member's log. `onTick` finds an intact member.
+        if (local?.view().leader === null) continue;
         // Deferred because the replica is in the middle of applying entries.
         this.#context.clock.defer(() =>
           this.remove(group, replica, 'removed by a membership change'),

@@ -12,9 +12,9 @@ import { createRateLimiter, type RateLimiter } from '../common/rate-limiter.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink } from '../rpc/transport/transport.js';
 import type { Descriptor } from '../shard/descriptor.js';
-import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../shard/ids.js';
+import { type GroupId, META_GROUP, type NodeId, type ReplicaId, ZERO_TERM } from '../shard/ids.js';
 import { toRaftMembers } from '../shard/members.js';
-import { isReadFailure } from '../storage/engine/read-errors.js';
+import { isStoreCorruption, StoreFailed } from '../storage/engine/ordered-store.js';
 import { encodeDescriptor } from '../storage/store/encoding/descriptor.js';
 import type { IncomingSnapshot } from '../storage/store/snapshot/transfer.js';
 import type { CatchUp } from './catch-up.js';
@@ -24,9 +24,17 @@ import type { ReceivedSnapshot, Replica } from './replica/replica.js';
 
 const NOT_LEADER = 'this replica is no longer the leader';
 
+/**
+ * A learner sends its snapshot with term 0, and the receiver's Raft core never sees it. It can
+ * therefore only replace the data at an index that the receiver has committed.
+ */
+type Sender = 'leader' | 'learner';
+
 export class SnapshotManager {
   /** Totals since the node started. */
   readonly stats = { sent: 0, sendFailures: 0, installed: 0, sentBytes: 0 };
+  /** When a snapshot last failed because this node could not read its store. */
+  readFailedAt = -Infinity;
   readonly #context: RaftStoreContext;
   readonly #quarantine: Quarantine;
   /** Bytes sent so far, by group and receiver. */
@@ -49,7 +57,7 @@ export class SnapshotManager {
   }
 
   /** Streams a snapshot to a member and reports the outcome to Raft. */
-  send(group: GroupId, to: ReplicaId): void {
+  send(group: GroupId, to: ReplicaId, sender: Sender = 'leader'): void {
     const key = `${group}:${to}`;
     if (this.#sentBytesByTransfer.has(key)) return;
     this.#sentBytesByTransfer.set(key, 0);
@@ -60,7 +68,8 @@ export class SnapshotManager {
       replica.raft.reportSnapshot(to, outcome);
       replica.wake();
     };
-    this.#stream(group, to).then(
+    const startedAt = this.#context.clock.monotonic();
+    this.#stream(group, to, sender).then(
       () => {
         this.stats.sent++;
         this.#backoff.reset(key);
@@ -70,7 +79,7 @@ export class SnapshotManager {
         this.#context.logEvent('failed to send snapshot', { group, to, error: String(error) });
         this.stats.sendFailures++;
         this.#catchUp.onSnapshot(group, to, null);
-        if (isRejection(error) || isReadFailure(error))
+        if (isRejection(error) || this.readFailedAt >= startedAt)
           return this.#backoff.add(key, () => report('failed'));
         this.#backoff.reset(key);
         report('failed');
@@ -103,21 +112,46 @@ export class SnapshotManager {
     }
   }
 
-  async #stream(group: GroupId, to: ReplicaId): Promise<void> {
+  async *#watchReads(
+    replica: Replica,
+    chunks: AsyncIterable<Uint8Array>,
+  ): AsyncIterable<Uint8Array> {
+    try {
+      yield* chunks;
+    } catch (error) {
+      this.#onReadError(replica, error);
+    }
+  }
+
+  /** A leader that cannot read its data would keep the other replicas from being rebuilt. */
+  #onReadError({ group, descriptor }: Replica, error: unknown): never {
+    const { clock, heartbeats, node: self } = this.#context;
+    if (error instanceof StoreFailed) this.readFailedAt = clock.monotonic();
+    const hasOtherCopy = descriptor.members.some(
+      ({ node }) => node !== self && heartbeats.isAlive(node) && !heartbeats.isBehind(node, group),
+    );
+    if (hasOtherCopy && isStoreCorruption(error)) this.#quarantine.add(group, String(error));
+    throw error;
+  }
+
+  async #stream(group: GroupId, to: ReplicaId, sender: Sender): Promise<void> {
     const { store, transport } = this.#context;
     const replica = this.#context.replicas.get(group);
     const node = replica?.nodeForReplica(to) ?? null;
     if (replica === undefined || node === null)
       throw new Error('the snapshot recipient is not a member');
     const { role, term, applied } = replica.view();
-    if (role !== 'leader') throw new Error(NOT_LEADER);
+    if (sender === 'leader' && role !== 'leader') throw new Error(NOT_LEADER);
     this.#catchUp.onSnapshot(group, to, applied);
-    const outgoing = await store.snapshot(group);
+    const outgoing = await store
+      .snapshot(group)
+      .catch((error) => this.#onReadError(replica, error));
     const { descriptor } = outgoing;
     try {
       // The term may have changed during the flush, and the receiver treats the sender as the
       // leader.
       if (replica.view().term !== term) throw new Error(NOT_LEADER);
+      if (replica.quarantined) throw new Error('this replica is quarantined');
       const hasRatio =
         store.tables?.isPatched &&
         this.#context.clusterVersion() >= COMPRESSION_RATIO_CLUSTER_VERSION;
@@ -125,7 +159,7 @@ export class SnapshotManager {
         group,
         from: replica.self,
         to,
-        term,
+        term: sender === 'leader' ? term : ZERO_TERM,
         index: descriptor.applied.index,
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
@@ -133,7 +167,7 @@ export class SnapshotManager {
         dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
         ...(hasRatio && { compressionRatio: store.compressionRatio }),
       };
-      const chunks = this.#meterChunks(group, to, node, outgoing.chunks);
+      const chunks = this.#meterChunks(group, to, node, this.#watchReads(replica, outgoing.chunks));
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());
     } finally {
       await outgoing.close();
@@ -147,6 +181,7 @@ export class SnapshotManager {
       throw new Error(`replica ${header.to} of group ${group} is not on this node`);
     }
     if (replica.applyFailure) throw new Error('the replica is halted');
+    if (this.#context.isLogOnly) throw new Error('the node is waiting to rebuild its store');
     this.#context.logEvent('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#context.store.receive(group, header.to, header.descriptor);
     const replacedBytes = replica.stateMachine?.state.counts().bytes ?? 0;

@@ -3,7 +3,7 @@
 import type { Clock } from '../common/clock.js';
 import type { Budget } from '../kv/handler/budget.js';
 import type { StateMachine } from '../kv/state-machine.js';
-import type { TraceEvent } from '../raft/types.js';
+import type { LogOffer, TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../shard/ids.js';
 import type { NodeState } from '../storage/store/node-state.js';
@@ -69,6 +69,19 @@ export interface AppliedGroup {
   readonly term: Term;
 }
 
+export interface LogRequest {
+  readonly group: GroupId;
+  readonly after: LogIndex;
+}
+
+export interface FetchedLog {
+  readonly replica: ReplicaId;
+  readonly offer: LogOffer;
+  /** The bytes of the offered entries. */
+  readonly payloads: readonly Uint8Array[];
+  readonly needsSnapshot: boolean;
+}
+
 /**
  * Best-effort RPCs to other nodes' RaftStores; their senders retry on their own timers. A query
  * resolves with undefined if it gets no response.
@@ -85,6 +98,12 @@ export interface PeerRpc {
   queryRemoved(to: NodeId, replicas: readonly ReplicaRef[]): Promise<ReplicaRef[] | undefined>;
   /** Asks for a node's applied positions, which are lower bounds on the commit indexes. */
   queryApplied(to: NodeId, groups: readonly GroupId[]): Promise<AppliedGroup[] | undefined>;
+  /** Asks a replica that may not lead for a part of its log. */
+  fetchLog(
+    to: NodeId,
+    request: LogRequest,
+    timeoutMs: number,
+  ): Promise<FetchedLog | null | undefined>;
 }
 
 export interface RaftStoreOptions {
@@ -92,6 +111,8 @@ export interface RaftStoreOptions {
   readonly clock: Clock;
   readonly wal: Log;
   readonly store: NodeState;
+  /** Set if `store` is an empty, volatile stand-in for a damaged one. It must receive no snapshot. */
+  readonly isLogOnly?: boolean;
   readonly transport: Pick<
     Transport,
     'send' | 'heartbeat' | 'flush' | 'sendSnapshot' | 'connected' | 'hasBulkTransfer'
@@ -111,6 +132,8 @@ export interface RaftStoreOptions {
   readonly freeDiskBytes: () => number;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
+  /** The highest version that both this node and a peer agree to. */
+  readonly peerVersion: (peer: NodeId) => number;
   /** Whether the settings let this node's leaders rely on leases. May change at any time. */
   readonly usesLeases: () => boolean;
   /** The replicated difference between Unix time and cluster time. */

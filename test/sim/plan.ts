@@ -13,10 +13,12 @@ export const FIRST_SEED = {
   transactions: 1_000_000_000,
   swarm: 2_000_000_000,
   latency: 3_000_000_000,
+  damage: 4_000_000_000,
 };
 export type SeedKind = keyof typeof FIRST_SEED;
 
 export function seedKind(seed: number): SeedKind {
+  if (seed >= FIRST_SEED.damage) return 'damage';
   if (seed >= FIRST_SEED.latency) return 'latency';
   if (seed >= FIRST_SEED.swarm) return 'swarm';
   return seed >= FIRST_SEED.transactions ? 'transactions' : 'ordinary';
@@ -76,6 +78,8 @@ export interface Plan {
   readonly swarm: ReadonlySet<Feature> | null;
   /** The only fault of a latency seed, or null for another kind. */
   readonly lastingFault: LastingFault | null;
+  /** Set in a damage seed. The store of `sparedNode` stays intact; null spares none. */
+  readonly damage?: { readonly sparedNode: number | null };
   readonly nodes: number;
   readonly replicas: number;
   readonly clients: number;
@@ -272,6 +276,25 @@ function withColdData(plan: Plan, rng: Rng): Plan {
   };
 }
 
+/** Damages several stores at once, and in a fifth of the seeds all of them. */
+function damagePlan(rng: Rng): Plan {
+  const plan = randomPlan(rng);
+  const nodes = rng.pick([3, 3, 3, 4, 5]);
+  return {
+    ...plan,
+    focus: null,
+    damage: { sparedNode: rng.below(5) === 0 ? null : 1 + rng.below(nodes) },
+    nodes,
+    replicas: nodes === 5 ? 5 : 3,
+    clients: 3,
+    maxBatch: 1,
+    idle: null,
+    faultPhase: { from: 1_500, to: 10_000 },
+    minActivity: { operations: 1, faults: 3, kinds: 1 },
+    options: { ...plan.options, shards: 2, logBytesPerGroup: rng.pick([2, 64, 64, 64]) * KIB },
+  };
+}
+
 /** A light load and mostly default options, since tiny buffers would cause waits of their own. */
 function latencyPlan(seed: number, rng: Rng): Plan {
   const lastingFault = LASTING_FAULTS.at(
@@ -355,6 +378,7 @@ export const ONE_SHARD_OFFSET = 500_000_000;
 
 export function planForSeed(seed: number, rng: Rng): Plan {
   const kind = seedKind(seed);
+  if (kind === 'damage') return damagePlan(rng);
   if (kind === 'latency') return latencyPlan(seed, rng);
   const plan = shardedPlan(seed, rng);
   if (kind === 'transactions' || seed - FIRST_SEED[kind] < ONE_SHARD_OFFSET) return plan;

@@ -4,6 +4,7 @@
  */
 
 import { BUGGIFY_COVERAGE } from './faults/buggify.js';
+import { DAMAGE_FAULTS } from './faults/damage.js';
 import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
 import { RECOVERY_STEPS, STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
@@ -315,4 +316,12 @@ export const REQUIRED_COVERAGE: Record<SeedKind, readonly string[]> = {
   transactions: TRANSACTION_COVERAGE,
   swarm: SWARM_COVERAGE,
   latency: LATENCY_COVERAGE,
+  damage: [
+    ...DAMAGE_FAULTS.map(({ kind }) => `fault: ${kind}`),
+    'checked: damage is repaired or kept',
+    'damage: repaired',
+    'damage: beyond repair',
+    'logged: starting without the store',
+    'logged: copied the log of a replica that cannot lead',
+  ],
 };

@@ -38,6 +38,7 @@ import {
   ELECTION_TIMEOUTS,
   type Survivor,
 } from './invariants/progress.js';
+import { Repair } from './invariants/repair.js';
 import { Rewrites } from './invariants/rewrites.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
@@ -99,6 +100,9 @@ export class Run {
   readonly sessions = new AtMostOnce();
   readonly expectedErrors = new ExpectedErrors();
   readonly normalLatency = new NormalLatency();
+  readonly repair = new Repair();
+  /** Set if no intact copy of some group is left, so that the cluster cannot serve again. */
+  isBeyondRepair = false;
   readonly acknowledged: AcknowledgedIsDurable;
   readonly invariants: readonly Invariant[];
   readonly triggerWatchers = {
@@ -144,6 +148,7 @@ export class Run {
       this.cleanStores,
       this.expectedErrors,
       this.normalLatency,
+      this.repair,
     ];
     this.cluster = new Cluster({
       seed,
@@ -203,6 +208,7 @@ export class Run {
   async runFaultPhase(): Promise<void> {
     const { cluster, nemesis } = this;
     const { swarm, lastingFault } = cluster.plan;
+    if (cluster.plan.damage) for (const node of cluster.nodes) node.rebuildsStore = true;
     cluster.start();
     if (swarm?.has('watcher') ?? true) this.watchers.start();
     if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
@@ -251,6 +257,8 @@ export class Run {
     this.pipelines.stop();
     this.queues.stop();
     for (const client of cluster.clients) client.stop();
+    if (cluster.plan.damage) this.isBeyondRepair = !(await this.repair.wait(cluster));
+    if (this.isBeyondRepair) return;
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
     // Only a timeout ends a dropped call, because its connection stays open.
@@ -429,6 +437,10 @@ export async function runSeed(
   const run = new Run(seed, echo);
   await run.runFaultPhase();
   if (run.cluster.violation === null) await run.healAndConverge();
+  if (run.isBeyondRepair) {
+    run.cluster.guard(() => run.linearizability.check());
+    return run.result();
+  }
   if (run.cluster.violation === null) await run.awaitBalance();
   if (run.cluster.violation === null) await run.awaitGc();
   if (run.cluster.violation === null) await run.awaitWatchers();

@@ -34,6 +34,7 @@ const REGRESSION_SEEDS = [
 ];
 /** Each kind of lasting fault and each role, counted from the first latency seed. */
 const LATENCY_SEEDS = [1, 2, 8, 9, 15];
+const DAMAGE_SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
 /** How many transaction seeds, and how many swarm seeds, follow each other seed. */
@@ -118,6 +119,7 @@ describe('the simulator', () => {
       'in clusters that start with one shard',
       [...oneShard(FIRST_SEED.ordinary, 8), ...oneShard(FIRST_SEED.swarm, 40)],
     ],
+    ['when several stores are damaged', DAMAGE_SEEDS.map((n) => FIRST_SEED.damage + n)],
     ['under faults that last a minute', LATENCY_SEEDS.map((n) => FIRST_SEED.latency + n)],
   ])('finds no violation %s', async (_, seeds) => {
     const outcomes: string[] = [];

@@ -83,8 +83,10 @@ export interface DataDir {
   persistBoot(changes?: Pick<Identity, 'bootEnds'>): Promise<void>;
   /** The peer's latest known boot. Survives restarts of this node. */
   peerBoot(peer: NodeId): PeerBoot | null;
-  /** Durably records a peer's boot. */
-  recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void>;
+  /** The last `syncedFrame` that an earlier start recorded, or 0. An intact WAL includes that frame. */
+  readonly syncedFrame: number;
+  /** Durably records a peer's boot and, unless it is 0, this node's own latest synced WAL frame. */
+  recordPeerBoot(peer: NodeId, boot: PeerBoot, syncedFrame?: number): Promise<void>;
   /** Durably changes the identity. Like the peers' boots, changes are written in call order. */
   update(changes: Partial<Omit<Identity, FixedField>>): Promise<void>;
   /** Releases the lock. Call after closing the WAL and the store. */
@@ -129,7 +131,13 @@ const isFull = (error: unknown): boolean => isDiskFull(systemErrorCode(error));
 /** Creates an identity that has no directory, and lasts only as long as the process. */
 export async function openMemoryDataDir(options: Omit<DataDirOptions, 'dir'>): Promise<DataDir> {
   const request = { ...options, dir: '', ephemeral: true };
-  return opened(request, await newIdentity(request, randomUUID()), true, new Map(), async () => {});
+  return opened(
+    request,
+    await newIdentity(request, randomUUID()),
+    true,
+    { peerBoots: new Map(), syncedFrame: 0 },
+    async () => {},
+  );
 }
 
 async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
@@ -146,7 +154,10 @@ async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
     const { identity, fresh } = await bootIdentity(request);
     if (!request.ephemeral) await writeStartupReserve(dir);
     const peerBoots = request.ephemeral ? new Map() : await readPeerBoots(dir);
-    return opened(request, identity, fresh, peerBoots, () => result.lock.release());
+    const syncedFrame = request.ephemeral ? 0 : Number((await readPeersFile(dir)).syncedFrame ?? 0);
+    return opened(request, identity, fresh, { peerBoots, syncedFrame }, () =>
+      result.lock.release(),
+    );
   } catch (error) {
     await result.lock.release();
     throw error;
@@ -315,12 +326,15 @@ function checkIdentityMatches(stored: Identity, request: DataDirOptions): void {
   }
 }
 
-/** Returns the last boot of each peer that this node has seen. */
-export async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>> {
+async function readPeersFile(dir: string): Promise<Readonly<Record<string, unknown>>> {
   const path = join(dir, PEERS_FILE);
   const bytes = await readIfExists(path);
-  if (bytes === null) return new Map();
-  const boots = decodeWithCrc(bytes, path).boots as [number, number, string, string, number?][];
+  return bytes === null ? { boots: [] } : decodeWithCrc(bytes, path);
+}
+
+/** Returns the last boot of each peer that this node has seen. */
+export async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>> {
+  const boots = (await readPeersFile(dir)).boots as [number, number, string, string, number?][];
   return new Map(
     boots.map(([id, count, bootId, diskId, frame = 0]) => [
       nodeId(id),
@@ -329,9 +343,9 @@ export async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>>
   );
 }
 
-function encodePeerBoots(boots: ReadonlyMap<NodeId, PeerBoot>): string {
+function encodePeerBoots(boots: ReadonlyMap<NodeId, PeerBoot>, syncedFrame: number): string {
   const entries = [...boots].map(([id, b]) => [id, b.count, b.bootId, b.diskId, b.frame ?? 0]);
-  return encodeWithCrc({ boots: entries });
+  return encodeWithCrc({ boots: entries, syncedFrame });
 }
 
 export function readIfExists(path: string): Promise<Buffer | null> {
@@ -345,7 +359,7 @@ function opened(
   { dir, ephemeral }: DataDirOptions,
   identity: Identity,
   fresh: boolean,
-  peerBoots: Map<NodeId, PeerBoot>,
+  { peerBoots, syncedFrame }: { peerBoots: Map<NodeId, PeerBoot>; syncedFrame: number },
   unlock: () => Promise<void>,
 ): DataDir {
   /** Serializes file replacements in call order. */
@@ -356,7 +370,9 @@ function opened(
       writing = writing.catch(() => undefined).then(() => replaceFile(join(dir, name), text()));
     return writing;
   };
+  let latestFrame = syncedFrame;
   const dataDir = {
+    syncedFrame,
     identity,
     fresh,
     bootId: must(identity.boots[0], 'the ID of this boot'),
@@ -367,10 +383,11 @@ function opened(
       });
     },
     peerBoot: (peer: NodeId) => peerBoots.get(peer) ?? null,
-    recordPeerBoot(peer: NodeId, boot: PeerBoot) {
+    recordPeerBoot(peer: NodeId, boot: PeerBoot, frame = 0) {
+      if (frame > 0) latestFrame = frame;
       if (isDeepStrictEqual(peerBoots.get(peer), boot)) return writing;
       peerBoots.set(peer, boot);
-      return replace(PEERS_FILE, () => encodePeerBoots(peerBoots));
+      return replace(PEERS_FILE, () => encodePeerBoots(peerBoots, latestFrame));
     },
     update(changes: Partial<Identity>): Promise<void> {
       dataDir.identity = { ...dataDir.identity, ...changes };

@@ -39,6 +39,8 @@ export interface Identity {
   readonly peerAddresses?: readonly string[];
   /** Store corruption that ended the last run. The next start tries to rebuild the store. */
   readonly storeDamage?: string | undefined;
+  /** Whether that start may open the store if the rebuild is not approved. */
+  readonly mayOpenStore?: boolean | undefined;
   /** The plan, as JSON, that `rkv recover apply` has not finished. The node must not start. */
   readonly recoveryPlan?: string | undefined;
   /** Keeps a restarted node from serving anonymous clients before it has replayed the users. */

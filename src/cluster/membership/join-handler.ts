@@ -29,6 +29,7 @@ import {
   type MemberRequest,
   parseJoinRequest,
 } from './join-protocol.js';
+import { findRebuildBlocker } from './rebuild-approval.js';
 
 interface MemberContext extends ClusterContext {
   readonly dataDir: DataDir;
@@ -68,7 +69,9 @@ export async function handleJoinRequest(
     return refuse('WRONG_IDENTITY', message);
   }
   if (request.rebuild === undefined) return propose(cluster, request).catch(toRefusal);
-  return approveRebuild(cluster, request.node.diskId, request.rebuild).catch(toRefusal);
+  return approveRebuild(cluster, request.node.diskId, request.rebuild, request.hardStates).catch(
+    toRefusal,
+  );
 }
 
 const refuse = (code: ErrorCode, message: string) => ({ kind: 'refused', code, message }) as const;
@@ -165,40 +168,65 @@ async function propose(
 }
 
 /**
- * Lets a member discard its store if all its groups serve a linearizable read. The member is
- * offline while it asks, so this proves that each has a quorum and a complete copy without it.
+ * Tells a member whether it may set its store aside. The member is offline while it asks.
+ *
+ * @param hardStates - Absent if the member runs 1.0.0-rc.4. All its groups must then serve a
+ *   linearizable read, which proves that each has a complete copy elsewhere.
  */
 async function approveRebuild(
   cluster: MemberContext,
   diskId: string,
   logs: readonly LogEnd[],
+  hardStates: MemberRequest['hardStates'],
 ): Promise<JoinResponse> {
   const corrupt = (message: string): JoinResponse => refuse('CORRUPT', message);
-  const metadata = await readLatestMetadata(cluster, PROPOSE_TIMEOUT_MS);
-  const member = metadata.nodes.find((node) => node.diskId === diskId && node.lifecycle !== 'lost');
+  const findMember = ({ nodes }: ClusterMetadata) =>
+    nodes.find(
+      (node) =>
+        (node.diskId ?? cluster.dataDir.peerBoot(nodeId(node.id))?.diskId) === diskId &&
+        node.lifecycle !== 'lost',
+    );
+  // The metadata group may have no quorum until the member is back.
+  const metadata =
+    hardStates && findMember(cluster.meta.metadata)
+      ? cluster.meta.metadata
+      : await readLatestMetadata(cluster, PROPOSE_TIMEOUT_MS);
+  const member = findMember(metadata);
   if (member === undefined) return corrupt('this data directory is not a member of the cluster');
-  const shards = metadata.shards.filter(
-    ({ id, members }) => includesNode(members, member.id) || logs.some(([group]) => group === id),
-  );
-  const sole = shards.find(({ members }) => members.every(({ node }) => node === member.id));
-  if (sole !== undefined) return corrupt(`node ${member.id} has the only copy of shard ${sole.id}`);
-  const blocking = await findUnconfirmedShard(cluster, shards);
-  if (blocking !== null)
-    return notReady(`shard ${blocking} is not available without node ${member.id}`);
+  if (hardStates === undefined) {
+    const shards = metadata.shards.filter(
+      ({ id, members }) => includesNode(members, member.id) || logs.some(([group]) => group === id),
+    );
+    const blocking = await findUnconfirmedShard(cluster, shards);
+    if (blocking !== null)
+      return notReady(`shard ${blocking} is not available without node ${member.id}`);
+  }
   // A truncated WAL is normally detected against the store. Here only the leaders' match indexes can
   // show it.
   const reports = await collectReports(cluster, PROPOSE_TIMEOUT_MS);
-  for (const { group, members, progress } of [...reports.values()].flatMap(
+  for (const { group, term, members, progress } of [...reports.values()].flatMap(
     ({ groups }) => groups,
   )) {
     const self = members.find(({ node }) => node === member.id)?.replica;
     const acknowledged = progress.find(({ replica }) => replica === self)?.match ?? 0;
-    const [, , lastIndex = 0] =
-      logs.find(([id, replica]) => id === group && replica === self) ?? [];
+    const at = logs.findIndex(([id, replica]) => id === group && replica === self);
+    const [, , lastIndex = 0] = logs[at] ?? [];
+    // A later leader may have truncated what a deposed one matched.
+    if (term < (hardStates?.[at]?.term ?? 0)) continue;
     if (lastIndex < acknowledged)
       return corrupt(`the log of group ${group} has lost acknowledged entries`);
   }
-  return membershipResponse(cluster, member.id, false);
+  const response = membershipResponse(cluster, member.id, false);
+  if (hardStates === undefined || response.kind !== 'member') return response;
+  const replicas = logs.map(([group, , lastIndex], i) => ({
+    group,
+    commit: hardStates[i]?.commit ?? lastIndex,
+    isServing: false,
+  }));
+  const request = { node: member.id, isStoreOpen: false, replicas };
+  const rebuildBlocker = findRebuildBlocker(request, reports, metadata);
+  if (rebuildBlocker === null) return response;
+  return { ...response, member: { ...response.member, rebuildBlocker } };
 }
 
 /** For a node whose disk is lost: finds a shard that may have had an unreported replica on it. */

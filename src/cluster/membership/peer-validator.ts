@@ -24,6 +24,8 @@ export interface PeerValidatorDeps {
   readonly dataDir: DataDir;
   /** Applied index of the local metadata replica, or null if there is none. */
   readonly applied: () => LogIndex | null;
+  /** This node's WAL, whose position is saved with the peers' at no extra cost. */
+  readonly log?: { readonly syncedFrame: number };
 }
 
 /** The average time between writes of peers.json under load, for all peers together. */
@@ -115,7 +117,8 @@ export class PeerValidator {
   /** Not awaited: a crash before the write completes only forgets evidence. */
   #save(peer: NodeId): void {
     const boot = this.#connected.get(peer);
-    if (boot) this.#deps.dataDir.recordPeerBoot(peer, { ...boot }).catch(() => undefined);
+    const { dataDir, log } = this.#deps;
+    if (boot) dataDir.recordPeerBoot(peer, { ...boot }, log?.syncedFrame).catch(() => undefined);
   }
 
   #checkAgainstMetadata({ node, diskId }: PeerHello): RefusalReason | null {

@@ -1,7 +1,7 @@
 /** The peer methods of the node itself: RaftStore control messages, status and metadata. */
 
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { DigestReport, PeerRpc, ReplicaRef } from '../../raftstore/types.js';
+import type { DigestReport, LogRequest, PeerRpc, ReplicaRef } from '../../raftstore/types.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import {
   type GroupId,
@@ -78,6 +78,10 @@ export function definePeerMethods(
         const applied = raftStore.replicas.get(group)?.descriptor.applied;
         return applied === undefined ? [] : [{ group, ...applied }];
       }),
+    ),
+
+    fetchLog: messenger.define('fetchLog', ({ group, after }: LogRequest) =>
+      local().raftStore.repair.serve({ group: groupId(group), after: logIndex(after) }),
     ),
 
     /** Transfers leadership of a group that the called node leads, if the target is ready. */

@@ -149,6 +149,14 @@ function* reachability(node: NodeStatus, observed: Observations): NodeFindings {
 function* diskProblems(node: NodeStatus, observed: Observations): NodeFindings {
   const { id, nearlyFull, slow } = node;
   const { isDiskStalled, meanSyncMs = 0 } = conditionsOf(node, observed);
+  const damage = observed.reports.get(id)?.storeDamage;
+  if (damage)
+    yield {
+      kind: 'store-damaged',
+      summary: `The store of node ${id} is ${damage.kind}, and is not being rebuilt yet: ${damage.blocker}.`,
+      remedy:
+        'Start any node that is down; the rebuild then needs no command. If no intact copy is left, keep the data directories and see "A damaged store" in the recovery guide.',
+    };
   if (nearlyFull)
     yield {
       kind: 'disk-full',

@@ -21,7 +21,7 @@ import type { MonoMs } from '../../common/time.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { LoadSampler } from '../../raftstore/replica/load-sampler.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
-import { slotRange } from '../../shard/descriptor.js';
+import { type BucketRange, slotRange } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { findMerge } from '../jobs/merges.js';
 import {
@@ -65,6 +65,8 @@ export interface GroupReport {
   /** Based on the requests that this node served. */
   readonly hottest: readonly HotKey[];
   readonly members: readonly ShardMember[];
+  /** 1.0.0-rc.4 omits it. */
+  readonly range?: BucketRange;
   readonly rangeEpoch: number;
   readonly membersEpoch: number;
   /** Replication progress of every member. Empty on followers. */
@@ -118,12 +120,21 @@ export interface NodeConditions {
   readonly tls?: { readonly expiresAt: number; readonly hasReloadFailed: boolean };
 }
 
+export interface StoreDamageReport {
+  /** `unreadable` is a persistent I/O error, which may still end. */
+  readonly kind: 'corrupt' | 'unreadable';
+  /** Why the node has not rebuilt the store yet. */
+  readonly blocker: string;
+}
+
 export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
   readonly load: NodeLoadReport;
   /** 1.0.0-rc.3 omits it. */
   readonly conditions?: NodeConditions;
+  /** Set while the node waits to rebuild its store. 1.0.0-rc.4 omits it. */
+  readonly storeDamage?: StoreDamageReport | undefined;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
   /** The fraction of the node's retained log that one second of writes fills. 1.0.0-rc.3 omits it. */
@@ -227,6 +238,7 @@ function groupReport(raftStore: RaftStore, rates: Rates, replica: Replica): Grou
     commandsPerSecond: commands,
     loadSplit: replica.isLeader ? loadSampler.bestSplitPoint(descriptor.range) : null,
     hottest: localHotKeys(loadSampler, commands),
+    range: descriptor.range,
     rangeEpoch: descriptor.rangeEpoch,
     membersEpoch: descriptor.membersEpoch,
     members: descriptor.members.map((member) => ({

@@ -123,7 +123,10 @@ const indexRange = ({ entries }: Append): [from: LogIndex, to: LogIndex] => [
 ];
 
 /** Returns null unless the log still holds exactly the entries that the message refers to. */
-function payloadsOf({ entries }: Append, found: readonly LogEntry[] | null): Uint8Array[] | null {
+export function payloadsOf(
+  { entries }: Pick<Append, 'entries'>,
+  found: readonly LogEntry[] | null,
+): Uint8Array[] | null {
   if (found?.length !== entries.length) return null;
   const matches = found.every((entry, i) => entry.term === entries[i]?.term);
   return matches ? found.map(({ bytes }) => bytes) : null;

@@ -27,6 +27,7 @@ import type { StateMachine } from '../../kv/state-machine.js';
 import type {
   ConfChange,
   EntryId,
+  LogOffer,
   Message,
   MessageOf,
   ProposalResult,
@@ -36,7 +37,14 @@ import type {
   SoftState,
 } from '../../raft/types.js';
 import { type Descriptor, emptyDescriptor, limitShare } from '../../shard/descriptor.js';
-import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../shard/ids.js';
+import {
+  type GroupId,
+  type LogIndex,
+  type NodeId,
+  type ReplicaId,
+  type Term,
+  ZERO_TERM,
+} from '../../shard/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../shard/members.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
@@ -291,6 +299,13 @@ export class Replica implements ReplicaHandle {
     this.wakeIfNeeded();
   }
 
+  /** See `Raft.adoptLog`. `payloads` holds the entries' bytes. */
+  adoptLog(offer: LogOffer, payloads: readonly Uint8Array[]): LogIndex | null {
+    this.#entryCache.stage(offer.entries, payloads);
+    this.wake();
+    return this.raft.adoptLog(offer);
+  }
+
   tick(isMissed = false): void {
     if (this.#stopped) return;
     this.raft.tick(isMissed);
@@ -481,6 +496,8 @@ export class Replica implements ReplicaHandle {
       received.onRejected('the snapshot conflicts with committed entries');
       return;
     }
+    const isFromLeader = message.term !== ZERO_TERM;
+    if (!isFromLeader) this.learnCommit(message.lastCompacted);
     const offered = { received, accepted: false };
     this.#snapshot = offered;
     const { index } = received.record;
@@ -501,7 +518,7 @@ export class Replica implements ReplicaHandle {
       return;
     }
     // A snapshot below the log compaction point has been superseded by a later one.
-    if (index >= lastCompacted) {
+    if (isFromLeader && index >= lastCompacted) {
       this.raft.step(message);
       // Skip apply, so that an unrelated corrupt record cannot fail the snapshot.
       this.process(false);

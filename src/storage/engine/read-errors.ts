@@ -19,7 +19,8 @@ type StoreError = StoreFailed | StoreOpenFailed;
 export const isReadFailure = (error: unknown): error is StoreError =>
   (error instanceof StoreFailed || error instanceof StoreOpenFailed) && error.reread !== undefined;
 
-async function failsAgain(error: StoreError): Promise<boolean> {
+/** Repeats a failed read once. */
+export async function failsAgain(error: StoreError): Promise<boolean> {
   try {
     await error.reread?.();
     return false;
@@ -33,7 +34,6 @@ async function failsAgain(error: StoreError): Promise<boolean> {
  * Repeats a failed read until it succeeds or proves persistent. The store may be closed.
  *
  * @returns Whether the failure is persistent. False for any other kind of error.
- * @public
  */
 export async function keepsFailing(
   clock: Clock,

@@ -17,6 +17,7 @@ export interface StoreLock {
   release(): Promise<void>;
 }
 
+const PROXY_PREFIX = 'rkv-lock-';
 const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
 
 /**
@@ -56,7 +57,7 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
 async function createProxyDir(lock: string, scratchDir: string): Promise<string | null> {
   let folder: string | null = null;
   try {
-    folder = await mkdtemp(join(scratchDir, 'rkv-lock-'));
+    folder = await mkdtemp(join(scratchDir, PROXY_PREFIX));
     await symlink(lock, join(folder, 'LOCK'));
     return folder;
   } catch {
@@ -81,8 +82,11 @@ const MOVE_ORDER = [/^MANIFEST-/, /\.(ldb|log)$|^LOG|^(COMPRESSED|NO_COMPACTION)
 /** @throws {RkvError} `IN_USE` if another process has the store open. */
 export async function lockDamagedStore(dir: string): Promise<DamagedStore> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
+  const leftovers = (await readdir(dir)).filter((name) => name.startsWith(PROXY_PREFIX));
   const lock = await lockStore(dir, dir);
   if (lock === null) throw new RkvError('IN_USE', `${dir} is in use by another process`);
+  // A node that exits while it holds the lock leaves its proxy behind.
+  for (const name of leftovers) await rm(join(dir, name), { recursive: true, force: true });
   return { release: () => lock.release(), setAside: () => setAside(dir) };
 }
 

@@ -159,7 +159,7 @@ describe('a data directory', () => {
   it('remembers that it was bootstrapped, and the boots of its peers', async () => {
     const open = await openDataDir(request());
     await Promise.all([
-      open.recordPeerBoot(nodeId(2), { count: 7, bootId: 'a', diskId: 'd' }),
+      open.recordPeerBoot(nodeId(2), { count: 7, bootId: 'a', diskId: 'd' }, 9),
       open.update({ bootstrapped: true }),
       open.recordPeerBoot(nodeId(3), { count: 1, bootId: 'c', diskId: 'd', frame: 0 }),
       open.recordPeerBoot(nodeId(2), { count: 8, bootId: 'b', diskId: 'd', frame: 5 }),
@@ -170,6 +170,7 @@ describe('a data directory', () => {
     expect(again.peerBoot(nodeId(2))).toEqual({ count: 8, bootId: 'b', diskId: 'd', frame: 5 });
     expect(again.peerBoot(nodeId(3))).toEqual({ count: 1, bootId: 'c', diskId: 'd', frame: 0 });
     expect(again.peerBoot(nodeId(4))).toBeNull();
+    expect(again.syncedFrame).toBe(9);
     await again.release();
   });
 });

@@ -14,6 +14,7 @@ export class SimDataDir {
   readonly #idSuffix: string;
   #identity: Identity | null = null;
   #peers = new Map<NodeId, PeerBoot>();
+  #syncedFrame = 0;
 
   constructor(disk: Disk, idSuffix = '') {
     this.#disk = disk;
@@ -47,7 +48,9 @@ export class SimDataDir {
   snapshot(): () => void {
     const identity = this.#identity;
     const peers = new Map(this.#peers);
+    const syncedFrame = this.#syncedFrame;
     return () => {
+      this.#syncedFrame = syncedFrame;
       this.#identity = identity;
       this.#peers = peers;
     };
@@ -65,7 +68,9 @@ export class SimDataDir {
     };
     const joined = before === null ? await request.join?.(diskId) : undefined;
     const bootCount = (before?.bootCount ?? 0) + 1;
-    const bootId = `boot-${request.nodeId}${this.#idSuffix}-${process.boot}`;
+    const processId = `boot-${request.nodeId}${this.#idSuffix}-${process.boot}`;
+    // A process boots again after it has found its store damaged.
+    const bootId = before?.boots[0] === processId ? `${processId}-again` : processId;
     const identity: Identity = {
       ...(joined === undefined ? initial : { ...joined, bootstrapped: true }),
       ...before,
@@ -95,12 +100,14 @@ export class SimDataDir {
         if (before !== null) await change(changes);
       },
       peerBoot: (peer) => peers.get(peer) ?? null,
-      recordPeerBoot: async (peer, boot) => {
+      syncedFrame: this.#syncedFrame,
+      recordPeerBoot: async (peer, boot, frame = 0) => {
         const isNewBoot = peers.get(peer)?.bootId !== boot.bootId;
         peers.set(peer, boot);
         // Periodic saves draw no random latency, so their interval does not change what a seed does.
         await (isNewBoot ? this.#diskOperation(process) : sleep(process, 1));
         this.#peers = new Map(peers);
+        if (frame > 0) this.#syncedFrame = frame;
       },
       update: change,
       release: async () => undefined,

@@ -8,6 +8,7 @@ import type { Focus } from '../plan.js';
 import type { Rng } from '../world/rng.js';
 import { CLOCK_FAULTS } from './clocks.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
+import { DAMAGE_FAULTS } from './damage.js';
 import { DISK_FAULTS } from './disks.js';
 import type { Fault, FaultContext } from './fault.js';
 import { LEASE_FAULTS } from './leases.js';
@@ -55,6 +56,16 @@ export const COMMIT_FAULTS: readonly Fault[] = [
   ),
 ];
 
+/** The faults that damage seeds mix with their own. */
+const DAMAGE_COMPANIONS = [
+  PROCESS_FAULTS,
+  NETWORK_FAULTS,
+  SPLIT_FAULTS,
+  MERGE_FAULTS,
+  MEMBER_FAULTS,
+  MOVE_FAULTS,
+].flat();
+
 /** Minimum number of fault kinds enabled per seed. */
 const MIN_KINDS = 5;
 
@@ -76,10 +87,13 @@ export class Nemesis {
     this.#rng = rng;
     const { focus, swarm, lastingFault } = cluster.plan;
     if (lastingFault !== null) this.#faults = [];
+    else if (cluster.plan.damage)
+      this.#faults = [...DAMAGE_FAULTS, ...rng.subset(DAMAGE_COMPANIONS, 300)];
     else if (swarm !== null)
       this.#faults = swarm.has('nemesis') ? rng.subset(COMMIT_FAULTS, 200) : [];
     else this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
     this.#meanMs = focus === 'commits' ? rng.between(80, 200) : rng.between(500, 2_500);
+    if (cluster.plan.damage) this.#meanMs /= 2;
     this.operator = new Operator(cluster, rng.fork());
     this.#context = { ...context, operator: this.operator };
     const corrupts = this.#faults.some(({ kind }) =>

@@ -16,6 +16,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../../../src/storage/engine/ordered-store.js';
+import { ReadMeter } from '../../../src/storage/engine/read-meter.js';
 import type { OsCache } from './os-cache.js';
 import { type Change, keyToBytes, VersionedMap } from './versioned-map.js';
 
@@ -55,6 +56,13 @@ export interface PendingWrite {
   done(error: StoreFailed | null): void;
 }
 
+/** Lasts until the store is wiped. It fails the opening, every write, or the reads of one record. */
+type Damage =
+  | { readonly kind: 'manifest' | 'compaction'; readonly key?: undefined }
+  | { readonly kind: 'block' | 'sector'; readonly key: ByteKey };
+
+const CORRUPTION = 'Corruption: block checksum mismatch';
+
 const BATCHES_PER_LOG = 16;
 
 export class ModelDisk {
@@ -70,6 +78,9 @@ export class ModelDisk {
   misread: ((key: ByteKey, value: Buffer) => Buffer | null) | null = null;
   /** Selects the records whose reads fail with EIO. */
   unreadable: ((key: ByteKey) => boolean) | null = null;
+  damage: Damage | null = null;
+  /** Set before `open` to report corruption through `OrderedStore.tables`. */
+  hasTables = false;
   /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
   /** Set before `open` to give reads a latency. If null, every record counts as cached. */
@@ -103,6 +114,8 @@ export class ModelDisk {
       });
       throw new StoreOpenFailed('the model disk', locked);
     }
+    if (this.damage?.kind === 'manifest')
+      throw new StoreOpenFailed('the model disk', new Error(CORRUPTION));
     this.#flushLogs();
     const store = new ModelStore(this, new VersionedMap(this.#tables));
     this.#store = store;
@@ -160,6 +173,7 @@ export class ModelDisk {
 
   /** Erases all data. Call only while closed. */
   wipe(): void {
+    this.damage = null;
     this.#tables.clear();
     this.#logs = [];
   }
@@ -219,6 +233,11 @@ export class ModelDisk {
     return true;
   }
 
+  /** Reads the damaged place, as the scrubber or a compaction would in time. */
+  scrub(): void {
+    if (this.damage !== null) this.#store?.readDamage();
+  }
+
   failWrites(code: string | null): void {
     this.#failure = code;
   }
@@ -253,6 +272,10 @@ export class ModelDisk {
   #complete(store: ModelStore): void {
     const write = this.#pending.shift();
     if (write === undefined) return;
+    if (this.damage?.kind === 'compaction') {
+      write.done(new StoreFailed('write', new Error(CORRUPTION)));
+      return;
+    }
     if (this.#failure !== null) {
       const cause = Object.assign(new Error(this.#failure), { code: this.#failure });
       write.done(new StoreFailed('write', cause));
@@ -336,6 +359,8 @@ const READ_AHEAD_BYTES = 16 * 1024;
  */
 export class ModelStore implements OrderedStore {
   readonly data: VersionedMap;
+  readonly tables: OrderedStore['tables'];
+  #corruption: StoreFailed | null = null;
   readonly getIfCached: OrderedStore['getIfCached'];
   readonly #disk: ModelDisk;
   #state: 'open' | 'closed' | 'dead' = 'open';
@@ -345,6 +370,17 @@ export class ModelStore implements OrderedStore {
   constructor(disk: ModelDisk, data: VersionedMap) {
     this.#disk = disk;
     this.data = data;
+    if (disk.hasTables)
+      this.tables = {
+        isPatched: false,
+        isCompressed: false,
+        isSalvaging: false,
+        reads: new ReadMeter(),
+        level0Count: () => 0,
+        diskBytes: () => 0,
+        indexBytes: () => 0,
+        damage: () => this.#corruption,
+      };
     const { osCache } = disk;
     if (osCache === null) return;
     this.getIfCached = (key) => {
@@ -415,7 +451,25 @@ export class ModelStore implements OrderedStore {
     throw error;
   }
 
+  /** Records and returns the error of a read of the disk's damage. */
+  readDamage(): StoreFailed {
+    const { damage } = this.#disk;
+    const isSector = damage?.kind === 'sector';
+    const error = new StoreFailed(
+      'read',
+      new Error(isSector ? 'IO error: bad sector' : CORRUPTION),
+    );
+    if (isSector) {
+      error.reread = async () => {
+        if (this.#disk.damage === damage) throw error;
+      };
+      this.#readError = error;
+    } else this.#corruption ??= error;
+    return error;
+  }
+
   #copyOrCorrupt(key: ByteKey, value: Buffer): Buffer {
+    if (key === this.#disk.damage?.key) throw this.readDamage();
     if (this.#disk.unreadable?.(key)) this.#failRead(key);
     return this.#disk.misread?.(key, value) ?? copyBytes(value);
   }

@@ -35,6 +35,8 @@ export interface Watcher {
   onApplied?(node: NodeId, group: GroupId, applied: Applied): void;
   /** The group's state is flushed to the store up to `index`. */
   onReleased?(node: NodeId, group: GroupId, index: number): void;
+  /** A damaged store was set aside. `compacted` has the index at which each group's log starts. */
+  onSetAside?(node: NodeId, compacted: ReadonlyMap<GroupId, number>): void;
   /** A WAL segment was created. */
   onSegment?(node: NodeId): void;
   onOpened?(node: NodeId, group: GroupId, machine: StateMachine): void;
@@ -87,6 +89,10 @@ export class Observer {
     const replica = replicaId(1);
     const records = groups.map((group) => ({ kind: 'tombstone', group, replica }) as const);
     this.#notify('onWrite', (watcher) => watcher.onWrite?.(node, records));
+  }
+
+  onSetAside(node: NodeId, compacted: ReadonlyMap<GroupId, number>): void {
+    this.#notify('onSetAside', (watcher) => watcher.onSetAside?.(node, compacted));
   }
 
   onSegment(node: NodeId): void {

@@ -81,6 +81,9 @@ export class SimNode {
   lastError: RkvError | null = null;
   /** Lets the node set a damaged store aside instead of exiting. */
   rebuildsStore = false;
+  hasReportedDamage = false;
+  /** Where each group's log started when the last process died. */
+  #compacted = new Map<GroupId, number>();
   /** Main-thread time that the node reports for each write it leads. It delays nothing. */
   cpuMsPerWrite: number;
   /** Returns the simulated time that a worker computes before its next call. */
@@ -304,6 +307,12 @@ export class SimNode {
     timeline.log(`node ${this.id} is dead${powerCut ? ' (power cut)' : ''}: ${reason}`);
     coverage.hit(powerCut ? 'fault: power cut' : 'fault: process killed');
     this.#gcTracker.onDeath(this.states());
+    if (running.raftStore !== null) {
+      const groups = [...running.raftStore.replicas.keys()];
+      this.#compacted = new Map(
+        groups.map((it) => [it, running.log?.lastCompacted(it)?.index ?? 0]),
+      );
+    }
     running.transport?.end(!powerCut);
     running.raftStore = null;
     running.grpc = null;
@@ -326,7 +335,11 @@ export class SimNode {
     const damagedStore = {
       release: async () => undefined,
       setAside: async () => {
-        if (process.tryEffect()) this.store.wipe();
+        if (process.tryEffect()) {
+          this.store.wipe();
+          this.hasReportedDamage = false;
+          observer.onSetAside(this.id, this.#compacted);
+        }
         return 'db/damaged';
       },
     };
@@ -341,7 +354,11 @@ export class SimNode {
       files,
       diskSpace: files,
       // A process that died during this event must not take the store lock.
-      openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
+      openStore: async (_dir, { engine }) => {
+        if (!process.alive) return new Promise(() => undefined);
+        if (engine === this.deps.options.engine) return this.#openStore();
+        return createModelDisk(rng.fork(), (run) => process.defer(run)).open();
+      },
       ...(this.rebuildsStore ? { lockDamagedStore: async () => damagedStore } : {}),
       startCommandWorker: () =>
         new InlineWorker(() => {
@@ -400,6 +417,7 @@ export class SimNode {
   }
 
   #openStore(): OrderedStore {
+    this.store.hasTables = this.rebuildsStore;
     const store = this.store.open();
     this.#gcTracker.onOpened(this.store.keys());
     return store;
@@ -419,6 +437,7 @@ export class SimNode {
       warn: write,
       error: (fields, text) => {
         write(fields, text);
+        if (text.startsWith('the store is damaged')) this.hasReportedDamage = true;
         if (text.startsWith('replica halted') && this.up && !this.mayHalt)
           this.deps.onBug(this, fields.stack);
       },

@@ -1,6 +1,8 @@
 /** A node with a damaged store keeps its WAL and rebuilds from its peers, if that is safe. */
 import { expect, it, vi } from 'vitest';
-import { groupId } from '../../../src/shard/ids.js';
+import { groupId, nodeId } from '../../../src/shard/ids.js';
+import { DAMAGES } from '../faults/damage.js';
+import { Repair } from '../invariants/repair.js';
 import { requestMerge } from '../jobs.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
@@ -10,17 +12,25 @@ const FLUSHED_MS = 2_500;
 const KEYS = Array.from({ length: 8 }, (_, i) => `key ${i}`);
 
 async function openWithData(config: ScenarioOptions = {}): Promise<Scenario> {
-  const scenario = await Scenario.open({ options: { shards: 2 }, ...config });
+  const scenario = await Scenario.open({
+    options: { shards: 2 },
+    before({ cluster }) {
+      for (const node of cluster.nodes) {
+        node.rebuildsStore = node.supervised = true;
+        node.expectedFatalErrors.add('NOT_READY');
+      }
+    },
+    ...config,
+  });
   for (const key of KEYS) await scenario.set(key, key);
   await scenario.advance(FLUSHED_MS);
   return scenario;
 }
 
-/** Stops node 3 and corrupts its node-level records, which makes the whole store unusable. */
-function damageStore(scenario: Scenario): void {
-  const node = scenario.node(3);
-  scenario.kill(3);
-  node.rebuildsStore = true;
+/** Stops a node and corrupts its node-level records, which makes the whole store unusable. */
+function damageStore(scenario: Scenario, id = 3): void {
+  const node = scenario.node(id);
+  scenario.kill(id);
   for (const key of [...node.store.keys()]) {
     if (key.startsWith('\0\0\0\0')) node.store.corrupt(Buffer.from(key, 'latin1'));
   }
@@ -89,23 +99,133 @@ it('drops a shard that was merged away while the node was down', async () => {
   expect(hasSource(3)).toBe(false);
 });
 
-it('keeps the store while the other nodes have no quorum', async () => {
+async function expectRepair(scenario: Scenario): Promise<void> {
+  expect(await new Repair().wait(scenario.cluster)).toBe(true);
+  await scenario.converge();
+  for (const key of KEYS) expect(await scenario.get(key)).toBe(key);
+}
+
+async function expectKept(scenario: Scenario, blocker: RegExp): Promise<void> {
+  const node = scenario.node(3);
+  const before = [...node.store.keys()];
+  await scenario.start(3);
+  const { running } = node;
+  await scenario.advance(40_000);
+  expect(node.running === running && node.up).toBe(true);
+  expect([...node.store.keys()]).toEqual(before);
+  const { findings } = await scenario.administer((admin) => admin.status(2000));
+  expect(findings?.find(({ kind }) => kind === 'store-damaged')?.summary).toMatch(blocker);
+}
+
+it.each(Object.entries(DAMAGES))(
+  'repairs %s on two nodes from the shortest log',
+  async (_, damage) => {
+    const scenario = await openWithData();
+    await scenario.makeLeader(1);
+    scenario.kill(1);
+    await scenario.set('missed', 'v');
+    await scenario.advance(FLUSHED_MS);
+    for (const id of [2, 3]) damage(scenario.node(id), scenario.cluster.rng);
+    await scenario.advance(FLUSHED_MS);
+    scenario.node(1).start();
+    await expectRepair(scenario);
+    expect(await scenario.get('missed')).toBe('v');
+  },
+);
+
+it('rebuilds a leader out of turn if unreadable tables have stalled its writes', async () => {
+  const scenario = await openWithData({ spreadLeaders: false });
+  const leader = scenario.node(1);
+  await scenario.makeLeader(1);
+  leader.store.damage = { kind: 'sector', key: 'read only by compactions' };
+  leader.store.scrub();
+  leader.store.hang(true);
+  await scenario.set('unflushed', 'v');
+  damageStore(scenario);
+  await scenario.start(3);
+  await scenario.until('the leader exits', () => !leader.up, 60_000);
+  leader.store.hang(false);
+  await expectRepair(scenario);
+});
+
+it('rebuilds from a node with a shorter log while the third is down', async () => {
   const scenario = await openWithData();
   scenario.kill(2);
   await scenario.set('on nodes 1 and 3', 'v');
   scenario.kill(1);
   damageStore(scenario);
-  await scenario.start(2);
-  await expectRefusal(scenario, /the store was kept/);
-  await scenario.start(1);
-  await expectRebuilt(scenario);
+  await scenario.start(2, 3);
+  await scenario.until('node 3 has data', () => scenario.node(3).states().length === 3);
   expect(await scenario.get('on nodes 1 and 3')).toBe('v');
 });
 
-it('keeps the only copy of a shard', async () => {
+it.each(['a learner', 'a removed replica'])('repairs all voters from %s', async (source) => {
+  const scenario = await openWithData({ nodes: 4, replicas: 3, options: { shards: 1 } });
+  const { placements } = scenario.cluster;
+  const shard = groupId(1);
+  const voters = [1, 2, 3].map((id) => ({ node: nodeId(id), role: 'voter' as const }));
+  placements.set(shard, [...voters, { node: nodeId(4), role: 'learner' }]);
+  await scenario.until('node 4 has data', () => scenario.node(4).states().length === 2);
+  await scenario.advance(FLUSHED_MS);
+  scenario.kill(4);
+  if (source === 'a removed replica') placements.set(shard, voters);
+  await scenario.advance(FLUSHED_MS);
+  await scenario.set('missed', 'v');
+  for (const id of [1, 2, 3]) damageStore(scenario, id);
+  await scenario.start(1, 2, 3, 4);
+  await expectRepair(scenario);
+  expect(await scenario.get('missed')).toBe('v');
+});
+
+it('keeps the store while it alone has compacted entries', async () => {
+  const scenario = await openWithData({ options: { logBytesPerGroup: 1024 } });
+  scenario.kill(2);
+  for (let i = 0; i < 8; i++) await scenario.set('large', 'v'.repeat(1024));
+  await scenario.advance(FLUSHED_MS);
+  scenario.kill(1);
+  damageStore(scenario);
+  await scenario.start(2);
+  await expectKept(scenario, /copy of shard 1/);
+  await scenario.start(1);
+  await expectRepair(scenario);
+});
+
+it('keeps the only copy of a shard, and still votes in other groups', async () => {
   const scenario = await openWithData({ replicas: 1, options: { shards: 3, replicas: 1 } });
   damageStore(scenario);
-  await expectRefusal(scenario, /only copy of shard/);
+  scenario.kill(1);
+  await expectKept(scenario, /copy of shard/);
+  expect(scenario.leader(0)?.id).toBe(2);
+});
+
+it('keeps every store through a long read outage of all nodes', async () => {
+  const scenario = await openWithData();
+  const { nodes } = scenario.cluster;
+  const wipes = nodes.map(({ store }) => vi.spyOn(store, 'wipe'));
+  for (const { store } of nodes) {
+    store.damage = { kind: 'sector', key: [...store.keys()].sort()[0]! };
+    store.scrub();
+  }
+  await scenario.advance(FLUSHED_MS);
+  scenario.kill(3);
+  await expectKept(scenario, /unreadable/);
+  for (const { store } of nodes) store.damage = null;
+  await expectRepair(scenario);
+  for (const wipe of wipes) expect(wipe).not.toHaveBeenCalled();
+});
+
+it('refuses a truncated WAL of which no running peer knows', async () => {
+  const scenario = await openWithData({ rewritesHistory: true });
+  scenario.kill(2);
+  await scenario.advance(FLUSHED_MS);
+  const truncateWal = scenario.node(3).disk.snapshot();
+  for (const key of KEYS) await scenario.set(key, 'new');
+  await scenario.advance(FLUSHED_MS);
+  scenario.kill(1);
+  damageStore(scenario);
+  truncateWal();
+  await scenario.start(2);
+  await expectRefusal(scenario, /the log has lost synced data/);
 });
 
 it('refuses if the WAL is gone too', async () => {
