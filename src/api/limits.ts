@@ -46,3 +46,18 @@ export const PROBE_DATABASE = 255;
 export const IDEMPOTENCY_DATABASE = 254;
 /** Deduplication window. A retry arriving later than this after its first attempt is rejected. */
 export const SESSION_WINDOW_MS = 10 * 60 * 1000;
+
+/** A message of this size occupies a link of 20 Mbit/s for 100 ms. */
+export const LARGE_TRANSFER_BYTES = 256 * 1024;
+
+/** A tenth of 20 Mbit/s: a write is sent to each replica, and its reply can wait behind later writes. */
+const TRANSFER_BYTES_PER_MS = 250;
+const MAX_TRANSFER_MS = 30_000;
+
+/** The milliseconds that writes of this total size may take to cross a narrow link. */
+export const transferMs = (bytes: number): number =>
+  Math.min(Math.ceil(bytes / TRANSFER_BYTES_PER_MS), MAX_TRANSFER_MS);
+
+/** Extends a default timeout, in milliseconds, by the transfer time of a large request. */
+export const timeoutForSize = (defaultMs: number, requestBytes: number): number =>
+  requestBytes < LARGE_TRANSFER_BYTES ? defaultMs : defaultMs + transferMs(requestBytes);

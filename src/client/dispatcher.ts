@@ -7,8 +7,8 @@
 
 import type { Interceptor } from '@grpc/grpc-js';
 import { RkvError } from '../api/errors.js';
-import { SESSION_WINDOW_MS } from '../api/limits.js';
-import { type Command, LEASE, type ReadMode } from '../api/request.js';
+import { SESSION_WINDOW_MS, timeoutForSize } from '../api/limits.js';
+import { type Command, LEASE, type ReadMode, requestBytes } from '../api/request.js';
 import type { Topology } from '../api/status.js';
 import { Backoff } from '../common/backoff.js';
 import { type Clock, sleep, systemClock, type Timer } from '../common/clock.js';
@@ -171,7 +171,10 @@ export class Dispatcher implements ConnectionOwner {
       this.clock.defer(() => done(rejection));
       return null;
     }
-    const timeoutMs = options.timeoutMs ?? this.timeoutMs;
+    const hasOwnTimeout = this.#hasOwnTimeout || options.timeoutMs !== undefined;
+    const timeoutMs = hasOwnTimeout
+      ? (options.timeoutMs ?? this.timeoutMs)
+      : timeoutForSize(this.timeoutMs, requestBytes(command));
     validateTimeout(timeoutMs);
     const read = options.read === undefined ? this.#read : normalizeReadMode(options.read);
     const pending = new PendingRequest({
@@ -181,7 +184,7 @@ export class Dispatcher implements ConnectionOwner {
       sequence: KNOWN_READS.has(command.name) ? 0 : this.session.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
       callTimeoutMs: timeoutMs,
-      hasOwnTimeout: this.#hasOwnTimeout || options.timeoutMs !== undefined,
+      hasOwnTimeout,
       done,
     });
     this.#active.add(pending);

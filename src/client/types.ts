@@ -48,7 +48,8 @@ export interface ConnectOptions {
   readonly password?: string | undefined;
   /**
    * Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000, except
-   * that a call waits for as long as the node runs it as a long command.
+   * that a call waits for as long as the node runs it as a long command, and that a request of
+   * 256 KiB or more gets another 4 s per MB, up to 30 s.
    */
   readonly timeoutMs?: number;
   /**

@@ -18,7 +18,7 @@ import {
   setCall,
 } from '../api/kv-calls.js';
 import type { StoredValue } from '../api/kv-json.js';
-import { MAX_API_REPLY_BYTES, MAX_USER_DATABASE } from '../api/limits.js';
+import { MAX_API_REPLY_BYTES, MAX_USER_DATABASE, timeoutForSize } from '../api/limits.js';
 import { type AggregateReply, bulk, type Reply, toPairs, unwrapReply } from '../api/reply.js';
 import {
   checkRequestSize,
@@ -49,6 +49,8 @@ export interface CallContext {
   readonly requester?: Requester | undefined;
   readonly database: number;
   readonly timeoutMs: number;
+  /** Whether the client has set no timeout, so that a large request gets longer. Default: false. */
+  readonly isTimeoutDefault?: boolean;
   /** Whether the timeout also ends the wait for a long command. Default: false. */
   readonly isTimeoutStrict?: boolean;
   /** Ignored by writes. Default: linearizable. */
@@ -339,7 +341,8 @@ export class KvService {
     const denial = checkRequestSize(work.bytes) ?? caller.checkRequest(work);
     if (denial !== null) throw denial;
     const trace = new Trace(this.#clock, Phase.admission);
-    const deadline = (trace.startedAt + timeoutMs) as MonoMs;
+    const allowedMs = context.isTimeoutDefault ? timeoutForSize(timeoutMs, work.bytes) : timeoutMs;
+    const deadline = (trace.startedAt + allowedMs) as MonoMs;
     const response = await new Promise<RoutedResponse>((resolve) => {
       const { requester } = context;
       let timer: Timer | undefined;

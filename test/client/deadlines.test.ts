@@ -56,6 +56,26 @@ it('does not send a request after its deadline', async () => {
   expect(node.requests.length).toBe(1);
 });
 
+it.each([
+  [1_000_000, {}, 'applied'],
+  [1_000_000, { timeoutMs: TIMEOUT_MS }, 'OUTCOME_UNKNOWN'],
+  [250_000, {}, 'OUTCOME_UNKNOWN'],
+])('ends a slow write of %i bytes with options %j as %s', async (bytes, options, expected) => {
+  const node = await fakeNode();
+  const clock = { ...manualClock(), defer: (run: () => void) => void setImmediate(run) };
+  const client = await connect({ endpoints: [node.address], clock });
+  cleanups.push(() => client.close());
+  const held: ((response: RoutedResponse) => void)[] = [];
+  node.setHandler((_, respond) => void held.push(respond));
+  const set = { name: 'set', database: 0, args: [Buffer.from('k'), Buffer.alloc(bytes)] };
+  const outcome = client.execute(set, options).catch((error) => error.code);
+  await until(() => held.length === 1);
+  clock.advance(TIMEOUT_MS + 500);
+  await loopIterations(3);
+  held[0]!('applied');
+  expect(await outcome).toBe(expected);
+});
+
 /** Starts a write that the node reports as long, and lets the default timeout pass. */
 async function startLongCommand(options: { timeoutMs?: number } = {}) {
   const node = await fakeNode();

@@ -20,6 +20,7 @@
  * @see docs/internals/execution.md, "Deadlines"
  */
 
+import { transferMs } from '../../api/limits.js';
 import { unreachable } from '../../common/assert.js';
 import type { MonoMs } from '../../common/time.js';
 import type { RebalanceGrace } from './rebalance-grace.js';
@@ -27,10 +28,6 @@ import { isPatient, type Routed } from './types.js';
 
 /** Enough for one try. A write that timed out in flight would have an unknown outcome. */
 const MIN_REMAINING_MS = 1000;
-
-/** A tenth of 20 Mbit/s: a write is sent to each replica, and its reply can wait behind later writes. */
-const TRANSFER_BYTES_PER_MS = 250;
-const MAX_TRANSFER_MS = 30_000;
 
 export type Delay =
   /** The request has waited for admission, or for a write window. */
@@ -64,7 +61,7 @@ export function deadlineAfter(
       return isPatient(requester) ? ((deadline + delay.waitedMs) as MonoMs) : deadline;
     case 'transfer':
       if (!isPatient(requester)) return deadline;
-      return (deadline + Math.min(delay.bytes / TRANSFER_BYTES_PER_MS, MAX_TRANSFER_MS)) as MonoMs;
+      return (deadline + transferMs(delay.bytes)) as MonoMs;
     case 'rebalance':
       if (!isPatient(requester)) return deadline;
       return later(deadline, delay.grace.deadline(delay.originalDeadline, delay.targets));

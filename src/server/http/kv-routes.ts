@@ -129,6 +129,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     requester: app.connections.requesterOf(socket),
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),
+    isTimeoutDefault: query.timeout === undefined,
     isTimeoutStrict: Boolean(parseDuration('timeout', query.timeout)),
     read: toReadMode(query.read ?? 'lease', parseDuration('maxStaleness', query.maxStaleness)),
   });
