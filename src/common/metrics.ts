@@ -32,6 +32,8 @@ export class ConnectionMetrics {
   accepted = 0;
   /** Connections and logins that were refused at the connection limit. */
   rejected = 0;
+  /** The received bytes of large requests, including incomplete ones. */
+  uploadedBytes = 0;
 }
 
 /** Requests of one client API. Call `observe` once for every request, including failed ones. */

@@ -7,6 +7,7 @@ import {
   FLAPPING_LINK_CLUSTER_VERSION,
   SLOW_NODE_CLUSTER_VERSION,
 } from '../api/cluster-versions.js';
+import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
 import type { Slowness } from '../api/status.js';
 import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
@@ -58,6 +59,10 @@ function readCounters({ clock, environment, metrics }: NodeContext, { storage }:
   const reads = storage.state.tables?.reads.latency.pool;
   return {
     at: clock.monotonic(),
+    uploadedBytes: Object.values(metrics.api).reduce(
+      (sum, api) => sum + api.connections.uploadedBytes,
+      0,
+    ),
     syncs: metrics.walSync.count,
     syncMs: metrics.walSync.sumMs,
     reads: reads?.count ?? 0,
@@ -174,6 +179,11 @@ export class DelayMonitor {
     this.#readsPerSecond.add((1000 * reads) / elapsedMs);
     this.#readMs.add((now.readMs - before.readMs) / Math.max(1, reads));
 
+    // Not left to `#poll`: on a saturated link, polls time out, and the last delay would persist.
+    const hasUploads = now.uploadedBytes - before.uploadedBytes >= LARGE_TRANSFER_BYTES;
+    const { hasBulkTransfer, health } = this.#raftStore;
+    if ((hasUploads || hasBulkTransfer) && health.slowness?.cause !== 'link')
+      for (const peer of peers) peer.roundTripsMs.add(peer.bestRoundTripMs);
     const linkMs = lowerMedian(peers.map(linkDelayMs));
     // A single link does not show which end is at fault, so it can only lower the delay.
     this.#linkDelayMs = peers.length > 1 ? linkMs : Math.min(linkMs, this.#linkDelayMs);

@@ -338,6 +338,7 @@ export class Connection implements ClientControl {
     this.#arrivedAt = this.#context.clock.monotonic();
     this.#context.scheduler.startTiming(this.#arrivedAt);
     this.#wasReadFull = chunk.length >= SOCKET_READ_BYTES;
+    this.slot.countInput(chunk.length, this.#parser.incompleteBytes);
     this.#parser.push(chunk);
     this.#pump();
   }

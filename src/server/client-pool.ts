@@ -7,6 +7,7 @@
  */
 
 import { RkvError } from '../api/errors.js';
+import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
 import { stripPort } from '../common/logging/rate-limited-log.js';
 import { ConnectionMetrics } from '../common/metrics.js';
 import { MAX_HEAP_BYTES, type MemoryBudget } from '../memory/budget.js';
@@ -273,6 +274,11 @@ export class ClientSlot {
     this.user = user;
     this.#join();
     return true;
+  }
+
+  /** Records that `bytes` have arrived of a request that has at least `requestBytes`. */
+  countInput(bytes: number, requestBytes: number): void {
+    if (requestBytes >= LARGE_TRANSFER_BYTES) this.#pool.metrics.uploadedBytes += bytes;
   }
 
   /** Records allocated bytes, or freed ones if negative. May evict this or other connections. */

@@ -135,7 +135,7 @@ class GrpcTransport implements Transport, PeerContext {
 
   get hasBulkTransfer(): boolean {
     if (this.#offers.isSending || this.#fetches.size > 0) return true;
-    return [...this.#peers.values()].some(({ queues }) => queues.hasAppendBacklog);
+    return [...this.#peers.values()].some(({ queues }) => queues.hasBulkTransfer);
   }
 
   send(to: NodeId, message: PeerMessage): void {

@@ -3,6 +3,7 @@
  * dispatches incoming envelopes. They do no I/O: the connection is supplied as an `EnvelopeSink`.
  */
 
+import { LARGE_TRANSFER_BYTES } from '../../api/limits.js';
 import { PipelineWindow } from '../../common/adaptive-batcher.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { Clock, Timer } from '../../common/clock.js';
@@ -43,6 +44,11 @@ export interface QueueEvents {
   onViolation(reason: string): void;
 }
 
+/** Calls are not acknowledged, so a large one counts as in flight for as long as 8 MB take at 20 Mbit/s. */
+const LARGE_CALL_MS = 3_200;
+
+const isLarge = ({ body }: CallResponse): boolean => body.length >= LARGE_TRANSFER_BYTES;
+
 export class PeerQueues {
   readonly #node: NodeId;
   readonly #options: QueueOptions;
@@ -53,6 +59,8 @@ export class PeerQueues {
   /** Null while disconnected, when messages are dropped rather than queued. */
   #sink: EnvelopeSink | null = null;
   #ackTimer: Timer | null = null;
+  /** When a large request or response was last sent or received. */
+  #largeCallAt = -Infinity;
 
   constructor(node: NodeId, options: QueueOptions, events: QueueEvents) {
     this.#node = node;
@@ -67,9 +75,11 @@ export class PeerQueues {
     return this.#calls.pendingCount;
   }
 
-  /** Whether at least a full batch of appends has yet to reach the peer. */
-  get hasAppendBacklog(): boolean {
-    return this.#append.undeliveredBytes >= this.#options.limits.appendBatchBytes;
+  /** Whether a full batch of appends has yet to reach the peer, or a large call has just passed. */
+  get hasBulkTransfer(): boolean {
+    const { limits, clock } = this.#options;
+    if (this.#append.undeliveredBytes >= limits.appendBatchBytes) return true;
+    return clock.monotonic() - this.#largeCallAt < LARGE_CALL_MS;
   }
 
   connect(sink: EnvelopeSink): void {
@@ -164,7 +174,9 @@ export class PeerQueues {
     if (append.canSendAppends) this.#events.scheduleFlush();
   }
 
-  onCall({ requests, responses }: CallFrame): void {
+  onCall(frame: CallFrame): void {
+    const { requests, responses } = frame;
+    this.#trackLargeCalls(frame);
     for (const { id, body } of responses) this.#calls.onResponse(id, body);
     const sink = this.#sink;
     for (const { id, method, body } of requests) {
@@ -202,8 +214,14 @@ export class PeerQueues {
     while (this.#sink?.isWritable('call')) {
       const frame = this.#calls.next();
       if (frame === null) return;
+      this.#trackLargeCalls(frame);
       this.#sink.calls(frame);
     }
+  }
+
+  #trackLargeCalls({ requests, responses }: CallFrame): void {
+    if (requests.some(isLarge) || responses.some(isLarge))
+      this.#largeCallAt = this.#options.clock.monotonic();
   }
 }
 

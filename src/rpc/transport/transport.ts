@@ -145,7 +145,7 @@ export interface SnapshotSink {
 export interface Transport {
   /** The bound `host:port`. */
   readonly address: string;
-  /** Whether a snapshot or a backlog of appends is in flight, which may saturate this node's link. */
+  /** Whether a snapshot, a large call or a backlog of appends is in flight, which may saturate this node's link. */
   readonly hasBulkTransfer: boolean;
   /** Queues a message for the next `flush`. Drops it if the peer is down or the queue is full. */
   send(to: NodeId, message: PeerMessage): void;

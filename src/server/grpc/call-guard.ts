@@ -205,6 +205,7 @@ export class CallGuard {
       } else if (this.#input !== null) {
         const copied = this.#input.copy(this.#target, this.#filled);
         this.#filled += copied;
+        this.connection.countInput(copied, this.#target.length);
         this.#input = copied < this.#input.length ? this.#input.subarray(copied) : null;
       } else if (this.#isInputEnded) this.#finishInput();
       else break;

@@ -80,6 +80,11 @@ export class Connection implements LoginCache {
     return hasRoom;
   }
 
+  /** See `ClientSlot.countInput`. */
+  countInput(bytes: number, requestBytes: number): void {
+    this.#slot.countInput(bytes, requestBytes);
+  }
+
   cancelWait(retry: () => void): void {
     this.#userQuota.waiting.delete(retry);
   }

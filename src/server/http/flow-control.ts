@@ -225,6 +225,7 @@ export class Connections {
     }
     // Reading from an empty buffer requests more input, or reports its end.
     socket.read(bytes || undefined);
+    if (isBody) connection.slot.countInput(bytes, connection.bodyBytes);
     this.#chargeMemory(connection);
     return bytes > 0;
   }

@@ -15,11 +15,14 @@ import { manualClock } from '../../support/manual-clock.js';
 import { memoryAccessControl } from '../auth/support.js';
 
 /** Sends a request that becomes a long command, and lets a minute pass. */
-async function send(method: string, query = '') {
+async function send(method: string, query = '', body: string | null = null) {
   const clock = manualClock();
   const held: ((response: RoutedResponse) => void)[] = [];
+  const metrics = new ApiMetrics();
+  let timeoutMs = 0;
   const router: Router = {
-    execute({ onLong }, done) {
+    execute({ onLong, deadline }, done) {
+      timeoutMs = deadline - clock.monotonic();
       onLong?.();
       held.push(done);
     },
@@ -33,14 +36,14 @@ async function send(method: string, query = '') {
     auth: memoryAccessControl().auth,
     kv: new KvService(router, clock),
     logger: silentLogger,
-    metrics: new ApiMetrics(),
+    metrics,
     scheduler: new RequestScheduler(systemClock),
   } as unknown as HttpServerOptions);
   onTestFinished(() => server.close());
-  const response = fetch(`http://${server.address}/v1/kv/k${query}`, { method });
+  const response = fetch(`http://${server.address}/v1/kv/k${query}`, { method, body });
   const respond = await vi.waitUntil(() => held[0], 20_000);
   clock.advance(60_000);
-  return { response, respond };
+  return { response, respond, timeoutMs, metrics };
 }
 
 it('waits beyond the default and idle timeouts', async () => {
@@ -61,6 +64,17 @@ it.each([
 ])('applies an explicit timeout to %s', async (method, code) => {
   const { response } = await send(method, '?timeout=10s');
   expect(await (await response).json()).toMatchObject({ code });
+});
+
+it.each([
+  ['', 4_000],
+  ['?timeout=1s', 1_000],
+])('gives an upload of 1 MB with the query "%s" %i ms', async (query, expectedMs) => {
+  const { response, respond, timeoutMs, metrics } = await send('PUT', query, 'v'.repeat(1e6));
+  respond([1, 1, null]);
+  await response;
+  expect(timeoutMs).toBeCloseTo(expectedMs, -1);
+  expect(metrics.connections.uploadedBytes).toBeGreaterThan(700_000);
 });
 
 it('names the limit that a reply exceeds', async () => {

@@ -70,7 +70,7 @@ export class SimTransport implements Transport {
 
   get hasBulkTransfer(): boolean {
     return (
-      this.#snapshots > 0 || [...this.#peers.values()].some(({ lanes }) => lanes.hasAppendBacklog)
+      this.#snapshots > 0 || [...this.#peers.values()].some(({ lanes }) => lanes.hasBulkTransfer)
     );
   }
 

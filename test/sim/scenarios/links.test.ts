@@ -87,6 +87,58 @@ describe('on narrow links', () => {
     }
     expect(await status(scenario)).toMatchObject({ cluster: { health: 'ok' }, shards: [{ term }] });
   });
+
+  /** Delays what a node receives, as a full queue does. */
+  function delayInput(scenario: Scenario, id: number): void {
+    for (const peer of [1, 2, 3])
+      Object.assign(scenario.cluster.network.wire(peer, id), {
+        minLatencyMs: 80,
+        maxLatencyMs: 80,
+      });
+  }
+
+  const slowNodes = async (scenario: Scenario) =>
+    (await status(scenario)).nodes.filter(({ slow }) => slow);
+
+  it.each([
+    ['explains a delay', 400_000, 0],
+    ['that trickles does not hide a slow link', 1_000, 1],
+  ])('an upload %s', async (_, bytesPerSecond, slowCount) => {
+    const scenario = await openNarrow();
+    delayInput(scenario, 1);
+    const { process, resp } = scenario.node(1).running!;
+    const connection = openRedisPort(resp!)(() => undefined);
+    const request = encodeCommand(['SET', 'key', VALUE]);
+    for (let i = 0; i < 15; i++) {
+      const chunk = request.subarray(i * bytesPerSecond, (i + 1) * bytesPerSecond);
+      process.receive('request', () => connection.onData(chunk));
+      await scenario.advance(1_000);
+    }
+    expect(await slowNodes(scenario)).toHaveLength(slowCount);
+  });
+
+  it.each([1, 2])('forwarded values explain a delay of node %i while they last', async (id) => {
+    const scenario = await openNarrow();
+    delayInput(scenario, id);
+    for (let i = 0; i < 8; i++) {
+      // The condition fails, so the value is not replicated.
+      send(scenario, 2, [], 'SET', 'missing', VALUE.slice(0, 300_000), 'XX');
+      await scenario.advance(2_000);
+    }
+    expect(await slowNodes(scenario)).toEqual([]);
+    await scenario.advance(15_000);
+    expect(await slowNodes(scenario)).toHaveLength(1);
+  });
+
+  it('a delay from before a transfer does not persist while polls time out', async () => {
+    const scenario = await openNarrow(BYTES_PER_SECOND / 10);
+    delayInput(scenario, 1);
+    await scenario.advance(7_000);
+    const replies: RespValue[] = [];
+    send(scenario, 1, replies, 'SET', 'key', VALUE.slice(0, 1_000_000));
+    await scenario.until('it is answered', () => replies.length === 1, 10_000);
+    expect(await slowNodes(scenario)).toEqual([]);
+  });
 });
 
 describe('a flapping link', () => {
