@@ -66,6 +66,20 @@ const methods = {
     );
     return results.flatMap((result) => (result.status === 'rejected' ? `${result.reason}` : []));
   },
+  /** Writes one large value with default settings. */
+  async writeLarge(api: 'http' | 'client' | 'mset', address: string, bytes: number) {
+    const value = randomBytes(bytes);
+    if (api === 'http') {
+      const response = await fetch(`http://${address}/v1/kv/large`, { method: 'PUT', body: value });
+      if (!response.ok) throw new Error(await response.text());
+    } else if (api === 'client') {
+      const other = await connect({ endpoints: [address] });
+      await other.set('large', value).finally(() => other.close());
+    } else {
+      const redis = new Redis(`redis://${address}`);
+      await redis.mset('a', value, 'b', '', 'c', '').finally(() => redis.disconnect());
+    }
+  },
   /** Sends `count` writes at once and returns how many were acknowledged. */
   async flood(count: number) {
     const writes = Array.from({ length: count }, (_, i) => write(`flood:${i}`, 3_000));

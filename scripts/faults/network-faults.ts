@@ -290,6 +290,36 @@ export const NETWORK_FAULTS: readonly FaultScenario[] = [
   },
   narrowLinks(50),
   narrowLinks(20),
+  {
+    name: 'narrow-links-by-api',
+    description:
+      'write 7 MB through a follower at 20 Mbit/s: by HTTP, the client and a cross-shard MSET',
+    requires: [...REQUIRES, 'tc'],
+    async run(scope) {
+      const { network, testbed } = await startInNamespaces(scope, 3, [
+        '--listen-http=0.0.0.0:7411',
+      ]);
+      const { spec } = testbed.node(otherNodes(await testbed.busiestLeader())[0]!);
+      await network.limitBandwidth([1, 2, 3], 20);
+      const times: string[] = [];
+      const { termChanges } = await observe(testbed, async () => {
+        for (const [api, address] of [
+          ['http', `${hostIp(spec.id)}:7411`],
+          ['client', spec.grpcAddress],
+          ['mset', spec.redisAddress!],
+        ] as const) {
+          const startedAt = performance.now();
+          await testbed.client
+            .call('writeLarge', api, address, LARGE_VALUE_BYTES)
+            .catch((error) => assert.fail(`${api}: ${error}`));
+          times.push(`${api} ${((performance.now() - startedAt) / 1000).toFixed(1)} s`);
+        }
+        await testbed.waitUntilServing();
+      });
+      assert(termChanges === 0, `The writes caused ${termChanges} term changes`);
+      return `${times.join(', ')}, ${await testbed.verify()}`;
+    },
+  },
   narrowCatchUp('log'),
   narrowCatchUp('snapshot'),
   {

@@ -96,7 +96,7 @@ export class NodeProcess {
       `--bootstrap=${members.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join(',')}`,
       `--listen-grpc=${spec.grpcAddress}`,
       `--listen-peer=${spec.peerAddress}`,
-      '--listen-http=off',
+      ...(flags.some((flag) => flag.startsWith('--listen-http=')) ? [] : ['--listen-http=off']),
       `--listen-redis=${spec.redisAddress ?? 'off'}`,
       '--listen-redis-cluster=off',
       '--listen-sentinel=off',
