@@ -23,7 +23,7 @@ export type VoteRequest = MessageOf<'vote' | 'pre-vote'>;
 const EARLY_PRE_VOTE_ATTEMPTS = 4;
 const EARLY_PRE_VOTE_MAX_DELAY_TICKS = 3;
 
-function hasUnappliedConfChange({ log }: Core): boolean {
+export function hasUnappliedConfChange({ log }: Core): boolean {
   const from = (log.applied + 1) as typeof log.applied;
   return log.committed > log.applied && log.hasConfChange({ from, to: log.committed });
 }

@@ -13,6 +13,7 @@
  */
 import type { LogIndex, Term } from '../shard/ids.js';
 import { commitTo } from './commit.js';
+import { hasUnappliedConfChange } from './election.js';
 import { appendEntries, isUninitialized } from './follower.js';
 import { sliceForAppend } from './replication.js';
 import { becomeFollower } from './role.js';
@@ -21,7 +22,9 @@ import type { EntryId, LogOffer } from './types.js';
 
 export function offerLog(core: Core, after: LogIndex): LogOffer | null {
   const { log, term } = core;
-  if (core.mayLead || currentLeader(core) !== null) return null;
+  // Apply may be stuck at an unreadable record, and then never reaches the configuration change.
+  const mayCampaign = core.mayLead && !hasUnappliedConfChange(core);
+  if (mayCampaign || currentLeader(core) !== null) return null;
   const idAt = (index: LogIndex): EntryId => ({ index, term: log.termAt(index)! });
   const prev = idAt(Math.min(Math.max(after, log.lastCompacted.index), log.last) as LogIndex);
   const next = (prev.index + 1) as LogIndex;

@@ -521,7 +521,8 @@ export interface Raft {
   learnCommit(entry: EntryId): void;
   /**
    * Returns up to `maxAppendBytes` of the retained entries after an index, for another replica's
-   * `adoptLog`. Null unless leadership is disabled and no leader is known.
+   * `adoptLog`. Null unless no leader is known, and either leadership is disabled or a committed
+   * configuration change is unapplied.
    */
   offerLog(after: LogIndex): LogOffer | null;
   /**

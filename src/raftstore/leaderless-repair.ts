@@ -56,7 +56,8 @@ export class LeaderlessRepair {
         ? await wal.entries(group, first.index, last.index, Infinity).catch(() => null)
         : [];
     const payloads = payloadsOf(offer, found);
-    const needsSnapshot = replica.applyFailure === null && !this.#context.isLogOnly;
+    const needsSnapshot =
+      replica.quarantined && replica.applyFailure === null && !this.#context.isLogOnly;
     return payloads && { replica: replica.self, offer, payloads, needsSnapshot };
   }
 

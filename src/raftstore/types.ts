@@ -79,6 +79,7 @@ export interface FetchedLog {
   readonly offer: LogOffer;
   /** The bytes of the offered entries. */
   readonly payloads: readonly Uint8Array[];
+  /** Whether the replica is quarantined, and its node would install a snapshot. */
   readonly needsSnapshot: boolean;
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { at, type State, TestReplica } from './support/build.js';
+import { at, entries, type State, TestReplica } from './support/build.js';
 
 function offerOf(state: State, after = 1) {
   const { raft } = new TestReplica(state);
@@ -35,6 +35,12 @@ it('does not let a leader commit the replacement of an entry that it has matched
   expect(node.raft.adoptLog(offerOf({ log: [1, 3] }))).toBe(2);
   node.step('heartbeat', 2, 4, { commit: at(2), round: 0 });
   expect(node.raft.status().commit).toBe(1);
+});
+
+it('offers its log while an unapplied configuration change keeps it from campaigning', () => {
+  const log = [...entries([1, 1]), ...entries([1], 3, 'config')];
+  const { raft } = new TestReplica({ log, commit: 3, applied: 1 });
+  expect(raft.offerLog(at(1))?.entries).toEqual(log.slice(1));
 });
 
 it('adopts nothing while it has a leader', () => {
