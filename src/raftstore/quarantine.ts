@@ -11,7 +11,7 @@ import type { StateMachine } from '../kv/state-machine.js';
 import type { Message } from '../raft/types.js';
 import type { GroupId, LogIndex } from '../shard/ids.js';
 import { isStoreCorruption } from '../storage/engine/ordered-store.js';
-import { isReadFailure } from '../storage/engine/read-errors.js';
+import { isReadFailure, keepsFailing } from '../storage/engine/read-errors.js';
 import type { RaftStoreContext } from './context.js';
 import type { Replica } from './replica/replica.js';
 
@@ -65,18 +65,29 @@ export class Quarantine {
    * later entry, so the next start tries again. A halted replica accepts no snapshot, which could
    * replace the last good state with whatever the entry did to the sender.
    *
-   * If a read failed in the middle of the entry, a restart is all it takes, so the node also exits.
+   * If a read failed in the middle of the entry, the node exits to replay it once that read succeeds.
    */
   halt(shard: GroupId, index: LogIndex, error: unknown): void {
     const { store, replicas, logError } = this.#context;
     const failure = { shard, index, reason: String(error) };
     const stack = error instanceof Error ? error.stack : undefined;
-    if (isReadFailure(error)) this.onReplicaFatal(shard, error);
-    else
+    if (!isReadFailure(error))
       logError(`replica halted: ${describeApplyFailure(failure)}`, { group: shard, index, stack });
     store.abandon(shard);
     for (const replica of replicas.values())
       if (replica.stateMachine?.state.detached) replica.halt(failure);
+    if (isReadFailure(error)) void this.#exitWhenReadable(shard, error);
+  }
+
+  /** An earlier restart would fail at the same entry, while peers may need this node's vote and log. */
+  async #exitWhenReadable(group: GroupId, error: Error): Promise<void> {
+    const { clock, replicas, logError } = this.#context;
+    const halted = [...replicas.values()].filter(({ applyFailure }) => applyFailure);
+    const isStopped = () => halted.every(({ stopped }) => stopped);
+    logError('a failed read interrupted an entry', { group, error: String(error) });
+    let isFailing = true;
+    while (isFailing) isFailing = await keepsFailing(clock, error, isStopped);
+    if (!isStopped()) this.onReplicaFatal(group, error);
   }
 
   /** Does nothing unless another node is known to be the leader. */
