@@ -3,6 +3,7 @@
  * Until then the node stays up, because its votes and logs may be needed.
  */
 
+import { SLOW_NODE_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findRebuildBlocker } from '../cluster/membership/rebuild-approval.js';
@@ -10,10 +11,13 @@ import { collectReports } from '../cluster/status/collect-reports.js';
 import {
   availableDataBytes,
   dataBytesOf,
+  type NodeReport,
   type StoreDamageReport,
 } from '../cluster/status/reports.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
+import type { Replica } from '../raftstore/replica/replica.js';
 import type { GroupId } from '../shard/ids.js';
+import { isStoreCorruption } from '../storage/engine/ordered-store.js';
 import { failsAgain, isReadFailure } from '../storage/engine/read-errors.js';
 import type { NodeContext, StoreDamage } from './context.js';
 import type { Storage } from './storage.js';
@@ -21,24 +25,40 @@ import { scheduleRebuild } from './store-rebuild.js';
 
 const CHECK_INTERVAL_MS = 1000;
 const REPORT_TIMEOUT_MS = 2000;
-/** Longer than the pause between two attempts to send a snapshot. */
-const SNAPSHOT_PATIENCE_MS = 20_000;
+/** How long a failed snapshot counts, and a flush may take. Longer than the pause between snapshots. */
+const SNAPSHOT_FAILURE_WINDOW_MS = 20_000;
+
+const FIRST_REPORT: StoreDamageReport = {
+  kind: 'corrupt',
+  blocker: 'the other nodes have not answered',
+  verifiedGroups: [],
+};
+
+/** Identifies a replica's place in the store, which a snapshot, a split or a merge changes. */
+const storageKey = ({ descriptor }: Replica): string => JSON.stringify(descriptor.spans);
 
 export class DamageMonitor {
-  /** Set while the store is known to be damaged. */
-  report: StoreDamageReport | undefined;
   readonly #context: NodeContext;
   readonly #cluster: ClusterContext;
   readonly #storage: Storage;
-  /** From the previous check, since a busy peer may never have applied the latest commit. */
+  /** The commit indexes at the previous check. Under load, peers always trail the current ones. */
   #commits = new Map<GroupId, number>();
   /** When the flush began that shows whether the store still accepts writes. */
   #flushingSince = Infinity;
+  /** The outcome of each verification, by `storageKey`. */
+  readonly #isIntact = new Map<string, boolean>();
+  #isVerifying = false;
+  #report: StoreDamageReport | undefined;
 
   constructor(context: NodeContext, cluster: ClusterContext, storage: Storage) {
     this.#context = context;
     this.#cluster = cluster;
     this.#storage = storage;
+  }
+
+  /** Set while the store is known to be damaged. Corruption shows at once, since peers rely on it. */
+  get report(): StoreDamageReport | undefined {
+    return this.#report ?? (this.#storage.state.tables?.damage() ? FIRST_REPORT : undefined);
   }
 
   start(): PeriodicTask {
@@ -50,15 +70,18 @@ export class DamageMonitor {
     const { logger, failure } = this.#context;
     const damage = await this.#findDamage();
     if (task.isStopped) return;
+    const { raftStore, meta } = this.#cluster;
+    raftStore.health.isStoreUnreadable =
+      isReadFailure(damage?.cause) && meta.clusterVersion >= SLOW_NODE_CLUSTER_VERSION;
     if (damage === null) {
-      this.report = undefined;
+      this.#report = undefined;
       this.#commits.clear();
       if (this.#storage.isLogOnly)
         failure.report(new RkvError('NOT_READY', 'the store is readable again; restart the node'));
       return;
     }
     const kind = isReadFailure(damage.cause) ? 'unreadable' : 'corrupt';
-    this.report ??= { kind, blocker: 'the other nodes have not answered' };
+    this.#report ??= { ...FIRST_REPORT, kind };
     const blocker = await this.#findBlocker();
     if (task.isStopped) return;
     if (blocker === null) {
@@ -66,12 +89,41 @@ export class DamageMonitor {
       if (exit !== null) failure.report(exit);
       return;
     }
-    if (blocker !== this.report.blocker)
+    if (blocker !== this.#report.blocker)
       logger.error(
         { damage: damage.message, blocker },
         'the store is damaged; waiting to rebuild it',
       );
-    this.report = { kind, blocker };
+    const verifiedGroups = [...raftStore.replicas.values()]
+      .filter((replica) => this.#isIntact.get(storageKey(replica)))
+      .map(({ group }) => group);
+    this.#report = { kind, blocker, verifiedGroups };
+  }
+
+  /**
+   * A corrupt table does not say which replicas it affects. This reads those whose other running
+   * nodes are all damaged too, one at a time, so that those nodes can rely on them.
+   */
+  async #verifyReplicas(peers: readonly NodeReport[]): Promise<void> {
+    const { state } = this.#storage;
+    if (this.#isVerifying || !state.tables?.damage() || state.hasFailingRead) return;
+    if (!peers.some(({ storeDamage }) => storeDamage)) return;
+    const intactCopies = peers.flatMap(({ storeDamage, groups }) => (storeDamage ? [] : groups));
+    this.#isVerifying = true;
+    for (const replica of [...this.#cluster.raftStore.replicas.values()]) {
+      const { group } = replica;
+      const key = storageKey(replica);
+      if (replica.unavailable || this.#isIntact.has(key)) continue;
+      if (intactCopies.some((copy) => copy.group === group && !copy.quarantined)) continue;
+      try {
+        await state.flush();
+        this.#isIntact.set(key, (await state.verify(group)).problem === null);
+      } catch (error) {
+        // Other errors say nothing about the data, and the next check tries again.
+        if (isStoreCorruption(error)) this.#isIntact.set(key, false);
+      }
+    }
+    this.#isVerifying = false;
   }
 
   async #findDamage(): Promise<StoreDamage | null> {
@@ -95,7 +147,7 @@ export class DamageMonitor {
       };
       this.#storage.state.flush().then(onEnd, onEnd);
     }
-    const cutoff = clock.monotonic() - SNAPSHOT_PATIENCE_MS;
+    const cutoff = clock.monotonic() - SNAPSHOT_FAILURE_WINDOW_MS;
     return raftStore.snapshots.readFailedAt < cutoff && this.#flushingSince > cutoff;
   }
 
@@ -113,6 +165,7 @@ export class DamageMonitor {
     this.#commits = new Map(local.map((replica) => [replica.group, replica.view().commit]));
     const reports = await collectReports(this.#cluster, REPORT_TIMEOUT_MS);
     const own = reports.get(node) ?? localReport();
+    void this.#verifyReplicas([...reports.values()].filter((report) => report !== own));
     const hasRoom = (availableDataBytes(own, [own]) ?? Infinity) >= dataBytesOf(own);
     return (
       findRebuildBlocker({ node, isStoreOpen, replicas }, reports, meta.metadata) ??

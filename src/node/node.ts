@@ -219,6 +219,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       ...report(),
       conditions: conditions(),
       storeDamage: damageMonitor.report,
+      hasFailingRead: storage.state.hasFailingRead,
     }),
   };
   const damageMonitor: DamageMonitor = new DamageMonitor(context, cluster, storage);

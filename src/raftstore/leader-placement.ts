@@ -92,7 +92,7 @@ export class PreferredLeaders {
     this.#nextCheckAt = now + CHECK_INTERVAL_MS;
     const { health, heartbeats } = this.#context;
     const isCordoned = heartbeats.isCordoned(this.#context.node);
-    const isImpaired = health.diskSpaceLow || health.slowness !== null || isCordoned;
+    const isImpaired = health.diskSpaceLow || health.isSlow || isCordoned;
     if ((isImpaired && !this.#wasImpaired) || (isCordoned && !this.#wasCordoned))
       this.#policy.resetBackoff();
     this.#wasImpaired = isImpaired;

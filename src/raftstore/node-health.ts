@@ -5,6 +5,8 @@ import type { DiskSpaceLevel } from '../storage/disk-space.js';
 import type { RaftStoreOptions } from './types.js';
 
 export class NodeHealth {
+  /** Set during a persistent read error. Leaders and reads then avoid this node, as if it were slow. */
+  isStoreUnreadable = false;
   readonly #options: RaftStoreOptions;
   /** Set during shutdown, so that the node accepts no new leadership. */
   shuttingDown = false;
@@ -33,6 +35,10 @@ export class NodeHealth {
   }
 
   /** Why this node is slow, or null. A slow node still campaigns, as it may have the longest log. */
+  get isSlow(): boolean {
+    return this.slowness !== null || this.isStoreUnreadable;
+  }
+
   get slowness(): Slowness | null {
     return this.#slowness;
   }

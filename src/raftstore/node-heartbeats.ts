@@ -167,7 +167,7 @@ export class NodeHeartbeats {
   /** Whether the node last reported that it is much slower than its peers. */
   isSlow(node: NodeId): boolean {
     const { health, node: self } = this.#context;
-    return node === self ? health.slowness !== null : this.#slow.has(node);
+    return node === self ? health.isSlow : this.#slow.has(node);
   }
 
   setCordoned(nodes: ReadonlySet<NodeId>): void {

@@ -21,7 +21,7 @@ function setup(nodes: number) {
     onHeartbeat: () => undefined,
     onPeerDown: () => undefined,
   };
-  const health = { isEligible: true, slowness: null };
+  const health = { isEligible: true, isSlow: false };
   const components = {
     node: nodeId(1),
     replicas: new Map<number, unknown>(),

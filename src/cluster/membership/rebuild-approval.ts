@@ -20,6 +20,7 @@ export interface RebuildRequest {
     readonly group: number;
     /** The commit index in the node's log. 0 if the replica is uninitialized. */
     readonly commit: number;
+    /** If set, the rebuild also waits until the group has a quorum without this node. */
     readonly isServing: boolean;
   }[];
 }
@@ -27,17 +28,18 @@ export interface RebuildRequest {
 /** Returns why the node must keep its store, or null if it may rebuild it. */
 export function findRebuildBlocker(
   request: RebuildRequest,
-  reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'storeDamage'>>,
+  reports: ReadonlyMap<number, Pick<NodeReport, 'groups' | 'storeDamage' | 'hasFailingRead'>>,
   { merged, shards }: Pick<ClusterMetadata, 'merged' | 'shards'>,
 ): string | null {
-  // A node reports its damage before it asks, so two nodes never rely on each other.
+  // Leave out damaged nodes with lower IDs, which rebuild first. A node reports its damage before it
+  // asks, so two nodes never rely on each other.
   const staying = [...reports].filter(
     ([node, { storeDamage }]) =>
       node !== request.node && !(request.isStoreOpen && storeDamage && node < request.node),
   );
   // A replica without data has no report.
-  const allCopies = staying.flatMap(([node, { groups, storeDamage }]) =>
-    groups.map((copy) => ({ ...copy, node, storeDamage })),
+  const allCopies = staying.flatMap(([node, { groups, storeDamage, hasFailingRead }]) =>
+    groups.map((copy) => ({ ...copy, node, storeDamage, hasFailingRead })),
   );
   const needed = [
     ...request.replicas.filter(({ commit }) => commit > 0),
@@ -54,7 +56,8 @@ export function findRebuildBlocker(
     const current = copies.filter(
       (copy) =>
         !copy.quarantined &&
-        copy.storeDamage?.kind !== 'unreadable' &&
+        // Nodes notice a shared outage at different times, so this does not wait for `storeDamage`.
+        !copy.hasFailingRead &&
         (copy.group !== group || copy.applied >= commit) &&
         copy.rangeEpoch >= (shard?.rangeEpoch ?? 0),
     );
@@ -62,8 +65,12 @@ export function findRebuildBlocker(
     const quorum = Math.floor(voters.length / 2) + 1;
     const countVoters = (some: typeof copies) =>
       some.filter(({ node }) => voters.includes(node)).length;
-    // If every store has a corrupt table, a quorum of them is unlikely to have lost the same shard.
-    if (current.every(({ storeDamage }) => storeDamage) && countVoters(current) < quorum)
+    const hasIntactStore = current.some(({ storeDamage }) => !storeDamage);
+    // A compaction can stop a corrupt store at any time, so a verified copy alone is not enough.
+    const isSafeInCorruptStores =
+      current.some((copy) => copy.storeDamage?.verifiedGroups.includes(copy.group)) &&
+      countVoters(current) >= quorum;
+    if (!hasIntactStore && !isSafeInCorruptStores)
       return `no other running node has an intact and current copy of ${groupName(group)}`;
     // The other copy may have damage that no read has found yet.
     const otherVoters = voters.filter((node) => node !== request.node).length;

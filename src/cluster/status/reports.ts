@@ -125,6 +125,8 @@ export interface StoreDamageReport {
   readonly kind: 'corrupt' | 'unreadable';
   /** Why the node has not rebuilt the store yet. */
   readonly blocker: string;
+  /** The groups that the node has read in full, without an error, since it found the damage. */
+  readonly verifiedGroups: readonly number[];
 }
 
 export interface NodeReport {
@@ -135,6 +137,8 @@ export interface NodeReport {
   readonly conditions?: NodeConditions;
   /** Set while the node waits to rebuild its store. 1.0.0-rc.4 omits it. */
   readonly storeDamage?: StoreDamageReport | undefined;
+  /** Whether the disk is failing a read, even if not yet for long. 1.0.0-rc.4 omits it. */
+  readonly hasFailingRead?: boolean;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
   /** The fraction of the node's retained log that one second of writes fills. 1.0.0-rc.3 omits it. */

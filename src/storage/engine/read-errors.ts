@@ -63,6 +63,11 @@ export class ReadErrorTracker {
     this.#clock = clock;
   }
 
+  /** Whether a read was still failing at the last `findPersistent`, for however short a time. */
+  get isFailing(): boolean {
+    return this.#error !== null;
+  }
+
   /** Repeats the failed read once, and returns its error if it is persistent. Call it periodically. */
   async findPersistent(): Promise<StoreFailed | null> {
     if (this.#error === null) {

@@ -477,6 +477,11 @@ export class NodeState {
     return this.#tasks.retryReads(step);
   }
 
+  /** See `ReadErrorTracker.isFailing`. */
+  get hasFailingRead(): boolean {
+    return this.#readErrors.isFailing;
+  }
+
   /** See `ReadErrorTracker.findPersistent`. */
   findUnreadable(): Promise<StoreFailed | null> {
     return this.#readErrors.findPersistent();

@@ -12,8 +12,9 @@ const PEERS = {
   'before a merge': { groups: [{ ...COPY, rangeEpoch: 1 }] },
   'past a merge': { groups: [{ ...COPY, group: 2, applied: 1, rangeEpoch: 3 }] },
   quarantined: { groups: [{ ...COPY, quarantined: true }] },
-  corrupt: { groups: [COPY], storeDamage: { kind: 'corrupt' } },
-  unreadable: { groups: [COPY], storeDamage: { kind: 'unreadable' } },
+  corrupt: { groups: [COPY], storeDamage: { kind: 'corrupt', verifiedGroups: [1] } },
+  unverified: { groups: [COPY], storeDamage: { kind: 'corrupt', verifiedGroups: [] } },
+  unreadable: { groups: [COPY], hasFailingRead: true },
 };
 
 it.each([
@@ -28,6 +29,8 @@ it.each([
   [1, 'open', 'intact', 'unreadable', true],
   [1, 'open', 'unreadable', 'unreadable', false],
   [1, 'open', 'corrupt', 'corrupt', true],
+  [1, 'open', 'corrupt', 'unverified', true],
+  [1, 'open', 'unverified', 'unverified', false],
   [2, 'open', 'corrupt', 'intact', false],
 ] as const)('node %i, store %s, peers %s and %s: rebuilds %s', (node, store, a, b, expected) => {
   const isStoreOpen = store === 'open';

@@ -233,9 +233,9 @@ export class ModelDisk {
     return true;
   }
 
-  /** Reads the damaged place, as the scrubber or a compaction would in time. */
-  scrub(): void {
-    if (this.damage !== null) this.#store?.readDamage();
+  /** Reads the damaged place, as the scrubber or a compaction would in time. Returns the error. */
+  scrub(): StoreFailed | undefined {
+    return this.damage === null ? undefined : this.#store?.readDamage();
   }
 
   failWrites(code: string | null): void {

@@ -1,6 +1,7 @@
 /** A node with a damaged store keeps its WAL and rebuilds from its peers, if that is safe. */
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { groupId, nodeId } from '../../../src/shard/ids.js';
+import { ShardStore } from '../../../src/storage/store/shard-store.js';
 import { DAMAGES } from '../faults/damage.js';
 import { Repair } from '../invariants/repair.js';
 import { requestMerge } from '../jobs.js';
@@ -212,6 +213,85 @@ it('keeps every store through a long read outage of all nodes', async () => {
   for (const { store } of nodes) store.damage = null;
   await expectRepair(scenario);
   for (const wipe of wipes) expect(wipe).not.toHaveBeenCalled();
+});
+
+/** Damages the record of a key, and lets the node notice. */
+function damageKey(scenario: Scenario, id: number, kind: 'block' | 'sector', name: string): void {
+  const { store } = scenario.node(id);
+  store.damage = { kind, key: [...store.keys()].find((key) => key.endsWith(name))! };
+  store.scrub();
+}
+
+it('keeps every store if the nodes notice a read outage at different times', async () => {
+  const scenario = await openWithData();
+  const { nodes } = scenario.cluster;
+  const wipes = nodes.map(({ store }) => vi.spyOn(store, 'wipe'));
+  for (const { id } of nodes) {
+    damageKey(scenario, id, 'sector', 'key 0');
+    await scenario.advance(4000);
+  }
+  await scenario.advance(10_000);
+  for (const { store } of nodes) store.damage = null;
+  await expectRepair(scenario);
+  for (const wipe of wipes) expect(wipe).not.toHaveBeenCalled();
+});
+
+it('moves leadership off a bad sector while the rebuild has to wait', async () => {
+  const scenario = await openWithData({ spreadLeaders: false });
+  await scenario.makeLeader(1);
+  scenario.kill(3);
+  damageKey(scenario, 1, 'sector', 'key 0');
+  await scenario.advance(20_000);
+  expect(scenario.node(1).store.damage).not.toBeNull();
+  expect([1, 2].map((shard) => scenario.leader(shard)?.id)).toEqual([2, 2]);
+  scenario.node(1).store.damage = null;
+  await scenario.makeLeader(1);
+});
+
+it('keeps a corrupt store while it has the only intact copy of a shard', async () => {
+  const scenario = await openWithData();
+  // These keys are in different shards.
+  for (const key of ['{a}x', '{b}x']) await scenario.set(key, 'v');
+  await scenario.advance(FLUSHED_MS);
+  const wipe = vi.spyOn(scenario.node(1).store, 'wipe');
+  for (const id of [2, 3]) damageKey(scenario, id, 'block', '{b}x');
+  damageKey(scenario, 1, 'block', '{a}x');
+  await scenario.advance(15_000);
+  expect(wipe).not.toHaveBeenCalled();
+  expect(await scenario.get('{b}x')).toBe('v');
+});
+
+it('repairs corruption on all nodes if each shard has an intact copy on another', async () => {
+  const scenario = await openWithData({ options: { shards: 3 } });
+  const keys = ['{a}x', '{b}x', '{c}x'];
+  for (const key of keys) await scenario.set(key, 'v');
+  await scenario.advance(FLUSHED_MS);
+  for (const [i, key] of keys.entries()) damageKey(scenario, i + 1, 'block', key);
+  await expectRepair(scenario);
+});
+
+it('repairs bad sectors that two nodes hit in the middle of an entry', async () => {
+  const scenario = await openWithData();
+  scenario.kill(1);
+  await scenario.set('{k}missed', 'v');
+  // This append persists the commit of the first, so that both nodes replay it at every start.
+  await scenario.set('{k}later', 'v');
+  for (const id of [2, 3]) {
+    scenario.kill(id);
+    scenario.node(id).store.damage = { kind: 'sector', key: 'read only by that entry' };
+  }
+  const { putKey } = ShardStore.prototype;
+  const spy = vi.spyOn(ShardStore.prototype, 'putKey');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: ShardStore, ...args) {
+    const { members, replica } = this.descriptor;
+    const { store } = scenario.node(members.find((member) => member.replica === replica)!.node);
+    if (args[0].key === '{k}missed' && store.damage) throw store.scrub();
+    return putKey.apply(this, args);
+  });
+  for (const node of scenario.cluster.nodes) node.start();
+  await expectRepair(scenario);
+  expect(await scenario.get('{k}missed')).toBe('v');
 });
 
 it('refuses a truncated WAL of which no running peer knows', async () => {
