@@ -134,3 +134,6 @@ export const FLAPPING_LINK_CLUSTER_VERSION = 12;
 
 /** The call `fetchLog`, and snapshots from a learner, which repair a group that has no leader. */
 export const LOG_HANDOVER_CLUSTER_VERSION = 12;
+
+/** The cause `reads` of a slow node, which an older node can neither report nor probe for. */
+export const SLOW_READS_CLUSTER_VERSION = 12;

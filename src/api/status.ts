@@ -123,8 +123,8 @@ export interface MemoryStatus {
 
 /** Why a node counts as slow. Other nodes then lead its shards and serve its reads. */
 export interface Slowness {
-  readonly cause: 'disk' | 'link' | 'cpu' | 'flapping';
-  /** The time of a WAL sync, the increase of a round trip, the wait for a core per second, or the length of recent link outages. */
+  readonly cause: 'disk' | 'reads' | 'link' | 'cpu' | 'flapping';
+  /** The time of a WAL sync or a store read, the increase of a round trip, the wait for a core per second, or the length of recent link outages. */
   readonly delayMs: number;
   /** The median of the same delay on the node's healthy peers. */
   readonly peerDelayMs: number;
@@ -215,6 +215,7 @@ export const FINDING_SEVERITY = {
   'shedding-load': 'warning',
   'slow-sync': 'warning',
   'slow-disk': 'warning',
+  'slow-reads': 'warning',
   'slow-link': 'warning',
   'flapping-link': 'warning',
   'slow-cpu': 'warning',

@@ -6,6 +6,7 @@
 import {
   FLAPPING_LINK_CLUSTER_VERSION,
   SLOW_NODE_CLUSTER_VERSION,
+  SLOW_READS_CLUSTER_VERSION,
 } from '../api/cluster-versions.js';
 import { LARGE_TRANSFER_BYTES } from '../api/limits.js';
 import type { Slowness } from '../api/status.js';
@@ -13,9 +14,16 @@ import type { Messenger, RemoteCall } from '../cluster/peers/messenger.js';
 import { type PeriodicTask, repeat } from '../common/clock.js';
 import type { RaftStore } from '../raftstore/raft-store.js';
 import { META_GROUP, type NodeId } from '../shard/ids.js';
+import type { ReadProbe } from '../storage/store/read/read-probe.js';
 import type { NodeContext } from './context.js';
 import type { LocalState } from './local-state.js';
-import { type Delays, isSuspectSync, lowerMedian, SlownessDetector } from './slowness.js';
+import {
+  type Delays,
+  hasSuspectReads,
+  isSuspectSync,
+  lowerMedian,
+  SlownessDetector,
+} from './slowness.js';
 
 const INTERVAL_MS = 1_000;
 /** The verdict uses the median of this many samples, which ignores a single stall. */
@@ -36,6 +44,12 @@ class SlidingWindow {
   get median(): number {
     return lowerMedian(this.samples);
   }
+}
+
+/** What a node asks its peers to measure, because they may be idle. */
+interface Probes {
+  readonly probeDisk: boolean;
+  readonly probeReads?: boolean;
 }
 
 /** The answer to `delays`. */
@@ -67,6 +81,7 @@ function readCounters({ clock, environment, metrics }: NodeContext, { storage }:
     syncMs: metrics.walSync.sumMs,
     reads: reads?.count ?? 0,
     readMs: reads?.sumMs ?? 0,
+    readOperations: storage.state.tables?.reads.operations ?? 0,
     thread: environment.mainThreadTime(),
     process: environment.processCpu(),
     activeMs: environment.eventLoopActiveMs?.() ?? 0,
@@ -78,7 +93,7 @@ export class DelayMonitor {
   readonly #context: NodeContext;
   readonly #raftStore: RaftStore;
   readonly #local: LocalState;
-  readonly #fetchDelays: RemoteCall<{ readonly probeDisk: boolean }, Report>;
+  readonly #fetchDelays: RemoteCall<Probes, Report>;
   readonly #detector = new SlownessDetector();
   readonly #peers = new Map<NodeId, Peer>();
   readonly #syncMs = new SlidingWindow();
@@ -87,6 +102,9 @@ export class DelayMonitor {
   readonly #usedCores = new SlidingWindow();
   readonly #readsPerSecond = new SlidingWindow();
   readonly #readMs = new SlidingWindow();
+  readonly #readIops = new SlidingWindow();
+  readonly #longestReadMs = new SlidingWindow();
+  readonly #readProbe: ReadProbe;
   #counters: ReturnType<typeof readCounters>;
   #linkDelayMs = 0;
 
@@ -94,9 +112,11 @@ export class DelayMonitor {
     this.#context = context;
     this.#raftStore = raftStore;
     this.#local = local;
+    this.#readProbe = local.storage.state.createReadProbe(context.clock);
     this.#counters = readCounters(context, local);
-    this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk }) => {
+    this.#fetchDelays = messenger.defineJson('delays', ({ probeDisk, probeReads }) => {
       if (probeDisk) this.#probeDisk();
+      if (probeReads) this.#probeReads();
       if (local.meta.clusterVersion < FLAPPING_LINK_CLUSTER_VERSION) return this.#delays;
       const { count, totalMs } = raftStore.heartbeats.outages;
       return { ...this.#delays, outages: { count, totalMs } };
@@ -114,6 +134,9 @@ export class DelayMonitor {
   get #delays(): Delays {
     return {
       disk: this.#syncMs.median,
+      ...(this.#local.meta.clusterVersion >= SLOW_READS_CLUSTER_VERSION && {
+        reads: this.#longestReadMs.median,
+      }),
       link: this.#linkDelayMs,
       cpu: this.#cpuWaitMs.median,
       cores: this.#counters.process.cores,
@@ -131,13 +154,21 @@ export class DelayMonitor {
       idleShare: this.#idleShare.median,
       usedCores: this.#usedCores.median,
       reads: { perSecond: this.#readsPerSecond.median, meanMs: this.#readMs.median },
+      readIops: this.#readIops.median,
     };
     const slowness = this.#detector.update(this.#delays, usage, successors, this.#counters.at);
     health.setSlowness(this.#checkFlapping() ?? slowness);
     // An idle node repeats its last sync time. After a long sync, this node and its peers measure again.
     const probeDisk = isSuspectSync(this.#syncMs.latest, successors);
     if (probeDisk) this.#probeDisk();
-    for (const node of voters) void this.#poll(node, probeDisk);
+    // A slow node gets no more reads, so only probes can show whether it has recovered.
+    if (health.slowness?.cause === 'reads') this.#probeReads();
+    // The latest sample gives the peers time to fill their windows before the verdict.
+    const probeReads = hasSuspectReads(
+      Math.max(this.#longestReadMs.latest, this.#longestReadMs.median),
+      usage,
+    );
+    for (const node of voters) void this.#poll(node, { probeDisk, probeReads });
   }
 
   /** Uses the last reports of unreachable peers too, so that the verdict lasts through an outage. */
@@ -195,6 +226,24 @@ export class DelayMonitor {
     this.#cpuWaitMs.add((1000 * waitMs) / elapsedMs);
     this.#idleShare.add(Math.max(0, 1 - busyMs / elapsedMs));
     this.#usedCores.add((now.process.cpuMs - before.process.cpuMs) / elapsedMs);
+
+    this.#readIops.add((1000 * (now.readOperations - before.readOperations)) / elapsedMs);
+    this.#longestReadMs.add(this.#takeLongestReadMs());
+  }
+
+  /** Uses the longest read, because cache hits would dominate a mean. */
+  #takeLongestReadMs(): number {
+    const { syncMs = 0, poolMs = 0 } = this.#local.storage.state.tables?.reads.takeLongest() ?? {};
+    const probeMs = this.#readProbe.takeMs();
+    // A busy event loop is late to notice that the thread pool has completed a read.
+    return Math.max(syncMs, Math.max(poolMs, probeMs) * this.#idleShare.latest);
+  }
+
+  #probeReads(): void {
+    const spans = [...this.#local.storage.state.descriptors.values()]
+      .filter(({ shard }) => shard !== META_GROUP)
+      .flatMap((descriptor) => descriptor.spans);
+    this.#readProbe.start(spans, this.#context.environment.random);
   }
 
   #probeDisk(): void {
@@ -202,11 +251,11 @@ export class DelayMonitor {
     if (!hasNewSync && !this.#raftStore.health.diskSpaceLow) this.#local.storage.log.probe();
   }
 
-  async #poll(node: NodeId, probeDisk: boolean): Promise<void> {
+  async #poll(node: NodeId, probes: Probes): Promise<void> {
     const { clock } = this.#context;
     const sentAt = clock.monotonic();
     const isQueued = this.#raftStore.hasBulkTransfer;
-    const delays = await this.#fetchDelays(node, { probeDisk });
+    const delays = await this.#fetchDelays(node, probes);
     if (delays === undefined) return;
     const roundTripMs = clock.monotonic() - sentAt;
     const known = this.#peers.get(node);

@@ -12,6 +12,8 @@ import { Backoff } from '../common/backoff.js';
 export interface Delays {
   /** Milliseconds per WAL sync. */
   readonly disk: number;
+  /** Milliseconds of the longest store read in a second. Absent below cluster version 12. */
+  readonly reads?: number;
   /** Milliseconds that a round trip to a quorum takes beyond its best time since the node started. */
   readonly link: number;
   /** Milliseconds per second that the main thread waited for a core. */
@@ -28,12 +30,14 @@ export interface Usage {
   readonly usedCores: number;
   /** The store's reads in the thread pool: their rate, and their mean latency in milliseconds. */
   readonly reads: { readonly perSecond: number; readonly meanMs: number };
+  /** The disk operations per second that those reads needed. */
+  readonly readIops: number;
 }
 
 /** A lack of CPU comes first, because it also lengthens syncs and round trips. */
-const CAUSES = ['cpu', 'disk', 'link'] as const;
+const CAUSES = ['cpu', 'disk', 'reads', 'link'] as const;
 /** Shorter delays are never slow, however fast the peers are. */
-const FLOOR_MS = { disk: 20, link: 40, cpu: 300 } as const;
+const FLOOR_MS = { disk: 20, reads: 500, link: 40, cpu: 300 } as const;
 /** A slow node's delay is over this many times that of its peers. */
 const SLOW_FACTOR = 4;
 /** While the node is slow, `FLOOR_MS` and `SLOW_FACTOR` are divided by this. */
@@ -50,6 +54,21 @@ const RELAPSE_WINDOW_MS = 10 * 60_000;
 const BUSY_READS_PER_SECOND = 100;
 /** A sync writes data, journal and commit record, and flushes. Each step may queue like a read. */
 const OPERATIONS_PER_SYNC = 4;
+/** What point reads get of the smallest cloud volume, beside scans, compactions and writes. */
+const MIN_SATURATED_READ_IOPS = 30;
+/**
+ * A leader's reads queue behind each other, and its peers' probes do not. With this cap, a long queue
+ * does not make a node slower than peers whose reads are above the floor too.
+ */
+const MAX_COMPARED_READ_MS = SLOW_FACTOR * FLOOR_MS.reads;
+
+/** The delay of the store's reads, unless they are slow because they use up the disk's IOPS. */
+const unexplainedReadMs = (readMs: number, { readIops }: Usage): number =>
+  readIops >= MIN_SATURATED_READ_IOPS ? 0 : Math.min(readMs, MAX_COMPARED_READ_MS);
+
+/** Whether reads take long enough that the node needs those of its peers for comparison. */
+export const hasSuspectReads = (readMs: number, usage: Usage): boolean =>
+  unexplainedReadMs(readMs, usage) > FLOOR_MS.reads / HYSTERESIS;
 
 /** How much of a sync's duration the node's own reads explain, since they share the disk's IOPS. */
 const queuedBehindReadsMs = ({ reads }: Usage): number =>
@@ -60,7 +79,7 @@ export const lowerMedian = (values: readonly number[]): number =>
   values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
 
 const typical = (peers: readonly Delays[], field: keyof Delays): number =>
-  lowerMedian(peers.map((peer) => peer[field]));
+  lowerMedian(peers.map((peer) => peer[field] ?? 0));
 
 /** The delay above which a node becomes slow. Without peers, nothing is slow. */
 const thresholdMs = (peers: readonly Delays[], cause: (typeof CAUSES)[number]): number =>
@@ -104,6 +123,7 @@ export class SlownessDetector {
       // A busy event loop is late to notice that a sync or a round trip has completed.
       disk: (own.disk - queuedBehindReadsMs(usage)) * usage.idleShare,
       link: own.link * usage.idleShare,
+      reads: unexplainedReadMs(own.reads ?? 0, usage),
       // A node that uses up the same quota as its peers have is saturated, not starved.
       cpu: usage.usedCores * SLOW_FACTOR < peerCores ? own.cpu : 0,
     };
@@ -112,7 +132,7 @@ export class SlownessDetector {
     if (cause === undefined) return null;
     return {
       cause,
-      delayMs: Math.round(own[cause]),
+      delayMs: Math.round(own[cause] ?? 0),
       peerDelayMs: Math.round(typical(peers, cause)),
     };
   }

@@ -51,9 +51,9 @@ describe('the wait for the disk', () => {
     ['a moderate rate of cold reads', { callers: 2, cpu: 0, idle: 1 }, 0],
   ])('with %s', async (_, { callers, cpu, idle }, diskWaitPercent) => {
     const { spent, reads, measure } = createNode();
-    const read = reads.wrapPool(async () => undefined);
+    const read = reads.wrapPool(async () => []);
     while (spent.cpu + spent.idle < 2_000) {
-      const pending = Array.from({ length: callers }, read);
+      const pending = Array.from({ length: callers }, () => read([]));
       spent.cpu += cpu;
       spent.idle += idle;
       await Promise.all(pending);

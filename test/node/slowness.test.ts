@@ -2,7 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { type Delays, SlownessDetector, type Usage } from '../../src/node/slowness.js';
 
 const HEALTHY: Delays = { disk: 1, link: 0, cpu: 10, cores: 4 };
-const LIGHT_LOAD: Usage = { idleShare: 0.9, usedCores: 0.1, reads: { perSecond: 0, meanMs: 0 } };
+const LIGHT_LOAD: Usage = {
+  idleShare: 0.9,
+  usedCores: 0.1,
+  reads: { perSecond: 0, meanMs: 0 },
+  readIops: 0,
+};
 
 interface Conditions {
   readonly own?: Partial<Delays>;
@@ -38,6 +43,13 @@ describe('the cause after a minute', () => {
     ['syncs that queue behind cold reads', null, reading(60, 3000, 15)],
     ['syncs far slower than cold reads', 'disk', reading(200, 3000, 15)],
     ['a disk that is slow with few reads', 'disk', reading(200, 40, 200)],
+    ['few and slow reads', 'reads', { own: { reads: 2000 }, usage: { readIops: 6 } }],
+    ['reads that use up the IOPS', null, { own: { reads: 5000 }, usage: { readIops: 80 } }],
+    [
+      'queued reads on equally slow disks',
+      null,
+      { own: { reads: 60_000 }, peers: [{ reads: 2000 }] },
+    ],
     ['a slow link', 'link', { own: { link: 100 } }],
     ['a far smaller CPU quota', 'cpu', throttled],
     ['the same CPU quota', null, { ...throttled, peers: [{ cores: 0.15 }, { cores: 0.15 }] }],

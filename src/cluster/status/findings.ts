@@ -85,6 +85,11 @@ function explainSlowness({ cause, delayMs }: Slowness): { symptom: string; remed
         symptom: `took ${delayMs} ms per disk sync`,
         remedy: 'Look for other users of its disk, an exhausted IOPS quota or a failing device.',
       };
+    case 'reads':
+      return {
+        symptom: `took ${delayMs} ms to read from its store`,
+        remedy: 'Look for a failing device, or a volume that is still loading from a snapshot.',
+      };
     case 'link':
       return {
         symptom: `took ${delayMs} ms longer than usual per network round trip`,

@@ -48,6 +48,7 @@ import {
   RELOAD_WRITTEN_SHARE,
 } from './read/key-filter.js';
 import { PointReader } from './read/point-reader.js';
+import { ReadProbe } from './read/read-probe.js';
 import { RecordCache } from './read/record-cache.js';
 import { ReplicaRegistry } from './replica-registry.js';
 import { ScanLimiter } from './scan/scan-limiter.js';
@@ -462,6 +463,10 @@ export class NodeState {
         sync: false,
       }),
     );
+  }
+
+  createReadProbe(clock: Clock): ReadProbe {
+    return new ReadProbe(this.#context.store, clock);
   }
 
   get recordCache(): ResizableCache {

@@ -16,7 +16,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../../../src/storage/engine/ordered-store.js';
-import { ReadMeter } from '../../../src/storage/engine/read-meter.js';
+import type { ReadMeter } from '../../../src/storage/engine/read-meter.js';
 import type { OsCache } from './os-cache.js';
 import { type Change, keyToBytes, VersionedMap } from './versioned-map.js';
 
@@ -79,8 +79,8 @@ export class ModelDisk {
   /** Selects the records whose reads fail with EIO. */
   unreadable: ((key: ByteKey) => boolean) | null = null;
   damage: Damage | null = null;
-  /** Set before `open` to report corruption through `OrderedStore.tables`. */
-  hasTables = false;
+  /** Set before `open` to provide `OrderedStore.tables`, which reports corruption and times reads. */
+  readMeter: ReadMeter | null = null;
   /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
   /** Set before `open` to give reads a latency. If null, every record counts as cached. */
@@ -370,17 +370,19 @@ export class ModelStore implements OrderedStore {
   constructor(disk: ModelDisk, data: VersionedMap) {
     this.#disk = disk;
     this.data = data;
-    if (disk.hasTables)
+    if (disk.readMeter !== null) {
+      this.getMany = disk.readMeter.wrapPool(this.getMany.bind(this));
       this.tables = {
         isPatched: false,
         isCompressed: false,
         isSalvaging: false,
-        reads: new ReadMeter(),
+        reads: disk.readMeter,
         level0Count: () => 0,
         diskBytes: () => 0,
         indexBytes: () => 0,
         damage: () => this.#corruption,
       };
+    }
     const { osCache } = disk;
     if (osCache === null) return;
     this.getIfCached = (key) => {

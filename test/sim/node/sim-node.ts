@@ -13,6 +13,7 @@ import { startNode } from '../../../src/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/node/types.js';
 import { type GroupId, type NodeId, nodeId } from '../../../src/shard/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { ReadMeter } from '../../../src/storage/engine/read-meter.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import type { LockedDir } from '../../../src/tools/recover/survivor.js';
 import { InlineWorker } from '../../support/inline-worker.js';
@@ -417,7 +418,8 @@ export class SimNode {
   }
 
   #openStore(): OrderedStore {
-    this.store.hasTables = this.rebuildsStore;
+    const clock = { now: () => this.deps.timeline.now, idleMs: () => 0 };
+    this.store.readMeter = this.rebuildsStore ? new ReadMeter(clock) : null;
     const store = this.store.open();
     this.#gcTracker.onOpened(this.store.keys());
     return store;
