@@ -15,7 +15,11 @@ it('has distinct names, which include the upgrade, the deployments and the soak 
   const names = checks.map(({ name }) => name);
   expect(new Set(names).size).toBe(names.length);
   expect(names).toEqual(
-    expect.arrayContaining(['long/rc3-upgrade', 'long/deployment/kubernetes', 'faults/kill-loop']),
+    expect.arrayContaining([
+      'long/rolling-upgrade',
+      'long/deployment/kubernetes',
+      'faults/kill-loop',
+    ]),
   );
   expect(checks.find(({ name }) => name === 'bench/soak')?.command).toContain('--memory-mib');
 });

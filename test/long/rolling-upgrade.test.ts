@@ -1,4 +1,4 @@
-/** Upgrades from the real 1.0.0-rc.3, which is built from git history. See docs/compatibility.md. */
+/** Upgrades from real earlier releases, which are built from git history. See docs/compatibility.md. */
 import { expect, it } from 'vitest';
 import { buildCommit } from '../../scripts/lib/build-commit.js';
 import { SUPPORTED_VERSIONS } from '../../src/api/cluster-versions.js';
@@ -7,8 +7,10 @@ import { useCertificates } from '../support/certificates.js';
 import { type Build, MixedCluster } from './release-upgrade/cluster.js';
 import { underLoad } from './release-upgrade/load.js';
 
-const OLD_COMMIT = '1de7de2a';
-const OLD_VERSION = 10;
+const RELEASES = [
+  { name: '1.0.0-rc.3', commit: '1de7de2a', clusterVersion: 10 },
+  { name: '1.0.0-rc.4', commit: '1dd576cf', clusterVersion: 11 },
+];
 
 const sandbox = useSandbox('each');
 const certificates = useCertificates();
@@ -23,11 +25,15 @@ async function expectDeliveryFromAllNodes(cluster: MixedCluster, id: number): Pr
   });
 }
 
-it('upgrades, rolls back and upgrades again under load', async () => {
-  const setup = { sandbox, certificates, oldRoot: await buildCommit(OLD_COMMIT) };
+it.each(RELEASES)('upgrades $name, rolls back and upgrades again under load', async (old) => {
+  const setup = { sandbox, certificates, oldRoot: await buildCommit(old.commit) };
   await MixedCluster.run(setup, ['old', 'old', 'old'], (cluster) =>
     underLoad(cluster, async (progress) => {
-      const restart = async (id: number, build: Build, version = OLD_VERSION): Promise<void> => {
+      const restart = async (
+        id: number,
+        build: Build,
+        version = old.clusterVersion,
+      ): Promise<void> => {
         await cluster.restart(id, build);
         await waitFor(
           `version ${version}`,
