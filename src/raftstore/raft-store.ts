@@ -173,8 +173,10 @@ export class RaftStore {
         store.skipDamagedShard(group, error);
       }
     }
-    for (const [group, restored] of wal.restored.groups) {
-      if (!this.replicas.has(group)) this.replicas.set(group, factory.fromWal(restored));
+    for (const group of wal.restored.groups.keys()) {
+      // A failed `fromStore` may have compacted the log, which invalidates the view in `restored`.
+      const log = this.replicas.has(group) ? null : wal.groupState(group);
+      if (log !== null) this.replicas.set(group, factory.fromWal(log));
     }
     this.scheduler.start();
   }

@@ -7,6 +7,7 @@ import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import type { Options } from '../../src/config/options.js';
 import { startNode } from '../../src/node/node.js';
 import { keySlot } from '../../src/shard/slot.js';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
@@ -25,8 +26,10 @@ const VALUES = new Map(KEYS.map((key) => [key, randomBytes(16_000)]));
 async function withNode(
   dir: string,
   use: (client: Client, redis: Redis) => Promise<unknown>,
+  overrides: Partial<Options> = {},
 ): Promise<void> {
-  const node = await startNode(soloNodeOptions(dir));
+  const solo = soloNodeOptions(dir);
+  const node = await startNode({ ...solo, options: { ...solo.options, ...overrides } });
   const client = await connect({ endpoints: [node.addresses.grpc!], timeoutMs: 20_000 });
   const redis = new Redis(`redis://${node.addresses.redis}`, { lazyConnect: true });
   try {
@@ -95,10 +98,12 @@ describe.skipIf(!HAS_PATCH)('a single node that cannot compact', { timeout: 60_0
 
   it('serves the other shards if one cannot be opened', async () => {
     const damaged = LARGE_SLOT[0]!;
-    await withNode(await prepareSalvage(damaged), async (client, redis) => {
+    const check = async (client: Client, redis: Redis) => {
       await expectIntact(client, OTHER_SHARDS);
       for (const key of OTHER_SHARDS) expect(await listSlot(redis, key)).toContain(key);
       await expect(client.get(damaged, { timeoutMs: 300 })).rejects.toThrow();
-    });
+    };
+    // The lower limit makes the failed attempt to open the shard compact its log.
+    await withNode(await prepareSalvage(damaged), check, { logBytesPerGroup: 1024 * 1024 });
   });
 });
