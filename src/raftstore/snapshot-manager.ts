@@ -33,7 +33,10 @@ type Sender = 'leader' | 'learner';
 export class SnapshotManager {
   /** Totals since the node started. */
   readonly stats = { sent: 0, sendFailures: 0, installed: 0, sentBytes: 0 };
-  /** When a snapshot last failed because this node could not read its store. */
+  /**
+   * When a snapshot last failed because this node could not read its store. A failure that quarantines
+   * the replica does not count, because the next leader sends that snapshot.
+   */
   readFailedAt = -Infinity;
   readonly #context: RaftStoreContext;
   readonly #quarantine: Quarantine;
@@ -126,11 +129,11 @@ export class SnapshotManager {
   /** A leader that cannot read its data would keep the other replicas from being rebuilt. */
   #onReadError({ group, descriptor }: Replica, error: unknown): never {
     const { clock, heartbeats, node: self } = this.#context;
-    if (error instanceof StoreFailed) this.readFailedAt = clock.monotonic();
     const hasOtherCopy = descriptor.members.some(
       ({ node }) => node !== self && heartbeats.isAlive(node) && !heartbeats.isBehind(node, group),
     );
     if (hasOtherCopy && isStoreCorruption(error)) this.#quarantine.add(group, String(error));
+    else if (error instanceof StoreFailed) this.readFailedAt = clock.monotonic();
     throw error;
   }
 
