@@ -52,6 +52,11 @@ ssize_t pwrite64(int fd, const void *buffer, size_t size, off64_t offset) {
   return usable < 0 ? -1 : syscall(SYS_pwrite64, fd, buffer, usable, offset);
 }
 
+/* Some builds of libuv call these names. */
+ssize_t pread(int fd, void *buffer, size_t size, off_t offset) { return pread64(fd, buffer, size, offset); }
+
+ssize_t pwrite(int fd, const void *buffer, size_t size, off_t offset) { return pwrite64(fd, buffer, size, offset); }
+
 int fdatasync(int fd) { return usable_bytes('w', fd, 0, 1) < 0 ? -1 : syscall(SYS_fdatasync, fd); }
 
 int fsync(int fd) { return usable_bytes('w', fd, 0, 1) < 0 ? -1 : syscall(SYS_fsync, fd); }
