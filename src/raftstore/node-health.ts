@@ -34,11 +34,12 @@ export class NodeHealth {
     this.#slowness = slowness;
   }
 
-  /** Why this node is slow, or null. A slow node still campaigns, as it may have the longest log. */
+  /** Whether leaders should avoid this node. It still campaigns, as it may have the longest log. */
   get isSlow(): boolean {
     return this.slowness !== null || this.isStoreUnreadable;
   }
 
+  /** The delay that makes this node slow, or null. */
   get slowness(): Slowness | null {
     return this.#slowness;
   }

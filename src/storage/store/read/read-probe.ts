@@ -8,7 +8,10 @@ import { bucketStart } from '../encoding/keys.js';
 const PROBE_BYTES = 32 * 1024;
 const MAX_RECORDS = 1000;
 
-/** Reads onward from a random bucket, because a repeated read would only measure the caches. */
+/**
+ * Reads backward from a random bucket. A repeated read would only measure the caches, and a forward
+ * one the kernel's read-ahead.
+ */
 export class ReadProbe {
   readonly #store: OrderedStore;
   readonly #clock: Clock;
@@ -50,15 +53,15 @@ export class ReadProbe {
 
   /** Returns the rest of the range, or null if it was empty. */
   async #read(range: StoreRange): Promise<StoreRange | null> {
-    const iterator = this.#store.iterate({ ...range, readAheadBytes: PROBE_BYTES });
+    const iterator = this.#store.iterate({ ...range, reverse: true, readAheadBytes: PROBE_BYTES });
     const records = await iterator.next(MAX_RECORDS).finally(() => iterator.close());
     const lastKey = records.at(-1)?.[0];
-    return lastKey ? { gte: Buffer.concat([lastKey, Buffer.of(0)]), lt: range.lt } : null;
+    return lastKey ? { gte: range.gte, lt: lastKey } : null;
   }
 }
 
 function randomRange(spans: readonly Span[], random: (bound: number) => number): StoreRange {
   const { storagePrefix, range } = spans[random(spans.length)] as Span;
-  const first = range.first + random(range.last - range.first + 1);
-  return { gte: bucketStart(storagePrefix, first), lt: bucketStart(storagePrefix, range.last + 1) };
+  const last = range.first + random(range.last - range.first + 1);
+  return { gte: bucketStart(storagePrefix, range.first), lt: bucketStart(storagePrefix, last + 1) };
 }
