@@ -92,7 +92,7 @@ it('a child opens from its snapshot if the parent is removed during the split', 
   const logState = { lastCompacted: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
   const deferred: (() => void)[] = [];
   const deps = {
-    store: { descriptors },
+    store: { descriptors, retryReads: (read: () => unknown) => read() },
     wal: { groupState: () => logState },
     clock: { defer: (run: () => void) => deferred.push(run) },
     onFatal: expect.unreachable,
