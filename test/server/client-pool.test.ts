@@ -68,9 +68,9 @@ it('counts a connection once across its login and eviction, and counts refusals'
     (port) => new ClientSlot(pool, `host:${port}`, () => undefined),
   );
   expect([first!.setUser('ann'), second!.setUser('ann')]).toEqual([true, false]);
-  expect(pool.metrics).toEqual({ open: 2, accepted: 2, rejected: 1 });
+  expect(pool.metrics).toEqual({ open: 2, accepted: 2, rejected: 1, uploadedBytes: 0 });
   second!.evict('test');
   second!.release();
   expect(pool.makeRoom(false)).toBe(false);
-  expect(pool.metrics).toEqual({ open: 1, accepted: 2, rejected: 2 });
+  expect(pool.metrics).toEqual({ open: 1, accepted: 2, rejected: 2, uploadedBytes: 0 });
 });

@@ -140,19 +140,19 @@ describe('connections', () => {
   });
 
   test('dials back immediately even if the configured address is a black hole', async () => {
-    const old = createServer((socket) => void socket.on('error', () => undefined));
+    const blackHoled: Socket[] = [];
+    const old = createServer((socket) => blackHoled.push(socket.on('error', () => undefined)));
     await new Promise<void>((resolve) => void old.listen(0, '127.0.0.1', resolve));
     const { port } = old.address() as AddressInfo;
     // The test would hang if the dialer waited for this timeout.
     const limits = { handshakeTimeoutMs: 600_000 };
     const a = await node({ id: 1, limits });
     const b = await node({ id: 2, limits });
-    const accepted = new Promise<Socket>((resolve) => void old.once('connection', resolve));
     a.transport.setPeers(new Map([[b.id, `127.0.0.1:${port}`]]));
-    const blackHoled = await accepted;
+    await until(() => blackHoled.length === 2, 'the control and data connections');
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
     await waitUntilConnected(a, b);
-    blackHoled.destroy();
+    for (const socket of blackHoled) socket.destroy();
     await new Promise((resolve) => void old.close(resolve));
   });
 });
