@@ -127,7 +127,7 @@ export class CatchUp {
   }
 
   onTick(now: MonoMs): void {
-    const { limits, replicas } = this.#context;
+    const { limits, replicas, scheduler } = this.#context;
     for (const replica of replicas.values()) if (replica.isLeader) this.#ledGroup(replica);
     const isSampleDue = now - this.#sampledAt >= SAMPLE_MS;
     for (const throttle of this.#throttles.values()) {
@@ -140,7 +140,9 @@ export class CatchUp {
     this.#tickedAt = now;
     if (isSampleDue) this.#sampledAt = now;
     this.#updateGroups();
-    for (const replica of this.#groups.keys()) if (replica.throttle !== null) replica.wake();
+    // The groups whose heartbeat is due are already scheduled, and must not get the new quota first.
+    for (const { group, throttle } of this.#groups.keys())
+      if (throttle !== null) scheduler.wakeLast(group);
   }
 
   /** The fraction of the log that this node may retain which an average second of writes fills. */

@@ -73,6 +73,12 @@ export class Scheduler {
     this.#schedule();
   }
 
+  /** Like `wake`, but also moves a group that is already scheduled behind the others. */
+  wakeLast(group: GroupId): void {
+    this.#woken.delete(group);
+    this.wake(group);
+  }
+
   /** Call after each WAL frame. Lets the writes that queued up meanwhile be proposed. */
   onFrameWritten(): void {
     this.#hasWaitedForFrame = this.writeBatcher.isDue;
@@ -207,9 +213,8 @@ export class Scheduler {
     this.#options.clock.after(pauseMs, () => {
       this.#postponed = null;
       // The slow group goes last, so that it cannot starve the others.
-      postponed.delete(slowGroup);
-      this.#woken.delete(slowGroup);
-      for (const group of [...postponed, slowGroup]) this.wake(group);
+      for (const group of postponed) this.wake(group);
+      this.wakeLast(slowGroup);
     });
   }
 }
