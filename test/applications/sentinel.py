@@ -3,6 +3,8 @@
 `celery` fills a queue that has no worker, and `celery-results` calls `celery-worker`.
 """
 
+import faulthandler
+import gc
 import itertools
 import sys
 import time
@@ -49,7 +51,14 @@ else:
         app.Worker(pool="solo", use_eventloop=False, without_mingle=True, without_gossip=True).start()
         sys.exit()
 
+# The finalizer of a Celery result unsubscribes, which can deadlock if it interrupts redis-py while
+# that holds a lock. So garbage is collected only between writes.
+gc.disable()
 for n in itertools.count():
+    if n % 50 == 0:
+        gc.collect()
+    # Every socket has a timeout, so a write that hangs is stuck in the client. This shows where.
+    faulthandler.dump_traceback_later(60)
     try:
         write(n)
         print(n, flush=True)
