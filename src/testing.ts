@@ -36,6 +36,8 @@ export interface TestCluster {
   readonly httpUrl: string;
   /** `redis://host:port` of the first node, or `rediss://` with credentials if secure. */
   readonly redisUrl: string;
+  /** Every node's cluster port, for a Redis Cluster client such as `new Cluster(redisClusterNodes)`. */
+  readonly redisClusterNodes: { host: string; port: number }[];
   /** The master name and every node's Sentinel address, for a Sentinel client such as `new Redis(sentinel)`. */
   readonly sentinel: { name: string; sentinels: { host: string; port: number }[] };
   /** The variables that `rkv cluster run` sets, to pass to child processes. */

@@ -9,7 +9,7 @@ export default class ClusterRun extends BaseCommand<typeof ClusterRun> {
   static override summary = 'Run a command against a temporary cluster';
   static override description =
     'Starts a cluster on free ports and runs the command with RKV_ENDPOINTS, RKV_HTTP_URL, ' +
-    'REDIS_URL, REDIS_SENTINELS, REDIS_SENTINEL_NAME, UPSTASH_REDIS_REST_URL, ' +
+    'REDIS_URL, REDIS_CLUSTER_NODES, REDIS_SENTINELS, REDIS_SENTINEL_NAME, UPSTASH_REDIS_REST_URL, ' +
     'UPSTASH_REDIS_REST_TOKEN, RKV_HOME and RKV_CLUSTER set. Then ' +
     "deletes the cluster and exits with the command's status. If the command fails, keeps the " +
     'node logs and prints their location.';

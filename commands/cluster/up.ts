@@ -37,7 +37,8 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
       description: 'File to create when the cluster is ready and remove when it stops',
     }),
     'env-file': Flags.string({
-      description: 'File to write RKV_CLUSTER and RKV_ENDPOINTS to, as NAME=value lines',
+      description:
+        'File to write RKV_CLUSTER, RKV_ENDPOINTS and REDIS_CLUSTER_NODES to, as NAME=value lines',
     }),
   };
 

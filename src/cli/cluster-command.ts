@@ -97,10 +97,14 @@ function clusterTable(view: ClusterView): string {
     node.addresses.sentinel?.split(':').at(-1),
     node.restarts,
   ]);
+  const clusterPorts = view.nodes.flatMap(
+    ({ addresses }) => addresses.redisCluster?.split(':').at(-1) ?? [],
+  );
   return [
     `${view.name}  ${view.state}${supervisor}`,
     table(['NODE', 'STATE', 'PID', ...ADDRESS_COLUMNS, 'SENTINEL', 'RESTARTS'], rows),
     ...view.nodes.flatMap(describeLastExit),
+    ...(clusterPorts.length > 0 ? [`redis   Cluster clients on ${clusterPorts.join(' ')}`] : []),
     ...(view.sentinelMasterName && view.nodes.some(({ addresses }) => addresses.sentinel)
       ? [`redis   Sentinel master '${view.sentinelMasterName}'`]
       : []),

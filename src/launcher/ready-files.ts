@@ -43,7 +43,8 @@ export async function checkReadyFilesWritable({ readyFile, envFile }: ReadyFiles
   await withOutputFile('--ready-file', readyFile, checkWritable);
 }
 
-const isRkvEnvLine = (line: string): boolean => /^RKV_(CLUSTER|ENDPOINTS)=/.test(line);
+const isRkvEnvLine = (line: string): boolean =>
+  /^(RKV_CLUSTER|RKV_ENDPOINTS|REDIS_CLUSTER_NODES)=/.test(line);
 
 /** Returns no lines for a missing or special file. */
 async function readNonEmptyLines(path: string): Promise<string[]> {

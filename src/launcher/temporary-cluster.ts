@@ -90,6 +90,9 @@ export async function startTemporaryCluster(options: TemporaryClusterOptions) {
     endpoints: view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []),
     httpUrl,
     redisUrl,
+    redisClusterNodes: view.nodes
+      .flatMap(({ addresses }) => addresses.redisCluster ?? [])
+      .map(splitAddress),
     sentinel: { name: masterName, sentinels: sentinels.map(splitAddress) },
     ...security,
     env: {

@@ -79,10 +79,15 @@ function recordedAddresses(entry: NodeRecord): Addresses {
   return byListener((name) => (entry.ports?.[name] ? `127.0.0.1:${entry.ports[name]}` : null));
 }
 
-/** Returns the environment variables that point the CLI at this cluster. */
+/** Returns the environment variables that point the CLI and Redis Cluster clients at this cluster. */
 export function clusterEnvironment(view: ClusterView): Record<string, string> {
   const endpoints = view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
-  return { RKV_CLUSTER: view.name, RKV_ENDPOINTS: endpoints.join(',') };
+  const seeds = view.nodes.flatMap(({ addresses }) => addresses.redisCluster ?? []);
+  return {
+    RKV_CLUSTER: view.name,
+    RKV_ENDPOINTS: endpoints.join(','),
+    ...(seeds.length > 0 && { REDIS_CLUSTER_NODES: seeds.join(',') }),
+  };
 }
 
 /**

@@ -111,6 +111,7 @@ describe('cluster commands', () => {
       "default  stopped
       NODE  STATE  PID  HOST       GRPC  REDIS  HTTP  PEER  SENTINEL  RESTARTS
       1     down   -    127.0.0.1  7410  7411   -     7413  7415      0
+      redis   Cluster clients on 7414
       redis   Sentinel master 'mymaster'
       folder  FOLDER
       logs    FOLDER/node-*.log

@@ -52,7 +52,9 @@ describe('cluster up', () => {
       );
       expect(up.stdout).toContain(name);
       const env = await readFile(sandbox.path('e'), 'utf8');
-      expect(env).toMatch(/^RKV_CLUSTER=.+\nRKV_ENDPOINTS=127\.0\.0\.1:\d+\n$/);
+      expect(env).toMatch(
+        /^RKV_CLUSTER=.+\nRKV_ENDPOINTS=127\.0\.0\.1:\d+\nREDIS_CLUSTER_NODES=127\.0\.0\.1:\d+\n$/,
+      );
       expect(JSON.parse(await readFile(sandbox.path('r'), 'utf8')).name).toBe(name);
       await rm(sandbox.path('e'));
       await rm(sandbox.path('r'));

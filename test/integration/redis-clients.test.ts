@@ -1,6 +1,6 @@
 /**
  * Compatibility with ioredis, node-redis, redis-py, redis-cli and redis-benchmark, and with the
- * replayed handshakes of Jedis, Lettuce and go-redis.
+ * replayed handshakes of Java, Go and .NET clients.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import {
   REDIS_CLI,
   SKIP_REASONS,
 } from '../redis/differential/server.js';
-import { TRANSCRIPTS } from '../redis/differential/transcripts.js';
+import { replay, TRANSCRIPTS } from '../redis/differential/transcripts.js';
 import { kill, type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
 import { isCaughtUp, spreadLeaders } from './writers.js';
 
@@ -95,8 +95,8 @@ describe('ioredis', () => {
     }
   });
 
-  it('Cluster discovers all nodes from the standard port', async () => {
-    const client = new Cluster([{ host: '127.0.0.1', port: portOf('redis', 1) }]);
+  it('Cluster discovers all nodes from one cluster port', async () => {
+    const client = new Cluster([{ host: '127.0.0.1', port: portOf('redisCluster', 1) }]);
     try {
       await Promise.all(Array.from({ length: 100 }, (_, i) => client.set(`ioc:${i}`, `${i}`)));
       const found = await Promise.all(
@@ -143,9 +143,9 @@ describe('node-redis', () => {
     }
   });
 
-  it('createCluster discovers all nodes from the standard port', async () => {
+  it('createCluster discovers all nodes from one cluster port', async () => {
     const client = createCluster({
-      rootNodes: [{ socket: { host: '127.0.0.1', port: portOf('redis', 2) } }],
+      rootNodes: [{ socket: { host: '127.0.0.1', port: portOf('redisCluster', 2) } }],
     });
     await client.connect();
     try {
@@ -234,19 +234,11 @@ describe('a node that is killed', () => {
 
 describe('replayed client handshakes', () => {
   const listeners = ['redis', 'redisCluster'] as const;
-  it.each(TRANSCRIPTS)('$client', async ({ steps }) => {
-    for (const listener of listeners) {
-      const client = await RawClient.connect(portOf(listener, 1));
-      for (const { tokens, expected } of steps) {
-        const reply = await client.call(tokens);
-        const matches = expected === null ? reply !== 'closed' : expected.test(reply);
-        expect(
-          matches,
-          `${listener} ${tokens.join(' ')}: ${JSON.stringify(reply).slice(0, 400)}`,
-        ).toBe(true);
-      }
-      client.close();
-    }
+  // The tests above kill nodes, which can leave a shard without a leader.
+  beforeAll(() => spreadLeaders(cluster));
+  it.each(TRANSCRIPTS)('$client', async (transcript) => {
+    for (const listener of listeners)
+      await replay(transcript, await RawClient.connect(portOf(listener, 1)), listener);
   });
 });
 

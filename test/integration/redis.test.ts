@@ -97,7 +97,7 @@ describe('standalone and cluster clients', () => {
     const key = 'moving';
     const plainIo = new Redis(portOf('redis', 1));
     const plainNode = createClient({ socket: { port: portOf('redis', 2) } });
-    const clusterIo = new Cluster([{ host: '127.0.0.1', port: portOf('redis', 1) }]);
+    const clusterIo = new Cluster([{ host: '127.0.0.1', port: portOf('redisCluster', 1) }]);
     const clusterNode = createCluster({
       rootNodes: [{ url: `redis://${address('redisCluster', 1)}` }],
     });

@@ -6,7 +6,7 @@ import { createConnection } from 'node:net';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
-import { Redis } from 'ioredis';
+import { Cluster, Redis } from 'ioredis';
 import {
   afterAll,
   afterEach,
@@ -57,6 +57,14 @@ describe('startCluster', () => {
     const redis = new Redis(cluster.sentinel);
     onTestFinished(() => redis.disconnect());
     expect(await redis.set('sentinel', 'v')).toBe('OK');
+  });
+
+  it('has the seeds of a Redis Cluster client', async () => {
+    const redis = new Cluster(cluster.redisClusterNodes);
+    onTestFinished(() => redis.disconnect());
+    expect(await redis.set('seeded', 'v')).toBe('OK');
+    const seeds = record().nodes.map(({ ports }) => `127.0.0.1:${ports!.redisCluster}`);
+    expect(cluster.env.REDIS_CLUSTER_NODES).toBe(seeds.join(','));
   });
 
   it.runIf(hasIpv6)('serves every client port on ::1', async () => {

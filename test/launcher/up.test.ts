@@ -67,7 +67,10 @@ it('an env file with unrelated content is left unchanged, with exit code 7', asy
 
 it('a failed start removes the env file only if rkv wrote it', async () => {
   const [old, empty] = [join(dir, 'old'), join(dir, 'file')];
-  await writeFile(old, 'RKV_CLUSTER=t\nRKV_ENDPOINTS=127.0.0.1:1\n');
+  await writeFile(
+    old,
+    'RKV_CLUSTER=t\nRKV_ENDPOINTS=127.0.0.1:1\nREDIS_CLUSTER_NODES=127.0.0.1:2\n',
+  );
   misbehave({ 1: { exit: 8 } });
   for (const envFile of [old, empty]) {
     await expect(start({ envFile })).rejects.toMatchObject({ code: 'NOT_READY' });

@@ -31,16 +31,40 @@ const LOCAL_KEY = 'bar';
 const LEADERLESS_KEY = 'a';
 
 describe('discovery', () => {
-  it('gives the same replies on both listeners', async () => {
+  const REFUSAL = '-ERR This instance has cluster support disabled';
+
+  it.each(['NODES', 'SLOTS', 'SHARDS', 'INFO', 'REPLICAS x', 'SLAVES x'])(
+    'refuses CLUSTER %s on the standard port, and names the cluster port',
+    async (line) => {
+      const { plain } = await open();
+      expect(await plain.call('CLUSTER', ...line.split(' '))).toBe(
+        `${REFUSAL} on this port; cluster clients must use port 7414`,
+      );
+    },
+  );
+
+  it("refuses in Redis's exact words if the node has no cluster port", async () => {
+    const options = serverOptions(new FakeRouter('manual'));
+    const peers = options.node
+      .nodes()
+      .map((it) => (it.id === 1 ? { ...it, redisCluster: null } : it));
+    const node = { ...options.node, nodes: () => peers };
+    const server = await startRespServer({ ...options, node });
+    cleanups.push(() => server.close(0));
+    const plain = await RespClient.connect(server.address!);
+    cleanups.push(() => plain.close());
+    expect(await plain.call('CLUSTER', 'SLOTS')).toBe(REFUSAL);
+  });
+
+  it('describes the topology on the cluster port, and serves the other subcommands on both', async () => {
     const { plain, cluster } = await open();
-    const slots = (await plain.call('CLUSTER', 'SLOTS')) as Plain[][];
-    expect(slots).toEqual(await cluster.call('CLUSTER', 'SLOTS'));
+    const slots = (await cluster.call('CLUSTER', 'SLOTS')) as Plain[][];
     const id = await plain.call('CLUSTER', 'MYID');
     expect(id).toMatch(/^[0-9a-f]{40}$/);
     expect(slots[0]?.slice(0, 3)).toEqual([0, 8191, ['127.0.0.1', 7414, id, []]]);
     const where = (node: Plain | undefined): Plain => (node as Plain[]).slice(0, 2);
     expect(slots[1]?.slice(2).map(where)).toEqual([['127.0.0.1', 7424]]);
-    const nodes = String(await plain.call('CLUSTER', 'NODES'));
+    const nodes = String(await cluster.call('CLUSTER', 'NODES'));
     expect(nodes.split('\n')[0]).toBe(
       `${id} 127.0.0.1:7414@17414 myself,master - 0 0 1 connected 0-8191`,
     );
@@ -48,8 +72,8 @@ describe('discovery', () => {
     expect(nodes.split('\n')[2]).toMatch(
       / 10\.0\.0\.3:7434@17434 master,fail - 0 0 3 disconnected/,
     );
-    expect(String(await plain.call('CLUSTER', 'INFO'))).toContain('cluster_state:fail\r\n');
-    const shards = (await plain.call('CLUSTER', 'SHARDS')) as Plain[][];
+    expect(String(await cluster.call('CLUSTER', 'INFO'))).toContain('cluster_state:fail\r\n');
+    const shards = (await cluster.call('CLUSTER', 'SHARDS')) as Plain[][];
     expect(shards.map((shard) => shard[1])).toEqual([
       [0, 8191],
       [8192, 12287],
@@ -62,9 +86,9 @@ describe('discovery', () => {
       ...['create-time', 1_700_000_000_000, 'events', events],
     ];
     expect(links).toEqual([link('to', 'w'), link('from', 'r')]);
-    expect(await plain.call('CLUSTER', 'REPLICAS', other as string)).toEqual([]);
+    expect(await cluster.call('CLUSTER', 'REPLICAS', other as string)).toEqual([]);
     expect(await plain.call('CLUSTER', 'COUNT-FAILURE-REPORTS', other as string)).toBe(0);
-    expect(await plain.call('CLUSTER', 'SLAVES', 'x')).toBe('-ERR Unknown node x');
+    expect(await cluster.call('CLUSTER', 'SLAVES', 'x')).toBe('-ERR Unknown node x');
     expect(await plain.call('CLUSTER', 'KEYSLOT', '{foo}bar')).toBe(12182);
     expect(await plain.call('CLUSTER', 'MEET', '1.1.1.1', '1')).toMatch(/^-ERR .*rkv node add$/);
   });
@@ -76,7 +100,7 @@ describe('discovery', () => {
       const node = { ...options.node, shards: () => shards };
       const server = await startRespServer({ ...options, node });
       cleanups.push(() => server.close(0));
-      const client = await RespClient.connect(server.address ?? '');
+      const client = await RespClient.connect(server.clusterAddress ?? '');
       cleanups.push(() => client.close());
       const slots = (await client.call('CLUSTER', 'SLOTS')) as Plain[][];
       return slots.map((run) => run.slice(2).map((item) => (item as Plain[])[1] as Plain));
@@ -94,7 +118,7 @@ describe('discovery', () => {
     const node = { ...options.node, shards: () => shards };
     const server = await startRespServer({ ...options, node });
     cleanups.push(() => server.close(0));
-    const client = await RespClient.connect(server.address ?? '');
+    const client = await RespClient.connect(server.clusterAddress ?? '');
     cleanups.push(() => client.close());
     const [master, ...replicas] = String(await client.call('CLUSTER', 'NODES'))
       .trim()

@@ -1,6 +1,6 @@
 /**
- * CLUSTER, READONLY, READWRITE and ASKING. Available on both listeners, though only the cluster
- * listener redirects.
+ * CLUSTER, READONLY, READWRITE and ASKING. Only the cluster port describes the topology and
+ * redirects.
  */
 
 import { type Fields, formatFields } from '../../api/info.js';
@@ -148,10 +148,28 @@ function myShardId({ context: { node }, client }: LocalCall): Reply {
   return text(master?.id ?? redisNodeId(node.clusterId, node.nodeId));
 }
 
+const CLUSTER_DISABLED = 'ERR This instance has cluster support disabled';
+
+/**
+ * Refuses a subcommand on the standard port. StackExchange.Redis and rueidis take any server that
+ * describes a topology for a cluster, and then reject cross-slot commands and other databases.
+ */
+const clusterPortOnly = (subcommand: Subcommand): Subcommand => ({
+  ...subcommand,
+  differs: `Only on the cluster port. ${subcommand.differs ?? ''}`.trim(),
+  handle(call) {
+    const { context, client } = call;
+    if (client.mode === 'cluster') return subcommand.handle(call);
+    const own = endpoints(context.node, client).get(context.node.nodeId);
+    if (own === undefined) return failure(CLUSTER_DISABLED);
+    return failure(`${CLUSTER_DISABLED} on this port; cluster clients must use port ${own.port}`);
+  },
+});
+
 const ADMIN_FLAGS = ['admin', 'stale'] as const;
 const REPLICAS_DIFFER = 'Nodes are replicas only while one node leads every shard.';
 
-const REPLICAS: Subcommand = {
+const REPLICAS = clusterPortOnly({
   flags: ADMIN_FLAGS,
   summary: 'Lists the replicas of a master.',
   differs: REPLICAS_DIFFER,
@@ -161,7 +179,7 @@ const REPLICAS: Subcommand = {
       return failure('ERR The specified node is not a master');
     return lines.filter(([, , , master]) => master === id).map((fields) => text(fields.join(' ')));
   }),
-};
+});
 
 const SCANS_SLOT = {
   complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
@@ -216,27 +234,27 @@ export const CLUSTER = container({
   summary: 'A container for cluster commands.',
   defaults: { flags: ['loading', 'stale'], complexity: 'O(N) with N nodes' },
   table: {
-    slots: {
+    slots: clusterPortOnly({
       summary: 'Returns the nodes serving each slot range, leader first.',
       differs: REPLICAS_DIFFER,
       handle: slots,
-    },
-    shards: {
+    }),
+    shards: clusterPortOnly({
       since: '7.0.0',
       summary: 'Returns the shards and their nodes.',
       differs: 'A node can lead one shard and follow in another.',
       handle: shards,
-    },
-    nodes: {
+    }),
+    nodes: clusterPortOnly({
       summary: 'Returns the nodes and the slots they lead.',
       differs: REPLICAS_DIFFER,
       handle: nodes,
-    },
-    info: {
+    }),
+    info: clusterPortOnly({
       complexity: 'O(1)',
       summary: 'Returns the state of the cluster.',
       handle: info,
-    },
+    }),
     myid: {
       complexity: 'O(1)',
       summary: 'Returns the id of this node.',
