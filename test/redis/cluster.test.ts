@@ -76,8 +76,8 @@ describe('discovery', () => {
     const shards = (await cluster.call('CLUSTER', 'SHARDS')) as Plain[][];
     expect(shards.map((shard) => shard[1])).toEqual([
       [0, 8191],
-      [8192, 12287],
-      [12288, 16383],
+      // A shard without a leader goes to a live voter.
+      [8192, 16383],
     ]);
     const links = (await plain.call('CLUSTER', 'LINKS')) as Plain[][];
     const other = (slots[1]?.[2] as Plain[] | undefined)?.[2] ?? expect.fail('no second node');
@@ -111,6 +111,32 @@ describe('discovery', () => {
     // With a single master, clients need the replicas to fail over.
     expect(await advertisedPorts([1, 1, 1])).toEqual([[7414, 7424, 7434]]);
   });
+
+  it.each([
+    {
+      leaders: [1, 2, 1],
+      slots: [
+        [0, 8191, 12288, 16383],
+        [8192, 12287],
+      ],
+      ports: [[7414], [7424]],
+    },
+    { leaders: [2, 2, 2], slots: [[0, 16383]], ports: [[7424, 7414, 7434]] },
+  ])(
+    'lists each node once in CLUSTER SHARDS, with leaders $leaders',
+    async ({ leaders, slots, ports }) => {
+      const options = serverOptions(new FakeRouter('manual'));
+      const shards = SHARDS.map((shard, i) => ({ ...shard, leader: leaders[i]! }));
+      const node = { ...options.node, shards: () => shards };
+      const server = await startRespServer({ ...options, node });
+      cleanups.push(() => server.close(0));
+      const client = await RespClient.connect(server.clusterAddress!);
+      cleanups.push(() => client.close());
+      const entries = (await client.call('CLUSTER', 'SHARDS')) as Plain[][][][];
+      expect(entries.map((entry) => entry[1])).toEqual(slots);
+      expect(entries.map((entry) => entry[3]!.map((member) => member[3]))).toEqual(ports);
+    },
+  );
 
   it('describes the followers of a sole leader as its replicas', async () => {
     const options = serverOptions(new FakeRouter('manual'), 2);

@@ -69,11 +69,21 @@ const shardMember = ({ id, port, host, alive }: Endpoint, rank: number): Reply =
     health: alive ? 'online' : 'fail',
   });
 
+/**
+ * Lists one entry per master, as Redis does, however many shards it leads. rueidis indexes the
+ * entries by their master, and would keep the slots of only the last one.
+ */
 function shards({ context, client }: LocalCall): Reply {
   context.slotMaps.onAdvertised();
-  return slotRanges(context.node, client).map(({ shard, endpoints: members }) =>
-    fieldsReply({ slots: [shard.firstSlot, shard.lastSlot], nodes: members.map(shardMember) }),
-  );
+  const ranges = slotRanges(context.node, client);
+  const all = [...endpoints(context.node, client).values()];
+  const replicas = all.filter(({ node }) => masterOf(ranges, node) !== undefined);
+  return all.flatMap((master) => {
+    const owned = ranges.filter(({ endpoints: [leader] }) => leader?.node === master.node);
+    if (owned.length === 0) return [];
+    const bounds = mergeAdjacent(owned, () => true).flatMap(({ first, last }) => [first, last]);
+    return [fieldsReply({ slots: bounds, nodes: [master, ...replicas].map(shardMember) })];
+  });
 }
 
 /** The fields of each line of CLUSTER NODES. */
@@ -241,8 +251,8 @@ export const CLUSTER = container({
     }),
     shards: clusterPortOnly({
       since: '7.0.0',
-      summary: 'Returns the shards and their nodes.',
-      differs: 'A node can lead one shard and follow in another.',
+      summary: 'Returns each master with its slots and replicas.',
+      differs: REPLICAS_DIFFER,
       handle: shards,
     }),
     nodes: clusterPortOnly({
