@@ -55,6 +55,7 @@ const LOAD = ['test/load/**/*.test.ts'];
  * linearizability do not belong here.
  */
 const NIGHTLY = [
+  'test/integration/client-matrix.test.ts',
   'test/integration/{follow-recovery,interrupted-commands}.test.ts',
   'test/integration/{large-values,largest-elements,login-storm}.test.ts',
   'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 
 /** A command's name and arguments, in latin1. */
 export type Tokens = readonly string[];
@@ -65,6 +66,12 @@ export class RawClient {
     const client = new RawClient(socket);
     if (protocol === 3) await client.call(['HELLO', '3']);
     return client;
+  }
+
+  static async connectTls(port: number, ca: Buffer): Promise<RawClient> {
+    const socket = connectTls(port, '127.0.0.1', { ca });
+    await once(socket, 'secureConnect');
+    return new RawClient(socket);
   }
 
   /** Resolves with the raw reply or `CLOSED`. Calls may be pipelined. */

@@ -16,6 +16,7 @@ interface TranscriptStep {
 
 export interface Transcript {
   readonly client: string;
+  readonly needsAdmin?: boolean;
   readonly steps: readonly TranscriptStep[];
 }
 
@@ -31,7 +32,7 @@ const HELLO =
 /** Ranges with an address each: first slot, last slot, [host, port, id …]. */
 const SLOTS = /^\*\d+\r\n\*\d+\r\n:0\r\n:\d+\r\n\*4\r\n\$\d+\r\n127\.0\.0\.1\r\n:\d+\r\n\$40\r\n/;
 const NODES =
-  /^(=\d+\r\ntxt:|\$\d+\r\n)[0-9a-f]{40} 127\.0\.0\.1:\d+@\d+ (myself,)?master - 0 0 \d+ connected \d+-\d+/;
+  /^(=\d+\r\ntxt:|\$\d+\r\n)(.*\n)*[0-9a-f]{40} 127\.0\.0\.1:\d+@\d+ myself,master - 0 0 \d+ connected \d+-\d+/;
 const DISABLED = /^-ERR This instance has cluster support disabled/;
 /** Two keys in different slots, and another database, which standalone mode permits. */
 const STANDALONE_STEPS = [
@@ -138,6 +139,7 @@ export const TRANSCRIPTS: readonly Transcript[] = [
   },
   {
     client: 'a client that knows RESP2 only',
+    needsAdmin: true,
     steps: [
       step('HELLO 9', /^-NOPROTO /),
       step('NOSUCH', /^-ERR unknown command/),
@@ -149,7 +151,7 @@ export const TRANSCRIPTS: readonly Transcript[] = [
   },
 ];
 
-/** Checks every reply of a transcript, and closes the connection. */
+/** Checks every reply of a transcript, and closes the connection. Its node must lead a shard. */
 export async function replay({ steps }: Transcript, client: RawClient, listener: Listener) {
   try {
     for (const { tokens, expected } of steps) {
