@@ -205,9 +205,9 @@ resetAdminPassword: false
 # one of connection, slot · dynamic · --redis-order · RKV_REDIS_ORDER
 redisOrder: connection
 
-# Maximum staleness of reads on a Redis connection in READONLY mode.
+# Maximum staleness of reads on a Redis connection in READONLY mode. With 0, they are linearizable.
 # a duration from 0ms to 3600000ms · dynamic · --redis-stale-read-ms · RKV_REDIS_STALE_READ_MS
-redisStaleReadMs: 1000ms
+redisStaleReadMs: 0ms
 
 # The master name that Redis Sentinel clients ask for. Use the same value on every node.
 # text · --sentinel-master-name · RKV_SENTINEL_MASTER_NAME

@@ -137,3 +137,6 @@ export const LOG_HANDOVER_CLUSTER_VERSION = 12;
 
 /** The cause `reads` of a slow node, which an older node can neither report nor probe for. */
 export const SLOW_READS_CLUSTER_VERSION = 12;
+
+/** The call `followerAcks`, by which WAIT counts the followers of a shard that another node leads. */
+export const FOLLOWER_ACKS_CLUSTER_VERSION = 12;

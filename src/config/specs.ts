@@ -286,9 +286,9 @@ export const OPTION_SPECS = {
     help: 'Which pipelined Redis commands take effect in order: all of a connection, or only those on the same hash slot, which lets shared connections scale with the shards.',
   },
   redisStaleReadMs: {
-    ...duration(1000, { min: 0, max: HOUR }),
+    ...duration(0, { min: 0, max: HOUR }),
     dynamic: true,
-    help: 'Maximum staleness of reads on a Redis connection in READONLY mode.',
+    help: 'Maximum staleness of reads on a Redis connection in READONLY mode. With 0, they are linearizable.',
   },
   sentinelMasterName: text(
     'mymaster',

@@ -13,6 +13,7 @@ import type { Options } from '../config/options.js';
 import { RELEASE } from '../config/release.js';
 import { PeerClients } from '../redis/client-commands.js';
 import type { Diagnostics } from '../redis/diagnostics.js';
+import { defineReplicationWait } from '../redis/replication-wait.js';
 import { Sentinel } from '../redis/sentinel.js';
 import { SlotMaps } from '../redis/slot-maps.js';
 import {
@@ -99,6 +100,7 @@ export async function startApiServers(
   const { availableBytes } = local.diskSpace;
   const localClients = () => services.diagnostics.redis?.clients() ?? [];
   const peerClients = new PeerClients(cluster, services.messenger, localClients);
+  const startReplicationWait = defineReplicationWait(cluster, services.messenger, services.routing);
   const hasRedis = listenRedis !== OFF || listenRedisCluster !== OFF || listenSentinel !== OFF;
   // The RESP server also runs the commands of the REST protocol on the HTTP port.
   const needsRespServer = hasRedis || services.startHttpServer !== undefined;
@@ -115,6 +117,7 @@ export async function startApiServers(
     node,
     slotMaps,
     peerClients,
+    startReplicationWait,
     spoolSpace: { dir: options.dataDir, availableBytes },
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,
@@ -236,6 +239,7 @@ function createNodeView(
     nodeId: node,
     clusterId,
     release: RELEASE,
+    clusterVersion: routing.clusterVersion,
     settings: admin.settings,
     sentinel,
     options,

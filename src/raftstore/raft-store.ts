@@ -16,6 +16,7 @@ import type { RaftStoreContext } from './context.js';
 import { type DesiredState, EMPTY_DESIRED_STATE } from './desired-state.js';
 import { ElectionLog } from './election-log.js';
 import { ExpiryScheduler } from './expiry.js';
+import { FollowerAcks } from './follower-acks.js';
 import { LeaderCache } from './leader-cache.js';
 import { EagerCampaigns, PreferredLeaders } from './leader-placement.js';
 import { LeaderlessRepair } from './leaderless-repair.js';
@@ -57,6 +58,7 @@ export class RaftStore {
   readonly snapshots: SnapshotManager;
   readonly repair: LeaderlessRepair;
   readonly catchUp: CatchUp;
+  readonly followerAcks: FollowerAcks;
   readonly #electionLog: ElectionLog;
   readonly #promises: VotePromises;
   readonly #context: RaftStoreContext;
@@ -104,6 +106,7 @@ export class RaftStore {
     this.quarantine = new Quarantine(context);
     this.consistency = new ConsistencyChecker(context, this.quarantine);
     this.catchUp = new CatchUp(context);
+    this.followerAcks = new FollowerAcks(context);
     this.snapshots = new SnapshotManager(context, this.quarantine, this.catchUp);
     this.repair = new LeaderlessRepair(context, this.snapshots);
     this.expiry = new ExpiryScheduler(context);
@@ -247,7 +250,10 @@ export class RaftStore {
       try {
         replica.observeSender(message.from, from);
         replica.step(message, payloads);
-        if (message.kind === 'append-reply') this.merges.onProgress(group);
+        if (message.kind === 'append-reply') {
+          this.merges.onProgress(group);
+          this.followerAcks.onAppendReply(replica);
+        }
       } catch (error) {
         this.quarantine.onReplicaFatal(group, error);
       }

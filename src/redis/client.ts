@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { LEASE, LINEARIZABLE, type ReadMode } from '../api/request.js';
 import type { Waiter } from '../cluster/blocking/waiter.js';
+import { WrittenBuckets } from '../cluster/router/written-buckets.js';
 import type { NameMap } from '../common/map-key.js';
 import type { Args } from '../kv/commands/spec.js';
 import type { BatchMember } from '../kv/request.js';
@@ -68,6 +69,8 @@ export interface ClientControl extends PushTarget {
   sendMonitorLine(line: Buffer): void;
 }
 
+export type BlockedCommand = Pick<Waiter, 'isBlocked' | 'result' | 'cancel'>;
+
 export class Client {
   readonly id: number;
   readonly mode: Mode;
@@ -97,7 +100,9 @@ export class Client {
    */
   failedWatch: string | null = null;
   /** The blocking command that is running. */
-  waiter: Waiter | null = null;
+  waiter: BlockedCommand | null = null;
+  /** The buckets with writes that WAIT has not yet found on every follower. */
+  readonly written = new WrittenBuckets();
   /** Created by the first subscription. */
   subscriber: ClientSubscriber | null = null;
   /** Set by CLIENT TRACKING ON. */
@@ -161,7 +166,7 @@ export interface Watched {
 }
 
 /**
- * Reads rely on the leader's lease, and READONLY allows stale ones. Neither applies while keys are
+ * Reads rely on the leader's lease, and READONLY can allow stale ones. Neither applies while keys are
  * watched: EXEC validates the latest revisions, so the reads it depends on need a quorum too. So do those
  * of a tracking client, since a stale read could return a value whose invalidation has already been sent.
  */
@@ -170,7 +175,8 @@ export function selectReadMode(
   { staleReadMs }: { readonly staleReadMs: number },
 ): ReadMode {
   if (watched !== null || tracker !== null) return LINEARIZABLE;
-  return readonlyReads ? { kind: 'stale', maxStalenessMs: staleReadMs } : LEASE;
+  // A stale read with a bound of 0 would not do: it skips the validation across shards.
+  return readonlyReads && staleReadMs > 0 ? { kind: 'stale', maxStalenessMs: staleReadMs } : LEASE;
 }
 
 /** Each node has its own range of IDs, so that an ID from one node matches no client of another. */

@@ -20,6 +20,7 @@ import { errorReply, isArrayReply, REPLY_LOST } from '../api/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../api/request.js';
 import { Waiter } from '../cluster/blocking/waiter.js';
 import type { Requester, Routed, RoutedResponse } from '../cluster/router/types.js';
+import type { WrittenBuckets } from '../cluster/router/written-buckets.js';
 import type { MonoMs } from '../common/time.js';
 import { Phase, Trace } from '../common/trace.js';
 import { planWait, type WaitPlan } from '../kv/commands/blocking.js';
@@ -37,7 +38,13 @@ import { SHED } from '../server/admission.js';
 import { USER_CHANGED } from '../server/auth/caller.js';
 import { parseRequest } from '../server/validator.js';
 import { audit, authorize } from './authorize.js';
-import { type Client, type ClientControl, RUNS_IN_MULTI, selectReadMode } from './client.js';
+import {
+  type BlockedCommand,
+  type Client,
+  type ClientControl,
+  RUNS_IN_MULTI,
+  selectReadMode,
+} from './client.js';
 import { checkCrossDatabase, checkRedirect } from './cluster-rules.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
@@ -135,6 +142,10 @@ export class Pipeline implements Requester {
 
   get idle(): boolean {
     return this.replies.head === null;
+  }
+
+  get written(): WrittenBuckets {
+    return this.#client.written;
   }
 
   get hasLeft(): boolean {
@@ -606,7 +617,8 @@ export class Pipeline implements Requester {
     }
     // Running MULTI is cheaper than queueing it, and its transaction should reach admission control at once.
     const mustWait = this.#context.scheduler.mustWait && pending.entry.fullName !== 'multi';
-    if (this.#isPaused || mustWait || (spec.isBarrier === true && !this.idle)) {
+    const isBarrier = spec.isBarrier === true || spec.mayBlock?.(pending.args, this.#context);
+    if (this.#isPaused || mustWait || (isBarrier && !this.idle)) {
       this.replies.push(pending);
       this.#barrier = pending;
       this.#isBarrierRunning = false;
@@ -647,6 +659,7 @@ export class Pipeline implements Requester {
         out,
         pushOut: pending.silent ? this.#out : null,
         route: (request) => this.#routeLocal(pending, request),
+        block: (waiter) => this.#blockLocal(pending, waiter),
         execute: (command) => this.#routeLocal(pending, commandRequest(command)),
       });
     } catch (thrown) {
@@ -718,6 +731,19 @@ export class Pipeline implements Requester {
       pending.trace,
     );
     if (!(waiter instanceof Waiter)) return this.#completeAndContinue(pending, waiter);
+    const result = await this.#block(pending, waiter);
+    if (result === ABANDONED) this.#abandonBlocking(pending);
+    else this.#completeAndContinue(pending, result);
+  }
+
+  async #blockLocal(pending: PendingCommand, waiter: BlockedCommand): Promise<RoutedResponse> {
+    if (!this.#mayBlock) waiter.cancel(ABANDONED);
+    const result = await this.#block(pending, waiter);
+    return result === ABANDONED ? null : result;
+  }
+
+  async #block(pending: PendingCommand, waiter: BlockedCommand): Promise<RoutedResponse> {
+    const client = this.#client;
     client.waiter = waiter;
     const result = await waiter.result;
     client.waiter = null;
@@ -727,8 +753,7 @@ export class Pipeline implements Requester {
       pending.arrivedAt = client.lastActiveAt;
       pending.trace = null;
     }
-    if (result === ABANDONED) this.#abandonBlocking(pending);
-    else this.#completeAndContinue(pending, result);
+    return result;
   }
 
   /** Ends a blocking command that may no longer wait, without a reply. See `stopBlocking`. */

@@ -25,7 +25,7 @@ import { wrongArityText } from '../kv/handler/errors.js';
 import type { Request } from '../kv/request.js';
 import type { ClientPool } from '../server/client-pool.js';
 import type { AclLog } from './acl-log.js';
-import type { Client, Clients } from './client.js';
+import type { BlockedCommand, Client, Clients } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import type { ReplyWriter } from './codec/reply-writer.js';
 import type { InputQuota } from './input-quota.js';
@@ -227,6 +227,8 @@ export interface LocalCall {
   route(request: Request): Promise<RoutedResponse>;
   /** Like `route`, for an internal command. */
   execute(command: Command): Promise<RoutedResponse>;
+  /** Marks the client as blocked until the result, which is null if the connection is closing. */
+  block(waiter: BlockedCommand): Promise<RoutedResponse>;
 }
 
 /** A handler returns nothing if it has written its reply to `out`, or has none. */
@@ -246,6 +248,8 @@ export interface LocalSpec extends BaseSpec {
   readonly kind: 'local';
   /** Produces exactly one RESP value, except for CLIENT REPLY and subscriptions. */
   readonly handle: (call: LocalCall) => LocalReply | Promise<LocalReply>;
+  /** Whether the handler may call `block` for these arguments, which makes the command a barrier. */
+  readonly mayBlock?: (args: Args, context: RespContext) => boolean;
   /** Waits for all earlier commands on the connection to complete. */
   readonly isBarrier?: true;
   /** Exists only to return a helpful error. The reference lists it as unsupported. */

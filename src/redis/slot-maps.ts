@@ -11,7 +11,7 @@ import type { Clock } from '../common/clock.js';
 import type { BucketRange } from '../shard/descriptor.js';
 import { nodeId } from '../shard/ids.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../shard/slot.js';
-import { masterOf, mergeAdjacent, slotRanges, type Topology } from './topology.js';
+import { clusterReplicas, mergeAdjacent, slotRanges, type Topology } from './topology.js';
 
 /** How long clients may keep using an outdated map. */
 export const MAP_RETENTION_MS = 10 * 60_000;
@@ -37,7 +37,7 @@ export function currentSlotMap(node: Topology): SlotMap {
   const masters = new Array<number>(BUCKETS).fill(node.nodeId);
   for (const [i, { shard, endpoints: members }] of ranges.entries())
     masters.fill(members[0]!.node, i === 0 ? 0 : shard.firstSlot / SLOTS_PER_BUCKET);
-  const replicas = node.nodes().flatMap(({ id }) => (masterOf(ranges, id) ? [id] : []));
+  const replicas = clusterReplicas(ranges).map((replica) => replica.node);
   return { masters, replicas };
 }
 

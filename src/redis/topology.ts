@@ -3,6 +3,7 @@
  * Nodes are advertised by their cluster listener. A wildcard host is replaced by the node's peer
  * host or the address that the client connected to.
  */
+import { FOLLOWER_ACKS_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { isWildcard, splitAddress } from '../common/address.js';
 
 /** One node's view of the shards and nodes. */
@@ -100,21 +101,54 @@ export function endpoints(
   return result;
 }
 
+type VersionedTopology = Topology & { clusterVersion(): number };
+
+/** The followers that have every acknowledged write: a quorum of the voters, minus the leader. */
+export const quorumFollowers = (voters: readonly number[]): number => voters.length >> 1;
+
+/** The count that WAIT can reach on node `via`, whichever shards the connection has written. */
+export function reachableFollowers(node: VersionedTopology, via = node.nodeId): number {
+  const live = new Set(node.nodes().flatMap(({ id, alive }) => (alive ? [id] : [])));
+  const mayAskPeers = node.clusterVersion() >= FOLLOWER_ACKS_CLUSTER_VERSION;
+  const counts = node.shards().map(({ leader, nodes }) => {
+    const countable = mayAskPeers || leader === via ? nodes.filter((id) => live.has(id)) : [];
+    return Math.max(quorumFollowers(nodes), countable.length - 1);
+  });
+  return counts.length === 0 ? 0 : Math.min(...counts);
+}
+
 /**
- * The replicas that ROLE and INFO list: the other reachable nodes that hold a voter. On the cluster
- * port, only a sole master has replicas, as in CLUSTER NODES.
+ * Keeps at most `count` live replicas, because clients such as Redisson pass their number to WAIT and
+ * fail on a lower reply. Dead ones stay, since they are reported as down.
  */
+function limitLive(replicas: readonly Endpoint[], count: number): Endpoint[] {
+  const excess = replicas.filter(({ alive }) => alive).slice(count);
+  return replicas.filter((it) => !excess.includes(it));
+}
+
+/** The standard ports of the nodes that are presented as replicas of `master`. Each holds a voter. */
+export function standardReplicas(
+  node: VersionedTopology,
+  client: ClientSocket,
+  master: number,
+): Endpoint[] {
+  const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
+  const others = [...endpoints(node, client, 'redis').values()].filter(
+    (it) => it.node !== master && voters.has(it.node),
+  );
+  return limitLive(others, reachableFollowers(node, master));
+}
+
+/** The replicas that ROLE and INFO list. On the cluster port, they are those of CLUSTER NODES. */
 export function connectedReplicas(
-  node: Topology,
+  node: VersionedTopology,
   client: ClientSocket & { readonly mode: string },
 ): Endpoint[] {
-  if (client.mode === 'cluster' && soleMaster(slotRanges(node, client))?.node !== node.nodeId)
-    return [];
-  const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
-  const all = endpoints(node, client, client.mode === 'cluster' ? 'redisCluster' : 'redis');
-  return [...all.values()].filter(
-    (it) => it.node !== node.nodeId && it.alive && voters.has(it.node),
-  );
+  if (client.mode !== 'cluster')
+    return standardReplicas(node, client, node.nodeId).filter(({ alive }) => alive);
+  const ranges = slotRanges(node, client);
+  if (soleMaster(ranges)?.node !== node.nodeId) return [];
+  return clusterReplicas(ranges).filter(({ alive }) => alive);
 }
 
 /** Derives a 40-digit hexadecimal Redis node ID from the cluster ID and the node ID. */
@@ -167,16 +201,24 @@ export function slotRanges(node: Topology, client: ClientSocket): SlotRange[] {
  * Replicas therefore exist only while one node leads every shard, since clients would otherwise know
  * no other node to fail over to. Returns that node, if there is one.
  */
-export function soleMaster(ranges: readonly SlotRange[]): Endpoint | undefined {
+function soleMaster(ranges: readonly SlotRange[]): Endpoint | undefined {
   const master = ranges[0]?.endpoints[0];
   return ranges.every(({ endpoints: [first] }) => first?.node === master?.node)
     ? master
     : undefined;
 }
 
+/** The nodes that the cluster port presents as replicas of the sole master, if there is one. */
+export function clusterReplicas(ranges: readonly SlotRange[]): Endpoint[] {
+  if (soleMaster(ranges) === undefined) return [];
+  const followers = ranges.map((range) => range.endpoints.slice(1));
+  const liveCounts = followers.map((each) => each.filter(({ alive }) => alive).length);
+  const distinct = [...new Set(followers.flat())].sort((a, b) => a.node - b.node);
+  return limitLive(distinct, Math.min(...liveCounts));
+}
+
 /** Returns undefined unless the node is reported as a replica. */
 export function masterOf(ranges: readonly SlotRange[], node: number): Endpoint | undefined {
   const master = soleMaster(ranges);
-  const isVoter = ranges.some(({ shard }) => shard.nodes.includes(node));
-  return isVoter && master?.node !== node ? master : undefined;
+  return clusterReplicas(ranges).some((it) => it.node === node) ? master : undefined;
 }

@@ -20,6 +20,7 @@ import type { SlowRequests } from '../server/slow-requests.js';
 import type { Client } from './client.js';
 import type { PeerClients } from './client-commands.js';
 import type { RequestLimits } from './codec/request-parser.js';
+import type { StartReplicationWait } from './replication-wait.js';
 import type { Sentinel } from './sentinel.js';
 import type { SlotMaps } from './slot-maps.js';
 import type { Topology } from './topology.js';
@@ -52,7 +53,7 @@ export interface RespLimits extends RequestLimits {
   readonly keysReplyBytes: number;
   /** Timeout of each routed request, unless it becomes a long command. */
   readonly timeoutMs: number;
-  /** Maximum staleness of reads after READONLY. */
+  /** Maximum staleness of reads after READONLY. With 0, they are linearizable. */
   readonly staleReadMs: number;
   /** The `redisOrder` setting. See ordering.ts. */
   readonly order: 'connection' | 'slot';
@@ -88,13 +89,14 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   stallTimeoutMs: 10_000,
   keysReplyBytes: 1024 * MIB,
   timeoutMs: 5000,
-  staleReadMs: 1000,
+  staleReadMs: 0,
   order: 'connection',
 };
 
 /** This node's identity and its view of the cluster, for INFO, CLUSTER and SENTINEL. */
 export interface RespNodeView extends Topology {
   readonly release: string;
+  clusterVersion(): number;
   readonly settings: Pick<ClusterSettings, 'liveOptions' | 'ensure'>;
   readonly sentinel: Pick<Sentinel, 'discover' | 'failover' | 'onChange'>;
   readonly options: Pick<Options, 'sentinelMasterName' | 'electionMs'>;
@@ -157,6 +159,7 @@ export interface RespServerOptions {
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly node: RespNodeView;
   readonly slotMaps: SlotMaps;
+  readonly startReplicationWait: StartReplicationWait;
   readonly peerClients: Pick<PeerClients, 'run'>;
   /** If absent, large replies must fit in memory. */
   readonly spoolSpace?: SpoolSpace;

@@ -278,7 +278,7 @@ describe('four nodes', () => {
 
 it('works with TLS, a restricted user and another master name', async () => {
   sandbox.env.RKV_SENTINEL_MASTER_NAME = 'shop';
-  cluster = await sandbox.up(['--secure', '-n', '2', '--shards', '1']);
+  cluster = await sandbox.up(['--secure', '-n', '3', '--shards', '1']);
   expect(cluster).toMatchObject({ sentinelMasterName: 'shop' });
   const password = 'a long password';
   await writeFile(sandbox.path('password'), password);

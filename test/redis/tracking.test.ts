@@ -27,7 +27,8 @@ beforeEach(async () => {
       isFollowing = false;
     },
   };
-  server = await startRespServer({ ...serverOptions(router), clock, keyChanges });
+  const limits = { staleReadMs: 1000 };
+  server = await startRespServer({ ...serverOptions(router), clock, keyChanges, limits });
 });
 afterEach(() => server.close(0));
 

@@ -126,7 +126,8 @@ export class ShardRouter implements Router {
       else void recoverReads(routed, result, this.#repeatRead).then(onComplete);
     };
     if (request.kind !== 'group' && isTooLargeToForward(request)) {
-      const { requestId, deadline } = routed;
+      const { requestId, deadline, requester } = routed;
+      if (request.isWrite) requester?.written?.add(ALL_BUCKETS);
       const parent = { requestId, deadline, mayBeApplied: false, end: () => undefined };
       void this.#coordinator
         .execute(routed, { kind: 'handover', reason: 'over-budget', ...parent })
@@ -157,7 +158,10 @@ export class ShardRouter implements Router {
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
       if (response instanceof RkvError || response.kind !== 'handover')
         done(response as Replied | RkvError);
-      else void this.#coordinator.execute(routed, response).then(done);
+      else {
+        routed.requester?.written?.addCoordinated(routed.work, otherBuckets);
+        void this.#coordinator.execute(routed, response).then(done);
+      }
     }).run();
   }
 

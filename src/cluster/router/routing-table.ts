@@ -3,6 +3,7 @@
 import type { CommitMetrics } from '../../common/metrics.js';
 import { shortBudget } from '../../kv/handler/budget.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
+import type { BucketRange } from '../../shard/descriptor.js';
 import { type Epoch, epoch, type GroupId, type NodeId, nodeId, shardId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
 import type { ClusterContext } from '../context.js';
@@ -13,6 +14,7 @@ import { RebalanceGrace } from './rebalance-grace.js';
 
 export interface ShardRoute {
   readonly group: GroupId;
+  readonly range: BucketRange;
   readonly rangeEpoch: Epoch;
   /** Nodes that host a voter. */
   readonly nodes: readonly NodeId[];
@@ -38,6 +40,7 @@ function buildTable(shards: readonly ShardReport[]): RoutingTable {
     const voters = members.filter((member) => member.role === 'voter');
     const route: ShardRoute = {
       group: shardId(id),
+      range,
       rangeEpoch: epoch(rangeEpoch),
       nodes: voters.map((member) => nodeId(member.node)),
     };

@@ -361,7 +361,8 @@ export class ShardRequest {
 
   #write(route: ShardRoute): void {
     const { routing } = this.#context;
-    const { work, deadline, trace } = this.#routed;
+    const { work, deadline, trace, requester } = this.#routed;
+    requester?.written?.add(route.range);
     const requestId = this.#requestId(route.group);
     const waitingSince = this.#waitingSince;
     const local = routing.local(route.group);

@@ -8,6 +8,7 @@ import type { MonoMs } from '../../common/time.js';
 import type { Trace } from '../../common/trace.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
+import type { WrittenBuckets } from './written-buckets.js';
 
 /** The permissions with which a request was admitted. */
 export interface Authority {
@@ -22,6 +23,8 @@ export interface Authority {
 
 /** The current state of the connection or call that a request came from. */
 export interface Requester {
+  /** If set, the router records where it sends this client's writes. */
+  readonly written?: WrittenBuckets;
   /** Whether the client has closed the connection or canceled the call. */
   readonly hasLeft: boolean;
   /** Whether earlier commands of the same pipeline have run. */

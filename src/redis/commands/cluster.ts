@@ -12,6 +12,7 @@ import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
 import { keySlot, SLOTS } from '../../shard/slot.js';
 import type { LocalCall } from '../registry.js';
 import {
+  clusterReplicas,
   type Endpoint,
   endpoints,
   masterOf,
@@ -19,7 +20,6 @@ import {
   redisNodeId,
   type SlotRange,
   slotRanges,
-  soleMaster,
 } from '../topology.js';
 import { countedBuckets, listedBuckets, scanSlot } from './keyspace.js';
 import { failure, fieldsReply, text } from './replies.js';
@@ -48,8 +48,9 @@ const BUS_PORT_OFFSET = 10_000;
 function slots({ context, client }: LocalCall): Reply {
   context.slotMaps.onAdvertised();
   const ranges = slotRanges(context.node, client);
-  const hasReplicas = soleMaster(ranges) !== undefined;
-  const listed = (range: SlotRange) => range.endpoints.slice(0, hasReplicas ? undefined : 1);
+  const replicas = clusterReplicas(ranges);
+  const listed = (range: SlotRange) =>
+    range.endpoints.filter((it, rank) => rank === 0 || replicas.includes(it));
   const nodeIds = (range: SlotRange) => String(listed(range).map(({ node }) => node));
   return mergeAdjacent(ranges, (a, b) => nodeIds(a) === nodeIds(b)).map((run) => [
     run.first,
@@ -323,7 +324,10 @@ const readModeCommand = (summary: string, readonlyReads?: boolean): Command => (
 });
 
 export const READ_MODE_SPECS = localCommands('cluster', {
-  readonly: readModeCommand('Allows replica reads that are at most redisStaleReadMs old.', true),
-  readwrite: readModeCommand('Restores linearizable reads after READONLY.', false),
+  readonly: readModeCommand(
+    'Allows replica reads, which are linearizable unless redisStaleReadMs is set.',
+    true,
+  ),
+  readwrite: readModeCommand('Ends READONLY mode.', false),
   asking: readModeCommand('Has no effect: rkv never sends ASK redirects.'),
 });

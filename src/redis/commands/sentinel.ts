@@ -1,6 +1,6 @@
 /**
  * The commands and events of the Sentinel port. Every node acts as a sentinel for one master,
- * and presents the nodes other than the master as replicas.
+ * and presents other nodes with voters as replicas.
  *
  * @see https://redis.io/docs/latest/develop/reference/sentinel-clients/
  */
@@ -11,7 +11,7 @@ import { CommandError } from '../../kv/handler/errors.js';
 import { SENTINEL_SECTIONS, writeInfo } from '../info.js';
 import type { LocalCall, LocalSpec, RespContext, RespSpec } from '../registry.js';
 import type { SentinelView } from '../sentinel.js';
-import { type Endpoint, endpoints, redisNodeId } from '../topology.js';
+import { type Endpoint, endpoints, redisNodeId, standardReplicas } from '../topology.js';
 import type { RespNodeView } from '../types.js';
 import { failure, text } from './replies.js';
 import { container, type Subcommand } from './spec-builders.js';
@@ -44,7 +44,8 @@ async function discover(call: LocalCall): Promise<Discovered | null> {
   const view = await call.context.node.sentinel.discover();
   const all = instances(call, 'redis');
   const master = all.find(({ node }) => node === view?.master.node);
-  return view && master ? { view, master, replicas: all.filter((it) => it !== master) } : null;
+  if (!view || !master) return null;
+  return { view, master, replicas: standardReplicas(call.context.node, call.client, master.node) };
 }
 
 /** Fails instead of describing a master as down, since only an error makes node-redis ask elsewhere. */
@@ -217,7 +218,8 @@ function eventMessages(
 ): ChannelMessage[] {
   const name = node.options.sentinelMasterName;
   const ownHost = node.nodes().find(({ id }) => id === node.nodeId)?.host ?? '127.0.0.1';
-  const all = endpoints(node, { localAddress: `${ownHost}:0` }, 'redis');
+  const client = { localAddress: `${ownHost}:0` };
+  const all = endpoints(node, client, 'redis');
   const master = all.get(after.master.node);
   if (master === undefined) return [];
   const where = ({ host, port }: Endpoint): string => `${host} ${port}`;
@@ -226,7 +228,9 @@ function eventMessages(
   // The old master may have been removed from the cluster.
   const old = all.get(before.master.node) ?? master;
   if (hasSwitched) events.push(['+switch-master', `${name} ${where(old)} ${where(master)}`]);
+  const listed = new Set(standardReplicas(node, client, master.node).map((it) => it.node));
   for (const it of all.values()) {
+    if (it !== master && !listed.has(it.node)) continue;
     const replica = `slave ${it.host}:${it.port} ${where(it)} @ ${name} ${where(master)}`;
     const subject = it === master ? `master ${name} ${where(master)}` : replica;
     if (hasSwitched && it !== master) events.push(['+slave', subject]);
@@ -239,7 +243,7 @@ function eventMessages(
 
 const ADMIN_FLAGS = ['admin', 'noscript'] as const;
 const REPLICAS: Subcommand = {
-  summary: 'Describes the nodes other than the master.',
+  summary: 'Describes the replicas of the master.',
   differs: 'Replicas accept writes, and report the role master. Timers and offsets are 0.',
   handle: listReplicas,
 };

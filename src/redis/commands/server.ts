@@ -3,13 +3,15 @@
  * that rkv rejects.
  */
 
+import { RkvError } from '../../api/errors.js';
 import { JSON_MODULE } from '../../api/info.js';
-import { OK, type Reply } from '../../api/reply.js';
+import { isErrorReply, OK, type Reply } from '../../api/reply.js';
 import { parseInteger } from '../../common/decimal.js';
 import { integerArg } from '../../kv/commands/args.js';
+import type { Args } from '../../kv/commands/spec.js';
 import { NOT_AN_INTEGER } from '../../kv/handler/errors.js';
-import type { LocalCall } from '../registry.js';
-import { connectedReplicas } from '../topology.js';
+import type { LocalCall, RespContext } from '../registry.js';
+import { connectedReplicas, quorumFollowers, reachableFollowers } from '../topology.js';
 import { failure, fieldsReply, text } from './replies.js';
 import { type Command, container, localCommands, NODE_LOCAL_NOTE } from './spec-builders.js';
 
@@ -31,9 +33,35 @@ function role({ context, client }: LocalCall): Reply {
 }
 
 /** The number of followers guaranteed to have an acknowledged write: a quorum minus the leader. */
-function guaranteedReplicas({ context }: LocalCall): number {
-  const sizes = context.node.shards().map((shard) => shard.nodes.length);
-  return sizes.length === 0 ? 0 : Math.floor(Math.min(...sizes) / 2);
+function guaranteedReplicas({ node }: RespContext): number {
+  const counts = node.shards().map((shard) => quorumFollowers(shard.nodes));
+  return counts.length === 0 ? 0 : Math.min(...counts);
+}
+
+/** Both WAIT and WAITAOF end with the number of replicas and the timeout. */
+const waitArgs = (args: Args) => ({
+  wanted: Number(parseInteger(args.at(-2) as Uint8Array)),
+  timeoutMs: Number(parseInteger(args.at(-1) as Uint8Array)),
+});
+
+const exceedsQuorum = (args: Args, context: RespContext): boolean =>
+  waitArgs(args).wanted > guaranteedReplicas(context);
+
+function waitForFollowers(
+  call: LocalCall,
+  toReply: (count: number) => Reply,
+): Reply | Promise<Reply> {
+  const { args, client, context } = call;
+  if (call.isInTransaction || !exceedsQuorum(args, context))
+    return toReply(guaranteedReplicas(context));
+  const buckets = client.written.list();
+  if (buckets.length === 0) return toReply(reachableFollowers(context.node));
+  const wait = context.startReplicationWait({ buckets, ...waitArgs(args) });
+  return call.block(wait).then((result) => {
+    if (wait.isFullyReplicated) client.written.clear();
+    // CLIENT UNBLOCK can end the wait with an error.
+    return !(result instanceof RkvError) && isErrorReply(result) ? result : toReply(wait.synced);
+  });
 }
 
 /** Returns Redis's error unless all arguments are integers and the timeout is non-negative. */
@@ -45,17 +73,17 @@ function validateWaitArgs({ args }: LocalCall): Reply {
   return timeout < 0n ? failure('ERR timeout is negative') : null;
 }
 
-function waitAof(call: LocalCall): Reply {
+function waitAof(call: LocalCall): Reply | Promise<Reply> {
   const error = validateWaitArgs(call);
   if (error !== null) return error;
   const local = integerArg(call.args, 0);
   if (local > 1 || local < 0) return failure('ERR value is out of range, must be between 0 and 1');
-  return [1, guaranteedReplicas(call)];
+  return waitForFollowers(call, (count) => [1, count]);
 }
 
 const WAIT_DIFFERS =
-  'Returns immediately, since acknowledged writes are already durable on a quorum. Reports ' +
-  'the number of followers guaranteed to have them.';
+  'Reports the minimum over the written shards, and never waits for a dead follower. Inside MULTI, ' +
+  "or if a quorum covers the requested count, returns the quorum's followers at once.";
 
 /** An OK would let a backup job believe that it has a snapshot. */
 const snapshotCommand = (name: string, since: string, ...flags: 'no_multi'[]): Command => ({
@@ -132,7 +160,7 @@ export const SERVER_SPECS = localCommands('server', {
     since: '2.8.12',
     summary: 'Returns the role of this node: always master, it serves every key.',
     differs:
-      'Every node is a master, and lists the other reachable nodes as its replicas (on the cluster port, those of CLUSTER NODES).',
+      'Every node is a master, and lists as many other nodes as its replicas as WAIT can reach (on the cluster port, those of CLUSTER NODES).',
     handle: role,
   },
   'wait <replicas> <timeout>': {
@@ -140,14 +168,15 @@ export const SERVER_SPECS = localCommands('server', {
     since: '3.0.0',
     summary: "Returns the number of replicas that have this connection's writes.",
     differs: WAIT_DIFFERS,
-    // An acknowledged write is on a majority of disks already: there is nothing to wait for.
-    handle: (call) => validateWaitArgs(call) ?? guaranteedReplicas(call),
+    mayBlock: exceedsQuorum,
+    handle: (call) => validateWaitArgs(call) ?? waitForFollowers(call, (count) => count),
   },
   'waitaof <local> <replicas> <timeout>': {
     group: 'generic',
     since: '7.2.0',
     summary: "Returns the number of nodes that have fsynced this connection's writes.",
     differs: WAIT_DIFFERS,
+    mayBlock: exceedsQuorum,
     handle: waitAof,
   },
   monitor: {

@@ -100,7 +100,12 @@ class Cluster {
           route: (bucket) =>
             bucket === this.unroutedBucket
               ? null
-              : { group: shardId(1), rangeEpoch: epoch(1), nodes: [] },
+              : {
+                  group: shardId(1),
+                  range: { first: 0, last: 255 },
+                  rangeEpoch: epoch(1),
+                  nodes: [],
+                },
           leader: () => nodeId(this.leader),
           onChange: (listener) => this.routingListeners.push(listener),
           clusterVersion: () => this.clusterVersion,

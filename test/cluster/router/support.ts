@@ -75,6 +75,7 @@ export function setup() {
   };
   const route = (bucket: number) => ({
     group: groupId(bucketGroup(bucket)),
+    range: { first: 0, last: 255 },
     rangeEpoch: epoch(state.merged ? 3 : state.splitAt < 128 && bucket < 128 ? 2 : 1),
     nodes: [1, 2, 3].map(nodeId),
   });

@@ -13,8 +13,8 @@ afterEach(async () => {
   for (const end of cleanups.splice(0).reverse()) await end();
 });
 
-async function open(completionOrder?: CompletionOrder) {
-  const fake = await startFakeServer(completionOrder);
+async function open(completionOrder?: CompletionOrder, limits = {}) {
+  const fake = await startFakeServer(completionOrder, limits);
   cleanups.push(() => fake.server.close(0));
   return { fake, client: await connect(fake) };
 }
@@ -239,7 +239,7 @@ describe('EXEC', () => {
 
 describe('WATCH', () => {
   it('makes reads linearizable even after READONLY', async () => {
-    const { fake, client } = await open('manual');
+    const { fake, client } = await open('manual', { staleReadMs: 1000 });
     const readAs = async (): Promise<string | undefined> => {
       const reply = client.call('GET', 'a');
       await expect.poll(() => fake.router.held).toHaveLength(1);

@@ -4,6 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { SUPPORTED_VERSIONS } from '../../../src/api/cluster-versions.js';
 import { type Reply, replyBytes } from '../../../src/api/reply.js';
 import type { ReadMode } from '../../../src/api/request.js';
 import { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
@@ -163,6 +164,7 @@ function fakeNode(nodeId: number): RespNodeView {
       sharedBytes: 1024,
       usedBytes: { longCommands: 7 },
     }),
+    clusterVersion: () => SUPPORTED_VERSIONS.max,
     peerReplicas: async () => [],
     localStats: () => ({
       wal: { bytes: 0, writable: true },
@@ -233,6 +235,9 @@ export const serverOptions = (
   logger: quiet,
   auth: memoryAccessControl().auth,
   node: fakeNode(nodeId),
+  startReplicationWait: () => {
+    throw new Error('the fake router records no written buckets');
+  },
   peerClients: { run: async () => [] },
   slotMaps: slotMapsOf(fakeNode(nodeId)),
   debugCommand: false,
