@@ -61,6 +61,12 @@ export interface LoginCache {
 }
 
 export const FAILED_LOGIN_DELAY_MS = 250;
+/**
+ * A repeated wrong password waits `stepMs` longer for each other one that is waiting. Clients that
+ * were refused together would reconnect together, and their TLS handshakes would delay other logins.
+ * The maximum is below the usual timeouts of clients, so that they still report the real error.
+ */
+const REPEAT_DELAY = { stepMs: 10, maxMs: 1500 };
 const MAX_CACHED_PASSWORDS = 10_000;
 /** Without a quorum, a login continues with the local copy of the users after this time. */
 const REFRESH_TIMEOUT_MS = 500;
@@ -91,6 +97,14 @@ export class AccessControl {
   readonly #logins = new WeakMap<Caller, Login>();
   /** Maps a keyed digest of correct credentials to the hash that they matched. */
   readonly #verified = new LRUCache<string, string>({ max: MAX_CACHED_PASSWORDS });
+  /**
+   * Maps `host digest` of wrong credentials to the version of the users that rejected them. Any
+   * change outdates all entries, since timing would otherwise reveal the changed user's name.
+   */
+  readonly #rejected = new LRUCache<string, number>({ max: MAX_CACHED_PASSWORDS });
+  #delayedRepeats = 0;
+  #runningRefresh: Promise<unknown> = Promise.resolve();
+  #nextRefresh: Promise<unknown> | null = null;
   readonly #digestKey = randomBytes(32);
   readonly #queue = new LoginQueue();
   /** Running password checks, by digest. */
@@ -196,16 +210,20 @@ export class AccessControl {
       return rejectedCaller(tooManyLogins());
     let result =
       this.#callerFor({ user, hash: this.#verified.get(digest) ?? '' }) ??
-      this.#pending.get(digest);
+      (this.#rejected.get(`${host} ${digest}`) === this.#version
+        ? this.#rejectAgain()
+        : this.#pending.get(digest));
     if (result === undefined) {
       // Only a new password keeps the slot, and does so even if its client leaves.
-      result = this.#verify(credentials, digest, host).finally(() => {
+      const check = this.#verify(credentials, digest, host).finally(() => {
         this.#pending.delete(digest);
         this.#queue.release(host);
       });
-      this.#pending.set(digest, result);
+      this.#pending.set(digest, check);
+      result = check;
     } else this.#queue.release(host);
     const caller = await result;
+    if (caller === null) return this.login(credentials, address, requester);
     if (!caller.isAuthenticated) {
       // An unknown name is not logged, because it may be a password typed into the wrong field.
       const fields = { user: this.hasUser(user) ? user : null, client: address };
@@ -270,12 +288,39 @@ export class AccessControl {
     return table;
   }
 
+  /** Waits for a refresh that starts after this call. Only one runs at a time. Never rejects. */
+  #sharedRefresh(): Promise<unknown> {
+    this.#nextRefresh ??= this.#runningRefresh.then(() => {
+      this.#nextRefresh = null;
+      this.#runningRefresh = this.#refresh(REFRESH_TIMEOUT_MS).catch(() => undefined);
+      return this.#runningRefresh;
+    });
+    return this.#nextRefresh;
+  }
+
+  /**
+   * Refuses credentials that are known to be wrong. They are not a new guess, so this takes neither
+   * a hash nor a slot.
+   *
+   * @returns Null if the users have changed, so that the credentials must be checked again.
+   */
+  async #rejectAgain(): Promise<Caller | null> {
+    const version = this.#version;
+    await this.#sharedRefresh();
+    if (this.#version !== version) return null;
+    const delayMs = FAILED_LOGIN_DELAY_MS + REPEAT_DELAY.stepMs * this.#delayedRepeats++;
+    await sleep(this.#deps.clock, Math.min(delayMs, REPEAT_DELAY.maxMs));
+    this.#delayedRepeats--;
+    return this.#isConfirmed ? WRONG_PASSWORD : NOT_LOADED;
+  }
+
   async #verify({ user, password }: Credentials, digest: string, host: string): Promise<Caller> {
     // The user may have been created through another node a moment ago.
     await this.#refresh(REFRESH_TIMEOUT_MS).catch(() => undefined);
     if (this.#records.size === 0) return NOT_LOADED;
     let failure = this.#isConfirmed ? WRONG_PASSWORD : NOT_LOADED;
     try {
+      const version = this.#version;
       const hashes = this.#records.get(user)?.passwordHashes ?? [];
       const hash = await this.#hasher.findMatch(
         password,
@@ -285,6 +330,7 @@ export class AccessControl {
       if (hash !== null) this.#verified.set(digest, hash);
       const caller = this.#callerFor({ user, hash: hash ?? '' });
       if (caller !== null) return caller;
+      this.#rejected.set(`${host} ${digest}`, version);
     } catch (error) {
       failure = rejectedCaller(toRkvError(error));
     }

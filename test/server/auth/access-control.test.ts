@@ -8,7 +8,7 @@ import {
   type LoginCache,
 } from '../../../src/server/auth/access-control.js';
 import { LOGIN_LIMITS } from '../../../src/server/auth/login-queue.js';
-import { PasswordHasher } from '../../../src/server/auth/passwords.js';
+import { PasswordHasher, tooManyLogins } from '../../../src/server/auth/passwords.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { memoryAccessControl } from './support.js';
 
@@ -177,6 +177,101 @@ describe('login', () => {
     await auth.users.records();
     expect([await login(auth, 'app'), auth.isReady]).toEqual(['OK', true]);
   });
+});
+
+describe('a repeated wrong password', () => {
+  const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
+  const NAMES = [
+    'app',
+    ...Array.from({ length: 2 * LOGIN_LIMITS.slotsPerHost }, (_, i) => `u${i}`),
+  ];
+
+  /** A node that has accepted the administrator, and rejected the password `old` for all `NAMES`. */
+  async function afterFailures() {
+    const clock = manualClock();
+    const node = await withUsers({ clock });
+    /** Returns how long a login takes, in simulated milliseconds. */
+    const timeFailure = async (name: string, from?: string) => {
+      const start = clock.monotonic();
+      expect(await login(node.auth, name, 'old', from)).toBe('UNAUTHENTICATED');
+      return clock.monotonic() - start;
+    };
+    const fail = async (names: string[], from?: string) => {
+      const times = Promise.all(names.map((name) => timeFailure(name, from)));
+      while (!(await Promise.race([times, settle()]))) clock.advance(10);
+      return times;
+    };
+    await login(node.auth, 'admin');
+    await fail(NAMES);
+    return { ...node, fail, findMatch: vi.spyOn(PasswordHasher.prototype, 'findMatch') };
+  }
+
+  it('costs no hash, and does not delay the other logins of its host', async () => {
+    const { auth, store, findMatch } = await afterFailures();
+    const read = vi.spyOn(store, 'read');
+    for (const name of NAMES) void login(auth, name, 'old');
+    await settle();
+    expect(findMatch).not.toHaveBeenCalled();
+    expect(read.mock.calls.length).toBeLessThan(5);
+    expect([await login(auth, 'admin'), await login(auth, 'app')]).toEqual(['OK', 'OK']);
+  });
+
+  it('is refused on one connection after the other, within a bounded time', async () => {
+    const { fail } = await afterFailures();
+    const times = await fail(Array(200).fill('app'));
+    expect(new Set(times.slice(0, 100)).size).toBe(100);
+    expect(Math.max(...times)).toBe(1500);
+    expect(await fail(['app'])).toEqual([FAILED_LOGIN_DELAY_MS]);
+  });
+
+  it('reveals neither which users exist or have changed, nor what another host has tried', async () => {
+    const { auth, fail, findMatch } = await afterFailures();
+    expect(await fail(['app'])).toEqual(await fail(['u0']));
+    await fail(['app'], 'b:1');
+    expect(findMatch).toHaveBeenCalledTimes(1);
+    await auth.users.update('admin', 'app', { password: 'new' });
+    findMatch.mockClear();
+    await fail(['app', 'u0']);
+    expect(findMatch).toHaveBeenCalledTimes(2);
+  });
+
+  it('waits behind new guesses, so that old passwords cannot be guessed faster', async () => {
+    const { auth, fail, findMatch } = await afterFailures();
+    findMatch.mockResolvedValue(null);
+    for (const name of NAMES) void login(auth, name, 'guess');
+    expect(await fail(['app'])).toEqual([3 * FAILED_LOGIN_DELAY_MS]);
+  });
+
+  it('is accepted as soon as another node has made it valid', async () => {
+    const { auth, store } = await afterFailures();
+    await memoryAccessControl({ store }).auth.users.update('admin', 'app', { password: 'old' });
+    expect(await login(auth, 'app', 'old')).toBe('OK');
+  });
+
+  it('counts as a new guess after another node has changed the users', async () => {
+    const { auth, store, findMatch } = await afterFailures();
+    await memoryAccessControl({ store }).auth.users.update('admin', 'app', { password: 'new' });
+    findMatch.mockClear().mockResolvedValue(null);
+    for (const name of NAMES) void login(auth, name, 'old');
+    await settle();
+    expect(findMatch).toHaveBeenCalledTimes(LOGIN_LIMITS.slotsPerHost);
+  });
+
+  it.each(['was overtaken by a change', 'did not run'])(
+    'is not remembered if its check %s',
+    async (cause) => {
+      const { auth } = await withUsers();
+      const change = () => auth.users.update('admin', 'app', { password: 'new' });
+      if (cause === 'did not run') await change();
+      vi.spyOn(PasswordHasher.prototype, 'findMatch').mockImplementationOnce(async () => {
+        if (cause === 'did not run') throw tooManyLogins();
+        await change();
+        return null;
+      });
+      expect(await login(auth, 'app', 'new')).not.toBe('OK');
+      expect(await login(auth, 'app', 'new')).toBe('OK');
+    },
+  );
 });
 
 describe('changes', () => {
