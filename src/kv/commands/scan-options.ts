@@ -6,7 +6,7 @@ import type { Reply } from '../../api/reply.js';
 import { type ByteKey, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../handler/errors.js';
-import { type Element, HASH, type Txn } from '../handler/txn.js';
+import { type Element, HASH, type Txn, ZSET } from '../handler/txn.js';
 import { decodePosition, MEMBERS_TO, memberText, positionName } from '../types/element-names.js';
 import { valueType } from '../types/registry.js';
 import { arg, integerArg, optionToken } from './args.js';
@@ -23,6 +23,10 @@ const MAX_PAGE_BYTES = 1024 * 1024;
 /** Matching is charged in advance, this many steps at a time. */
 const MATCH_STEPS = 256;
 const COMPILE_STEPS_PER_BYTE = 16;
+const NAMES_ONLY_OPTIONS: Readonly<Record<number, 'NOVALUES' | 'NOSCORES'>> = {
+  [HASH]: 'NOVALUES',
+  [ZSET]: 'NOSCORES',
+};
 const INVALID_CURSOR = new CommandError('ERR invalid cursor');
 
 export interface ScanOptions {
@@ -30,11 +34,15 @@ export interface ScanOptions {
   /** Null matches everything. */
   pattern: Uint8Array | null;
   type: Uint8Array | null;
+  /** Set by NOVALUES or NOSCORES. */
   noValues: boolean;
 }
 
 /** Parses MATCH, COUNT and the command's `extraOption`. */
-export function parseScanOptions(args: Args, extraOption?: 'TYPE' | 'NOVALUES'): ScanOptions {
+export function parseScanOptions(
+  args: Args,
+  extraOption?: 'TYPE' | 'NOVALUES' | 'NOSCORES',
+): ScanOptions {
   const options: ScanOptions = { count: DEFAULT_COUNT, pattern: null, type: null, noValues: false };
   for (let i = 0; i < args.length; i++) {
     const token = optionToken(args[i]);
@@ -93,7 +101,7 @@ export function scanMembers(
   const from = parseCursor(arg(args, 1));
   const key = txn.key(arg(args, 0));
   if (!key.holds(type)) return [formatInteger(0), []];
-  const options = parseScanOptions(args.slice(2), type === HASH ? 'NOVALUES' : undefined);
+  const options = parseScanOptions(args.slice(2), NAMES_ONLY_OPTIONS[type]);
   const end = key.rank(MEMBERS_TO);
   const isOnePage = end <= options.count || COMPACT_ENCODINGS.has(valueType(type).encoding(key));
   const count = Math.min(isOnePage ? end : options.count, MAX_PAGE_MEMBERS);

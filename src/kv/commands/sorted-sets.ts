@@ -588,9 +588,10 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N + M) with M members per page',
     summary: 'Returns a page of members and their scores.',
     handler: (txn, args) =>
-      scanMembers(txn, args, ZSET, (elements) => {
+      scanMembers(txn, args, ZSET, (elements, { noValues }) => {
         const entries = elements.map(scoreRecord).map(toScoredMember);
         if (entries.length <= MAX_LISTPACK_MEMBERS) entries.sort(byScoreAndMember);
+        if (noValues) return entries.map(({ member }) => member);
         return entries.flatMap(({ member, score }) => [member, bulk(formatDouble(score))]);
       }),
   },

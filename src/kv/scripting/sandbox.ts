@@ -45,6 +45,8 @@ end
 for name in ('bit cjson cmsgpack coroutine math redis string struct table'):gmatch('%S+') do
   globals[name] = protect(_G[name])
 end
+-- Valkey's name for the same library.
+globals.server = globals.redis
 
 function globals.rawget(t, key)
   return rawget(targets[t] or t, key)

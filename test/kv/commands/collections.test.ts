@@ -193,6 +193,15 @@ it.each([
   expect([cursor, items.length]).toEqual(['0', count]);
 });
 
+it('accepts NOSCORES only in ZSCAN', () => {
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('zadd', 'z', 2, 'a', 1, 'ab', 3, 'c');
+  keyspace.run('hset', 'h', 'a', 1);
+  expect(keyspace.run('zscan', 'z', 0, 'noscores', 'MATCH', 'a*')).toEqual(['0', ['ab', 'a']]);
+  expect(keyspace.run('zscan', 'z', 0, 'NOVALUES')).toMatch(/syntax/);
+  expect(keyspace.run('hscan', 'h', 0, 'NOSCORES')).toMatch(/syntax/);
+});
+
 const LONG_TEXT = 'x'.repeat(65);
 
 it.each([

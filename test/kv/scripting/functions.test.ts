@@ -70,3 +70,16 @@ it('gives the code of a padded library no more time to run', () => {
   const code = `for i = 1, 2e7 do end redis.register_function('f', function() end) --`;
   expect(JSON.stringify(load(code + 'x'.repeat(1e6)))).toMatch(/FUNCTION LOAD timeout/);
 });
+
+it("offers Valkey's alias, but stores no library that an older node could not run", () => {
+  const code = "server.register_function('f', function() return server.call('incr', 'k') end)";
+  keyspace.clusterVersion = 11;
+  expect(keyspace.run('eval', 'return server == redis', 0)).toBe(1);
+  expect(keyspace.run('eval', 'server.call = nil', 0)).toMatch(/readonly/);
+  expect(load(code)).toMatch(/version 12/);
+  expect(load(`local server = redis ${code}`)).toBe('l');
+  keyspace.clusterVersion = 12;
+  expect(load(code)).toBe('l');
+  expect(keyspace.run('fcall', 'f', 0)).toBe(1);
+  expect(load("server.call('ping')")).toMatch(/nonexistent/);
+});
