@@ -21,6 +21,20 @@ export function splitAddress(address: string): HostPort {
   };
 }
 
+/** The inverse of `splitAddress`. */
+export const joinAddress = ({ host, port }: HostPort): string =>
+  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Removes the prefix with which a dual-stack socket reports an IPv4 host. */
+export const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
+
+/**
+ * Formats one end of a connection. Every port must spell a host alike, because limits apply per host.
+ * A closed socket has neither a host nor a port.
+ */
+export const socketAddress = (host = 'unknown', port = 0): string =>
+  joinAddress({ host: unmapIpv4(host), port });
+
 /** Replaces the port, typically with the one the OS assigned. */
 export const withPort = (address: string, port: number): string =>
   `${address.slice(0, address.lastIndexOf(':'))}:${port}`;

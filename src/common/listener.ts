@@ -11,7 +11,7 @@ import {
   type ServerOpts,
   type Socket,
 } from 'node:net';
-import { splitAddress } from './address.js';
+import { socketAddress, splitAddress } from './address.js';
 
 export interface Listener {
   /** The bound port. */
@@ -190,6 +190,6 @@ export async function listenForClients(
   }
 }
 
-/** Returns the remote address in the format of gRPC's `getPeer`. */
+/** Returns the remote address as `host:port`. */
 export const peerAddress = ({ remoteAddress, remotePort }: Socket): string =>
-  `${remoteAddress}:${remotePort}`;
+  socketAddress(remoteAddress, remotePort);

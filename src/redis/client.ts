@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { LEASE, LINEARIZABLE, type ReadMode } from '../api/request.js';
 import type { Waiter } from '../cluster/blocking/waiter.js';
 import { WrittenBuckets } from '../cluster/router/written-buckets.js';
+import { socketAddress } from '../common/address.js';
 import type { NameMap } from '../common/map-key.js';
 import type { Args } from '../kv/commands/spec.js';
 import type { BatchMember } from '../kv/request.js';
@@ -115,8 +116,8 @@ export class Client {
   constructor(id: number, mode: Mode, socket: ClientSocket, control: ClientControl, now: number) {
     this.id = id;
     this.mode = mode;
-    this.address = `${socket.remoteAddress}:${socket.remotePort}`;
-    this.localAddress = `${socket.localAddress}:${socket.localPort}`;
+    this.address = socketAddress(socket.remoteAddress, socket.remotePort);
+    this.localAddress = socketAddress(socket.localAddress, socket.localPort);
     this.connectedAt = now;
     this.lastActiveAt = now;
     this.control = control;

@@ -4,7 +4,7 @@
  * host or the address that the client connected to.
  */
 import { FOLLOWER_ACKS_CLUSTER_VERSION } from '../api/cluster-versions.js';
-import { isWildcard, splitAddress } from '../common/address.js';
+import { isWildcard, splitAddress, unmapIpv4 } from '../common/address.js';
 
 /** One node's view of the shards and nodes. */
 export interface Topology {
@@ -58,9 +58,6 @@ export interface SlotRange extends SlotRun {
   /** The leader first; at least one. */
   readonly endpoints: readonly Endpoint[];
 }
-
-/** An IPv6 listener reports IPv4 addresses in mapped form. */
-const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
 
 type Listener = 'redis' | 'redisCluster' | 'sentinel';
 /** The address that the client connected to. */

@@ -75,6 +75,12 @@ describe('startCluster', () => {
       const socket = createConnection(port, '::1').end('PING\r\n');
       expect(`${await once(socket, 'data')}`).toBe('+PONG\r\n');
     }
+    const client = new Redis({ host: '::1', port: redis });
+    onTestFinished(() => client.disconnect());
+    const info = await client.client('INFO');
+    expect(info).toContain(` laddr=[::1]:${redis} `);
+    const address = / addr=(\[::1\]:\d+) /.exec(info)![1]!;
+    expect(await client.call('CLIENT', 'KILL', 'ADDR', address, 'SKIPME', 'no')).toBe(1);
   });
 
   it('kills and restarts a node, even after the control socket is deleted', async () => {

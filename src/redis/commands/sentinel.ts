@@ -6,6 +6,7 @@
  */
 
 import { type ChannelMessage, mapReply, NULL_ARRAY, OK, type Reply } from '../../api/reply.js';
+import { joinAddress } from '../../common/address.js';
 import type { Timer } from '../../common/clock.js';
 import { CommandError } from '../../kv/handler/errors.js';
 import { SENTINEL_SECTIONS, writeInfo } from '../info.js';
@@ -63,7 +64,7 @@ const otherSentinelCount = (node: RespNodeView): number =>
 
 /** Typed clients require every field, including those about pings that rkv does not send. */
 const instanceFields = (node: RespNodeView, it: Endpoint, role: string, isUp: boolean): Fields => ({
-  name: role === 'slave' ? `${it.host}:${it.port}` : it.id,
+  name: role === 'slave' ? joinAddress(it) : it.id,
   ip: it.host,
   port: it.port,
   runid: it.id,
@@ -231,7 +232,7 @@ function eventMessages(
   const listed = new Set(standardReplicas(node, client, master.node).map((it) => it.node));
   for (const it of all.values()) {
     if (it !== master && !listed.has(it.node)) continue;
-    const replica = `slave ${it.host}:${it.port} ${where(it)} @ ${name} ${where(master)}`;
+    const replica = `slave ${joinAddress(it)} ${where(it)} @ ${name} ${where(master)}`;
     const subject = it === master ? `master ${name} ${where(master)}` : replica;
     if (hasSwitched && it !== master) events.push(['+slave', subject]);
     const isUp = after.serving.includes(it.node);

@@ -4,6 +4,7 @@
  * limit, the oldest one from the host with the most is closed, so a flooding host evicts itself.
  */
 import type { Socket } from 'node:net';
+import { socketAddress, splitAddress } from '../../common/address.js';
 import { peerAddress } from '../../common/listener.js';
 import { stripPort } from '../../common/logging/rate-limited-log.js';
 
@@ -43,7 +44,10 @@ export class PendingHandshakes {
   }
 
   /** Stops tracking a connection whose handshake succeeded. */
-  complete(remote: string): void {
+  complete(address: string): void {
+    // gRPC's `getPeer` spells IPv6 hosts differently.
+    const peer = splitAddress(address);
+    const remote = socketAddress(peer.host, peer.port);
     const host = stripPort(remote);
     const sockets = this.#byHost.get(host);
     if (sockets?.delete(remote)) this.#count--;

@@ -63,3 +63,12 @@ test('peers connect and stay connected during a connection flood', async () => {
   expect(a.handler.events.filter(({ kind }) => kind === 'down')).toEqual([]);
   expect(open.size).toBeLessThanOrEqual(MAX_PENDING_HANDSHAKES);
 });
+
+test.each(['::1', '::ffff:10.0.0.1'])("completes a handshake by gRPC's spelling of %s", (host) => {
+  const closed: string[] = [];
+  const pending = new PendingHandshakes();
+  for (const port of [1, 2]) pending.add(fakeSocket(host, port, closed));
+  pending.complete(`${host}:1`);
+  pending.closeAll();
+  expect(closed).toEqual([`${host}:2`]);
+});
