@@ -132,10 +132,10 @@ export const UNUSED_SINCE_CLUSTER_VERSION = 11;
 /** The answer to `delays` counts the node's link outages, and a node can be slow because of `flapping`. */
 export const FLAPPING_LINK_CLUSTER_VERSION = 12;
 
-/** Function libraries that use Valkey's `server` alias, which an older node could not run. */
+/** Valkey's `server` alias in Lua. An older node could not open a stored library that uses it. */
 export const SERVER_ALIAS = {
   clusterVersion: 12,
-  description: "a library that uses 'server'",
+  description: "the global variable 'server'",
 } as const;
 
 /** The call `fetchLog`, and snapshots from a learner, which repair a group that has no leader. */

@@ -3,7 +3,6 @@
  * cluster/router/function-cache.ts), so the call opens only its own keys.
  */
 
-import { SERVER_ALIAS } from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
 import { bulk, isErrorReply, mapReply, OK, type Reply, setReply } from '../../api/reply.js';
 import { toByteKey } from '../../common/bytes.js';
@@ -109,15 +108,9 @@ const fcallCommand = (name: string, summary: string, findSpec: FindSpec): Comman
   },
 });
 
-/** Judges by the text, because loading a library does not run its callbacks. */
-const usesServerAlias = (code: string): boolean =>
-  /(?<![\w.])server\.(register_function|p?call)\b/.test(code) && !/\blocal server\b/.test(code);
-
 /** Runs a library's code, to learn its functions. */
 function inspect(txn: Txn, findSpec: FindSpec, source: Uint8Array): StoredLibrary {
   txn.charge(source.length * COMPILE_STEPS_PER_BYTE);
-  if (usesServerAlias(toByteKey(source)))
-    txn.requireClusterVersion(SERVER_ALIAS.clusterVersion, SERVER_ALIAS.description);
   const library = { name: parseLibraryName(source), sha: sha1Hex(source), source };
   const { functions } = withInterpreter(txn, findSpec, (interpreter) =>
     interpreter.openLibrary(library, 'load'),

@@ -83,7 +83,6 @@ end
 
 local environment = debug.getmetatable(globals._G)
 local loaderGlobals = setmetatable({ redis = protect(setmetatable(loader, strict)) }, strict)
-loaderGlobals.server = loaderGlobals.redis
 
 -- Copies the fields or upvalues of each object that can be reached from a table.
 local function snapshot(root)

@@ -45,8 +45,6 @@ end
 for name in ('bit cjson cmsgpack coroutine math redis string struct table'):gmatch('%S+') do
   globals[name] = protect(_G[name])
 end
--- Valkey's name for the same library.
-globals.server = globals.redis
 
 function globals.rawget(t, key)
   return rawget(targets[t] or t, key)
@@ -71,8 +69,15 @@ function globals.load(read, name)
 end
 
 getmetatable('').__metatable = protect({ __index = globals.string })
+local checkServerAlias = host.checkServerAlias
 local strict = {
-  __index = function(_, name)
+  __index = function(scope, name)
+    -- Valkey's alias is resolved on each access, because it depends on the cluster version.
+    if name == 'server' and rawget(scope, 'redis') then
+      local problem = checkServerAlias()
+      if problem then error({ err = problem }) end
+      return scope.redis
+    end
     error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,
 }
