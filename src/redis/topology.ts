@@ -116,24 +116,33 @@ export function reachableFollowers(node: VersionedTopology, via = node.nodeId): 
 
 /**
  * Keeps at most `count` live replicas, because clients such as Redisson pass their number to WAIT and
- * fail on a lower reply. Dead ones stay, since they are reported as down.
+ * fail on a lower reply. Those that are reported as down stay.
  */
-function limitLive(replicas: readonly Endpoint[], count: number): Endpoint[] {
-  const excess = replicas.filter(({ alive }) => alive).slice(count);
+function limitLive(
+  replicas: readonly Endpoint[],
+  count: number,
+  isUp = ({ alive }: Endpoint) => alive,
+): Endpoint[] {
+  const excess = replicas.filter(isUp).slice(count);
   return replicas.filter((it) => !excess.includes(it));
 }
 
-/** The standard ports of the nodes that are presented as replicas of `master`. Each holds a voter. */
+/**
+ * The standard ports of the nodes that are presented as replicas of `master`. Each holds a voter.
+ *
+ * @param isUp - Whether the caller reports a replica as usable. By default, whether it is alive.
+ */
 export function standardReplicas(
   node: VersionedTopology,
   client: ClientSocket,
   master: number,
+  isUp?: (replica: Endpoint) => boolean,
 ): Endpoint[] {
   const voters = new Set(node.shards().flatMap((shard) => shard.nodes));
   const others = [...endpoints(node, client, 'redis').values()].filter(
     (it) => it.node !== master && voters.has(it.node),
   );
-  return limitLive(others, reachableFollowers(node, master));
+  return limitLive(others, reachableFollowers(node, master), isUp);
 }
 
 /** The replicas that ROLE and INFO list. On the cluster port, they are those of CLUSTER NODES. */

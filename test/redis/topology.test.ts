@@ -26,6 +26,12 @@ it('advertises no more replicas than each shard has followers', async () => {
   expect(await sentinel.call('SENTINEL', 'REPLICAS', 'mymaster')).toHaveLength(1);
   expect(await sentinel.call('INFO')).toContain('slaves=1');
 
+  // A cordoned node is reported as down, so it must not take the place of a usable replica.
+  view.serving = [1, 3];
+  const replicas = (await sentinel.call('SENTINEL', 'REPLICAS', 'mymaster')) as Plain[][];
+  const flags = replicas.map((fields) => fields[fields.indexOf('flags') + 1]);
+  expect(flags).toEqual(['s_down,slave', 'slave']);
+
   const cluster = await RespClient.connect(server.clusterAddress!);
   expect(await cluster.call('INFO', 'replication')).toContain('connected_slaves:1');
   expect(`${await cluster.call('CLUSTER', 'NODES')}`.match(/slave/g)).toHaveLength(1);

@@ -46,7 +46,7 @@ async function discover(call: LocalCall): Promise<Discovered | null> {
   const all = instances(call, 'redis');
   const master = all.find(({ node }) => node === view?.master.node);
   if (!view || !master) return null;
-  return { view, master, replicas: standardReplicas(call.context.node, call.client, master.node) };
+  return { view, master, replicas: replicasOf(call.context.node, call.client, view) };
 }
 
 /** Fails instead of describing a master as down, since only an error makes node-redis ask elsewhere. */
@@ -56,6 +56,9 @@ async function requireMaster(call: LocalCall): Promise<Discovered> {
   if (!found?.view.isAvailable) throw NO_MASTER;
   return found;
 }
+
+const replicasOf = (node: RespNodeView, client: { localAddress: string }, view: SentinelView) =>
+  standardReplicas(node, client, view.master.node, (it) => view.serving.includes(it.node));
 
 const quorum = (node: RespNodeView): number => Math.floor(node.nodes().length / 2) + 1;
 
@@ -229,7 +232,7 @@ function eventMessages(
   // The old master may have been removed from the cluster.
   const old = all.get(before.master.node) ?? master;
   if (hasSwitched) events.push(['+switch-master', `${name} ${where(old)} ${where(master)}`]);
-  const listed = new Set(standardReplicas(node, client, master.node).map((it) => it.node));
+  const listed = new Set(replicasOf(node, client, after).map((it) => it.node));
   for (const it of all.values()) {
     if (it !== master && !listed.has(it.node)) continue;
     const replica = `slave ${joinAddress(it)} ${where(it)} @ ${name} ${where(master)}`;
