@@ -153,19 +153,32 @@ export function defineReplicationWait(
     return (await call(leader, query, ACK_POLL_MS + options.electionMs)) ?? null;
   };
   const pollsByShard = new Map<GroupId, Semaphore>();
-  const askInTurn: AskLeader = (query) => {
-    const polls =
-      pollsByShard.get(query.group) ?? new Semaphore(() => clock.monotonic(), POLLS_PER_SHARD);
-    pollsByShard.set(query.group, polls);
-    return new Promise((resolve) => {
+  /**
+   * Equal queries share a call, but only until it is sent: a call that is already running may have
+   * chosen its index before the client's write.
+   */
+  const unsent = new Map<string, ((report: Promise<AckReport | null> | null) => void)[]>();
+  const askInTurn: AskLeader = (query) =>
+    new Promise((resolve) => {
+      const key = JSON.stringify(query);
+      const callers = unsent.get(key) ?? [];
+      callers.push(resolve);
+      if (callers.length > 1) return;
+      unsent.set(key, callers);
+      const answer = (report: Promise<AckReport | null> | null): void => {
+        unsent.delete(key);
+        for (const caller of callers) caller(report);
+      };
+      const polls =
+        pollsByShard.get(query.group) ?? new Semaphore(() => clock.monotonic(), POLLS_PER_SHARD);
+      pollsByShard.set(query.group, polls);
       const isAccepted = polls.acquire({
         // The deadline also drops the queries of waits that have ended.
         deadline: (clock.monotonic() + options.electionMs) as MonoMs,
-        onAcquired: () => resolve(askLeader(query).finally(() => polls.release())),
-        onRejected: () => resolve(null),
+        onAcquired: () => answer(askLeader(query).finally(() => polls.release())),
+        onRejected: () => answer(null),
       });
-      if (!isAccepted) resolve(null);
+      if (!isAccepted) answer(null);
     });
-  };
   return (goal) => new ReplicationWait(routing, askInTurn, goal);
 }

@@ -148,6 +148,21 @@ describe('WAIT', () => {
     expect(s.node(3).disk.holdsDurably(Buffer.from('durable-value'), '.wal')).toBe(true);
   });
 
+  it('shares one query among the connections that wait for their turn', async () => {
+    const s = await open(1);
+    const clients = Array.from({ length: 5 * POLLS_PER_SHARD.permits }, () => connect(s, 2));
+    for (const each of clients) each.send('INCR n');
+    for (const each of clients) await each.lastReply();
+    const poll = vi.spyOn(s.node(1).running!.raftStore!.followerAcks, 'poll');
+    for (const each of clients) each.send('WAIT 2 0');
+    for (const each of clients) expect(await each.lastReply()).toBe(2);
+    expect(poll.mock.calls.length).toBeLessThan(2 * POLLS_PER_SHARD.permits);
+
+    // The shared answer says nothing about a later write.
+    dropAppends(s, 3, 1);
+    expect(await clients.at(-1)!.call('INCR n', 'WAIT 2 100')).toBe(1);
+  });
+
   it('blocks only its own connection, until it is unblocked or the follower dies', async () => {
     const s = await open(1);
     dropAppends(s, 3, 1);
