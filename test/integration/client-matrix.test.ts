@@ -20,6 +20,7 @@ import { canRun } from '../support/dependencies.js';
 import { type LocalCluster, useSandbox } from './support.js';
 
 const PASSWORD = 'a-password-for-app';
+const GO_DRIVER = process.env.GO_REDIS_DRIVER ?? '';
 const LISTENERS = { standalone: 'redis', sentinel: 'sentinel', cluster: 'redisCluster' } as const;
 const MODES = ['standalone', 'sentinel', 'cluster'] as const;
 
@@ -30,6 +31,7 @@ const CLIENTS = [
   { name: 'ioredis', program: process.execPath, args: [driver('mjs'), 'ioredis'] },
   { name: 'node-redis', program: process.execPath, args: [driver('mjs'), 'node-redis'] },
   { name: 'redis-py', program: PYTHON, args: [driver('py')], isMissing: !PYTHON_REDIS },
+  { name: 'go-redis', program: GO_DRIVER, args: [], isMissing: GO_DRIVER === '' },
   {
     name: 'phpredis',
     program: 'php',
