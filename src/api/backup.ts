@@ -21,6 +21,13 @@ export interface BackupManifest {
   readonly clusterVersion?: number | undefined;
 }
 
+/** The revision of an inclusive range of buckets. */
+export interface RangeRevision {
+  readonly first: number;
+  readonly last: number;
+  readonly revision: number;
+}
+
 /** A backup whose chunks are ready to be read. */
 export interface OpenedBackup {
   readonly manifest: BackupManifest;
@@ -28,6 +35,8 @@ export interface OpenedBackup {
   readonly nodes: readonly number[];
   /** Upper bound on how long writes were paused, in milliseconds. */
   readonly pausedMs: number;
+  /** The revision of each shard, in bucket order. Empty if the node runs 1.0.0-rc.4 or earlier. */
+  readonly position: readonly RangeRevision[];
 }
 
 export interface ReadBackupRequest {

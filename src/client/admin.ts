@@ -6,6 +6,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import type { ReadChangesRequest, RenewArchiveRequest } from '../api/archive.js';
 import type { ReadBackupRequest, StartRestoreRequest } from '../api/backup.js';
 import type { BalanceAction, BalanceStatus } from '../api/balance.js';
 import type {
@@ -152,11 +153,25 @@ export class AdminClient {
     /** Returns the latest restore or import, or null if there has been none. Linearizable. */
     getRestore: async () => (await this.#query(ADMIN_METHODS.getRestore, {})).restore,
   };
+  /** @internal The calls of the archiver. All of them may be repeated. See docs/internals/archive.md. */
+  readonly archive = {
+    renew: (request: RenewArchiveRequest, timeoutMs: number) =>
+      this.#queryWorkingNode(ADMIN_METHODS.renewArchive, request, timeoutMs),
+    mark: (pauseMs: number, timeoutMs: number) =>
+      this.#queryWorkingNode(ADMIN_METHODS.markArchive, { pauseMs }, timeoutMs),
+    read: (request: ReadChangesRequest, timeoutMs: number) =>
+      this.#queryWorkingNode(ADMIN_METHODS.readChanges, request, timeoutMs),
+    openBackup: (timeoutMs: number) =>
+      this.#queryWorkingNode(ADMIN_METHODS.openBackup, {}, timeoutMs),
+    forget: () => this.#query(ADMIN_METHODS.forgetArchive, {}),
+  };
   /** Supplies the endpoints, topology and credentials. */
   readonly #dispatcher: Dispatcher;
   readonly #channels = new Map<string, GrpcClient>();
   readonly #activeCalls = new Set<ClientUnaryCall>();
   #closed = false;
+  /** The index of the address that calls try first. See `#queryWorkingNode`. */
+  #firstAddress = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
@@ -347,13 +362,35 @@ export class AdminClient {
   }
 
   #addresses(options: AdminOptions): readonly string[] {
-    if (options.node === undefined) return this.#dispatcher.addresses;
+    if (options.node === undefined) {
+      const { addresses } = this.#dispatcher;
+      const first = this.#firstAddress % addresses.length;
+      return [...addresses.slice(first), ...addresses.slice(0, first)];
+    }
     const address = this.#dispatcher.routingTable.addressOf(options.node);
     if (address !== null) return [address];
     throw new RkvError(
       'NOT_FOUND',
       `node ${options.node} is not in the cluster or has gRPC disabled`,
     );
+  }
+
+  /**
+   * After any failure, later calls start at the next node. A frozen or isolated node still accepts
+   * connections, and would otherwise hold up a long-lived caller for good.
+   */
+  async #queryWorkingNode<Request, Response>(
+    call: UnaryMethod<Request, Response>,
+    request: NoInfer<Request>,
+    timeoutMs: number,
+  ): Promise<Response> {
+    const first = this.#firstAddress;
+    try {
+      return await this.#query(call, request, { timeoutMs });
+    } catch (error) {
+      if (this.#firstAddress === first) this.#firstAddress++;
+      throw error;
+    }
   }
 
   /** Makes a call that changes state, for which a lost response means `OUTCOME_UNKNOWN`. */

@@ -276,6 +276,7 @@ export class StateMachine implements AppliedState {
       'frozen local replica of the merge source',
     );
     const source = { ...mergeSource.state.descriptor };
+    const targetBefore = { ...state.descriptor };
     const merged = must(planMerge(state.descriptor, source, request), 'merge plan');
     sessions.beforeMerge(mergeSource.sessions);
     this.locks.store(state);
@@ -285,7 +286,7 @@ export class StateMachine implements AppliedState {
     this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);
     this.watches = WatchHistory.inherit(state, [this.watches, mergeSource.watches]);
     this.changes = new ChangeRevisions(state.descriptor.revision);
-    return { merge: { request, source } };
+    return { merge: { request, source, targetBefore } };
   }
 }
 

@@ -35,7 +35,10 @@ export function createAdmin(
   cluster: ClusterContext,
   router: Router,
   balancer: Balancer,
-  services: Pick<Admin, 'backup' | 'restore' | 'longCommands' | 'diagnostics' | 'settings'>,
+  services: Pick<
+    Admin,
+    'archive' | 'backup' | 'restore' | 'longCommands' | 'diagnostics' | 'settings'
+  >,
 ): Admin {
   const watchers = new Set<(topology: Topology) => void>();
   let version = 0;

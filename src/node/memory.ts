@@ -1,6 +1,7 @@
 /** Connects the replicas, the caches and the process's real memory to the node's budget. */
 
 import type { MemoryStatus } from '../api/status.js';
+import type { ChangeBuffer } from '../cluster/backup/change-buffer.js';
 import { PAGE_CACHE_COST } from '../config/memory.js';
 import { meterInterpreters } from '../kv/scripting/interpreter.js';
 import type { MemoryComponent } from '../memory/budget.js';
@@ -25,6 +26,7 @@ export function startMemoryAccounting(
   { memory, environment, logger, nodeOptions: { options } }: NodeContext,
   { replicas }: RaftStore,
   { log, state: { pageCache, recordCache, tables } }: Storage,
+  changeBuffer: ChangeBuffer,
 ): () => MemoryStatus {
   const { limitBytes, sharedBytes, source, pageCacheBytes } = environment.planMemory(options);
   logger.info(
@@ -42,17 +44,20 @@ export function startMemoryAccounting(
   if (tables) memory.meter('tableIndexes', tables.indexBytes);
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);
-  // Each of the two caches may borrow half of what requests leave free.
+  // Each of the two caches may borrow half of what requests and the change buffer leave free.
+  const cacheShareBytes = (): number => (memory.freeBytes - changeBuffer.bytes) / 2;
   const pageLimitBytes = (): number =>
     Math.min(
       pageCacheBytes,
-      Math.max(MIN_PAGE_CACHE_SHARE * pageCacheBytes, memory.freeBytes / 2 / PAGE_CACHE_COST),
+      Math.max(MIN_PAGE_CACHE_SHARE * pageCacheBytes, cacheShareBytes() / PAGE_CACHE_COST),
     );
   memory.onRefresh(() => {
+    changeBuffer.enforceLimit();
     pageCache.resize(pageLimitBytes());
-    recordCache.resize(memory.freeBytes / 2);
+    recordCache.resize(cacheShareBytes());
   });
-  const borrowedBytes = (): number => PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes;
+  const borrowedBytes = (): number =>
+    PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes + changeBuffer.bytes;
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
   memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;
@@ -66,6 +71,7 @@ export function startMemoryAccounting(
       ...memory.usage(),
       pageCache: pageCache.cachedBytes,
       recordCache: recordCache.cachedBytes,
+      changeBuffer: changeBuffer.bytes,
     },
     cacheHits: pageCache.lookups.hits + recordCache.lookups.hits,
     cacheMisses: pageCache.lookups.misses + recordCache.lookups.misses,

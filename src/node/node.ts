@@ -5,7 +5,9 @@
 
 import { parseEventFlags } from '../api/keyspace-events.js';
 import { type MemoryStatus, NO_ADDRESSES } from '../api/status.js';
+import { ArchiveService } from '../cluster/backup/archive-service.js';
 import { BackupService } from '../cluster/backup/backup-service.js';
+import { ChangeBuffer } from '../cluster/backup/change-buffer.js';
 import { RestoreService } from '../cluster/backup/restore-service.js';
 import { Balancer } from '../cluster/balancer/balancer.js';
 import { BlockingService } from '../cluster/blocking/blocking-service.js';
@@ -195,7 +197,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, link, peers);
   context.raftStore = raftStore;
-  const memoryStatus = startMemoryAccounting(context, raftStore, storage);
+  const changeBuffer = new ChangeBuffer(memory);
+  const memoryStatus = startMemoryAccounting(context, raftStore, storage, changeBuffer);
   const { clusterId } = context.dataDir.identity;
   const load = createLoadMeter(
     environment,
@@ -278,6 +281,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     keyChanges.onApplied(group, batches);
   });
   closers.push(() => blocking.close());
+  const archive = new ArchiveService({ ...cluster, messenger, randomBytes }, changeBuffer);
+  closers.push(() => archive.close());
   environment.observer?.blocking?.(blocking);
   environment.observer?.longCommands?.(longCommands);
   const watch = new WatchService({
@@ -316,6 +321,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => backup.close());
   const diagnostics = new Diagnostics(cluster, messenger, slowRequests, context.auditLogger);
   const admin = createAdmin(cluster, router, balancer, {
+    archive,
     backup,
     restore,
     diagnostics,
@@ -382,6 +388,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       announcer.stop();
       raftStore.stop();
       await transport.close();
+      await archive.close();
       await storage.close();
       await context.dataDir.release();
     },

@@ -33,6 +33,8 @@ export interface MergeEvent {
   readonly source: GroupId;
   readonly sourceRange: Descriptor['range'];
   readonly sourceStateMachine: Replica['stateMachine'];
+  /** Both shards as they were before the merge. */
+  readonly sides: readonly Descriptor[];
   /** Whether this node leads the target. */
   readonly isLeader: boolean;
 }
@@ -112,7 +114,7 @@ export class MergeApplier {
   }
 
   /** Step 2. Runs synchronously after the entry is applied. */
-  afterApply(target: Replica, { request, source }: AppliedMerge): void {
+  afterApply(target: Replica, { request, source, targetBefore }: AppliedMerge): void {
     const { source: group } = request;
     const { replicas } = this.#context;
     const { group: mergedInto, descriptor, isLeader } = target;
@@ -134,6 +136,7 @@ export class MergeApplier {
       source: group,
       sourceRange: request.range,
       sourceStateMachine,
+      sides: [targetBefore, source],
       isLeader,
     };
     for (const listener of this.#listeners) listener(event);

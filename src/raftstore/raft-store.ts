@@ -133,8 +133,8 @@ export class RaftStore {
       const target = this.replicas.get(group);
       if (target !== undefined) this.mergeApplier.afterApply(target, merge);
     },
-    onWritesApplied: (group, batches) => {
-      for (const listener of this.#writeListeners) listener(group, batches);
+    onWritesApplied: (group, batches, revisionBefore) => {
+      for (const listener of this.#writeListeners) listener(group, batches, revisionBefore);
     },
     onMergeStep: (group) => {
       this.mergeApplier.onMergeStepApplied(group);

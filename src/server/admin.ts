@@ -12,6 +12,7 @@ import type {
   SlowlogQuery,
 } from '../api/diagnostics.js';
 import type { ClusterStatus, Finding, ShardStatus, Topology } from '../api/status.js';
+import type { ArchiveService } from '../cluster/backup/archive-service.js';
 import type { BackupService } from '../cluster/backup/backup-service.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
@@ -50,7 +51,8 @@ export interface Admin {
   readonly settings: Pick<ClusterSettings, keyof ClusterSettings>;
   readonly longCommands: Pick<LongCommandService, keyof LongCommandService>;
   readonly diagnostics: RedisDiagnostics;
-  readonly backup: Pick<BackupService, 'open' | 'read' | 'release' | 'record'>;
+  readonly backup: Pick<BackupService, 'open' | 'read' | 'release' | 'record' | 'mark'>;
+  readonly archive: Pick<ArchiveService, 'renew' | 'forget' | 'read'>;
   readonly restore: Pick<RestoreService, 'get' | 'start' | 'load' | 'finish' | 'abort'>;
   balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */

@@ -54,6 +54,8 @@ export interface AppliedMerge {
   readonly request: CommitMergeRequest;
   /** Final descriptor of the local source replica. */
   readonly source: Descriptor;
+  /** The target's descriptor before the merge. */
+  readonly targetBefore: Descriptor;
 }
 
 const canPrepareMerge = (shard: Descriptor, attempt: number): boolean =>

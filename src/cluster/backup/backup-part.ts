@@ -67,9 +67,10 @@ export class BackupPart {
   /**
    * Pauses writes for at most `pauseMs`, lets running transactions finish, and opens the view.
    *
+   * @param isMark - Opens no view.
    * @throws {RkvError} `NOT_READY` if the pause expires first.
    */
-  async capture(pauseMs: number): Promise<readonly CapturedShard[]> {
+  async capture(pauseMs: number, isMark: boolean): Promise<readonly CapturedShard[]> {
     const { clock, raftStore, store } = this.#deps;
     // Applying chunks takes longer than a pause may last.
     for (const [group, { isLeader, stateMachine }] of raftStore.replicas)
@@ -88,6 +89,7 @@ export class BackupPart {
       }
     }
     this.#shards = Array.from(this.#pauses.keys(), (group) => this.#describe(group));
+    if (isMark) return this.#shards;
     this.#view = store.openKeyView();
     this.#chunks = readChunks(await this.#view, this.#shards);
     return this.#shards;
@@ -105,6 +107,23 @@ export class BackupPart {
     } finally {
       this.#resumeWrites();
     }
+  }
+
+  /**
+   * Returns the current state of a shard without pausing it. If the shard owns all buckets, that
+   * state is consistent by itself, and needs no confirmation.
+   *
+   * @throws {RkvError} `NOT_READY` if the shard is unavailable, or holds a part of a transaction.
+   */
+  async inspect(group: GroupId): Promise<CapturedShard> {
+    const { clock, raftStore } = this.#deps;
+    const replica = raftStore.replicas.get(group);
+    const deadline = (clock.monotonic() + CONFIRM_TIMEOUT_MS) as MonoMs;
+    const result =
+      replica &&
+      (await new Promise<RouteResult>((done) => replica.read({ ...BARRIER_READ, deadline, done })));
+    if (result?.kind !== 'reply') throw notReady(`shard ${group} is unavailable`);
+    return this.#describe(group);
   }
 
   /** Returns the next chunk, or the previous one again for a retry. Null marks the end. */
@@ -128,14 +147,7 @@ export class BackupPart {
   }
 
   async #confirmShard({ group, revision, rangeEpoch }: CapturedShard): Promise<void> {
-    const { clock, raftStore } = this.#deps;
-    const replica = raftStore.replicas.get(group);
-    const deadline = (clock.monotonic() + CONFIRM_TIMEOUT_MS) as MonoMs;
-    const result =
-      replica &&
-      (await new Promise<RouteResult>((done) => replica.read({ ...BARRIER_READ, deadline, done })));
-    if (result?.kind !== 'reply') throw notReady(`shard ${group} is unavailable`);
-    const current = this.#describe(group);
+    const current = await this.inspect(group);
     if (current.revision !== revision || current.rangeEpoch !== rangeEpoch)
       throw notReady(`shard ${group} changed before all nodes were ready`);
   }

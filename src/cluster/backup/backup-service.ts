@@ -5,21 +5,24 @@
  * @see docs/internals/backup.md
  */
 
+import { MAX_MARK_PAUSE_MS, type Mark } from '../../api/archive.js';
 import type { OpenedBackup, ReadBackupRequest } from '../../api/backup.js';
 import { RkvError, toRkvError } from '../../api/errors.js';
 import { errorReply, type Reply, unwrapReply } from '../../api/reply.js';
 import { asBuffer } from '../../common/bytes.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { type NodeId, shardId } from '../../shard/ids.js';
-import { BUCKETS } from '../../shard/slot.js';
 import { isReadFailure } from '../../storage/engine/read-errors.js';
 import { accepted } from '../metadata/meta-client.js';
 import type { RemoteCall } from '../peers/messenger.js';
+import { checkArchiveVersion } from './archive-service.js';
 import { BackupPart, type BackupServiceDeps, type CapturedShard, notReady } from './backup-part.js';
+import { coversEveryBucketOnce } from './position.js';
 
 /** Each `step` calls the `BackupPart` method of the same name on the receiving node. */
 type PartRequest = { readonly id: string } & (
-  | { readonly step: 'capture'; readonly pauseMs: number }
+  | { readonly step: 'capture'; readonly pauseMs: number; readonly isMark?: boolean }
+  | { readonly step: 'inspect'; readonly shard: number }
   | { readonly step: 'read'; readonly index: number }
   | { readonly step: 'confirm' | 'close' }
 );
@@ -33,15 +36,6 @@ const MIN_RETRY_MS = 100;
 /** A view keeps deleted data on disk, so one that is no longer read is closed. */
 const IDLE_TIMEOUT_MS = 60_000;
 const MAX_OPEN_PARTS = 16;
-
-function coversEveryBucketOnce(shards: readonly CapturedShard[]): boolean {
-  let next = 0;
-  for (const { range } of shards.toSorted((a, b) => a.range.first - b.range.first)) {
-    if (range.first !== next) return false;
-    next = range.last + 1;
-  }
-  return next === BUCKETS;
-}
 
 export class BackupService {
   readonly #deps: BackupServiceDeps;
@@ -71,7 +65,7 @@ export class BackupService {
       const attemptAt = clock.monotonic();
       const pauseMs = attemptAt - startedAt < LONG_PAUSE_AFTER_MS ? PAUSE_MS : LONG_PAUSE_MS;
       try {
-        return await this.#attempt(pauseMs);
+        return await this.#attempt(pauseMs, false);
       } catch (thrown) {
         if (!(thrown instanceof RkvError && thrown.retryable)) throw thrown;
         // Between attempts, let writes run for longer than they were paused.
@@ -83,6 +77,19 @@ export class BackupService {
         await sleep(clock, waitMs);
       }
     }
+  }
+
+  /**
+   * Makes one attempt to find a consistent position, without opening a view.
+   *
+   * @param pauseMs - How long writes may be paused. A cluster with one shard is never paused.
+   * @throws {RkvError} `NOT_READY` or `NO_LEADER` if it fails; `CONFLICT` during a restore.
+   */
+  async mark(pauseMs: number): Promise<Mark> {
+    checkArchiveVersion(this.#deps.meta.clusterVersion);
+    const { manifest, position } = await this.#attempt(Math.min(pauseMs, MAX_MARK_PAUSE_MS), true);
+    this.release(manifest.id);
+    return { manifest, position };
   }
 
   /**
@@ -112,7 +119,7 @@ export class BackupService {
     await Promise.all([...this.#parts.keys()].map((id) => this.#closePart(id)));
   }
 
-  async #attempt(pauseMs: number): Promise<OpenedBackup> {
+  async #attempt(pauseMs: number, isMark: boolean): Promise<OpenedBackup> {
     const { clock, meta, raftStore, randomBytes } = this.#deps;
     const users = await this.#deps.users.records();
     const nodes = this.#leaders();
@@ -120,10 +127,18 @@ export class BackupService {
     const callAll = (request: PartRequest) =>
       Promise.all(nodes.map((node) => this.#call<string>(node, request)));
     const startedAt = clock.monotonic();
+    const [shard, ...otherShards] = meta.metadata.shards;
+    const request: PartRequest =
+      isMark && shard !== undefined && otherShards.length === 0
+        ? { step: 'inspect', id, shard: shard.id }
+        : { step: 'capture', id, pauseMs, isMark };
     try {
-      const captured = await callAll({ step: 'capture', id, pauseMs });
+      const captured = await callAll(request);
       const shards = captured.flatMap((json) => JSON.parse(json) as CapturedShard[]);
-      if (!coversEveryBucketOnce(shards)) throw notReady('shards or their leaders are changing');
+      const position = shards
+        .map(({ range, revision }) => ({ ...range, revision }))
+        .sort((a, b) => a.first - b.first);
+      if (!coversEveryBucketOnce(position)) throw notReady('shards or their leaders are changing');
       const { wallOffsetMs } = raftStore.clusterClock;
       const manifest = {
         id,
@@ -136,8 +151,8 @@ export class BackupService {
         // This node's metadata may lag, but every directory records a version before any leader uses it.
         clusterVersion: this.#deps.dataDir.identity.clusterVersion,
       };
-      await callAll({ step: 'confirm', id });
-      return { manifest, nodes, pausedMs: Math.ceil(clock.monotonic() - startedAt) };
+      if (request.step === 'capture') await callAll({ step: 'confirm', id });
+      return { manifest, nodes, position, pausedMs: Math.ceil(clock.monotonic() - startedAt) };
     } catch (thrown) {
       this.release(id);
       throw thrown;
@@ -171,7 +186,11 @@ export class BackupService {
         if (this.#parts.size >= MAX_OPEN_PARTS)
           throw new RkvError('OVERLOADED', 'too many backups are running');
         this.#parts.set(id, { part: new BackupPart(this.#deps) });
-        return JSON.stringify(await this.#use(id).capture(request.pauseMs));
+        return JSON.stringify(
+          await this.#use(id).capture(request.pauseMs, request.isMark ?? false),
+        );
+      case 'inspect':
+        return JSON.stringify([await new BackupPart(this.#deps).inspect(shardId(request.shard))]);
       case 'confirm':
         if (!this.#parts.has(id)) throw notReady('a node has restarted');
         await this.#use(id).confirm();

@@ -14,7 +14,7 @@ import {
 import type { BucketRange } from '../../shard/descriptor.js';
 import type { GroupId } from '../../shard/ids.js';
 import type { KeyView } from '../../storage/store/snapshot/key-view.js';
-import type { StoredKey } from '../../storage/store/types.js';
+import type { KeyRef, StoredKey } from '../../storage/store/types.js';
 
 const FULL_CHUNK_BYTES = 256 * 1024;
 /** The mean number of content-defined boundaries in the data of a full chunk. */
@@ -93,7 +93,8 @@ async function* addElements(view: KeyView, group: GroupId, key: StoredKey, chunk
   }
 }
 
-const isBackedUp = (key: StoredKey): boolean =>
+/** False for the keys of health probes. */
+export const isBackedUp = (key: KeyRef): boolean =>
   key.database !== PROBE_DATABASE || isScriptStore(key) || isFunctionStore(key);
 
 async function* bucketChunks(view: KeyView, group: GroupId, bucket: number) {

@@ -122,6 +122,21 @@ export interface UserTable {
   readonly records: readonly UserRecord[];
 }
 
+/** See docs/internals/archive.md#the-lease. */
+export interface ArchiveLease {
+  /** Null once released. */
+  readonly owner: string | null;
+  /** When the first archiver started, in milliseconds of cluster time. */
+  readonly startedAt: number;
+  /** In milliseconds of cluster time. */
+  readonly renewedAt: number;
+  /** Null after `rkv recover`, until the next renewal. */
+  readonly feed: string | null;
+  readonly renewals: number;
+  /** The last restorable point, in Unix milliseconds, or 0 if there is none yet. */
+  readonly lastPointAt: number;
+}
+
 export const NO_USERS: UserTable = { version: 0, lastRequestId: null, records: [] };
 
 export interface StoredSetting {
@@ -173,6 +188,8 @@ export interface ClusterMetadata {
   readonly users?: UserTable;
   /** When a backup was last completed, in Unix milliseconds. */
   readonly lastBackupAt?: number;
+  /** Absent unless the cluster expects an archiver. */
+  readonly archive?: ArchiveLease;
   /** Absent until a backup is first restored. */
   readonly restore?: RestoreState;
   /** Whether the balancer is enabled. */

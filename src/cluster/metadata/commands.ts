@@ -16,6 +16,7 @@ import {
   undrainNode,
 } from '../jobs/job-lifecycle.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
+import { type ArchiveRenewal, forgetArchive, renewArchive } from './archive-lease.js';
 import {
   type ClusterMetadata,
   conflict,
@@ -93,6 +94,8 @@ export type MetaCommand =
   /** Starts a restore or changes its phase. Rejected unless the latest restore is still `from`. */
   | { readonly op: 'set-restore'; readonly from: RestoreState | null; readonly to: RestoreState }
   | { readonly op: 'record-backup'; readonly at: number }
+  | ({ readonly op: 'renew-archive' } & ArchiveRenewal)
+  | { readonly op: 'forget-archive'; readonly at: number }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
   /** Sent by the source's leader once all its replicas have the freeze. The first decision wins. */
@@ -189,6 +192,10 @@ function execute(
       return updateUsers(metadata, command.update);
     case 'record-backup':
       return recordBackup(metadata, command.at);
+    case 'renew-archive':
+      return renewArchive(metadata, command);
+    case 'forget-archive':
+      return forgetArchive(metadata, command.at);
     case 'set-restore':
       return setRestore(metadata, command.from, command.to);
     case 'raise-version':

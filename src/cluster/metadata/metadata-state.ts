@@ -47,7 +47,7 @@ export class MetadataState {
     if (!this.#hasLocalReplica) this.#publish(metadata);
   }
 
-  /** Calls the watcher immediately and after every change. Returns an unsubscribe function. */
+  /** Calls the watcher immediately and after every change, except of `archive`. Returns an unsubscribe function. */
   watch(watcher: (metadata: ClusterMetadata) => void): () => void {
     this.#watchers.add(watcher);
     watcher(this.#metadata);
@@ -75,7 +75,9 @@ export class MetadataState {
     const { metadata, reply } = applyMetaCommand(this.#metadata, decoded, metaGroupNodes);
     if (metadata !== this.#metadata) {
       state.putRecord('clusterMetadata', 0, RECORD_KEY, encodeMetadata(metadata), false);
-      this.#publish(metadata);
+      // Watchers would send the topology to every client for each renewal of the archiver's lease.
+      if (differsOnlyInArchive(metadata, this.#metadata)) this.#metadata = metadata;
+      else this.#publish(metadata);
     }
     return encodeMetaReply(reply);
   }
@@ -84,6 +86,13 @@ export class MetadataState {
     this.#metadata = metadata;
     for (const watcher of this.#watchers) watcher(metadata);
   }
+}
+
+function differsOnlyInArchive(a: ClusterMetadata, b: ClusterMetadata): boolean {
+  const fields = Object.keys({ ...a, ...b }) as (keyof ClusterMetadata)[];
+  return (
+    a.archive !== b.archive && fields.every((field) => field === 'archive' || a[field] === b[field])
+  );
 }
 
 // The metadata and its commands are small and infrequent, and JSON is readable in a WAL dump.

@@ -58,7 +58,9 @@ const OTHER_KEY = 1;
 const NEW_TREE = 2;
 
 const PATCHES = list(struct<Patch>({ offset: uint(), bytes }));
-const CLEARS = list(struct<DatabaseClear>({ first: byte, last: byte, database: nullable(uint()) }));
+export const CLEARS = list(
+  struct<DatabaseClear>({ first: byte, last: byte, database: nullable(uint()) }),
+);
 
 const RESOLVE = { id: text, buckets: list(byte) };
 
@@ -127,7 +129,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
     }
     out.varint(batch.revision);
     out.varint(batch.writes.length);
-    for (const write of batch.writes) writeKey(out, write, omitsData);
+    for (const write of batch.writes) writeKey(out, write, omitsData ? 'data' : 'nothing');
     CLEARS.write(out, batch.clears);
     if (batch.extra !== undefined) EXTRA.write(out, batch.extra);
     if (batch.watch !== undefined) WATCH.write(out, batch.watch);
@@ -168,8 +170,19 @@ const readBucketReply = (reader: ByteReader): BucketReply => ({
   reply: readRecorded(reader),
 });
 
-function writeKey(out: ByteWriter, write: KeyWrite, omitsData: boolean): void {
-  const { patches, tree, treeMoved, previous, expiredRevision } = write;
+/**
+ * @param omit - `data` is what a commit's intent has logged. `revisions` are the fields that describe
+ *   the key's previous record, which are wrong in any other store.
+ */
+export function writeKey(
+  out: ByteWriter,
+  write: KeyWrite,
+  omit: 'nothing' | 'data' | 'revisions',
+): void {
+  const { patches, tree, treeMoved } = write;
+  const omitsData = omit === 'data';
+  const previous = omit === 'revisions' ? undefined : write.previous;
+  const expiredRevision = omit === 'revisions' ? undefined : write.expiredRevision;
   out.byte(
     (patches ? PATCHED : 0) |
       (tree ? HAS_TREE : 0) |
@@ -215,7 +228,8 @@ function readPrevious(reader: ByteReader, flags: number): KeyWrite['previous'] {
   };
 }
 
-function readKey(reader: ByteReader): KeyWrite {
+/** @throws {MalformedRecord} */
+export function readKey(reader: ByteReader): KeyWrite {
   const flags = reader.byte();
   if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS | REMOVES_EXPIRED | PARTIAL))
     throw new MalformedRecord(`key write flags ${flags}`);

@@ -213,14 +213,15 @@ export class Applier {
 
   #apply(stateMachine: StateMachine, entry: CommittedEntry): number {
     assert(entry.index === this.#applied + 1, 'entries must be applied in index order');
+    const { revision } = stateMachine.state.descriptor;
     const applied = stateMachine.apply(entry);
     this.#applied = entry.index;
     this.#failedLoads = 0;
-    this.#onEntryApplied(entry, applied);
+    this.#onEntryApplied(entry, applied, revision);
     return 1 + (applied.payload?.kind === 'writes' ? applied.payload.batches.length : 0);
   }
 
-  #onEntryApplied(entry: CommittedEntry, applied: AppliedEntry): void {
+  #onEntryApplied(entry: CommittedEntry, applied: AppliedEntry, revisionBefore: number): void {
     const { observer } = this.#context;
     const { group } = this.#replica;
     const { payload, merge, split, digest } = applied;
@@ -231,7 +232,8 @@ export class Applier {
       state.update(applyConfChange(this.#replica.raft, state.descriptor, payload, entry.index));
       observer.onConfigApplied(group, members);
     }
-    if (payload?.kind === 'writes') observer.onWritesApplied(group, payload.batches);
+    if (payload?.kind === 'writes')
+      observer.onWritesApplied(group, payload.batches, revisionBefore);
     if (payload?.kind === 'mergeStep') observer.onMergeStep(group);
     if (merge !== undefined) observer.onMerge(group, merge);
     if (split !== undefined) observer.onSplit(group, split);

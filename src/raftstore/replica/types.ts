@@ -73,7 +73,7 @@ export interface ReplicaObserver {
   /** Whether a commit-merge entry must wait for the local source replica to freeze. */
   isMergeBlocked(target: Descriptor, entry: CommittedEntry): boolean;
   onMerge(group: GroupId, merge: AppliedMerge): void;
-  onWritesApplied(group: GroupId, batches: readonly WriteBatch[]): void;
+  onWritesApplied(group: GroupId, batches: readonly WriteBatch[], revisionBefore: number): void;
   /** A hold, freeze or release entry was applied. */
   onMergeStep(group: GroupId): void;
   /** A membership change was applied. `before` lists the previous members. */

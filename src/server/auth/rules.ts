@@ -48,6 +48,10 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'ReadBackup',
     'ReleaseBackup',
     'RecordBackup',
+    'RenewArchive',
+    'ForgetArchive',
+    'MarkArchive',
+    'ReadChanges',
   ]),
 ]);
 

@@ -19,8 +19,14 @@ const MAX_FIELDS = 12 * MAX_BATCH_KEYS;
 const MAX_STRING_BYTES = 1024 * 1024;
 /** The node gives up this much before the client, so that the client learns the reason. */
 const DEADLINE_MARGIN_MS = 100;
-/** These run once per chunk, so only their denials are audited, unlike the calls that start a transfer. */
-const CHUNK_METHODS = new Set([ADMIN_METHODS.readBackup.path, ADMIN_METHODS.restoreChunk.path]);
+/** These run once per chunk or every few seconds, so only their denials are audited, unlike the calls that start a transfer. */
+const CHUNK_METHODS = new Set([
+  ADMIN_METHODS.readBackup.path,
+  ADMIN_METHODS.restoreChunk.path,
+  ADMIN_METHODS.renewArchive.path,
+  ADMIN_METHODS.markArchive.path,
+  ADMIN_METHODS.readChanges.path,
+]);
 
 export interface Method<Request, Response> {
   readonly path: string;

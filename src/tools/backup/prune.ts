@@ -10,7 +10,7 @@ import { readManifest, verifyBackup } from './backup.js';
  * empty backups would not do, since applications go on writing after a loss. The extra backups form a
  * geometric series, so together they have less than twice the keys of the largest.
  */
-const SHRINK_FACTOR = 2;
+export const SHRINK_FACTOR = 2;
 
 export interface PruneDecision {
   readonly file: string;

@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import { IMPORT_BACKUP_ID, isUnfinished, revisionAfterRollback } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
 import { groupName } from '../../api/status.js';
+import { resetArchiveFeed } from '../../cluster/metadata/archive-lease.js';
 import {
   type ClusterMetadata,
   findNode,
@@ -158,7 +159,7 @@ export function buildPlan(
   const locks = shards.flatMap(({ copies: [copy], range }) =>
     copy ? LockTable.copyOf([copy.machine.locks], range) : [],
   );
-  const repaired = repairRestore(repairUsers(metadata, survivors), locks);
+  const repaired = resetArchiveFeed(repairRestore(repairUsers(metadata, survivors), locks));
   const { transactions, undoneBuckets } = findInDoubt(locks, (bucket) =>
     shards.some(({ range, isComplete }) => isComplete && contains(range, bucket)),
   );

@@ -207,6 +207,7 @@ export async function startFakeNode(
     uncordonNode: async () => undefined,
     removeNode: async () => undefined,
     backup: {} as Admin['backup'],
+    archive: {} as Admin['archive'],
     restore: {} as Admin['restore'],
     localRead: async (database, key) =>
       store.keyspace.execute({ name: 'get', database, args: [key] }) as Uint8Array | null,

@@ -27,7 +27,7 @@ beforeEach(async () => {
 });
 
 const fakeCluster = (chunks = 2) => ({
-  open: async () => ({ manifest, nodes: [1], pausedMs: 0 }),
+  open: async () => ({ manifest, nodes: [1], pausedMs: 0, position: [] }),
   read: vi.fn<AdminClient['backup']['read']>(async ({ index }) =>
     index < chunks ? encodeChunk({ bucket: 0, sequence: index, keys: [] }) : null,
   ),

@@ -36,7 +36,7 @@ async function backUp(createdAt: number, keys: number, clusterName = 'c'): Promi
     })),
   });
   const cluster: Partial<AdminClient['backup']> = {
-    open: async () => ({ manifest, nodes: [1], pausedMs: 0 }),
+    open: async () => ({ manifest, nodes: [1], pausedMs: 0, position: [] }),
     read: async ({ index }) => (index === 0 ? chunk : null),
     release: async () => undefined,
   };

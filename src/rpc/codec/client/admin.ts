@@ -1,6 +1,13 @@
 /** gRPC method definitions for proto/admin.proto, shared by the client and the server. */
 
 import type {
+  FeedVersion,
+  Mark,
+  ReadChangesReply,
+  ReadChangesRequest,
+  RenewArchiveRequest,
+} from '../../../api/archive.js';
+import type {
   OpenedBackup,
   ReadBackupRequest,
   RestoreSummary,
@@ -119,6 +126,10 @@ export const ADMIN_METHODS = {
   readBackup: adminMethod<ReadBackupRequest, { chunk: Uint8Array }>('ReadBackup'),
   releaseBackup: adminMethod<{ id: string }>('ReleaseBackup'),
   recordBackup: adminMethod<object>('RecordBackup'),
+  renewArchive: adminMethod<RenewArchiveRequest, FeedVersion>('RenewArchive'),
+  forgetArchive: adminMethod<object>('ForgetArchive'),
+  markArchive: adminMethod<{ pauseMs: number }, Mark>('MarkArchive'),
+  readChanges: adminMethod<ReadChangesRequest, ReadChangesReply>('ReadChanges'),
   startRestore: adminMethod<StartRestoreRequest, { id: number; isLoaded: boolean }>('StartRestore'),
   restoreChunk: adminMethod<{ id: number; chunk: Uint8Array }>('RestoreChunk'),
   finishRestore: adminMethod<{ id: number; users: readonly UserRecord[] }>('FinishRestore'),

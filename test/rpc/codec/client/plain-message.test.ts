@@ -157,6 +157,8 @@ const jobRequests: { [Job in JobRequest as Job['kind']]: Complete<Job> } = {
   replace: { kind: 'replace', node: 1 },
 };
 const startJob = { request: 'r', job: jobRequests.split, ...timed, dryRun: true };
+const position = [{ first: 1, last: 255, revision: 2 ** 52 }];
+const feedVersion = { feed: 'f', renewals: 3 };
 const manifest = {
   id: 'b',
   clusterName: 'n',
@@ -244,7 +246,17 @@ const SAMPLES: {
     { ...clientFilter, all: true },
     { killed: 2, unreachable: [3] },
   ],
-  openBackup: [{}, { manifest, nodes: [1], pausedMs: 2 }],
+  openBackup: [{}, { manifest, nodes: [1], pausedMs: 2, position }],
+  renewArchive: [
+    { owner: 'a', known: feedVersion, lastPointAt: 2 ** 41, release: true },
+    feedVersion,
+  ],
+  forgetArchive: [{}, undefined],
+  markArchive: [{ pauseMs: 250 }, { manifest, position }],
+  readChanges: [
+    { version: feedVersion, after: position, until: position, archived: position },
+    { records: bytes, gap: 'possible', usersVersion: 2 },
+  ],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
   recordBackup: [{}, undefined],
   releaseBackup: [{ id: 'b' }, undefined],

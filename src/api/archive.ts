@@ -1,0 +1,52 @@
+/** Types of the API for continuous backup. See docs/internals/archive.md. */
+import type { BackupManifest, RangeRevision } from './backup.js';
+
+/** Another archiver may take over a lease that has not been renewed for this long. */
+export const ARCHIVE_LEASE_MS = 15_000;
+/** The longest pause of writes that a mark may ask for. */
+export const MAX_MARK_PAUSE_MS = 1000;
+
+/** Identifies a history of the cluster, within which a revision always means the same state. */
+export interface FeedVersion {
+  /** Random. It changes if the cluster is wiped, recovered or rolled back. */
+  readonly feed: string;
+  /** Counts the renewals of the lease. */
+  readonly renewals: number;
+}
+
+export interface RenewArchiveRequest {
+  /** Unique to the archiver's process. */
+  readonly owner: string;
+  /** The latest version that the archiver or its archive has seen. */
+  readonly known?: FeedVersion | undefined;
+  /** The time of the last restorable point, in Unix milliseconds. */
+  readonly lastPointAt?: number | undefined;
+  /** Lets the next archiver start at once. */
+  readonly release: boolean;
+}
+
+/** A state of the cluster that holds no part of a transaction. */
+export interface Mark {
+  /** Describes a backup of that state. */
+  readonly manifest: BackupManifest;
+  readonly position: readonly RangeRevision[];
+}
+
+/** Each position covers every bucket once, in order. The optional ones may be empty. */
+export interface ReadChangesRequest {
+  readonly version: FeedVersion;
+  readonly after: readonly RangeRevision[];
+  /** Optional. Records beyond it are not returned. */
+  readonly until: readonly RangeRevision[];
+  /** Optional. The nodes drop the records up to it. */
+  readonly archived: readonly RangeRevision[];
+}
+
+export interface ReadChangesReply {
+  /** Concatenated change records, each of which follows those before it. */
+  readonly records: Uint8Array;
+  /** Whether the next record of some bucket is lost. `possible` while a node may still supply it. */
+  readonly gap: 'none' | 'possible' | 'certain';
+  /** Increases with every change to the users. */
+  readonly usersVersion: number;
+}

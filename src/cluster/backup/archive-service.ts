@@ -1,0 +1,225 @@
+/**
+ * Serves the archiver: its lease, and the change records of the whole cluster. A node keeps no state
+ * about a reader, so the archiver may send each call to a different one.
+ *
+ * @see docs/internals/archive.md
+ */
+import type {
+  FeedVersion,
+  ReadChangesReply,
+  ReadChangesRequest,
+  RenewArchiveRequest,
+} from '../../api/archive.js';
+import type { RangeRevision } from '../../api/backup.js';
+import { ARCHIVE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import { needsClusterVersion, RkvError } from '../../api/errors.js';
+import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { type BucketRange, contains } from '../../shard/descriptor.js';
+import { META_GROUP, type NodeId } from '../../shard/ids.js';
+import { BUCKETS } from '../../shard/slot.js';
+import type { ClusterContext } from '../context.js';
+import { readLatestMetadata } from '../metadata/linearizable-read.js';
+import { accepted } from '../metadata/meta-client.js';
+import type { Messenger, RemoteCall } from '../peers/messenger.js';
+import type { ChangeBuffer } from './change-buffer.js';
+import { readRecords } from './change-record.js';
+import { ChangeRecorder } from './change-recorder.js';
+import { Position } from './position.js';
+
+interface Deps extends ClusterContext {
+  readonly messenger: Messenger;
+  readonly randomBytes: (length: number) => Uint8Array;
+}
+
+/** What one node can contribute after a position. */
+interface Offer {
+  readonly node: NodeId;
+  /** The time of the first record that it would return, or null if there is none. */
+  readonly nextTime: number | null;
+  /** See `ChangeBuffer.continuedBuckets`. */
+  readonly continued: readonly BucketRange[];
+  /** What its replicas have applied. */
+  readonly applied: readonly RangeRevision[];
+}
+
+/** A reply stops growing at this size. A single record can be as large as a log entry. */
+export const FULL_REPLY_BYTES = 2 * 1024 * 1024;
+/** Other replicas have the same records, so a frozen node is not worth a longer wait. */
+const OFFER_TIMEOUT_MS = 1000;
+const MAX_OWNER_LENGTH = 64;
+
+const optionalPosition = (ranges: readonly RangeRevision[]): Position | null =>
+  ranges.length === 0 ? null : new Position(ranges);
+
+function findGap(after: Position, offers: readonly Offer[], haveAllAnswered: boolean) {
+  const continued = offers.flatMap((offer) => offer.continued);
+  const applied = offers.flatMap((offer) => offer.applied);
+  let gap: ReadChangesReply['gap'] = 'none';
+  for (let bucket = 0; bucket < BUCKETS; bucket++) {
+    if (continued.some((range) => contains(range, bucket))) continue;
+    const replicas = applied.filter((range) => contains(range, bucket));
+    const ahead = replicas.filter(({ revision }) => revision > after.revisionOf(bucket));
+    if (ahead.length === 0) continue;
+    if (haveAllAnswered && ahead.length === replicas.length) return 'certain';
+    gap = 'possible';
+  }
+  return gap;
+}
+
+/** @throws {RkvError} `CONFLICT` while some node may not support continuous backup. */
+export function checkArchiveVersion(clusterVersion: number): void {
+  if (clusterVersion >= ARCHIVE_CLUSTER_VERSION) return;
+  const message = needsClusterVersion('continuous backup', ARCHIVE_CLUSTER_VERSION, clusterVersion);
+  throw new RkvError('CONFLICT', message);
+}
+
+export class ArchiveService {
+  readonly #deps: Deps;
+  readonly #buffer: ChangeBuffer;
+  readonly #recorder: ChangeRecorder;
+  readonly #startRecording: RemoteCall<null, null>;
+  readonly #offer: RemoteCall<ReadChangesRequest, Offer | null>;
+  readonly #fetch: RemoteCall<ReadChangesRequest, Uint8Array>;
+
+  /** Call before any replica applies entries. */
+  constructor(deps: Deps, buffer: ChangeBuffer) {
+    const { messenger } = deps;
+    this.#deps = deps;
+    this.#buffer = buffer;
+    this.#recorder = new ChangeRecorder(deps, buffer);
+    this.#startRecording = messenger.define('recordChanges', () => {
+      this.#recorder.keepRecording();
+      return null;
+    });
+    this.#offer = messenger.define('offerChanges', (request) => this.#makeOffer(request));
+    this.#fetch = messenger.define('fetchChanges', (request) => this.#readBuffer(request));
+  }
+
+  /**
+   * Takes, renews or releases the archiver's lease.
+   *
+   * @throws {RkvError} `CONFLICT` if another archiver holds it, or the cluster version is too low.
+   */
+  async renew(request: RenewArchiveRequest, timeoutMs: number): Promise<FeedVersion> {
+    const { metaClient, randomBytes } = this.#deps;
+    const { owner, lastPointAt = 0 } = request;
+    if (owner === '' || owner.length > MAX_OWNER_LENGTH)
+      throw new RkvError('USAGE', `the owner must have 1 to ${MAX_OWNER_LENGTH} characters`);
+    if (!Number.isFinite(lastPointAt)) throw new RkvError('USAGE', 'lastPointAt must be finite');
+    const before = await readLatestMetadata(this.#deps, timeoutMs);
+    checkArchiveVersion(before.clusterVersion);
+    const newFeed = asBuffer(randomBytes(8)).toString('hex');
+    const command = { op: 'renew-archive', ...request, at: this.#now(), newFeed } as const;
+    accepted(await metaClient.propose(command, timeoutMs));
+    // A full backup may follow at once, before every leader has applied the lease.
+    if (before.archive?.owner !== owner) await this.#callLiveNodes(this.#startRecording, null);
+    const { archive } = await readLatestMetadata(this.#deps, timeoutMs);
+    return { feed: archive?.feed ?? '', renewals: archive?.renewals ?? 0 };
+  }
+
+  /**
+   * Makes the cluster stop expecting an archiver.
+   *
+   * @throws {RkvError} `CONFLICT` while one is running.
+   */
+  async forget(timeoutMs: number): Promise<void> {
+    if ((await readLatestMetadata(this.#deps, timeoutMs)).archive === undefined) return;
+    const command = { op: 'forget-archive', at: this.#now() } as const;
+    accepted(await this.#deps.metaClient.propose(command, timeoutMs));
+  }
+
+  /**
+   * Returns records that follow a position, from any nodes that have them. Does not wait for new ones.
+   *
+   * @throws {RkvError} `USAGE` for a malformed position; `CONFLICT` if the cluster version is too low.
+   */
+  async read(request: ReadChangesRequest, timeoutMs: number): Promise<ReadChangesReply> {
+    const { meta } = this.#deps;
+    checkArchiveVersion(meta.clusterVersion);
+    const position = new Position(request.after);
+    const answers = await this.#callLiveNodes(this.#offer, request);
+    const offers = answers.flatMap((offer) => offer ?? []);
+    const gap = findGap(position, offers, offers.length === meta.metadata.nodes.length);
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for (const { node } of this.#inFetchOrder(offers)) {
+      const rest = { ...request, after: position.toRanges() };
+      const records = await this.#fetch(node, rest, timeoutMs / 2);
+      // The archiver then allows more time, which a large record on a slow link needs.
+      if (records === undefined)
+        throw new RkvError('TIMEOUT', `node ${node} did not send its changes in time`);
+      for (const record of readRecords(records)) position.advance(record);
+      parts.push(records);
+      bytes += records.length;
+      if (bytes >= FULL_REPLY_BYTES) break;
+    }
+    return { records: Buffer.concat(parts), gap, usersVersion: meta.metadata.users?.version ?? 0 };
+  }
+
+  async close(): Promise<void> {
+    this.#recorder.stop();
+  }
+
+  /** The oldest record comes first, so that a busy shard cannot starve one on other nodes. */
+  #inFetchOrder(offers: readonly Offer[]): Offer[] {
+    const { node: self, raftStore } = this.#deps;
+    const cost = ({ node }: Offer): number =>
+      node === self ? 0 : 1 + Number(raftStore.heartbeats.isSlow(node));
+    const sources = offers
+      .filter(({ nextTime }) => nextTime !== null)
+      .sort((a, b) => cost(a) - cost(b));
+    // Replicas have the same records, so a node is asked only if it adds buckets to the cheaper ones.
+    const isCovered = new Uint8Array(BUCKETS);
+    const needed = sources.filter(({ continued }) => {
+      const adds = continued.some(({ first, last }) =>
+        isCovered.subarray(first, last + 1).includes(0),
+      );
+      for (const { first, last } of continued) isCovered.fill(1, first, last + 1);
+      return adds;
+    });
+    return needed.sort((a, b) => Number(a.nextTime) - Number(b.nextTime));
+  }
+
+  #callLiveNodes<In, Out>(call: RemoteCall<In, Out>, request: In): Promise<(Out | undefined)[]> {
+    const { node: self, meta, raftStore } = this.#deps;
+    const nodes = meta.metadata.nodes.map(({ id }) => id as NodeId);
+    const live = nodes.filter((node) => node === self || raftStore.heartbeats.isAlive(node));
+    return Promise.all(live.map((node) => call(node, request, OFFER_TIMEOUT_MS)));
+  }
+
+  #now(): number {
+    const { clusterClock } = this.#deps.raftStore;
+    if (!clusterClock.trusted) throw new RkvError('NOT_READY', 'the node is starting');
+    return clusterClock.now();
+  }
+
+  /** False if this node's metadata lags, or if its revisions belong to another history. */
+  #isInHistory({ feed, renewals }: FeedVersion): boolean {
+    const { archive } = this.#deps.meta.metadata;
+    return archive?.feed === feed && archive.renewals >= renewals;
+  }
+
+  #makeOffer({ version, after, until, archived }: ReadChangesRequest): Offer | null {
+    if (!this.#isInHistory(version)) return null;
+    const { node, raftStore } = this.#deps;
+    if (archived.length > 0) this.#buffer.dropUpTo(new Position(archived));
+    const [next] = this.#buffer.read(new Position(after), optionalPosition(until));
+    const applied = [...raftStore.replicas.values()]
+      .filter(({ group, stateMachine }) => group !== META_GROUP && stateMachine !== null)
+      .map(({ descriptor: { range, revision } }) => ({ ...range, revision }));
+    const continued = this.#buffer.continuedBuckets(new Position(after));
+    return { node, nextTime: next?.time ?? null, continued, applied };
+  }
+
+  #readBuffer({ version, after, until }: ReadChangesRequest): Uint8Array {
+    if (!this.#isInHistory(version)) return EMPTY_BYTES;
+    const records: Buffer[] = [];
+    let total = 0;
+    for (const { bytes } of this.#buffer.read(new Position(after), optionalPosition(until))) {
+      records.push(bytes);
+      total += bytes.length;
+      if (total >= FULL_REPLY_BYTES) break;
+    }
+    return Buffer.concat(records);
+  }
+}
