@@ -1,0 +1,406 @@
+/**
+ * Follows a cluster into an archive. One loop reads changes, takes marks and seals segments, and only
+ * that loop changes which chains are open. Uploads, the full backup, the lease and pruning run beside it.
+ *
+ * @see docs/internals/archive.md#the-archiver
+ */
+import type { FeedVersion, Mark } from '../../api/archive.js';
+import type { OpenedBackup } from '../../api/backup.js';
+import { RkvError, toRkvError } from '../../api/errors.js';
+import { FULL_REPLY_BYTES } from '../../cluster/backup/archive-service.js';
+import { writeBackup } from '../../cluster/backup/backup-stream.js';
+import { readRecords } from '../../cluster/backup/change-record.js';
+import { Position } from '../../cluster/backup/position.js';
+import { Backoff } from '../../common/backoff.js';
+import { sleep } from '../../common/clock.js';
+import { toDamage } from './archive.js';
+import { ChainWriter } from './chain-writer.js';
+import { type ArchiverContext, CALL_TIMEOUT_MS, toCurable } from './context.js';
+import { type ArchiverEvent, FailureReporter } from './events.js';
+import { Lease } from './lease.js';
+import { Marks } from './marks.js';
+import { describePoint } from './point-id.js';
+import { pruneChains } from './retention.js';
+import type { ChainState, Point, Segment } from './segment.js';
+import { Uploader } from './uploader.js';
+
+/** A chain that receives changes. */
+interface OpenChain {
+  readonly writer: ChainWriter;
+  /** The last version of the chain's own feed. The lease may have moved on to another feed. */
+  version: FeedVersion;
+  full: 'writing' | 'stored' | 'failed';
+  /** The state after its last uploaded segment. */
+  uploaded: ChainState | null;
+  /** The wall-clock offset with which it was opened. */
+  readonly wallOffsetMs: number;
+}
+
+const POLL_MS = 250;
+/** Replicas apply an entry within about this time of their leader. */
+const CATCH_UP_POLL_MS = 20;
+const FULL_SEGMENT_BYTES = 4 * 1024 * 1024;
+/** A flush is uploaded early, since an operator may soon look for it. */
+const FLUSH_SEAL_MS = 500;
+/** How long to wait for a node that may have the next record. */
+const POSSIBLE_GAP_MS = 60_000;
+/** Grows with failures, until the largest record can cross a slow link. */
+const READ_TIMEOUT = new Backoff(CALL_TIMEOUT_MS, 60_000);
+/** Between unscheduled full backups, which would otherwise prolong the overload that causes gaps. */
+const FULL_BACKOFF = new Backoff(2000, 30 * 60_000);
+const FULL_BACKOFF_RESET_MS = 60 * 60_000;
+const MAINTENANCE_MS = 10 * 60_000;
+
+export class Archiver {
+  readonly #context: ArchiverContext;
+  readonly #lease: Lease;
+  readonly #marks: Marks;
+  readonly #uploader: Uploader;
+  readonly #readFailures: FailureReporter;
+  /** Oldest first, and all at the same position. There are two during a scheduled full backup. */
+  #chains: OpenChain[] = [];
+  #nextChain = 1;
+  #lastPoint: Point | null = null;
+  #usersVersion: number | null = null;
+  #failedReads = 0;
+  #possibleGapSince: number | null = null;
+  #sealedAt = 0;
+  /** Settles when the running full backup ends. */
+  #fullBackup: Promise<void> | null = null;
+  /** The recent full backups that failed or followed a gap. */
+  #setbacks = 0;
+  #fullEndedAt = -Infinity;
+  #maintainAt = 0;
+  #isMaintaining = false;
+  /** Set once a stop was requested: when to give up on the last changes. */
+  #stopBy: number | null = null;
+
+  constructor(context: ArchiverContext) {
+    this.#context = context;
+    this.#lease = new Lease(context);
+    this.#marks = new Marks(context);
+    this.#uploader = new Uploader(context);
+    this.#readFailures = new FailureReporter(context, 'read changes');
+  }
+
+  /**
+   * Archives until the signal, and then uploads a last point. Once started, it outlasts any outage of
+   * the cluster or the destination.
+   *
+   * @returns The last restorable point, if it knows one.
+   * @throws {RkvError} `CONFLICT` if there is another archiver; `NOT_ALLOWED` without the `backup`
+   *   right; `TIMEOUT` if changes remain in the spool at the end.
+   */
+  async run(signal: AbortSignal): Promise<Point | null> {
+    const { archive, clock, options } = this.#context;
+    signal.addEventListener('abort', () => {
+      this.#stopBy = clock.monotonic() + options.timeoutMs;
+    });
+    await this.#uploader.checkSpool();
+    const tail = await this.#findTail();
+    const known = tail instanceof RkvError ? undefined : tail?.header.version;
+    if (!(await this.#lease.acquire(known, signal))) return null;
+    try {
+      await archive.initialize();
+      await this.#resume();
+      while (!signal.aborted) await this.#step();
+      await this.#finish();
+      return this.#lastPoint;
+    } finally {
+      this.#stopBy = clock.monotonic();
+      await this.#uploader.close();
+      await this.#lease.release();
+    }
+  }
+
+  /** Returns the last segment of the newest chain with a full backup, or what is wrong with that chain. */
+  async #findTail(): Promise<Segment | RkvError | null> {
+    const { archive } = this.#context;
+    for await (const { chain, fullBytes, segments, firstMissing } of archive.chains())
+      if (fullBytes !== null)
+        return archive.readSegment(chain, firstMissing ?? segments - 1).catch(toDamage);
+    return null;
+  }
+
+  /** Reads the archive again, since the previous archiver may have written until it lost the lease. */
+  async #resume(): Promise<void> {
+    this.#nextChain = ((await this.#context.archive.chainNumbers()).at(-1) ?? 0) + 1;
+    const tail = await this.#findTail();
+    if (tail === null) return;
+    if (tail instanceof RkvError) return this.#warn('gap', `${tail.message}; starting a new chain`);
+    const { version, state } = tail.header;
+    const writer = ChainWriter.resume(tail);
+    const chain: OpenChain = {
+      writer,
+      version,
+      full: 'stored',
+      uploaded: state,
+      wallOffsetMs: state.wallOffsetMs,
+    };
+    this.#chains = [chain];
+    this.#publish(chain);
+    this.#inform('resumed', `continuing after ${describePoint(state.lastPoint)}`);
+  }
+
+  async #step(): Promise<void> {
+    const { clock } = this.#context;
+    this.#closeSupersededChains();
+    if (!this.#isMaintaining && clock.monotonic() >= this.#maintainAt) void this.#maintain();
+    const hasChain = this.#chains.length > 0;
+    if (!hasChain) this.#marks.expedite();
+    if (this.#marks.isDue && (hasChain || this.#mayStartChain())) {
+      // A full backup pauses writes for longer, so a mark first shows that it is likely to succeed.
+      const mark = await this.#marks.take();
+      const isFullDue = mark !== null && this.#isFullDue(mark) && this.#mayStartChain();
+      if (mark !== null) await this.#addMark(mark);
+      if (isFullDue) await this.#startChain();
+    }
+    if ((await this.#read(null)) < FULL_REPLY_BYTES / 2) await this.#wait(POLL_MS);
+  }
+
+  /** Takes a last mark, and waits for the uploads. */
+  async #finish(): Promise<void> {
+    const mark = this.#chains.length > 0 ? await this.#marks.take() : null;
+    if (mark !== null) await this.#addMark(mark);
+    else await this.#read(null);
+    await this.#seal();
+    while (this.#uploader.backlog > 0 || this.#fullBackup !== null)
+      await this.#wait(CATCH_UP_POLL_MS);
+  }
+
+  /** Every wait of the loop goes through here, so that a failure beside it ends the loop. */
+  async #wait(ms: number): Promise<void> {
+    await sleep(this.#context.clock, ms);
+    this.#checkRunning();
+  }
+
+  #checkRunning(): void {
+    const failure = this.#lease.failure ?? this.#uploader.failure;
+    if (failure !== null) throw failure;
+    if (this.#context.clock.monotonic() < (this.#stopBy ?? Infinity)) return;
+    const last = this.#lastPoint
+      ? `the last point is ${describePoint(this.#lastPoint)}`
+      : 'there is no point';
+    throw new RkvError('TIMEOUT', `stopped before the last changes were archived; ${last}`);
+  }
+
+  /** Polls once, adds the records to the open chains, and returns their size in bytes. */
+  async #read(until: Position | null): Promise<number> {
+    this.#checkRunning();
+    const newest = this.#chains.at(-1);
+    if (newest === undefined) return 0;
+    const { version } = this.#lease;
+    if (version.feed !== newest.version.feed) {
+      await this.#endChains('the cluster was recovered, rolled back, recreated or unfollowed');
+      return 0;
+    }
+    for (const chain of this.#chains) chain.version = version;
+    const request = {
+      version,
+      after: newest.writer.cursor.position.toRanges(),
+      until: until?.toRanges() ?? [],
+      // The newest chain's segments are uploaded last, so a restart can continue either chain from here.
+      archived: newest.uploaded?.position ?? [],
+    };
+    const timeoutMs = READ_TIMEOUT.delayMs(this.#failedReads);
+    const reply = await this.#context.admin.archive.read(request, timeoutMs).catch(toCurable);
+    if (reply instanceof RkvError) {
+      if (reply.code === 'TIMEOUT') this.#failedReads++;
+      this.#possibleGapSince = null;
+      this.#readFailures.onFailure(reply.message);
+      await this.#sealIfDue();
+      return 0;
+    }
+    this.#failedReads = 0;
+    this.#readFailures.onSuccess();
+    for (const record of readRecords(reply.records))
+      for (const { writer } of this.#chains) writer.addRecord(record);
+    if (reply.usersVersion !== (this.#usersVersion ?? reply.usersVersion)) this.#marks.expedite();
+    this.#usersVersion = reply.usersVersion;
+    const now = this.#context.clock.monotonic();
+    this.#possibleGapSince = reply.gap === 'none' ? null : (this.#possibleGapSince ?? now);
+    if (reply.gap === 'certain' || now - (this.#possibleGapSince ?? now) > POSSIBLE_GAP_MS)
+      await this.#endChains('no node has the next changes any more');
+    await this.#sealIfDue();
+    return reply.records.length;
+  }
+
+  /** Reads exactly up to the mark, and adds it to the chains that are still open then. */
+  async #addMark({ manifest, position }: Mark): Promise<void> {
+    const target = new Position(position);
+    for (let [chain] = this.#chains; chain !== undefined; [chain] = this.#chains) {
+      const current = chain.writer.cursor.position;
+      if (!target.hasReached(current))
+        return this.#endChains('the cluster went back to an earlier state');
+      if (current.hasReached(target) && chain.version.feed === this.#lease.version.feed) break;
+      if ((await this.#read(target)) === 0) await this.#wait(CATCH_UP_POLL_MS);
+    }
+    for (const { writer } of this.#chains) writer.addMark(manifest);
+    await this.#seal();
+  }
+
+  async #sealIfDue(): Promise<void> {
+    const { clock, options } = this.#context;
+    const [chain] = this.#chains;
+    if (chain === undefined) return;
+    const { unsealedBytes, hasUnsealedFlush } = chain.writer;
+    const maxAgeMs = hasUnsealedFlush ? FLUSH_SEAL_MS : options.intervalMs / 2;
+    if (unsealedBytes >= FULL_SEGMENT_BYTES || clock.monotonic() - this.#sealedAt >= maxAgeMs)
+      await this.#seal();
+  }
+
+  async #seal(): Promise<void> {
+    for (const chain of this.#chains)
+      if (chain.writer.unsealedBytes > 0) await this.#sealChain(chain);
+  }
+
+  /** Waits while the spool is full, which leaves further changes in the nodes' buffers. */
+  async #sealChain(chain: OpenChain): Promise<void> {
+    const { bytes } = await chain.writer.seal(chain.version);
+    const onUploaded = ({ state }: Segment['header']): void => {
+      chain.uploaded = state;
+      this.#publish(chain);
+    };
+    while (!(await this.#uploader.offer(bytes, onUploaded))) await this.#wait(POLL_MS);
+    this.#sealedAt = this.#context.clock.monotonic();
+  }
+
+  /** A point counts only once the destination has everything before it. */
+  #publish({ full, uploaded }: OpenChain): void {
+    if (full !== 'stored' || uploaded === null) return;
+    if (uploaded.lastPoint.chain < (this.#lastPoint?.chain ?? 0)) return;
+    this.#lastPoint = uploaded.lastPoint;
+    this.#lease.lastPointAt = uploaded.lastPoint.time;
+  }
+
+  async #endChains(reason: string): Promise<void> {
+    await this.#seal();
+    const [oldest] = this.#chains.splice(0);
+    this.#possibleGapSince = null;
+    this.#countSetback();
+    if (oldest === undefined) return;
+    const last = describePoint(oldest.writer.cursor.state.lastPoint);
+    this.#warn('gap', `the archive has a gap after ${last}: ${reason}; starting a new chain`);
+  }
+
+  /** The newer chain has all that the older one has not sealed yet. */
+  #closeSupersededChains(): void {
+    this.#chains = this.#chains.filter(({ full }) => full !== 'failed');
+    if (this.#chains[1]?.full === 'stored') this.#chains.shift();
+  }
+
+  #countSetback(): void {
+    const isRecent = this.#context.clock.monotonic() - this.#fullEndedAt < FULL_BACKOFF_RESET_MS;
+    this.#setbacks = isRecent ? this.#setbacks + 1 : 1;
+  }
+
+  /** A backlog means that the destination is failing or slow. One segment is usually in flight. */
+  #mayStartChain(): boolean {
+    const delayMs = this.#setbacks === 0 ? 0 : FULL_BACKOFF.delayMs(this.#setbacks - 1);
+    const hasRested = this.#context.clock.monotonic() >= this.#fullEndedAt + delayMs;
+    const maxBacklog = this.#chains.length > 0 ? 1 : 0;
+    return (
+      hasRested &&
+      this.#fullBackup === null &&
+      this.#chains.length < 2 &&
+      this.#uploader.backlog <= maxBacklog
+    );
+  }
+
+  /** After a jump of the wall clocks, a new chain keeps the times within each chain ascending. */
+  #isFullDue({ manifest: { createdAt, wallOffsetMs } }: Mark): boolean {
+    const chain = this.#chains.at(-1);
+    if (chain === undefined || chain.wallOffsetMs !== wallOffsetMs) return true;
+    return createdAt - chain.writer.identity.startedAt >= this.#context.options.fullEveryMs;
+  }
+
+  async #startChain(): Promise<void> {
+    const { admin, archive, options } = this.#context;
+    const { version } = this.#lease;
+    // An open chain reads nothing during this call, so it gets a short timeout at first.
+    const isFirstTry = this.#chains.length > 0 && this.#setbacks === 0;
+    const opened = await admin.archive
+      .openBackup(isFirstTry ? CALL_TIMEOUT_MS : options.timeoutMs)
+      .catch(toCurable);
+    if (opened instanceof RkvError) return this.#onFullFailed(opened);
+    await this.#addMark(opened);
+    const writer = ChainWriter.start(archive.identity.clusterId, this.#nextChain++, opened);
+    const { keys, wallOffsetMs } = opened.manifest;
+    const chain: OpenChain = { writer, version, full: 'writing', uploaded: null, wallOffsetMs };
+    await this.#sealChain(chain);
+    this.#chains.push(chain);
+    this.#inform(
+      'chain-started',
+      `starting chain ${writer.identity.chain} with a full backup of ${keys} keys`,
+    );
+    this.#fullBackup = this.#writeFull(chain, opened).finally(() => {
+      this.#fullBackup = null;
+    });
+  }
+
+  async #writeFull(chain: OpenChain, opened: OpenedBackup): Promise<void> {
+    const { admin, archive, clock, options } = this.#context;
+    const { chain: number, startedAt: time } = chain.writer.identity;
+    const source = { ...admin.backup, open: async () => opened };
+    try {
+      while (chain.uploaded === null) await this.#wait(CATCH_UP_POLL_MS);
+      await archive.writeFull(number, (write) => {
+        const writeUnlessStopping = async (bytes: Buffer): Promise<void> => {
+          if (this.#stopBy !== null) throw new RkvError('CANCELLED', 'the archiver is stopping');
+          await write(bytes);
+        };
+        return writeBackup(source, clock, writeUnlessStopping, options);
+      });
+    } catch (thrown) {
+      chain.full = 'failed';
+      await admin.backup.release(opened.manifest.id).catch(() => undefined);
+      return this.#onFullFailed(toRkvError(thrown));
+    }
+    // Succeeding an unbroken chain shows that the trouble is over.
+    if (this.#chains[1] === chain) this.#setbacks = 0;
+    chain.full = 'stored';
+    this.#fullEndedAt = clock.monotonic();
+    this.#maintainAt = 0;
+    this.#publish(chain);
+    const first = describePoint({ chain: number, index: 0, time });
+    this.#inform('full-backup', `the full backup is stored; following changes from ${first}`);
+    await admin.backup.record().catch(() => undefined);
+  }
+
+  #onFullFailed({ message }: RkvError): void {
+    this.#countSetback();
+    this.#fullEndedAt = this.#context.clock.monotonic();
+    this.#warn('failing', `the full backup did not finish: ${message}`);
+  }
+
+  /** Notices if files of the current chain were deleted, and prunes old chains. */
+  async #maintain(): Promise<void> {
+    const { archive, clock, options } = this.#context;
+    this.#isMaintaining = true;
+    this.#maintainAt = clock.monotonic() + MAINTENANCE_MS;
+    try {
+      for (const chain of this.#chains.filter(({ full }) => full === 'stored')) {
+        const files = await archive.files(chain.writer.identity.chain);
+        if (files.fullBytes !== null && files.firstMissing === null) continue;
+        chain.full = 'failed';
+        this.#countSetback();
+        this.#warn('gap', `files of chain ${files.chain} are missing; starting a new chain`);
+        await archive.initialize();
+      }
+      for await (const chain of pruneChains(archive, options.retainMs, clock.wall()))
+        this.#inform('pruned', `deleted chain ${chain}, which is beyond the retention period`);
+    } catch (thrown) {
+      if (this.#stopBy === null)
+        this.#warn('failing', `cannot prune: ${toRkvError(thrown).message}`);
+    }
+    this.#isMaintaining = false;
+  }
+
+  #inform(event: ArchiverEvent['event'], message: string): void {
+    this.#context.onEvent({ level: 'info', event, message });
+  }
+
+  #warn(event: ArchiverEvent['event'], message: string): void {
+    this.#context.onEvent({ level: 'warning', event, message });
+  }
+}

@@ -1,0 +1,77 @@
+/** Numbers a chain's items and finds its points, in the same way for the archiver and for a restore. */
+import { RkvError } from '../../api/errors.js';
+import { type ChangeRecord, decodeSummaries } from '../../cluster/backup/change-record.js';
+import { Position } from '../../cluster/backup/position.js';
+import type { ChainState, FlushPart, Point, SegmentItem, StoredMark } from './segment.js';
+
+interface ChainObserver {
+  onPoint?(point: Point): void;
+  onFlush?(part: FlushPart): void;
+}
+
+export class ChainCursor {
+  readonly position: Position;
+  #index: number;
+  #lastPoint: Point;
+  #wallOffsetMs: number;
+  #peakKeys: number;
+  readonly #observer: ChainObserver;
+
+  constructor(state: ChainState, observer: ChainObserver = {}) {
+    this.position = new Position(state.position);
+    this.#index = state.index;
+    this.#lastPoint = state.lastPoint;
+    this.#wallOffsetMs = state.wallOffsetMs;
+    this.#peakKeys = state.peakKeys;
+    this.#observer = observer;
+  }
+
+  get index(): number {
+    return this.#index;
+  }
+
+  get state(): ChainState {
+    return {
+      position: this.position.toRanges(),
+      index: this.#index,
+      lastPoint: this.#lastPoint,
+      wallOffsetMs: this.#wallOffsetMs,
+      peakKeys: this.#peakKeys,
+    };
+  }
+
+  /** @throws {RkvError} `CORRUPT` if a record does not follow the position. */
+  advance(item: SegmentItem): void {
+    if (item.kind === 'mark') this.#passMark(item.mark);
+    else this.#passRecord(item.record);
+  }
+
+  #passMark({ createdAt, wallOffsetMs, keys }: StoredMark): void {
+    this.#index++;
+    this.#wallOffsetMs = wallOffsetMs;
+    this.#peakKeys = Math.max(this.#peakKeys, keys);
+    this.#addPoint(createdAt);
+  }
+
+  #passRecord(record: ChangeRecord): void {
+    if (!this.position.advance(record)) {
+      const change = `the change to buckets ${record.first} to ${record.last} at revision ${record.from}`;
+      throw new RkvError('CORRUPT', `${change} is out of order in chain ${this.#lastPoint.chain}`);
+    }
+    const time = record.time + this.#wallOffsetMs;
+    for (const { endsAtPoint, flushId: id, clears } of decodeSummaries(record)) {
+      this.#index++;
+      if (id !== null) {
+        const buckets = clears.map(({ first, last }) => ({ first, last }));
+        const database = clears[0]?.database ?? null;
+        this.#observer.onFlush?.({ id, time, database, buckets, before: this.#lastPoint });
+      }
+      if (endsAtPoint) this.#addPoint(time);
+    }
+  }
+
+  #addPoint(time: number): void {
+    this.#lastPoint = { chain: this.#lastPoint.chain, index: this.#index, time };
+    this.#observer.onPoint?.(this.#lastPoint);
+  }
+}
