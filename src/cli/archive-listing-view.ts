@@ -1,0 +1,80 @@
+/** The output of `rkv backup list`. */
+import type { Archive } from '../tools/archive/archive.js';
+import type { ChainSummary, Flush } from '../tools/archive/listing.js';
+import { formatPointId } from '../tools/archive/point-id.js';
+import type { Point } from '../tools/archive/segment.js';
+import { formatDuration, formatSize } from './status-view.js';
+import { tableOf } from './table.js';
+
+const iso = (time: number): string => new Date(time).toISOString();
+const toSummary = (point: Point) => ({ id: formatPointId(point), time: iso(point.time) });
+
+function findGaps(chains: readonly ChainSummary[]) {
+  const ranges = chains.flatMap(({ points }) => points ?? []);
+  return ranges.flatMap(({ last }, i) => {
+    const next = ranges[i + 1]?.first;
+    return next !== undefined && next.time > last.time
+      ? { from: iso(last.time), to: iso(next.time) }
+      : [];
+  });
+}
+
+/** The machine-readable listing. */
+export const listingSummary = (
+  { location, identity }: Archive,
+  { chains, flushes }: { chains: readonly ChainSummary[]; flushes: readonly Flush[] },
+) => ({
+  archive: location,
+  cluster: identity.clusterName,
+  clusterId: identity.clusterId,
+  chains: chains.map(({ chain, points, fullBytes, segments, segmentBytes, problem }) => ({
+    chain,
+    first: points && toSummary(points.first),
+    last: points && toSummary(points.last),
+    fullBytes,
+    segments,
+    segmentBytes,
+    problem,
+  })),
+  gaps: findGaps(chains),
+  flushes: flushes.map(({ time, database, before }) => ({
+    time: iso(time),
+    database,
+    before: toSummary(before),
+  })),
+});
+
+/** @param now - Unix time in milliseconds. */
+export function listingText(
+  { archive, cluster, chains, gaps, flushes }: ReturnType<typeof listingSummary>,
+  now: number,
+): string {
+  const last = chains.findLast((chain) => chain.last !== null)?.last;
+  const state = last
+    ? `the last point is ${last.id}, ${formatDuration(Math.max(0, now - Date.parse(last.time)))} ago`
+    : 'nothing can be restored';
+  const lines = [
+    `archive of cluster '${cluster}': ${state}`,
+    '',
+    tableOf(chains, {
+      CHAIN: ({ chain }) => chain,
+      FROM: (chain) => chain.first?.time,
+      TO: (chain) => chain.last?.time,
+      FULL: ({ fullBytes }) => (fullBytes === null ? null : formatSize(fullBytes)),
+      CHANGES: ({ segmentBytes }) => formatSize(segmentBytes),
+    }),
+    ...chains.flatMap(({ problem }) => (problem === null ? [] : `warning: ${problem}`)),
+    ...gaps.map(({ from, to }) => `warning: there is a gap from ${from} to ${to}`),
+  ];
+  const latest = flushes.at(-1);
+  if (latest === undefined) return lines.join('\n');
+  const flushTable = tableOf(flushes, {
+    FLUSHED: ({ time }) => time,
+    DATABASE: ({ database }) => database ?? 'all',
+    'POINT BEFORE': ({ before }) => before.id,
+    'ITS TIME': ({ before }) => before.time,
+  });
+  const only = latest.database === null ? '' : ` --database ${latest.database}`;
+  const undo = `rkv backup restore ${archive} --at ${latest.before.id} --existing keep${only}`;
+  return [...lines, '', flushTable, '', `to undo the last flush: ${undo}`].join('\n');
+}
