@@ -1,7 +1,7 @@
 /** Writes backups and exports, so that an interrupted run leaves no file that looks complete. */
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
-import { type FileHandle, lstat, open, rename } from 'node:fs/promises';
+import { type FileHandle, link, lstat, open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../api/errors.js';
@@ -24,6 +24,20 @@ async function checkTarget(path: string, overwrite: boolean): Promise<void> {
     throw new RkvError('CONFLICT', `${path} already exists`, { hint: '--force replaces it' });
 }
 
+async function publish(partialPath: string, path: string, overwrite: boolean): Promise<void> {
+  try {
+    // Unlike a rename, a link cannot replace a file that another process has just created.
+    if (!overwrite) return await link(partialPath, path);
+  } catch {
+    // The file exists, or the file system has no hard links, like FAT and many FUSE mounts.
+  }
+  await checkTarget(path, overwrite);
+  await rename(partialPath, path);
+}
+
+/** Whether `name` is that of a file which `createOutputFile` has not finished. */
+export const isPartialFile = (name: string): boolean => /\.[0-9a-f]{8}\.partial$/.test(name);
+
 /**
  * Creates a file with mode 0600, which appears at `path` only when it is complete and durable.
  *
@@ -44,8 +58,8 @@ export async function createOutputFile<T>(
   try {
     const result = await fill(file);
     await file.sync();
-    await checkTarget(path, overwrite);
-    await rename(partialPath, path);
+    await publish(partialPath, path, overwrite);
+    removePartial();
     await syncDirectory(dirname(path));
     return result;
   } catch (thrown) {
