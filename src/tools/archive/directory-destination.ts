@@ -105,7 +105,7 @@ export class DirectoryDestination implements Destination {
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw new RkvError('UNAVAILABLE', `${this.location} has been closed`);
+    if (this.#isClosed) throw new RkvError('CANCELLED', `${this.location} has been closed`);
   }
 
   async #namesIn(directory: string): Promise<string[]> {
