@@ -15,6 +15,7 @@ export class ChainCursor {
   #lastPoint: Point;
   #wallOffsetMs: number;
   #peakKeys: number;
+  #clusterTime: number;
   readonly #observer: ChainObserver;
 
   constructor(state: ChainState, observer: ChainObserver = {}) {
@@ -23,6 +24,7 @@ export class ChainCursor {
     this.#lastPoint = state.lastPoint;
     this.#wallOffsetMs = state.wallOffsetMs;
     this.#peakKeys = state.peakKeys;
+    this.#clusterTime = state.clusterTime;
     this.#observer = observer;
   }
 
@@ -35,6 +37,7 @@ export class ChainCursor {
       position: this.position.toRanges(),
       index: this.#index,
       lastPoint: this.#lastPoint,
+      clusterTime: this.#clusterTime,
       wallOffsetMs: this.#wallOffsetMs,
       peakKeys: this.#peakKeys,
     };
@@ -50,7 +53,8 @@ export class ChainCursor {
     this.#index++;
     this.#wallOffsetMs = wallOffsetMs;
     this.#peakKeys = Math.max(this.#peakKeys, keys);
-    this.#addPoint(createdAt);
+    this.#clusterTime = Math.max(this.#clusterTime, createdAt - wallOffsetMs);
+    this.#addPoint();
   }
 
   #passRecord(record: ChangeRecord): void {
@@ -58,6 +62,7 @@ export class ChainCursor {
       const change = `the change to buckets ${record.first} to ${record.last} at revision ${record.from}`;
       throw new RkvError('CORRUPT', `${change} is out of order in chain ${this.#lastPoint.chain}`);
     }
+    this.#clusterTime = Math.max(this.#clusterTime, record.time);
     const time = record.time + this.#wallOffsetMs;
     for (const { endsAtPoint, flushId: id, clears } of decodeSummaries(record)) {
       this.#index++;
@@ -66,11 +71,12 @@ export class ChainCursor {
         const database = clears[0]?.database ?? null;
         this.#observer.onFlush?.({ id, time, database, buckets, before: this.#lastPoint });
       }
-      if (endsAtPoint) this.#addPoint(time);
+      if (endsAtPoint) this.#addPoint();
     }
   }
 
-  #addPoint(time: number): void {
+  #addPoint(): void {
+    const time = this.#clusterTime + this.#wallOffsetMs;
     this.#lastPoint = { chain: this.#lastPoint.chain, index: this.#index, time };
     this.#observer.onPoint?.(this.#lastPoint);
   }

@@ -42,7 +42,14 @@ export class ChainWriter {
     const { id: backupId, createdAt: time, wallOffsetMs, keys: peakKeys } = manifest;
     return new ChainWriter(
       { clusterId, chain, backupId, startedAt: time },
-      { position, index: 0, lastPoint: { chain, index: 0, time }, wallOffsetMs, peakKeys },
+      {
+        position,
+        index: 0,
+        lastPoint: { chain, index: 0, time },
+        clusterTime: time - wallOffsetMs,
+        wallOffsetMs,
+        peakKeys,
+      },
       { sequence: 0, previous: null, previousWithFlushes: null },
     );
   }

@@ -49,7 +49,7 @@ async function lastPointIn(
   let hasPassed = false;
   const cursor = new ChainCursor(before, {
     onPoint(point) {
-      // Clocks differ slightly, so a point with an earlier time can follow a write that is too late.
+      // If the wall clocks were set back, an earlier time can follow a write that is too late.
       hasPassed ||= isBeyond(point, target);
       if (!hasPassed) found = point;
     },

@@ -36,6 +36,8 @@ export interface ChainState {
   /** The number of batches and marks so far. */
   readonly index: number;
   readonly lastPoint: Point;
+  /** The latest time of any item, in cluster time. Clocks differ, and a point must not predate its writes. */
+  readonly clusterTime: number;
   /** As of the last mark. */
   readonly wallOffsetMs: number;
   /** The highest number of keys at any mark. */

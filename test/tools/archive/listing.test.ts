@@ -1,0 +1,58 @@
+import { expect, it, vi } from 'vitest';
+import { listingSummary } from '../../../src/cli/archive-listing-view.js';
+import { listArchive } from '../../../src/tools/archive/listing.js';
+import { formatPointId } from '../../../src/tools/archive/point-id.js';
+import {
+  buildArchive,
+  type ChainSpec,
+  flush,
+  HIGH,
+  LOW,
+  mark,
+  segmentName,
+  write,
+} from './test-archive.js';
+
+it.each<[string, ChainSpec[], string[]]>([
+  ['two flushes of one shard', [[0, [write(1), flush(2, 'a'), flush(2, 'b')]]], ['c1p1', 'c1p2']],
+  [
+    'a flush with a mark inside',
+    [[0, [flush(1, 'a', LOW), mark(2)], [flush(30, 'a', HIGH)]]],
+    ['c1p0'],
+  ],
+  ["a cluster client's flush", [[0, [flush(1, 'a', LOW), mark(2), flush(2, 'b', HIGH)]]], ['c1p0']],
+  [
+    'a flush in two chains',
+    [
+      [0, [mark(5), flush(6, 'a')]],
+      [5, [flush(6, 'a')]],
+    ],
+    ['c1p1'],
+  ],
+])('lists the point before %s', async (_, chains, expected) => {
+  const { flushes } = await listArchive((await buildArchive(chains)).archive);
+  expect(flushes.map(({ before }) => formatPointId(before))).toEqual(expected);
+});
+
+it('reads only the last segment and those with flushes', async () => {
+  const { archive } = await buildArchive([[0, [mark(1)], [flush(2, 'a')], [mark(3)], [mark(4)]]]);
+  const read = vi.spyOn(archive, 'readSegment');
+  await listArchive(archive);
+  expect(read.mock.calls.map(([, sequence]) => sequence)).toEqual([4, 2]);
+});
+
+it('ends a chain at a missing segment, and shows the gap', async () => {
+  const { archive, objects } = await buildArchive([
+    [0, [mark(1)], [mark(2)], [flush(3, 'a')]],
+    [3],
+  ]);
+  objects.delete(segmentName(1, 2));
+  expect(listingSummary(archive, await listArchive(archive))).toMatchObject({
+    chains: [
+      { last: { id: 'c1p1' }, problem: `${segmentName(1, 2)} is missing` },
+      { problem: null },
+    ],
+    gaps: [{ from: '1970-01-01T00:00:01.000Z', to: '1970-01-01T00:00:03.000Z' }],
+    flushes: [],
+  });
+});

@@ -1,0 +1,50 @@
+import { expect, it } from 'vitest';
+import type { Archive } from '../../../src/tools/archive/archive.js';
+import { listArchive } from '../../../src/tools/archive/listing.js';
+import { pruneChains } from '../../../src/tools/archive/retention.js';
+import { buildArchive, fullName, mark, segmentName } from './test-archive.js';
+
+/** Consecutive chains of 100 s, with these numbers of keys. */
+const withKeys = (...counts: number[]) =>
+  buildArchive(counts.map((keys, i) => [100 * i, [mark(100 * (i + 1), keys)]]));
+
+/** Returns the chains that remain. */
+async function prune(archive: Archive, retainSeconds: number, nowSeconds = 1e6) {
+  for await (const _ of pruneChains(archive, 1000 * retainSeconds, 1000 * nowSeconds));
+  return archive.chainNumbers();
+}
+
+it('keeps every chain with a point in the period, by the earlier of two clocks', async () => {
+  const { archive } = await withKeys(9, 9, 9, 9);
+  expect(await prune(archive, 150, 200)).toEqual([1, 2, 3, 4]);
+  expect(await prune(archive, 150)).toEqual([3, 4]);
+  expect(await prune(archive, 0)).toEqual([4]);
+});
+
+it('keeps the last chain before a loss of most keys', async () => {
+  expect(await prune((await withKeys(1000, 1000, 3, 400)).archive, 0)).toEqual([2, 4]);
+});
+
+it.each([fullName(3), segmentName(3, 0)])(
+  'keeps a sound chain while %s is damaged',
+  async (name) => {
+    const { archive, truncate } = await withKeys(9, 9, 9);
+    truncate(name);
+    expect(await prune(archive, 0)).toEqual([2, 3]);
+  },
+);
+
+it('does not count a chain whose full backup is unfinished, and deletes an old one', async () => {
+  const { archive, objects } = await withKeys(1000, 9, 9);
+  for (const chain of [1, 3]) objects.delete(fullName(chain));
+  expect(await prune(archive, 0)).toEqual([2, 3]);
+});
+
+it('hides a chain whose deletion was interrupted, and finishes it', async () => {
+  const { archive, destination } = await withKeys(9, 9);
+  destination.beforeWrite = (name) => name === fullName(1) && Promise.reject(new Error('killed'));
+  await expect(prune(archive, 0)).rejects.toThrow('killed');
+  expect((await listArchive(archive)).chains).toMatchObject([{ chain: 2 }]);
+  destination.beforeWrite = () => undefined;
+  expect(await prune(archive, 1000)).toEqual([2]);
+});

@@ -1,0 +1,80 @@
+/** Builds archives without a cluster. Times are in seconds. */
+import { writeBackup } from '../../../src/cluster/backup/backup-stream.js';
+import {
+  type ChangeBatch,
+  encodeRecord,
+  readRecords,
+} from '../../../src/cluster/backup/change-record.js';
+import { systemClock } from '../../../src/common/clock.js';
+import { Archive } from '../../../src/tools/archive/archive.js';
+import { ChainWriter } from '../../../src/tools/archive/chain-writer.js';
+import { MemoryDestination } from './memory-destination.js';
+
+export const ALL = { first: 0, last: 255 };
+export const LOW = { first: 0, last: 127 };
+export const HIGH = { first: 128, last: 255 };
+
+type Step = (writer: ChainWriter) => void;
+
+const manifestAt = (seconds: number, keys = 0) => ({
+  id: `backup-${seconds}`,
+  clusterName: 'test',
+  createdAt: 1000 * seconds,
+  wallOffsetMs: 0,
+  revision: 0,
+  keys,
+  users: [],
+});
+
+export const mark =
+  (seconds: number, keys = 0): Step =>
+  (writer) =>
+    writer.addMark(manifestAt(seconds, keys));
+
+/** One batch, which ends at a point if its shard is the only one. */
+export const write =
+  (seconds: number, range = ALL, batch: Partial<ChangeBatch> = {}): Step =>
+  (writer) => {
+    const from = writer.cursor.position.revisionOf(range.first);
+    const bytes = encodeRecord({ ...range, from, to: from + 1, time: 1000 * seconds }, [
+      { endsAtPoint: range === ALL, clears: [], flushId: null, writes: [], ...batch },
+    ]);
+    for (const record of readRecords(bytes)) writer.addRecord(record);
+  };
+
+export const flush = (seconds: number, flushId: string, range = ALL): Step =>
+  write(seconds, range, { flushId, clears: [{ ...range, database: null }] });
+
+export const segmentName = (chain: number, sequence: number) =>
+  `chain-00000${chain}/000000000${sequence}.rkvs`;
+export const fullName = (chain: number) => `chain-00000${chain}/full.rkvb`;
+
+/** The time of the full backup, and the steps of each segment after the first. */
+export type ChainSpec = readonly [start: number, ...segments: Step[][]];
+
+export async function buildArchive(chains: readonly ChainSpec[], clusterId = 'one') {
+  const destination = new MemoryDestination();
+  const archive = await Archive.openFor(destination, { clusterId, clusterName: 'test' });
+  await archive.initialize();
+  for (const [i, [start, ...segments]] of chains.entries()) {
+    const opened = {
+      manifest: manifestAt(start),
+      position: [{ ...ALL, revision: 0 }],
+      nodes: [],
+      pausedMs: 0,
+    };
+    const writer = ChainWriter.start(clusterId, i + 1, opened);
+    for (const steps of [[], ...segments]) {
+      for (const step of steps) step(writer);
+      const { header, bytes } = await writer.seal({ feed: 'feed', renewals: 1 });
+      await archive.writeSegment(header, bytes);
+    }
+    const source = { open: async () => opened, read: async () => null, release: () => undefined };
+    await archive.writeFull(i + 1, (output) =>
+      writeBackup(source, systemClock, output, { timeoutMs: 0 }),
+    );
+  }
+  const { objects } = destination;
+  const truncate = (name: string) => objects.set(name, objects.get(name)!.subarray(0, -1));
+  return { archive, destination, objects, truncate };
+}
