@@ -51,7 +51,7 @@ export interface TransferOptions {
   readonly onProgress?: (progress: { keys: number; bytes: number; fraction: number }) => void;
 }
 
-/** Merges the nodes' parts by `compareChunks`, and keeps their views open while the consumer stalls. */
+/** Merges the nodes' parts by `compareChunks`. Keeps their views open while the consumer stalls, and releases them at the end. */
 async function* mergeParts(
   source: BackupSource,
   { manifest: { id }, nodes }: OpenedBackup,
@@ -84,13 +84,20 @@ async function* mergeParts(
     for (;;) {
       const head = heads.sort(compareChunks).shift();
       if (head === undefined) return;
-      yield head;
+      yield head.chunk;
       progressAt = clock.monotonic();
       heads.push(...(await advance(head.next)));
     }
   } finally {
     renewal.stop();
+    // The nodes also close a backup that is no longer read.
+    await Promise.allSettled([source.release(id)]);
   }
+}
+
+export interface EncodeOptions extends Pick<TransferOptions, 'onProgress'> {
+  readonly compress?: boolean;
+  readonly onChunk?: (chunk: Uint8Array) => void;
 }
 
 /**
@@ -102,11 +109,24 @@ export async function writeBackup(
   source: BackupSource,
   clock: Clock,
   write: (bytes: Buffer) => Promise<void>,
-  options: TransferOptions & {
-    readonly compress?: boolean;
-    readonly onChunk?: (chunk: Uint8Array) => void;
-  },
+  options: TransferOptions & EncodeOptions,
 ): Promise<OpenedBackup & { readonly bytes: number }> {
+  const opened = await source.open(options.timeoutMs);
+  const chunks = mergeParts(source, opened, clock, options.timeoutMs);
+  return { ...opened, bytes: await encodeBackup(opened.manifest, chunks, write, options) };
+}
+
+/**
+ * Writes a backup of chunks that are ordered by `compareChunks`, and returns its size in bytes.
+ *
+ * @throws {RkvError} `CORRUPT` unless the chunks have as many keys as the manifest says.
+ */
+export async function encodeBackup(
+  manifest: BackupManifest,
+  chunks: AsyncIterable<Uint8Array>,
+  write: (bytes: Buffer) => Promise<void>,
+  options: EncodeOptions = {},
+): Promise<number> {
   const level = options.compress === false ? constants.Z_NO_COMPRESSION : constants.Z_BEST_SPEED;
   const hash = createHash('sha256');
   let bytes = 0;
@@ -122,27 +142,20 @@ export async function writeBackup(
     frame.writeUInt32BE(data.length);
     return frame;
   };
-  const opened = await source.open(options.timeoutMs);
-  const { manifest } = opened;
   // The header is written with the first chunk. Before `mergeParts` renews the views, a stalled
   // write would let them expire.
   const header = [MAGIC, Buffer.of(formatOf(manifest)), await toFrame(JSON.stringify(manifest))];
-  try {
-    for await (const { chunk, userKeys } of mergeParts(source, opened, clock, options.timeoutMs)) {
-      options.onChunk?.(chunk);
-      await append(Buffer.concat([...header.splice(0), await toFrame(chunk)]));
-      keys += userKeys;
-      options.onProgress?.({ keys, bytes, fraction: keys / Math.max(manifest.keys, 1) });
-    }
-  } finally {
-    // The nodes also close a backup that is no longer read.
-    await Promise.allSettled([source.release(manifest.id)]);
+  for await (const chunk of chunks) {
+    options.onChunk?.(chunk);
+    await append(Buffer.concat([...header.splice(0), await toFrame(chunk)]));
+    keys += decodeChunkHeader(chunk).userKeys;
+    options.onProgress?.({ keys, bytes, fraction: keys / Math.max(manifest.keys, 1) });
   }
   if (keys !== manifest.keys)
     throw new RkvError('CORRUPT', `the cluster sent ${keys} of its ${manifest.keys} keys`);
   await append(Buffer.concat([...header, Buffer.alloc(LENGTH_BYTES)]));
   await append(hash.copy().digest());
-  return { ...opened, bytes };
+  return bytes;
 }
 
 /** Returns the contents of a frame that a `BackupReader` has verified. */

@@ -91,7 +91,12 @@ export function initialMetadata(
   };
 }
 
-function initialDescriptor(plan: GroupPlan, replica: ReplicaId, state: NodeState): Descriptor {
+/** Describes an empty replica, for which it allocates a storage prefix. */
+export function initialDescriptor(
+  plan: GroupPlan,
+  replica: ReplicaId,
+  state: NodeState,
+): Descriptor {
   return {
     ...emptyDescriptor(plan.group, replica),
     formatVersion: DESCRIPTOR_FORMAT,

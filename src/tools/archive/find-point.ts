@@ -26,7 +26,8 @@ export interface FoundPoint extends Point {
 }
 
 export type ReplayItem =
-  | { readonly kind: 'batch'; readonly batch: ChangeBatch }
+  /** `revision` is the shard's after the batch's log entry. */
+  | { readonly kind: 'batch'; readonly batch: ChangeBatch; readonly revision: number }
   | { readonly kind: 'mark'; readonly mark: StoredMark };
 
 /** A healthy archive is at most this far behind, so a time just after its end is not in a gap. */
@@ -198,7 +199,7 @@ function* itemsUpTo(
     if (item.kind === 'mark') yield item;
     else
       for (const batch of decodeBatches(item.record).slice(0, wanted))
-        yield { kind: 'batch', batch };
+        yield { kind: 'batch', batch, revision: item.record.to };
   }
 }
 
