@@ -13,16 +13,11 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
   };
 
   async run(): Promise<void> {
-    const { Archive } = await import('../../src/tools/archive/archive.js');
     const { listArchive } = await import('../../src/tools/archive/listing.js');
-    const { openDestination } = await import('../../src/tools/archive/open-destination.js');
-    const destination = await openDestination(this.args.archive);
-    try {
-      const archive = await Archive.open(destination);
+    const { withArchive } = await import('../../src/tools/archive/with-archive.js');
+    await withArchive(this.args.archive, async (archive) => {
       const summary = listingSummary(archive, await listArchive(archive));
       await this.print(summary, { text: () => listingText(summary, Date.now()) });
-    } finally {
-      destination.close();
-    }
+    });
   }
 }

@@ -7,7 +7,7 @@ import { formatDuration, formatSize } from './status-view.js';
 import { tableOf } from './table.js';
 
 const iso = (time: number): string => new Date(time).toISOString();
-const toSummary = (point: Point) => ({ id: formatPointId(point), time: iso(point.time) });
+export const pointSummary = (point: Point) => ({ id: formatPointId(point), time: iso(point.time) });
 
 function findGaps(chains: readonly ChainSummary[]) {
   const ranges = chains.flatMap(({ points }) => points ?? []);
@@ -29,8 +29,8 @@ export const listingSummary = (
   clusterId: identity.clusterId,
   chains: chains.map(({ chain, points, fullBytes, segments, segmentBytes, problem }) => ({
     chain,
-    first: points && toSummary(points.first),
-    last: points && toSummary(points.last),
+    first: points && pointSummary(points.first),
+    last: points && pointSummary(points.last),
     fullBytes,
     segments,
     segmentBytes,
@@ -40,7 +40,7 @@ export const listingSummary = (
   flushes: flushes.map(({ time, database, before }) => ({
     time: iso(time),
     database,
-    before: toSummary(before),
+    before: pointSummary(before),
   })),
 });
 

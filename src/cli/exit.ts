@@ -132,3 +132,16 @@ export function exitOnSignal(message: string, prefix = '\n'): () => void {
   });
   return unlisten;
 }
+
+/** Makes a termination signal during `work` run exit handlers. An `exitOnSignal` inside it prints first. */
+export async function exitQuietlyOnSignal<T>(work: () => Promise<T>): Promise<T> {
+  const unlisten = onSignals((signal) => {
+    unlisten();
+    setImmediate(() => void flushAndExit(signalExitCode(signal)));
+  });
+  try {
+    return await work();
+  } finally {
+    unlisten();
+  }
+}

@@ -14,6 +14,27 @@ export interface RestoreReport {
   readonly functions: LibraryReport;
 }
 
+/** The `point` field of the structured output. */
+export interface PointReport {
+  readonly archive: string;
+  readonly id: string;
+  /** ISO 8601. */
+  readonly time: string;
+  /** The keys that were live at the point and have expired since, whether selected or not. */
+  readonly expiredKeys: number;
+  readonly warnings: readonly string[];
+}
+
+/** A backup that was replayed from an archive. */
+export interface PointBackup extends BackupFile {
+  readonly point: PointReport;
+}
+
+export const describePointReport = ({ id, time, archive, expiredKeys }: PointReport): string[] => [
+  `point: ${id} (${time}) of ${archive}`,
+  `expired since that point, and skipped by a restore: ${count(expiredKeys, 'key')}`,
+];
+
 const OTHER_STATE = {
   full: [
     "scripts: the backup's were added",
@@ -33,13 +54,12 @@ const OTHER_STATE = {
 function describeNames(
   lists: RestoreReport['users'] | LibraryReport,
   purpose: string,
-  flag: string,
+  command: string,
 ): string {
   const parts = Object.entries<readonly string[]>({ ...lists })
     .filter(([, names]) => names.length > 0)
     .map(([outcome, names]) => `${outcome} ${names.join(', ')}`);
-  const advice =
-    lists.skipped.length > 0 ? ` (${purpose}: rkv backup restore FILE --no-keys ${flag})` : '';
+  const advice = lists.skipped.length > 0 ? ` (${purpose}: ${command})` : '';
   return (parts.join('; ') || 'unchanged') + advice;
 }
 
@@ -59,13 +79,17 @@ function describeKeys({ resumed, locks, ...outcomes }: OnlineResult): string[] {
 export function describeRestore(
   backup: BackupFile,
   { kind, dryRun, keys, users, functions }: RestoreReport,
+  point?: PointReport,
 ): string {
+  const source = point ? `${point.archive} --at ${point.id}` : 'FILE';
+  const withoutKeys = `rkv backup restore ${source} --no-keys`;
   const verb = dryRun ? 'dry run: would restore' : 'restored';
   return [
     `${verb}${kind === 'online' ? ' from' : ''} ${describeBackup(backup)}`,
+    ...(point ? describePointReport(point) : []),
     ...(keys === null ? [] : describeKeys(keys)),
-    `users: ${describeNames(users, 'to add them all to a cluster that has users, with their old passwords or none, even if deleted on purpose', '--add-users')}`,
-    `function libraries: ${describeNames(functions, 'to load them, deleting any that conflict', '--functions replace')}`,
+    `users: ${describeNames(users, 'to add them all to a cluster that has users, with their old passwords or none, even if deleted on purpose', `${withoutKeys} --add-users`)}`,
+    `function libraries: ${describeNames(functions, 'to load them, deleting any that conflict', `${withoutKeys} --functions replace`)}`,
     ...OTHER_STATE[kind],
   ].join('\n  ');
 }

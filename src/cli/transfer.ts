@@ -21,7 +21,7 @@ export const count = (value: number, noun: string): string =>
 const REDRAW_INTERVAL_MS = 100;
 
 export interface TransferProgress {
-  readonly keys: number;
+  readonly keys?: number;
   readonly bytes: number;
   /** From 0 to 1. Omit it if the total is unknown. */
   readonly fraction?: number | undefined;
@@ -29,8 +29,10 @@ export interface TransferProgress {
 
 function describe({ keys, bytes, fraction }: TransferProgress, elapsedMs: number): string {
   const count = (value: number): string => Math.round(value).toLocaleString('en-US');
-  const parts = [`${count(keys)} keys`, `${(bytes / 2 ** 20).toFixed(1)} MiB`];
-  if (elapsedMs >= 1000) parts.push(`${count((1000 * keys) / elapsedMs)} keys/s`);
+  const parts = [`${(bytes / 2 ** 20).toFixed(1)} MiB`];
+  if (keys !== undefined) parts.unshift(`${count(keys)} keys`);
+  if (keys !== undefined && elapsedMs >= 1000)
+    parts.push(`${count((1000 * keys) / elapsedMs)} keys/s`);
   if (fraction !== undefined) parts.unshift(`${Math.floor(100 * Math.min(fraction, 1))}%`);
   return parts.join(', ');
 }

@@ -9,6 +9,7 @@ import {
   IMPORT_BACKUP_ID,
   isUnfinished,
   type RestoreState,
+  type RestoreSummary,
   restoreInProgress,
   type StartRestoreRequest,
 } from '../../api/backup.js';
@@ -71,6 +72,22 @@ const alreadyRestored = (database: number): RkvError =>
       hint: 'nothing is left to do, unless keys were deleted since: then add --existing keep',
     },
   );
+
+/**
+ * @param counts - The reply to DBSIZE for each user database.
+ * @throws {RkvError} `CONFLICT` unless all are empty.
+ */
+export function checkNoKeys(
+  request: BackupRef,
+  previous: RestoreSummary | null,
+  counts: readonly Reply[],
+): void {
+  const used = counts.findIndex((keys) => keys !== 0);
+  if (used === -1) return;
+  const isRepeated = previous?.phase === 'finished' && previous.backupId === request.backupId;
+  if (isRepeated && !isImport(request)) throw alreadyRestored(used);
+  throw notEmpty(request, `database ${used} has keys`);
+}
 
 const notRunning = (restore: BackupRef | null): RkvError =>
   new RkvError(
@@ -261,11 +278,7 @@ export class RestoreService {
     const counts = await Promise.all(
       USER_DATABASES.map((database) => this.#run({ name: 'dbsize', database, args: [] }, deadline)),
     );
-    const used = counts.findIndex((keys) => keys !== 0);
-    if (used === -1) return;
-    const isRepeated = previous?.phase === 'finished' && previous.backupId === request.backupId;
-    if (isRepeated && !isImport(request)) throw alreadyRestored(used);
-    throw notEmpty(request, `database ${used} has keys`);
+    checkNoKeys(request, previous, counts);
   }
 
   #create(

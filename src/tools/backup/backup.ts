@@ -51,6 +51,8 @@ interface RestoreOptions extends TransferOptions {
   /** Without these, the nodes get all of the backup's users and libraries. */
   readonly users?: UserRestore;
   readonly libraries?: LibraryRestore;
+  /** Follows "run the restore again" in a hint, if a rerun needs flags to select the same backup. */
+  readonly rerunWith?: string;
 }
 
 const MAX_CHUNKS_IN_FLIGHT = 12;
@@ -176,12 +178,12 @@ export function checkClusterVersion(manifest: BackupManifest, clusterVersion: nu
 export const AS_BACKUP_USER = ' (as a user of the backup, if the cluster now asks for one)';
 
 /** The error of a full restore that failed after it had closed the cluster. */
-function unfinished(cause: RkvError): RkvError {
+function unfinished(cause: RkvError, rerunWith = ''): RkvError {
   // Libraries conflict, and this user may not inspect or delete them.
   const lacksRights = cause.code === 'BUSY_KEY' || cause.code === 'NOT_ALLOWED';
   const user = lacksRights ? ' as a user with the rights read, write and admin' : AS_BACKUP_USER;
   return new RkvError(cause.code, `the restore is unfinished: ${cause.message}`, {
-    hint: `the cluster stays closed until you run the restore again${user}, or with --abort`,
+    hint: `the cluster stays closed until you run the restore again${rerunWith}${user}, or with --abort`,
     cause,
   });
 }
@@ -234,7 +236,15 @@ async function loadChunks(chunks: Chunks, load: (chunk: Buffer) => Promise<void>
 export function restoreBackup(
   cluster: AdminClient['backup'],
   backup: { readonly path: string; readonly manifest?: BackupManifest },
-  { timeoutMs, onProgress, bumpRevision, clusterVersion, users, libraries }: RestoreOptions,
+  {
+    timeoutMs,
+    onProgress,
+    bumpRevision,
+    clusterVersion,
+    users,
+    libraries,
+    rerunWith,
+  }: RestoreOptions,
 ): Promise<BackupFile> {
   return readBackup(backup.path, async (reader, manifest) => {
     if (backup.manifest && manifest.id !== backup.manifest.id)
@@ -257,7 +267,7 @@ export function restoreBackup(
       await retry(timeoutMs, () => cluster.finishRestore(id, firstUsers));
     } catch (thrown) {
       if (!(thrown instanceof RkvError) || thrown.code === 'CONFLICT') throw thrown;
-      throw unfinished(thrown);
+      throw unfinished(thrown, rerunWith);
     }
   });
 }

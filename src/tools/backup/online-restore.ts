@@ -51,15 +51,17 @@ type BatchItem = SmallKey | 'expired' | 'locks';
 const holdsLock = ({ key, type, expiresAt, value }: WholeKey): boolean =>
   type === STRING && expiresAt !== null && isLock(key, asBuffer(value));
 
-function describeRestore(
-  { manifest, selection: { database, prefix, keys } }: IndexedBackup,
-  { existing }: OnlineOptions,
+/** Identifies an online restore in its checkpoints. */
+export function describeRestore(
+  backupId: string,
+  { database, prefix, keys }: IndexedBackup['selection'],
+  existing: OnlineOptions['existing'],
 ): string {
   const flags = [`--existing ${existing}`];
   if (database !== null) flags.push(`--database ${database}`);
   if (prefix !== '') flags.push(`--prefix '${fromByteKey(prefix)}'`);
   for (const key of [...(keys ?? [])].sort()) flags.push(`--key '${fromByteKey(key)}'`);
-  return `backup ${manifest.id} with ${flags.join(' ')}`;
+  return `backup ${backupId} with ${flags.join(' ')}`;
 }
 
 export class OnlineRestore {
@@ -101,7 +103,8 @@ export class OnlineRestore {
     const [missing] = backup.missingKeys;
     if (missing !== undefined)
       throw new RkvError('NOT_FOUND', `the backup has no key '${fromByteKey(missing)}' to restore`);
-    const progress = await RestoreProgress.read(target, describeRestore(backup, options));
+    const restore = describeRestore(backup.manifest.id, backup.selection, options.existing);
+    const progress = await RestoreProgress.read(target, restore);
     if (!options.isDryRun) await progress.claim(backup.databases);
     return new OnlineRestore(target, backup, options, progress);
   }

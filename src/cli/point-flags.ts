@@ -1,0 +1,48 @@
+/** The flags of `rkv backup restore` that apply only to an archive. */
+import { Flags } from '@oclif/core';
+import { RkvError } from '../api/errors.js';
+import type { PointTarget } from '../tools/archive/find-point.js';
+import { parsePointId } from '../tools/archive/point-id.js';
+
+/** A time without a zone could silently select a point hours after the mistake. */
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)$/;
+
+/** @throws {RkvError} `USAGE` unless the text is a point's ID, or an ISO 8601 time with a zone. */
+export function parsePointTarget(text: string): PointTarget {
+  const id = parsePointId(text);
+  if (id !== null) return { kind: 'id', ...id };
+  const [, date, timeOfDay, zone] = ISO_TIME.exec(text) ?? [];
+  const time = Date.parse(`${date}T${timeOfDay}${zone}`);
+  // `Date.parse` takes February 30 for a day in March.
+  if (date && !Number.isNaN(time) && new Date(date).toISOString().startsWith(date))
+    return { kind: 'time', time };
+  throw new RkvError('USAGE', `--at: '${text}' is neither a time with a zone nor a point's ID`, {
+    hint: 'use a value like 2027-01-02T09:14:07Z, 2027-01-02T10:14:07+01:00 or c3p120',
+  });
+}
+
+export const pointFlags = {
+  at: Flags.custom<PointTarget>({ parse: async (text) => parsePointTarget(text) })({
+    description:
+      'The last point at or before this ISO 8601 time, which needs a zone, or the point with this ID (default: the latest)',
+    helpValue: '<time|id>',
+    helpGroup: 'ARCHIVE',
+  }),
+  'to-file': Flags.string({
+    description: 'Save the point as a backup file instead of restoring it. Needs no cluster.',
+    helpValue: '<file>',
+    helpGroup: 'ARCHIVE',
+    exclusive: ['existing', 'dry-run', 'add-users', 'functions', 'no-keys'],
+  }),
+  force: Flags.boolean({
+    description: 'With --to-file, replace the file if it exists',
+    helpGroup: 'ARCHIVE',
+    dependsOn: ['to-file'],
+  }),
+  'scratch-dir': Flags.string({
+    description:
+      'Where changes are replayed: on a disk, with room for three times the data (default: TMPDIR)',
+    helpValue: '<dir>',
+    helpGroup: 'ARCHIVE',
+  }),
+};

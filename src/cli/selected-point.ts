@@ -1,0 +1,118 @@
+/** Turns the point that `rkv backup restore` was asked for into a backup file. */
+import { type FileHandle, open } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { RkvError } from '../api/errors.js';
+import type { Archive } from '../tools/archive/archive.js';
+import {
+  type FoundPoint,
+  findPoint,
+  type PointTarget,
+  withNearestPoint,
+} from '../tools/archive/find-point.js';
+import { listArchive } from '../tools/archive/listing.js';
+import { describePoint, formatPointId } from '../tools/archive/point-id.js';
+import { backupIdOf } from '../tools/archive/replayer.js';
+import { withScratchDirectory } from '../tools/archive/scratch.js';
+import { writePoint } from '../tools/archive/write-point.js';
+import { createOutputFile, fileError } from '../tools/output-file.js';
+import { exitOnSignal, exitQuietlyOnSignal } from './exit.js';
+import type { PointBackup } from './restore-view.js';
+import { withTransferProgress } from './transfer.js';
+
+/** The latest point is rarely the one that an operator wants after a flush. */
+async function warnOfFlush(archive: Archive, latest: FoundPoint): Promise<string[]> {
+  const flush = (await listArchive(archive)).flushes.findLast(({ time }) => time <= latest.time);
+  if (flush === undefined) return [];
+  const command = flush.database === null ? 'FLUSHALL' : `FLUSHDB of database ${flush.database}`;
+  return [
+    `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}`,
+  ];
+}
+
+/** If the archive lacks the point or is damaged, the error names the nearest good point. */
+export class SelectedPoint {
+  readonly warnings: readonly string[];
+  readonly #archive: Archive;
+  readonly #point: FoundPoint;
+
+  private constructor(archive: Archive, point: FoundPoint, warnings: readonly string[]) {
+    this.#archive = archive;
+    this.#point = point;
+    this.warnings = warnings;
+  }
+
+  /** Throws like `findPoint`. */
+  static async find(archive: Archive, target: PointTarget): Promise<SelectedPoint> {
+    const point = await findPoint(archive, target).catch(async (error: unknown) => {
+      throw await withNearestPoint(archive, target, error);
+    });
+    const warnings = target.kind === 'latest' ? await warnOfFlush(archive, point) : [];
+    return new SelectedPoint(archive, point, warnings);
+  }
+
+  get description(): string {
+    return describePoint(this.#point);
+  }
+
+  /** Returns the ID that the backup will have, without a replay. */
+  async backupId(): Promise<string> {
+    const { header } = await this.#archive.readSegment(this.#point.chain, 0);
+    return backupIdOf(header.backupId, this.#point);
+  }
+
+  /** Throws like `createOutputFile` and `writePoint`. */
+  save(path: string, overwrite: boolean, scratchDir: string): Promise<PointBackup> {
+    return exitQuietlyOnSignal(() =>
+      createOutputFile(path, overwrite, (file) =>
+        this.#replay(path, file, { scratchDir, compress: true }),
+      ),
+    );
+  }
+
+  /** Provides the backup as a private file, which is removed after `use` or on a signal. */
+  withTemporaryFile(
+    scratchDir: string,
+    use: (backup: PointBackup) => Promise<void>,
+  ): Promise<void> {
+    return exitQuietlyOnSignal(() =>
+      withScratchDirectory(scratchDir, async (dir) => {
+        const path = join(dir, 'point.rkvb');
+        const file = await open(path, 'wx', 0o600);
+        const options = { scratchDir, compress: false };
+        await use(await this.#replay(path, file, options).finally(() => file.close()));
+      }),
+    );
+  }
+
+  async #replay(
+    path: string,
+    file: FileHandle,
+    options: { readonly scratchDir: string; readonly compress: boolean },
+  ): Promise<PointBackup> {
+    const archive = this.#archive;
+    const write = (bytes: Buffer): Promise<void> =>
+      file.appendFile(bytes).catch((error) => Promise.reject(fileError('write', path, error)));
+    const unlisten = exitOnSignal('the replay was interrupted; this run has changed nothing');
+    try {
+      const { expiredKeys, ...backup } = await writePoint(archive, this.#point, write, {
+        ...options,
+        now: Date.now,
+        withProgress: withTransferProgress,
+      });
+      const point = {
+        archive: archive.location,
+        id: formatPointId(this.#point),
+        time: new Date(this.#point.time).toISOString(),
+        expiredKeys,
+        warnings: this.warnings,
+      };
+      return { ...backup, path, point };
+    } catch (error) {
+      // The replay knows better than the checksums, which would recommend the same point again.
+      if ((error as RkvError).details?.hint !== undefined) throw error;
+      throw await withNearestPoint(archive, { kind: 'time', time: this.#point.time }, error);
+    } finally {
+      unlisten();
+    }
+  }
+}

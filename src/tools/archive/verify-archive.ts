@@ -1,0 +1,115 @@
+/** Checks all chains of an archive, and tells damage from a full backup that never finished. */
+import { RkvError } from '../../api/errors.js';
+import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
+import { describePoint, formatPointId } from './point-id.js';
+import type { Point } from './segment.js';
+import { verifyChain } from './verify.js';
+
+/** A running archiver uploads a segment every few seconds, even while the cluster is idle. */
+const MAX_ACTIVE_AGE_MS = 60_000;
+
+interface PointRange {
+  readonly first: Point;
+  readonly last: Point;
+}
+
+export interface ArchiveVerdict {
+  /** What each chain can restore, oldest first. Never empty. */
+  readonly ranges: readonly PointRange[];
+  readonly warnings: readonly string[];
+}
+
+/** @param ranges - Ordered by their first points. */
+function isCovered(from: number, to: number, ranges: readonly PointRange[]): boolean {
+  let reached = from;
+  for (const { first, last } of ranges) {
+    if (first.time > reached || last.time < reached) continue;
+    if (last.time >= to) return true;
+    reached = last.time;
+  }
+  return false;
+}
+
+/** Returns why it is harmless that a chain has no full backup, or null if points are lost. */
+async function excuseMissingFull(
+  archive: Archive,
+  { chain, segments }: ChainFiles,
+  ranges: readonly PointRange[],
+  activeSince: number,
+): Promise<string | null> {
+  const last = await archive.readSegment(chain, segments - 1).catch(toDamage);
+  if (last instanceof RkvError) return null;
+  const { startedAt, state } = last.header;
+  if (isCovered(startedAt, state.lastPoint.time, ranges)) return 'other chains cover its time';
+  return state.lastPoint.time >= activeSince ? 'the chain is still being written' : null;
+}
+
+async function verifyChains(
+  archive: Archive,
+  chains: readonly ChainFiles[],
+  onRead?: (bytes: number) => void,
+) {
+  const ranges: PointRange[] = [];
+  const warnings: string[] = [];
+  const problems: string[] = [];
+  for (const files of chains) {
+    const { chain } = files;
+    const { good, damage, isIncomplete } = await verifyChain(archive, files, onRead);
+    const start = await archive.readSegment(chain, 0).catch(toDamage);
+    const { isPruned, segments } = await archive.files(chain);
+    // The archiver has pruned the chain in the meantime.
+    if (isPruned || segments === 0) continue;
+    if (good !== null && !(start instanceof RkvError))
+      ranges.push({ first: start.header.state.lastPoint, last: good.lastPoint });
+    if (isIncomplete)
+      warnings.push(
+        `chain ${chain} starts during an online restore, so its first points may lack keys`,
+      );
+    const effect = good ? `ends at ${describePoint(good.lastPoint)}` : 'cannot be restored';
+    if (damage !== null) problems.push(`${damage.message}, so chain ${chain} ${effect}`);
+  }
+  return { ranges, warnings, problems };
+}
+
+/**
+ * Reads every object that a restore could need.
+ *
+ * @param now - Unix time in milliseconds.
+ * @param onRead - Receives the bytes read since its last call.
+ * @throws {RkvError} `CORRUPT`, with each chain's first damage and the last good point; `NOT_FOUND`
+ *   if there is no point yet.
+ */
+export async function verifyArchive(
+  archive: Archive,
+  now: number,
+  onRead?: (bytes: number) => void,
+): Promise<ArchiveVerdict> {
+  const chains: ChainFiles[] = [];
+  for await (const files of archive.chains()) chains.unshift(files);
+  const complete = chains.filter(({ fullBytes }) => fullBytes !== null);
+  const { ranges, warnings, problems } = await verifyChains(archive, complete, onRead);
+  for (const files of chains.filter(({ fullBytes }) => fullBytes === null)) {
+    const activeSince = files === chains.at(-1) ? now - MAX_ACTIVE_AGE_MS : Infinity;
+    const excuse = await excuseMissingFull(archive, files, ranges, activeSince);
+    const { message } = missingFull(files.chain);
+    if (excuse === null) problems.push(message);
+    else warnings.push(`${message}, but ${excuse}`);
+  }
+  // Chains overlap, so a damaged one can end before its predecessor.
+  const last = ranges
+    .map(({ last }) => last)
+    .sort((a, b) => a.time - b.time)
+    .at(-1);
+  if (problems.length > 0) {
+    const hint = last
+      ? `the last good point is ${describePoint(last)}; to restore it, pass --at ${formatPointId(last)}`
+      : 'the archive has no point that can be restored';
+    throw new RkvError('CORRUPT', problems.join('; '), { hint });
+  }
+  if (last === undefined)
+    throw new RkvError(
+      'NOT_FOUND',
+      [`${archive.location} has no point yet`, ...warnings].join(': '),
+    );
+  return { ranges, warnings };
+}
