@@ -1,5 +1,12 @@
 /** Where an archive is stored: a directory, or a prefix in S3-compatible storage. */
 
+/** Server-side encryption of the objects written to S3. The default is the bucket's. */
+export interface DestinationOptions {
+  readonly sse?: 'AES256' | 'aws:kms' | undefined;
+  /** Implies `aws:kms`. */
+  readonly sseKmsKeyId?: string | undefined;
+}
+
 export interface StoredObject {
   /** Relative to the listed directory. */
   readonly name: string;
@@ -8,14 +15,17 @@ export interface StoredObject {
 
 /**
  * A store of private objects. Names are relative, and have at most one `/`. An object appears whole
- * or not at all, and is durable once its write resolves. No call hangs on a dead server.
+ * or not at all, and is durable once its write resolves. No call hangs on a dead S3 server.
  *
  * All methods reject with an `RkvError` whose message names the location.
  */
 export interface Destination {
   /** As the user wrote it, for messages. */
   readonly location: string;
-  /** Returns false, and changes nothing, if the object exists. Of concurrent calls, only one succeeds. */
+  /**
+   * Returns false, and changes nothing, if the object exists. Of concurrent calls, only one succeeds.
+   * After a lost response, the object that exists may be this call's own.
+   */
   create(name: string, data: Buffer): Promise<boolean>;
   /** Creates or overwrites an object. */
   replace(name: string, data: Buffer): Promise<void>;
@@ -28,7 +38,7 @@ export interface Destination {
   read(name: string): Promise<Buffer | null>;
   /** Reads an object of any size, however slow the consumer is. Throws `NOT_FOUND` if it does not exist. */
   stream(name: string): AsyncIterable<Buffer>;
-  /** Returns the names of the top-level directories, in any order. Empty if the location does not exist. */
+  /** Returns the names of the top-level directories, in any order. Empty if the directory or prefix does not exist. */
   listDirectories(): Promise<string[]>;
   /** Returns the complete objects in a directory, in any order. Empty if it does not exist. */
   list(directory: string): Promise<StoredObject[]>;

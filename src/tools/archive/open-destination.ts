@@ -1,22 +1,15 @@
 /** Chooses the `Destination` for a location on the command line. */
 import { stat } from 'node:fs/promises';
 import { RkvError } from '../../api/errors.js';
-import type { Destination } from './destination.js';
+import type { Destination, DestinationOptions } from './destination.js';
 import { DirectoryDestination } from './directory-destination.js';
 
-/** Server-side encryption of the objects written to S3. The default is the bucket's. */
-export interface DestinationOptions {
-  readonly sse?: 'AES256' | 'aws:kms' | undefined;
-  /** Implies `aws:kms`. */
-  readonly sseKmsKeyId?: string | undefined;
-}
-
-const schemeOf = (location: string): string | undefined =>
-  /^([a-z][a-z0-9+.-]*):\/\//i.exec(location)?.[1]?.toLowerCase();
+/** One slash is enough, so that a mistyped URL does not become a local directory. */
+const isUrl = (location: string): boolean => /^[a-z][a-z0-9+.-]+:\//i.test(location);
 
 /** Whether `path` is a URL or an existing directory, as opposed to a backup file. */
 export async function isArchiveLocation(path: string): Promise<boolean> {
-  if (schemeOf(path) !== undefined) return true;
+  if (isUrl(path)) return true;
   return (await stat(path).catch(() => null))?.isDirectory() === true;
 }
 
@@ -29,9 +22,12 @@ export async function openDestination(
   location: string,
   options: DestinationOptions = {},
 ): Promise<Destination> {
-  const scheme = schemeOf(location);
+  if (location.startsWith('s3://')) {
+    const { S3Destination } = await import('./s3/s3-destination.js');
+    return new S3Destination(location, options);
+  }
   const isFile = (await stat(location).catch(() => null))?.isDirectory() === false;
-  if (scheme !== undefined || isFile || location === '' || location === '-')
+  if (isUrl(location) || isFile || location === '' || location === '-')
     throw new RkvError('USAGE', `'${location}' is neither a directory nor s3://BUCKET/PREFIX`);
   if (options.sse !== undefined || options.sseKmsKeyId !== undefined)
     throw new RkvError('USAGE', `server-side encryption needs S3, but ${location} is a directory`);
