@@ -39,6 +39,7 @@ export type { Command, ReadMode } from './api/request.js';
 export type {
   Addresses,
   ApplyFailure,
+  ArchiveStatus,
   ClusterStatus,
   Finding,
   HotKey,

@@ -200,6 +200,8 @@ export const FINDING_SEVERITY = {
   'under-replicated': 'warning',
   'import-behind': 'warning',
   importing: 'warning',
+  'archiver-stopped': 'warning',
+  'archive-behind': 'warning',
   'upgrade-unfinished': 'warning',
   'version-held': 'warning',
   'balancer-paused': 'warning',
@@ -250,6 +252,18 @@ export interface Finding {
 
 export const isCritical = ({ kind }: Finding): boolean => FINDING_SEVERITY[kind] === 'critical';
 
+/** The state of continuous backup, as the archiver last reported it. */
+export interface ArchiveStatus {
+  /** False once the archiver has stopped, or has been silent for 15 s. */
+  readonly running: boolean;
+  /** When the first archiver started, in Unix milliseconds. */
+  readonly startedAt: number;
+  /** The last restorable point, in Unix milliseconds. Absent until the first full backup is stored. */
+  readonly lastPointAt?: number;
+  /** The age of that point by the cluster's clock, in milliseconds. */
+  readonly lastPointAgeMs?: number;
+}
+
 /** Status of the cluster and all its nodes and shards. */
 export interface ClusterStatus {
   readonly cluster: {
@@ -265,6 +279,8 @@ export interface ClusterStatus {
     readonly nextNode: number;
     /** When a backup was last completed, in Unix milliseconds, or 0 if none was. 1.0.0-rc.3 omits it. */
     readonly lastBackupAt?: number;
+    /** Present from the first `rkv backup create --follow` until `rkv backup unfollow`. */
+    readonly archive?: ArchiveStatus;
     /**
      * The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. It is
      * `import` while the cluster follows a Redis server, and is read-only.

@@ -287,6 +287,13 @@ function lastBackupLine({ cluster: { lastBackupAt } }: ClusterStatus): string[] 
   return [`last backup: ${formatDuration(Math.max(0, Date.now() - lastBackupAt))} ago`];
 }
 
+function lastPointLine({ cluster: { archive } }: ClusterStatus): string[] {
+  if (archive === undefined) return [];
+  const { running, lastPointAgeMs } = archive;
+  const age = lastPointAgeMs === undefined ? 'none yet' : `${formatDuration(lastPointAgeMs)} ago`;
+  return [`last restorable point: ${age} (archiver ${running ? 'running' : 'stopped'})`];
+}
+
 /** Warnings leave the health at `ok`, and the tables can push them off the screen. */
 function findingsHint({ findings = [] }: ClusterStatus): string {
   const kinds = findings
@@ -301,6 +308,7 @@ export function statusTable(status: ClusterStatus, options: TableOptions = {}): 
   return [
     `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}${findingsHint(status)}`,
     ...lastBackupLine(status),
+    ...lastPointLine(status),
     '',
     nodesTable(status.nodes, options),
     ...status.nodes.flatMap(tornTailWarning),

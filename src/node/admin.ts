@@ -14,6 +14,7 @@ import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
 import { PEER_TIMEOUT_FRACTION } from '../cluster/peers/fan-out.js';
 import { executeCommand, type Router } from '../cluster/router/types.js';
+import { archiveStatus } from '../cluster/status/backup-findings.js';
 import { collectReports } from '../cluster/status/collect-reports.js';
 import { diagnose } from '../cluster/status/findings.js';
 import { clusterStatus } from '../cluster/status/reports.js';
@@ -92,14 +93,17 @@ async function diagnosedStatus(cluster: ClusterContext, timeoutMs: number): Prom
   const reports = await collectReports(cluster, timeoutMs * PEER_TIMEOUT_FRACTION);
   const { options, meta, raftStore } = cluster;
   const metadata = { ...meta.metadata, clusterVersion: meta.clusterVersion };
-  const status = clusterStatus(cluster.clusterId, metadata, reports);
+  const now = raftStore.clusterClock.now() + raftStore.clusterClock.wallOffsetMs;
+  const archive = archiveStatus(metadata, now);
+  const reported = clusterStatus(cluster.clusterId, metadata, reports);
+  const status = { ...reported, cluster: { ...reported.cluster, ...(archive && { archive }) } };
   const findings = diagnose({
     status,
     metadata,
     reports,
     options,
     usesLeases: usesLeases(options, meta.bootstrapVersion),
-    now: raftStore.clusterClock.now() + raftStore.clusterClock.wallOffsetMs,
+    now,
   });
   if (findings.length === 0) return status;
   const isDegraded = status.cluster.health === 'ok' && findings.some(isCritical);

@@ -145,6 +145,7 @@ export async function startApiServers(
       ...(tls && { certificates: tls.certificates }),
       clientMemory,
       memoryPlan: environment.planMemory(options),
+      memoryStatus: services.memoryStatus,
       metrics,
       history,
       admin: services.admin,

@@ -129,6 +129,17 @@ describe('status', () => {
     expect((await run(Status, '-o', 'table')).stdout).toContain(`\nlast backup: ${text}\n`);
   });
 
+  it.each([
+    ['none yet (archiver running)', { running: true }],
+    ['0s ago (archiver running)', { running: true, lastPointAgeMs: 0 }],
+    ['1m5s ago (archiver stopped)', { running: false, lastPointAgeMs: 65_000 }],
+  ])('shows the last restorable point as %s', async (text, state) => {
+    const archive = { startedAt: 1, ...state };
+    node.setStatus({ ...status(), cluster: { ...status().cluster, archive } });
+    expect((await run(Status, '-o', 'table')).stdout).toContain(`restorable point: ${text}\n`);
+    expect(JSON.parse((await run(Status, '-o', 'json')).stdout).cluster.archive).toEqual(archive);
+  });
+
   it('names missing replicas, and shows no figures for them', async () => {
     const live = shard(1).members[0]!;
     const down = { ...live, node: 2, state: 'down', applied: 0, lag: 120 } as const;

@@ -67,3 +67,41 @@ tests:
           - { labels: '{alertname="RkvKeyCountDropped", job="flushed"}', value: 1 }
           - { labels: '{alertname="RkvRestoreUnfinished", job="interrupted"}', value: 1 }
           - { labels: '{alertname="RkvImportStalled", job="abandoned"}', value: 1 }
+  - interval: 5m
+    input_series:
+      - series: rkv_archive_last_point_timestamp_seconds{job="fresh", instance="current"}
+        values: 1+300x340
+      - series: rkv_archive_last_point_timestamp_seconds{job="fresh", instance="partitioned"}
+        values: 1+0x340
+      - series: rkv_findings{job="fresh", instance="partitioned", kind="archiver-stopped"}
+        values: 1+0x340
+      - series: rkv_backup_last_completed_timestamp_seconds{job="fresh"}
+        values: 1+0x340
+      - series: rkv_archive_last_point_timestamp_seconds{job="unrecorded"}
+        values: 1+300x340
+      - series: rkv_backup_last_completed_timestamp_seconds{job="unrecorded"}
+        values: 0+0x340
+      - series: rkv_archive_last_point_timestamp_seconds{job="stalled"}
+        values: 1+0x340
+      - series: rkv_backup_last_completed_timestamp_seconds{job="stalled"}
+        values: 1+0x340
+      - series: rkv_archive_last_point_timestamp_seconds{job="unfollowed"}
+        values: 1 0+0x339
+      - series: rkv_findings{job="unfollowed", kind="archiver-stopped"}
+        values: 1 0+0x339
+      - series: rkv_archive_last_point_timestamp_seconds{job="crashed-early"}
+        values: 0+0x340
+      - series: rkv_findings{job="crashed-early", kind="archiver-stopped"}
+        values: 1+0x340
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="RkvArchiveBehind", job="stalled"}', value: 1 }
+          - { labels: '{alertname="RkvArchiveBehind", job="crashed-early"}', value: 1 }
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="RkvArchiveBehind", job="stalled"}', value: 1 }
+          - { labels: '{alertname="RkvArchiveBehind", job="crashed-early"}', value: 1 }
+          - { labels: '{alertname="RkvBackupTooOld", job="stalled"}', value: 1 }

@@ -144,6 +144,17 @@ describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
     await eventually('count(rkv_memory_used_bytes <= rkv_memory_budget_bytes)').toEqual([18]);
   });
 
+  it('reports the last restorable point, and an archiver that has stopped', async () => {
+    const follow = ['backup', 'create', 'archive', '--follow', '--cluster', cluster.name];
+    const archiver = sandbox.start(follow);
+    await eventually('count(time() - rkv_archive_last_point_timestamp_seconds < 300)').toEqual([3]);
+    archiver.kill();
+    await once(archiver, 'exit');
+    await eventually('min(rkv_findings{kind="archiver-stopped"})').toEqual([1]);
+    await redis.set('a', 'not archived');
+    await eventually('count(rkv_memory_used_bytes{component="change_buffer"} > 0)').toEqual([3]);
+  });
+
   it('returns data for every Grafana panel', async () => {
     await expect(redis.incr('a')).rejects.toThrow();
     for (const template of panelQueries) {

@@ -20,6 +20,7 @@ import {
 import { mayVote } from '../metadata/cluster-metadata.js';
 import { sharesHost } from '../metadata/failure-domains.js';
 import { includesNode } from '../metadata/shards.js';
+import { backupFindings } from './backup-findings.js';
 import { failureFindings } from './failure-findings.js';
 import { ids, type Observations, stoppedBalancer, subject } from './observations.js';
 import { procedureFindings } from './procedure-findings.js';
@@ -54,6 +55,7 @@ export function diagnose(observed: Observations): Finding[] {
   const all = [
     ...failureFindings(observed),
     ...procedureFindings(observed),
+    ...backupFindings(observed),
     ...capacityFindings(observed),
   ];
   return ['critical', 'warning', 'info'].flatMap((severity) =>

@@ -17,9 +17,6 @@ import {
 const IMPORTER_SILENCE_MS = 10_000;
 /** Without writes, only the source's ping moves the checkpoint, by default every 10 s. */
 const IMPORT_LAG_MS = 60_000;
-const HOUR_MS = 3_600_000;
-/** As for the alert RkvBackupTooOld. */
-const BACKUP_AGE_MS = 26 * HOUR_MS;
 
 type ClusterFinding = Omit<Finding, 'nodes'>;
 
@@ -167,7 +164,7 @@ function shardsOutsideZone({ status, metadata, options: { leaderZone } }: Observ
 }
 
 function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
-  const { status, metadata, options, usesLeases, now } = observed;
+  const { status, metadata, options, usesLeases } = observed;
   const remedy = stoppedBalancer(observed);
   if (remedy !== null)
     yield {
@@ -185,12 +182,5 @@ function* suspendedFeatures(observed: Observations): Iterable<ClusterFinding> {
       summary: 'An upgrade has left leader leases off, so reads wait for a quorum round trip.',
       remedy:
         'If the drift of the clocks is bounded, run `rkv config set leaderLeases on`. To keep quorum reads, run `rkv config set leaderLeases off`.',
-    };
-  const backupAgeMs = now - (metadata.lastBackupAt ?? now);
-  if (backupAgeMs > BACKUP_AGE_MS)
-    yield {
-      kind: 'backup-old',
-      summary: `The last backup was completed ${Math.floor(backupAgeMs / HOUR_MS)} hours ago.`,
-      remedy: 'Check the job that takes backups, or run `rkv backup create FILE`.',
     };
 }

@@ -1,4 +1,9 @@
-import { type ClusterStatus, FINDING_SEVERITY, type NodeStatus } from '../../api/status.js';
+import {
+  type ArchiveStatus,
+  type ClusterStatus,
+  FINDING_SEVERITY,
+  type NodeStatus,
+} from '../../api/status.js';
 import type { History, NodeResources } from '../../common/metrics.js';
 import { Chart, type ChartSpec } from '../components/chart.js';
 import { FindingBanner, FindingNote } from '../components/findings.js';
@@ -63,6 +68,14 @@ const Stat = ({ label, value, detail }: Record<'label' | 'value' | 'detail', str
     <strong>{value}</strong>
     <span class="muted">{detail}</span>
   </section>
+);
+
+const ArchiveStat = ({ running, lastPointAgeMs }: ArchiveStatus) => (
+  <Stat
+    label="Last restorable point"
+    value={lastPointAgeMs === undefined ? 'None yet' : `${formatDuration(lastPointAgeMs)} ago`}
+    detail={running ? 'Archiver running' : 'Archiver stopped'}
+  />
 );
 
 function ResourceCells({ cpuPercent, residentBytes, limitBytes, availableBytes }: NodeResources) {
@@ -158,6 +171,7 @@ export function OverviewPage({ status }: Cluster) {
           value={traffic?.p50Ms ? formatLatency(traffic.p50Ms) : '–'}
           detail={traffic?.p99Ms ? `99% within ${formatLatency(traffic.p99Ms)}` : 'No requests'}
         />
+        {status.cluster.archive && <ArchiveStat {...status.cluster.archive} />}
       </div>
       <div class="charts">
         {[THROUGHPUT, LATENCY, ERRORS, CPU, MEMORY].map((spec) => (

@@ -71,10 +71,16 @@ const Finding = Type.Object({
   ...fields(Type.String(), 'kind', 'summary', 'remedy'),
   nodes: Type.Array(Type.Integer()),
 });
+const Archive = Type.Object({
+  running: Type.Boolean(),
+  startedAt: Type.Number(),
+  ...fields(Type.Optional(Type.Number()), 'lastPointAt', 'lastPointAgeMs'),
+});
 const Status = Type.Object({
   cluster: Type.Object({
     ...fields(Type.String(), 'name', 'id', 'health'),
     version: Type.Integer(),
+    archive: Type.Optional(Archive),
   }),
   meta: Shard,
   nodes: Type.Array(Node),

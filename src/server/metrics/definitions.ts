@@ -3,7 +3,7 @@
 import { IMPORT_BACKUP_ID, isUnfinished } from '../../api/backup.js';
 import { ERRORS } from '../../api/errors.js';
 import { JOB_KIND_NAMES, JOB_STATES } from '../../api/jobs.js';
-import { FINDING_SEVERITY, type Finding } from '../../api/status.js';
+import { FINDING_SEVERITY, type Finding, type MemoryStatus } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
 import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
 import { hasOnlineRestore, importAppliedUntil } from '../../cluster/status/checkpoints.js';
@@ -28,6 +28,7 @@ import type { MetricsHistory } from './history.js';
 /** The components of a node that metrics are read from. */
 export interface MetricSources extends ClusterContext {
   readonly memoryPlan: MemoryPlan;
+  readonly memoryStatus: () => MemoryStatus;
   readonly clientMemory: ClientMemory;
   readonly metrics: NodeMetrics;
   readonly history: MetricsHistory;
@@ -439,6 +440,10 @@ const METRICS_BY_NAME = {
     'Unix time at which a backup of the cluster was last written in full, or 0 if none was.',
     ({ meta }) => seconds(meta.metadata.lastBackupAt ?? 0),
   ),
+  rkv_archive_last_point_timestamp_seconds: gauge(
+    'Unix time of the last restorable point of continuous backup, or 0 if there is none.',
+    ({ meta }) => seconds(meta.metadata.archive?.lastPointAt ?? 0),
+  ),
   rkv_findings: gauge(
     'Findings of `rkv status` for the whole cluster, as this node sees it. Only the voters of the metadata group export it. The severity is `critical`, `warning` or `info`.',
     {
@@ -511,16 +516,14 @@ const METRICS_BY_NAME = {
   ),
   rkv_memory_used_bytes: gauge(
     'Memory held by each component, excluding the runtime, memtables and block cache.',
-    perProperty('component', ({ memory, memoryPlan, storeStats, wal }) => {
-      const { activeBytes, flushingBytes, pageCacheBytes, recordCacheBytes } = storeStats();
+    perProperty('component', ({ memoryStatus, memoryPlan, storeStats, wal }) => {
+      const { activeBytes, flushingBytes } = storeStats();
       return {
-        ...memory.usage(),
+        ...memoryStatus().usedBytes,
         writeBuffer: activeBytes + flushingBytes,
         // Allocated in full at startup.
         keyCache: memoryPlan.reserved.keyCache,
         tombstones: memoryPlan.reserved.tombstones,
-        pageCache: pageCacheBytes,
-        recordCache: recordCacheBytes,
         walCache: wal.stats().cachedBytes,
       };
     }),

@@ -17,6 +17,8 @@ import { newMetadata } from '../metadata/support.js';
 
 const DAY_MS = 86_400_000;
 const NOW = 100 * DAY_MS;
+/** Cluster time after the wall clocks have jumped ahead. */
+const CLUSTER_NOW = NOW - DAY_MS;
 const HEALTHY = { ...newMetadata(3, 1), clusterVersion: SUPPORTED_VERSIONS.max };
 
 /** `group` and `conditions` apply to node 1, which leads. The others report no conditions, like 1.0.0-rc.3. */
@@ -93,6 +95,21 @@ it.each<[string, Fault]>([
 it('reports nothing for a daily backup or a command that has just begun', () => {
   const conditions = { oldestCommand: { id: 1, name: 'eval', ageMs: 200 } };
   expect(findings({ conditions, metadata: { lastBackupAt: NOW - DAY_MS } })).toBe('');
+});
+
+it.each([
+  ['', {}],
+  ['archiver-stopped', { owner: null }],
+  ['archiver-stopped', { renewedAt: CLUSTER_NOW - 20_000 }],
+  ['archive-behind', { lastPointAt: NOW - 360_000 }],
+  ['archive-behind; backup-old', { lastPointAt: NOW - 2 * DAY_MS }],
+  ['archive-behind; backup-old', { lastPointAt: 0 }],
+  ['backup-old', { lastPointAt: 0, startedAt: CLUSTER_NOW - 360_000 }],
+])('reports %j for an old full backup and an archive with %j', (expected, change) => {
+  const lease = { owner: 'a', feed: 'f', renewals: 1, startedAt: 0, renewedAt: CLUSTER_NOW };
+  const archive = { ...lease, lastPointAt: NOW - 10_000, ...change };
+  const metadata = { archive, lastBackupAt: NOW - 3 * DAY_MS, wallOffsetMs: NOW - CLUSTER_NOW };
+  expect(findings({ metadata })).toBe(expected);
 });
 
 it('has a row in the runbook for every kind, with its severity', () => {

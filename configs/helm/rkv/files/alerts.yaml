@@ -192,9 +192,25 @@ groups:
           summary: "The clock of {{ $labels.instance }} is off"
           runbook: docs/guide/runbook.md#rkvclockskew
 
+      # Before the first point there is no age, so the findings decide.
+      - alert: RkvArchiveBehind
+        expr: |
+          abs(time() - max by (job) (rkv_archive_last_point_timestamp_seconds > 0)) > 300
+          or (
+            max by (job) (rkv_archive_last_point_timestamp_seconds) == 0
+            and max by (job) (rkv_findings{kind=~"archiver-stopped|archive-behind"}) > 0
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.job }} has no restorable point from the last 5 minutes"
+          runbook: docs/guide/runbook.md#rkvarchivebehind
+
       # Without abs, a backup from a time when the clocks were ahead would silence the alert.
       - alert: RkvBackupTooOld
-        expr: abs(time() - max by (job) (rkv_backup_last_completed_timestamp_seconds > 0)) > 26 * 3600
+        expr: |
+          abs(time() - max by (job) (rkv_backup_last_completed_timestamp_seconds > 0)) > 26 * 3600
+          unless abs(time() - max by (job) (rkv_archive_last_point_timestamp_seconds > 0)) <= 26 * 3600
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -202,7 +218,9 @@ groups:
           runbook: docs/guide/runbook.md#rkvbackuptooold
 
       - alert: RkvNeverBackedUp
-        expr: max by (job) (rkv_backup_last_completed_timestamp_seconds) == 0
+        expr: |
+          max by (job) (rkv_backup_last_completed_timestamp_seconds) == 0
+          unless max by (job) (rkv_archive_last_point_timestamp_seconds) > 0
         for: 1h
         labels: { severity: warning }
         annotations:

@@ -87,6 +87,7 @@ const status: Complete<ClusterStatus> = {
     restoring: 'b',
     nextNode: 5,
     lastBackupAt: 2 ** 41,
+    archive: { running: true, startedAt: 2 ** 40, lastPointAt: 2 ** 41, lastPointAgeMs: 0 },
   },
   meta: shard,
   nodes: [
