@@ -76,11 +76,26 @@ backup:
   command: ""
   image: ""
   envFrom: []
+  # An existing account, such as one that is bound to an IAM role.
+  serviceAccountName: ""
+
+# Continuous backup. It uses the Secret, claim, image, envFrom and service account of `backup`, even
+# if that is not enabled.
+archiver:
+  enabled: false
+  # s3://BUCKET/PREFIX, or a directory on the claim, such as /backups/archive.
+  location: ""
+  # More flags of `rkv backup create --follow`, such as --retain=30d.
+  args: []
+  # The spool takes up to 1 GiB of ephemeral storage.
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+    limits: { memory: 1Gi }
 
 # What `kubectl create job restore --from cronjob/NAME-restore` runs. Setting these restores nothing.
-# The job uses the claim, image and envFrom of `backup`, even if that is not enabled.
+# The job uses the claim, image, envFrom and service account of `backup`, even if that is not enabled.
 restore:
-  # The arguments of `rkv backup restore`: a file on the claim, and any flags.
+  # The arguments of `rkv backup restore`: a file on the claim or an archive's location, and any flags.
   args: []
   # A Bash script to run instead, such as `restic dump "$1" rkv.rkvb | rkv backup restore - "${@:2}"`.
   command: ""

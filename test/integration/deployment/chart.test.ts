@@ -8,8 +8,8 @@ import { loadOptions } from '../../../src/config/load.js';
 import { RELEASE } from '../../../src/config/release.js';
 import { canRun } from '../../support/dependencies.js';
 
-const EVERYTHING =
-  'backup.enabled=true,backup.claimName=b,serviceMonitor.enabled=true,prometheusRule.enabled=true';
+const ARCHIVER = 'archiver.enabled=true,archiver.location=s3://b/p';
+const EVERYTHING = `${ARCHIVER},backup.enabled=true,backup.claimName=b,serviceMonitor.enabled=true,prometheusRule.enabled=true`;
 
 async function render(...flags: string[]) {
   const { stdout } = await execa`helm template rkv ${CHART} ${flags}`;
@@ -98,6 +98,36 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     expect(spec.jobTemplate.spec.activeDeadlineSeconds).toBe(12 * 3600);
   });
 
+  it('runs one archiver, creates its user, and gives a restore the same access to S3', async () => {
+    const values = `--set=${ARCHIVER},archiver.args={--retain=30d},backup.serviceAccountName=role,backup.envFrom[0].secretRef.name=aws`;
+    const { spec } = await find('Deployment', 'rkv-archiver', values);
+    expect(spec).toMatchObject({ replicas: 1, strategy: { type: 'Recreate' } });
+    expect(spec.template.spec.containers[0].args.slice(2)).toEqual(['--retain=30d']);
+    const restore = (await find('CronJob', 'rkv-restore', values)).spec.jobTemplate.spec;
+    const env = expect.arrayContaining([{ name: 'ARCHIVE', value: 's3://b/p' }]);
+    for (const { template } of [spec, restore]) {
+      const containers = [{ env, envFrom: [{ secretRef: { name: 'aws' } }] }];
+      expect(template.spec).toMatchObject({ serviceAccountName: 'role', containers });
+      expect(JSON.stringify(template)).not.toContain('/backups');
+    }
+    const hook = JSON.stringify(await find('Job', 'rkv-reconcile', values));
+    expect(hook).toMatch(/post-install.*ensure_user backup.*rkv-backup/);
+  });
+
+  it.each([
+    ['s3://b/p', false],
+    ['/backups/archive', true],
+  ])('mounts the claim in an archiver for %s: %s', async (location, isMounted) => {
+    const values = `--set=${EVERYTHING},archiver.location=${location}`;
+    const archiver = await find('Deployment', 'rkv-archiver', values);
+    expect(JSON.stringify(archiver).includes('claimName')).toBe(isMounted);
+  });
+
+  it('accepts the values of a release that predates the archiver', async () => {
+    const values = '--set=archiver=null,backup.serviceAccountName=null,backup.claimName=b';
+    expect(await render(values)).toEqual(await render('--set=backup.claimName=b'));
+  });
+
   it('passes the arguments of a restore literally, and starts none', async () => {
     const args = JSON.stringify(['a.rkvb', '--prefix=$(HOME) "x', '--database', 1]);
     const { spec } = await find(
@@ -136,6 +166,9 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
     ['restore.args={a.rkvb}', 'backup.claimName'],
     ['resources.limits=null', 'limits'],
     ['backup.enabled=true', 'backup.claimName'],
+    ['archiver.enabled=true', 'set archiver.location'],
+    ['archiver.location=/backups/a', 'needs backup.claimName'],
+    ['archiver.location=/tmp/a,backup.claimName=b', 'location'],
   ])('rejects %s', async (values, reason) => {
     const stderr = expect.stringContaining(reason);
     await expect(render('--set', values)).rejects.toMatchObject({ stderr });

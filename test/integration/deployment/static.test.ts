@@ -1,5 +1,6 @@
 /** Validates the deployment files with the tools that consume them. */
 
+import { readdirSync } from 'node:fs';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { CHART } from '../../../scripts/lib/manifest.js';
@@ -14,7 +15,7 @@ it.skipIf(!canRun('shellcheck', ['--version']))('passes ShellCheck', async () =>
 });
 
 it.skipIf(!canRun('systemd-analyze', ['--version']))('has valid, hardened units', async () => {
-  for (const name of ['rkv.service', 'rkv-backup.service', 'rkv-backup.timer']) {
+  for (const name of readdirSync(`${PROJECT}/configs/systemd`)) {
     const unit = `configs/systemd/${name}`;
     // Unknown settings only cause warnings.
     expect((await run`systemd-analyze verify ${unit}`).all).not.toContain(name);
@@ -62,10 +63,12 @@ it.skipIf(!hasKubernetes || !canCreateHosts())(
 
     // No controller runs that would create this account.
     await kubectl('create serviceaccount default -n rkv');
-    const values = 'backup.enabled=true,backup.claimName=b,tls.enabled=false,zones.enabled=false';
+    const values =
+      'backup.enabled=true,backup.claimName=b,archiver.enabled=true,archiver.location=/backups/a,tls.enabled=false,zones.enabled=false';
     await workstation.sh(`helm template other ${CHART} -n rkv --set ${values} > /run/other.yaml`);
     const withHooks = await kubectl('apply --validate=strict -f /run/other.yaml 2>&1');
     expect(withHooks).toContain('job.batch/other-rkv-drain created');
+    expect(withHooks).toContain('deployment.apps/other-rkv-archiver created');
     expect(withHooks).not.toContain('PodSecurity');
   },
 );

@@ -39,6 +39,17 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end }}
 
+{{- define "rkv.archiverSelector" -}}
+{{ include "rkv.labels" . }}
+app.kubernetes.io/component: archiver
+{{- end }}
+
+{{/* The values of the archiver, which `--reuse-values` lacks if the release predates it. */}}
+{{- define "rkv.archiver" -}}
+{{- $defaults := dict "location" "" "resources" .Values.jobResources }}
+{{- toYaml (mergeOverwrite (deepCopy $defaults) (.Values.archiver | default dict)) }}
+{{- end }}
+
 {{/* Takes the root context and a name suffix. Ends with the labels, so that more can follow. */}}
 {{- define "rkv.metadata" -}}
 {{- $root := first . -}}
@@ -119,22 +130,46 @@ that can run before the Secrets exist, `optional`. Ends with the sources, so tha
 {{- end }}
 
 {{/*
-The pod template of a job that reaches the cluster and its backups. Takes `root`, `name`, a Bash
+The template of a pod that reaches the cluster and its backups. Takes `root`, `name`, a Bash
 `command` that defaults to files/NAME.sh, its `args`, `user`, `secret`, and `readOnly` for the claim.
 */}}
 {{- define "rkv.backupPod" -}}
-{{- $backup := .root.Values.backup -}}
+{{- $backup := .root.Values.backup }}
+{{- $archiver := include "rkv.archiver" .root | fromYaml }}
+{{- $isArchiver := eq .name "archiver" }}
+{{- $isArchiveOnClaim := hasPrefix "/" $archiver.location }}
+{{- $claim := ternary $backup.claimName "" (or $isArchiveOnClaim (not $isArchiver)) -}}
 metadata:
   labels:
-    {{- include "rkv.labels" .root | nindent 4 }}
+    {{- include (ternary "rkv.archiverSelector" "rkv.labels" $isArchiver) .root | nindent 4 }}
 spec:
+  {{- if $isArchiver }}
+  # The archiver takes up to 30 s to upload its last changes.
+  terminationGracePeriodSeconds: 60
+  {{- else }}
   restartPolicy: Never
+  {{- if $isArchiveOnClaim }}
+  # A ReadWriteOnce claim can only be shared on one machine.
+  affinity:
+    podAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels:
+                {{- include "rkv.archiverSelector" .root | nindent 16 }}
+  {{- end }}
+  {{- end }}
+  {{- with $backup.serviceAccountName }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
   {{- include "rkv.podDefaults" .root | nindent 2 }}
   containers:
     - name: {{ .name }}
       image: {{ $backup.image | default (include "rkv.image" .root) }}
       {{- include "rkv.containerDefaults" .root | nindent 6 }}
-      {{- if not .command }}
+      {{- if and $claim (not .command) }}
       workingDir: /backups
       {{- end }}
       command: [bash, -o, pipefail, -ec]
@@ -153,19 +188,22 @@ spec:
       env:
         - { name: HOME, value: /tmp }
         - { name: RKV_USER, value: {{ .user }} }
+        {{- with $archiver.location }}
+        - { name: ARCHIVE, value: {{ replace "$" "$$" . | quote }} }
+        {{- end }}
         {{- include "rkv.clientEnv" .root | nindent 8 }}
       resources:
-        {{- toYaml .root.Values.jobResources | nindent 8 }}
+        {{- toYaml (ternary $archiver.resources .root.Values.jobResources $isArchiver) | nindent 8 }}
       volumeMounts:
         - { name: secrets, mountPath: /etc/rkv, readOnly: true }
         - { name: tmp, mountPath: /tmp }
-        {{- if $backup.claimName }}
+        {{- if $claim }}
         - { name: backups, mountPath: /backups, readOnly: {{ .readOnly }} }
         {{- end }}
   volumes:
     {{- include "rkv.secretsVolume" . | nindent 4 }}
     - { name: tmp, emptyDir: {} }
-    {{- with $backup.claimName }}
+    {{- with $claim }}
     - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
     {{- end }}
 {{- end }}

@@ -1,5 +1,6 @@
 {{- /* Waits for added pods to join, removes the nodes of stopped pods, undoes an abandoned drain, and creates the chart's users. */}}
-{{- $hasUsers := or .Values.backup.enabled .Values.serviceMonitor.enabled }}
+{{- $hasBackupUser := or .Values.backup.enabled (.Values.archiver).enabled }}
+{{- $hasUsers := or $hasBackupUser .Values.serviceMonitor.enabled }}
 {{- if not .Values.maintenance -}}
 apiVersion: batch/v1
 kind: Job
@@ -35,7 +36,7 @@ spec:
                   rkv user passwd "$1" --new-password-file "$2"
               }
               {{- end }}
-              {{- if .Values.backup.enabled }}
+              {{- if $hasBackupUser }}
               ensure_user backup /etc/rkv/backup-password backup
               {{- end }}
               {{- if .Values.serviceMonitor.enabled }}
@@ -50,7 +51,7 @@ spec:
             - { name: secrets, mountPath: /etc/rkv, readOnly: true }
       volumes:
         {{- include "rkv.secretsVolume" (dict "root" . "secret" (include "rkv.adminSecret" .)) | nindent 8 }}
-              {{- if .Values.backup.enabled }}
+              {{- if $hasBackupUser }}
               - secret:
                   name: {{ include "rkv.backupSecret" . }}
                   items: [{ key: password, path: backup-password }]

@@ -3,7 +3,7 @@ The template of the restore Job, for `kubectl create job --from`. A hook or a pl
 again with a later upgrade, rollback or sync, and overwrite newer data.
 */}}
 {{- $restore := .Values.restore }}
-{{- if or .Values.backup.claimName $restore.command }}
+{{- if or .Values.backup.claimName (.Values.archiver).location $restore.command }}
 {{- /* The name of a CronJob has at most 52 characters. */}}
 {{- $suffix := trunc (sub 52 (len (include "rkv.name" .)) | int) "-restore" -}}
 apiVersion: batch/v1
@@ -22,5 +22,5 @@ spec:
         {{- $job := dict "root" . "name" "restore" "command" $restore.command "args" $restore.args "readOnly" true "user" "admin" "secret" (include "rkv.adminSecret" .) }}
         {{- include "rkv.backupPod" $job | nindent 8 }}
 {{- else if $restore.args }}
-{{- fail "restore.args needs backup.claimName or restore.command" }}
+{{- fail "restore.args needs backup.claimName, archiver.location or restore.command" }}
 {{- end }}
