@@ -1,10 +1,13 @@
 /** Archives in a real S3 server. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { type ExecaError, execa } from 'execa';
+import { Redis } from 'ioredis';
 import {
   afterAll,
   afterEach,
@@ -16,12 +19,13 @@ import {
   onTestFinished,
   vi,
 } from 'vitest';
+import type { ClusterStatus } from '../../src/api/status.js';
 import type { DestinationOptions } from '../../src/tools/archive/destination.js';
-import { DEFAULT_TIMEOUTS, type S3Timeouts } from '../../src/tools/archive/s3/connection.js';
+import { DEFAULT_LIMITS, type S3Limits } from '../../src/tools/archive/s3/connection.js';
 import { S3Destination } from '../../src/tools/archive/s3/s3-destination.js';
 import { BUCKET, hasS3Server, type S3Fault, S3Server, SECRET_KEY } from '../support/s3-server.js';
 import { DATA, describeDestination } from '../tools/archive/destination-conformance.js';
-import { useSandbox } from './support.js';
+import { PROJECT, useSandbox, waitFor } from './support.js';
 
 const NO_KEYS = { AWS_ACCESS_KEY_ID: undefined, AWS_SECRET_ACCESS_KEY: undefined };
 
@@ -35,8 +39,8 @@ describe.skipIf(!hasS3Server())('S3', () => {
   let prefix: string;
   const location = () => `s3://${BUCKET}/${prefix}`;
 
-  function open(options: DestinationOptions & Partial<S3Timeouts> = {}, url = location()) {
-    const destination = new S3Destination(url, options, { ...DEFAULT_TIMEOUTS, ...options });
+  function open(options: DestinationOptions & Partial<S3Limits> = {}, url = location()) {
+    const destination = new S3Destination(url, options, { ...DEFAULT_LIMITS, ...options });
     onTestFinished(() => destination.close());
     return destination;
   }
@@ -73,15 +77,13 @@ describe.skipIf(!hasS3Server())('S3', () => {
 
   describeDestination(location);
 
-  it('lists more objects than fit in a page', async () => {
-    const destination = open();
-    for (let i = 0; i < 1001; i += 7) {
-      const names = Array.from({ length: 7 }, (_, j) => `a/${i + j}`);
-      await Promise.all(names.map((name) => destination.replace(name, Buffer.alloc(0))));
-    }
+  it('lists more than fits in a page', async () => {
+    const destination = open({ pageSize: 2 });
+    for (const name of ['a/1', 'a/2', 'a/3', 'b/1', 'c/1']) await destination.create(name, DATA);
     const requests = recordRequests();
-    expect(await destination.list('a')).toHaveLength(1001);
-    expect(requests()).toHaveLength(2);
+    expect(await destination.list('a')).toHaveLength(3);
+    expect(await destination.listDirectories()).toEqual(['a', 'b', 'c']);
+    expect(requests()).toHaveLength(4);
   });
 
   it('keeps the last object of a directory until the others are deleted', async () => {
@@ -212,5 +214,71 @@ aws_secret_access_key = ${SECRET_KEY}`;
       'x-amz-server-side-encryption': 'aws:kms',
       'x-amz-server-side-encryption-aws-kms-key-id': 'alias/rkv',
     });
+  });
+
+  it('follows through an outage, and restores the point before a flush, with the commands that we deploy', async () => {
+    const cluster = await sandbox.up(['-n', '1', '--shards', '1']);
+    const { addresses } = cluster.nodes[0]!;
+    const redis = new Redis(`redis://${addresses.redis}`);
+    onTestFinished(() => redis.disconnect());
+    await symlink(join(PROJECT, 'bin/run.js'), sandbox.path('rkv'));
+    const archive = `s3://${BUCKET}/orders`;
+    const run = execa({
+      cwd: sandbox.path(),
+      stdin: 'ignore',
+      env: {
+        PATH: `${sandbox.path()}:${process.env.PATH}`,
+        HOME: sandbox.home,
+        TMPDIR: sandbox.temp,
+        RKV_ENDPOINTS: addresses.grpc!,
+        ARCHIVE: archive,
+        ARCHIVER_FLAGS: '--interval 500ms',
+      },
+    });
+    const chart = (script: string, ...args: string[]) =>
+      run('bash', ['-e', join(PROJECT, 'configs/helm/rkv/files', script), ...args]);
+    async function nextPoint(): Promise<void> {
+      const now = Date.now();
+      await waitFor(
+        'a new point',
+        async () => {
+          const response = await fetch(`http://${addresses.http}/v1/status`);
+          return ((await response.json()) as ClusterStatus).cluster.archive!.lastPointAt! > now;
+        },
+        60_000,
+      );
+    }
+
+    await redis.set('before', 1);
+    const first = chart('archiver.sh', '--interval=500ms', '--sse=AES256');
+    onTestFinished(() => void first.kill());
+    let log = '';
+    first.stderr.on('data', (text) => {
+      log += text;
+    });
+    await Promise.race([nextPoint(), first]);
+    server.fault = () => 'reset';
+    await Promise.all(Array.from({ length: 1000 }, (_, i) => redis.set(`order:${i}`, i)));
+    await expect.poll(() => log).toContain(`cannot write ${archive}/`);
+    server.fault = () => null;
+    await nextPoint();
+    first.kill();
+    await first;
+
+    await redis.flushall();
+    const unit = await readFile(join(PROJECT, 'configs/systemd/rkv-archiver.service'), 'utf8');
+    const second = run('bash', ['-c', `exec ${/^ExecStart=(.*)/m.exec(unit)![1]}`]);
+    onTestFinished(() => void second.kill());
+    await Promise.race([nextPoint(), second]);
+    second.kill();
+    expect((await second).stderr).not.toMatch(/warning/i);
+    expect(await open({}, archive).listDirectories()).toHaveLength(1);
+
+    setEnv({ AWS_ACCESS_KEY_ID: 'reader' });
+    const listing = await chart('restore.sh').catch((error: ExecaError) => error);
+    expect(listing.exitCode).toBe(2);
+    const id = /flush.*?(c\d+p\d+)/is.exec(String(listing.stdout))![1]!;
+    await chart('restore.sh', archive, `--at=${id}`);
+    expect([await redis.dbsize(), await redis.get('order:999')]).toEqual([1001, '999']);
   });
 });

@@ -104,6 +104,19 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     }
   });
 
+  it('shows the age of the last restorable point while the cluster is archived', async () => {
+    const stat = region('Last restorable point');
+    const follow = ['backup', 'create', 'archive', '--follow', '--cluster', cluster.name];
+    const archiver = sandbox.start(follow);
+    await stat.getByText(/\ds ago/).waitFor();
+    await stat.getByText('Archiver running').waitFor();
+    archiver.kill();
+    await stat.getByText('Archiver stopped').waitFor();
+    await page.getByText('rkv backup unfollow').waitFor();
+    await cluster.rkv('backup', 'unfollow');
+    await stat.waitFor({ state: 'detached' });
+  });
+
   it('shows a CLI write without a reload, using only the keyboard', async () => {
     await page.keyboard.press('3');
     await page.getByText('No keys here').waitFor();

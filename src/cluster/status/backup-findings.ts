@@ -16,7 +16,7 @@ const FIRST_POINT_MS = HOUR_MS;
 function describeAge(ms: number): string {
   if (ms >= 2 * HOUR_MS) return `${Math.floor(ms / HOUR_MS)} hours`;
   if (ms >= 2 * MINUTE_MS) return `${Math.floor(ms / MINUTE_MS)} minutes`;
-  return `${Math.floor(ms / 1000)} s`;
+  return `${Math.ceil(ms / 1000)} s`;
 }
 
 /**

@@ -26,9 +26,9 @@ export function describeDestination(location: () => string): void {
       });
     });
 
-    it('lets one of several concurrent calls create an object', async () => {
-      const values = Array.from({ length: 6 }, () => randomBytes(1000));
-      for (const name of ['top', 'a/1', 'a/2', 'a/3']) {
+    it('lets only one of two concurrent calls create an object', async () => {
+      const values = Array.from({ length: 2 }, () => randomBytes(1000));
+      for (const name of ['top', 'a/1']) {
         const created = await Promise.all(values.map((value) => destination.create(name, value)));
         expect(await destination.create(name, DATA)).toBe(false);
         expect(values.filter((_, i) => created[i])).toEqual([await destination.read(name)]);

@@ -5,20 +5,23 @@ import { S3, type S3ServiceException } from '@aws-sdk/client-s3';
 import { RkvError } from '../../../api/errors.js';
 import { Backoff } from '../../../common/backoff.js';
 
-/** In milliseconds. Within each try, the SDK makes up to three requests. */
-export interface S3Timeouts {
+/** Within each try of a call, the SDK makes up to three requests. */
+export interface S3Limits {
   /** A request fails once its connection has been silent for this long. */
   readonly idleMs: number;
   /** How long an ordinary call is retried. */
   readonly retryMs: number;
   /** How long a step of a long transfer is retried, since its failure wastes all earlier steps. */
   readonly transferRetryMs: number;
+  /** The most names in one page of a listing. */
+  readonly pageSize: number;
 }
 
-export const DEFAULT_TIMEOUTS: S3Timeouts = {
+export const DEFAULT_LIMITS: S3Limits = {
   idleMs: 15_000,
   retryMs: 2000,
   transferRetryMs: 120_000,
+  pageSize: 1000,
 };
 
 const RETRY = new Backoff(200, 3000);
@@ -72,10 +75,10 @@ function translate(action: string, cause: SdkError): RkvError {
 
 export class S3Connection {
   readonly #s3: S3;
-  readonly #timeouts: S3Timeouts;
+  readonly limits: S3Limits;
   readonly #closer = new AbortController();
 
-  constructor(timeouts: S3Timeouts) {
+  constructor(limits: S3Limits) {
     // The warning is about later releases of the SDK, and this one ships inside our package.
     process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true';
     const defaults = new S3({}).config;
@@ -95,9 +98,9 @@ export class S3Connection {
       responseChecksumValidation: 'WHEN_REQUIRED',
       // The SDK would open a new connection for each large request.
       expectContinueHeader: false,
-      requestHandler: { connectionTimeout: timeouts.idleMs, socketTimeout: timeouts.idleMs },
+      requestHandler: { connectionTimeout: limits.idleMs, socketTimeout: limits.idleMs },
     });
-    this.#timeouts = timeouts;
+    this.limits = limits;
     setMaxListeners(0, this.#closer.signal);
   }
 
@@ -108,12 +111,12 @@ export class S3Connection {
    * @param action - Completes the message "cannot …".
    */
   call<T>(action: string, send: Send<T>): Promise<T> {
-    return this.#retry(action, send, this.#timeouts.retryMs);
+    return this.#retry(action, send, this.limits.retryMs);
   }
 
   /** Like `call`, but outlasts a short outage. */
   transfer<T>(action: string, send: Send<T>): Promise<T> {
-    return this.#retry(action, send, this.#timeouts.transferRetryMs);
+    return this.#retry(action, send, this.limits.transferRetryMs);
   }
 
   close(): void {

@@ -3,7 +3,7 @@ import type { GetObjectCommandOutput, PutObjectRequest } from '@aws-sdk/client-s
 import { RkvError } from '../../../api/errors.js';
 import { must } from '../../../common/assert.js';
 import type { Destination, DestinationOptions, StoredObject } from '../destination.js';
-import { DEFAULT_TIMEOUTS, nullIfMissing, S3Connection, statusOf } from './connection.js';
+import { DEFAULT_LIMITS, nullIfMissing, S3Connection, statusOf } from './connection.js';
 import { MultipartUpload, payload } from './multipart-upload.js';
 
 const RANGE_BYTES = 8 * 1024 * 1024;
@@ -43,13 +43,13 @@ export class S3Destination implements Destination {
   readonly #connection: S3Connection;
 
   /** @throws {RkvError} `USAGE` for a malformed location, or contradictory options. */
-  constructor(location: string, options: DestinationOptions, timeouts = DEFAULT_TIMEOUTS) {
+  constructor(location: string, options: DestinationOptions, limits = DEFAULT_LIMITS) {
     const { bucket, prefix } = parseLocation(location);
     this.location = location;
     this.#bucket = bucket;
     this.#prefix = prefix;
     this.#encryption = encryptionOf(options);
-    this.#connection = new S3Connection(timeouts);
+    this.#connection = new S3Connection(limits);
   }
 
   create(name: string, data: Buffer): Promise<boolean> {
@@ -154,7 +154,12 @@ export class S3Destination implements Destination {
 
   async #listChildren(path: string): Promise<{ directories: string[]; objects: StoredObject[] }> {
     const prefix = this.#prefix + path;
-    const request = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/' };
+    const request = {
+      Bucket: this.#bucket,
+      Prefix: prefix,
+      Delimiter: '/',
+      MaxKeys: this.#connection.limits.pageSize,
+    };
     const directories: string[] = [];
     const objects: StoredObject[] = [];
     let token: string | undefined;
