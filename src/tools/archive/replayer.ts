@@ -29,6 +29,8 @@ import type { Point, StoredMark } from './segment.js';
 const WRITES_PER_STEP = 256;
 /** The store is never reopened, so only the overlay's size is a reason to flush. */
 const FLUSH_AGE_MS = 60_000;
+/** Half of a node's limit, because a replay keeps the overlay full all the time. */
+const WRITE_STALL_BYTES = 8 * 1024 * 1024;
 /** Dropped trees wait in memory for garbage collection, which a replay can outpace. */
 const MAX_GC_BACKLOG = 20_000;
 const GC_POLL_MS = 10;
@@ -125,6 +127,8 @@ export class Replayer {
       hooks: events,
       hashSeed: 1,
       flushAgeMs: FLUSH_AGE_MS,
+      writeStallBytes: WRITE_STALL_BYTES,
+      indexesExpiry: false,
       // No request is waiting for the event loop.
       syncReadBudgetMs: Infinity,
     });

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { RkvError } from '../../api/errors.js';
+import { MIB } from '../../config/units.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import {
   type OrderedStore,
@@ -13,7 +14,8 @@ import {
 import { isDiskFull } from '../../storage/wal/log.js';
 import { fileError } from '../output-file.js';
 
-const BLOCK_CACHE_BYTES = 8 * 1024 * 1024;
+/** A replay mostly writes, and larger memtables need fewer compactions. */
+const STORE_OPTIONS = { blockCacheBytes: 8 * MIB, writeBufferBytes: 24 * MIB };
 /** On exit, a compaction may still be creating files. */
 const REMOVE_ATTEMPTS = 5;
 
@@ -72,7 +74,7 @@ export function withScratchStore<T>(
   use: (store: OrderedStore) => Promise<T>,
 ): Promise<T> {
   return withScratchDirectory(parent, async (dir) => {
-    const store = await openLevelStore(dir, { blockCacheBytes: BLOCK_CACHE_BYTES });
+    const store = await openLevelStore(dir, STORE_OPTIONS);
     try {
       return await use(store);
     } finally {

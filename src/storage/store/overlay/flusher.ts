@@ -38,6 +38,8 @@ export interface FlusherOptions {
   readonly flushAgeMs?: number;
   /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
   readonly writeStallBytes?: number;
+  /** False leaves out the expiry index, for a temporary store that is never purged or scrubbed. */
+  readonly indexesExpiry?: boolean;
 }
 
 type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'>;
@@ -80,6 +82,7 @@ export class Flusher {
       flushBytes: options.flushBytes ?? 4 * MIB,
       flushAgeMs: options.flushAgeMs ?? 1000,
       writeStallBytes: options.writeStallBytes ?? 16 * MIB,
+      indexesExpiry: options.indexesExpiry ?? true,
     };
     this.#context = context;
     this.#writer = writer;
@@ -199,11 +202,12 @@ export class Flusher {
     batch: BatchBuilder,
   ): Promise<void> {
     const { clock } = this.#context;
+    const { indexesExpiry } = this.#options;
     for (const sealed of sealedShards) {
       const { shard } = sealed;
       // Write the shard even if it has been detached since sealing: a split or merge may have given
       // its records to another shard. Obsolete data is deleted by a later batch.
-      const context = { shard, flushNumber, batch, prefixes: sealed.prefixes };
+      const context = { shard, flushNumber, batch, prefixes: sealed.prefixes, indexesExpiry };
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, context, writeKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, context, writeAux);
       const group = shard.descriptor.shard;
@@ -243,6 +247,7 @@ interface ReleaseContext {
 
 interface WriteContext extends ReleaseContext {
   readonly batch: BatchBuilder;
+  readonly indexesExpiry: boolean;
 }
 
 /** The bucket's current owner, which a split or merge may have changed during the flush. */
@@ -261,7 +266,10 @@ const releaseAux = (context: ReleaseContext, item: AuxRecord): void =>
   findOwner(context, item.bucket).aux.release(item, context.flushNumber);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
-function writeKey({ prefixes, flushNumber, batch }: WriteContext, item: CachedKey): void {
+function writeKey(
+  { prefixes, flushNumber, batch, indexesExpiry }: WriteContext,
+  item: CachedKey,
+): void {
   const { meta, record } = item.atFlushStart ?? item;
   item.atFlushStart = null;
   item.batchedFlushNumber = flushNumber;
@@ -275,7 +283,7 @@ function writeKey({ prefixes, flushNumber, batch }: WriteContext, item: CachedKe
   } else if (item.stored) {
     batch.del(dataKey(storagePrefix, bucket, database, key));
   }
-  if (item.storedExpiry !== expiresAt) {
+  if (indexesExpiry && item.storedExpiry !== expiresAt) {
     if (item.storedExpiry !== null) {
       batch.del(expiryKey(storagePrefix, bucket, item.storedExpiry, database, key));
     }
