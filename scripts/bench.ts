@@ -13,6 +13,7 @@ import { availableParallelism, totalmem } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { AGING_SCENARIO } from './bench/aging.js';
+import { ARCHIVE_SCENARIO } from './bench/archive.js';
 import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
@@ -53,6 +54,7 @@ const SCENARIOS = [
   SLOW_NODE_SCENARIO,
   COLLECTION_SCENARIO,
   BACKUP_SCENARIO,
+  ARCHIVE_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
   AGING_SCENARIO,

@@ -9,7 +9,7 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `cold`, `soak` and `commands` scenarios. */
+  /** Overrides the number of keys in the `archive`, `cold`, `soak` and `commands` scenarios. */
   readonly keys?: number | undefined;
   /** These three override the cluster size, container size and time per measurement in `cold`. */
   readonly nodeCount?: number | undefined;
