@@ -33,6 +33,7 @@ const SLOW = [
   'test/storage/tree/tree.test.ts',
   'test/storage/wal/conformance/adapters.test.ts',
   'test/storage/wal/{model,scan}.test.ts',
+  'test/tools/archive/write-point.test.ts',
   'test/tools/backup/online-restore.test.ts',
   'test/tools/verify/linearizability.test.ts',
 ];

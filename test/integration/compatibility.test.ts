@@ -81,7 +81,9 @@ async function expectContents(node: Running, { replies }: Expected): Promise<voi
 const byKey = (events: readonly string[]): string[] =>
   events.toSorted((a, b) => a.split(' ')[1]!.localeCompare(b.split(' ')[1]!));
 
-describe.each(readdirSync(FIXTURES))('written by %s', (release) => {
+const RELEASES = readdirSync(FIXTURES).filter((name) => !name.startsWith('archive-'));
+
+describe.each(RELEASES)('written by %s', (release) => {
   const expected = expectedOf(release);
 
   if (release !== FIRST_CANDIDATE)
