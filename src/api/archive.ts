@@ -36,6 +36,8 @@ export interface Mark {
 export interface ReadChangesRequest {
   readonly version: FeedVersion;
   readonly after: readonly RangeRevision[];
+  /** No change up to `after` is later than this, in milliseconds of cluster time. */
+  readonly afterTime?: number | undefined;
   /** Optional. Records beyond it are not returned. */
   readonly until: readonly RangeRevision[];
   /** Optional. The nodes drop the records up to it. */

@@ -14,6 +14,7 @@ import type { RangeRevision } from '../../api/backup.js';
 import { ARCHIVE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { needsClusterVersion, RkvError } from '../../api/errors.js';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { sleep } from '../../common/clock.js';
 import { type BucketRange, contains } from '../../shard/descriptor.js';
 import { META_GROUP, type NodeId } from '../../shard/ids.js';
 import { BUCKETS } from '../../shard/slot.js';
@@ -40,12 +41,16 @@ interface Offer {
   readonly continued: readonly BucketRange[];
   /** What its replicas have applied. */
   readonly applied: readonly RangeRevision[];
+  /** The disks were rolled back, and other writes have reused the archive's revisions. */
+  readonly hasDiverged: boolean;
 }
 
 /** A reply stops growing at this size. A single record can be as large as a log entry. */
 export const FULL_REPLY_BYTES = 2 * 1024 * 1024;
 /** Other replicas have the same records, so a frozen node is not worth a longer wait. */
 const OFFER_TIMEOUT_MS = 1000;
+/** Waiting for the slowest node in every call would limit the rate of the whole feed. */
+const PROMPT_OFFER_MS = 50;
 const MAX_OWNER_LENGTH = 64;
 
 const optionalPosition = (ranges: readonly RangeRevision[]): Position | null =>
@@ -64,6 +69,15 @@ function findGap(after: Position, offers: readonly Offer[], haveAllAnswered: boo
     gap = 'possible';
   }
   return gap;
+}
+
+/** Whether the offers have records, and leave no bucket waiting for another node. */
+function areSufficient(after: Position, offers: readonly Offer[]): boolean {
+  const hasReplica = new Uint8Array(BUCKETS);
+  for (const { first, last } of offers.flatMap(({ applied }) => applied))
+    hasReplica.fill(1, first, last + 1);
+  const hasRecords = offers.some(({ nextTime }) => nextTime !== null);
+  return hasRecords && !hasReplica.includes(0) && findGap(after, offers, false) === 'none';
 }
 
 /** @throws {RkvError} `CONFLICT` while some node may not support continuous backup. */
@@ -112,7 +126,8 @@ export class ArchiveService {
     const command = { op: 'renew-archive', ...request, at: this.#now(), newFeed } as const;
     accepted(await metaClient.propose(command, timeoutMs));
     // A full backup may follow at once, before every leader has applied the lease.
-    if (before.archive?.owner !== owner) await this.#callLiveNodes(this.#startRecording, null);
+    if (before.archive?.owner !== owner)
+      await Promise.all(this.#callLiveNodes(this.#startRecording, null));
     const { archive } = await readLatestMetadata(this.#deps, timeoutMs);
     return { feed: archive?.feed ?? '', renewals: archive?.renewals ?? 0 };
   }
@@ -137,8 +152,10 @@ export class ArchiveService {
     const { meta } = this.#deps;
     checkArchiveVersion(meta.clusterVersion);
     const position = new Position(request.after);
-    const answers = await this.#callLiveNodes(this.#offer, request);
-    const offers = answers.flatMap((offer) => offer ?? []);
+    const offers = await this.#collectOffers(request);
+    const usersVersion = meta.metadata.users?.version ?? 0;
+    if (offers.some(({ hasDiverged }) => hasDiverged))
+      return { records: EMPTY_BYTES, gap: 'certain', usersVersion };
     const gap = findGap(position, offers, offers.length === meta.metadata.nodes.length);
     const parts: Uint8Array[] = [];
     let bytes = 0;
@@ -153,11 +170,21 @@ export class ArchiveService {
       bytes += records.length;
       if (bytes >= FULL_REPLY_BYTES) break;
     }
-    return { records: Buffer.concat(parts), gap, usersVersion: meta.metadata.users?.version ?? 0 };
+    return { records: Buffer.concat(parts), gap, usersVersion };
   }
 
   async close(): Promise<void> {
     this.#recorder.stop();
+  }
+
+  async #collectOffers(request: ReadChangesRequest): Promise<Offer[]> {
+    const offers: Offer[] = [];
+    const calls = this.#callLiveNodes(this.#offer, request);
+    const all = Promise.all(calls.map((call) => call.then((offer) => offer && offers.push(offer))));
+    await Promise.race([all, sleep(this.#deps.clock, PROMPT_OFFER_MS)]);
+    if (offers.length < calls.length && !areSufficient(new Position(request.after), offers))
+      await all;
+    return [...offers];
   }
 
   /** The oldest record comes first, so that a busy shard cannot starve one on other nodes. */
@@ -180,11 +207,11 @@ export class ArchiveService {
     return needed.sort((a, b) => Number(a.nextTime) - Number(b.nextTime));
   }
 
-  #callLiveNodes<In, Out>(call: RemoteCall<In, Out>, request: In): Promise<(Out | undefined)[]> {
+  #callLiveNodes<In, Out>(call: RemoteCall<In, Out>, request: In): Promise<Out | undefined>[] {
     const { node: self, meta, raftStore } = this.#deps;
     const nodes = meta.metadata.nodes.map(({ id }) => id as NodeId);
     const live = nodes.filter((node) => node === self || raftStore.heartbeats.isAlive(node));
-    return Promise.all(live.map((node) => call(node, request, OFFER_TIMEOUT_MS)));
+    return live.map((node) => call(node, request, OFFER_TIMEOUT_MS));
   }
 
   #now(): number {
@@ -199,16 +226,18 @@ export class ArchiveService {
     return archive?.feed === feed && archive.renewals >= renewals;
   }
 
-  #makeOffer({ version, after, until, archived }: ReadChangesRequest): Offer | null {
+  #makeOffer({ version, after, afterTime, until, archived }: ReadChangesRequest): Offer | null {
     if (!this.#isInHistory(version)) return null;
     const { node, raftStore } = this.#deps;
-    if (archived.length > 0) this.#buffer.dropUpTo(new Position(archived));
+    const hasDiverged = this.#buffer.contradicts(new Position(after), afterTime ?? Infinity);
+    // The evidence must outlast a lost reply.
+    if (archived.length > 0 && !hasDiverged) this.#buffer.dropUpTo(new Position(archived));
     const [next] = this.#buffer.read(new Position(after), optionalPosition(until));
     const applied = [...raftStore.replicas.values()]
       .filter(({ group, stateMachine }) => group !== META_GROUP && stateMachine !== null)
       .map(({ descriptor: { range, revision } }) => ({ ...range, revision }));
     const continued = this.#buffer.continuedBuckets(new Position(after));
-    return { node, nextTime: next?.time ?? null, continued, applied };
+    return { node, nextTime: next?.time ?? null, continued, applied, hasDiverged };
   }
 
   #readBuffer({ version, after, until }: ReadChangesRequest): Uint8Array {

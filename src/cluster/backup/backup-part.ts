@@ -37,6 +37,8 @@ export interface CapturedShard {
   readonly rangeEpoch: number;
   readonly revision: number;
   readonly keys: number;
+  /** Of its last entry. Absent if the node runs 1.0.0-rc.4 or earlier. */
+  readonly clusterTime?: number;
 }
 
 const POLL_MS = 2;
@@ -157,7 +159,7 @@ export class BackupPart {
     if (!replica?.stateMachine || replica.unavailable)
       throw notReady(`shard ${group} is unavailable`);
     const { state, locks } = replica.stateMachine;
-    const { range, rangeEpoch, revision, mergeState } = state.descriptor;
+    const { range, rangeEpoch, revision, mergeState, clusterTime } = state.descriptor;
     // The target of the merge may already be writing to a frozen shard's buckets.
     if (mergeState.kind === 'frozen') throw notReady(`shard ${group} is being merged`);
     if (locks.hasImminentWrites) throw notReady(`shard ${group} has unfinished transactions`);
@@ -166,7 +168,7 @@ export class BackupPart {
         'CONFLICT',
         'cannot back up a cluster with an unfinished restore or import',
       );
-    return { group, range, rangeEpoch, revision, keys: state.counts().keys };
+    return { group, range, rangeEpoch, revision, keys: state.counts().keys, clusterTime };
   }
 
   #resumeWrites(): void {

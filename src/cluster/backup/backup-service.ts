@@ -140,10 +140,12 @@ export class BackupService {
         .sort((a, b) => a.first - b.first);
       if (!coversEveryBucketOnce(position)) throw notReady('shards or their leaders are changing');
       const { wallOffsetMs } = raftStore.clusterClock;
+      // A leader's clock may be ahead, and a backup must not predate its writes.
+      const writeTimes = shards.map(({ clusterTime = 0 }) => clusterTime);
       const manifest = {
         id,
         clusterName: meta.metadata.clusterName,
-        createdAt: raftStore.clusterClock.now() + wallOffsetMs,
+        createdAt: Math.max(raftStore.clusterClock.now(), ...writeTimes) + wallOffsetMs,
         wallOffsetMs,
         revision: Math.max(...shards.map(({ revision }) => revision)),
         keys: shards.reduce((sum, { keys }) => sum + keys, 0),

@@ -5,7 +5,7 @@
  */
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { BucketRange } from '../../shard/descriptor.js';
-import { type ChangeRecord, readRecords } from './change-record.js';
+import { type ChangeRecord, type RecordHeader, readRecords } from './change-record.js';
 import type { Position, RevisionSpan } from './position.js';
 
 const MIB = 1024 * 1024;
@@ -19,6 +19,8 @@ const MAX_BLOCK_BYTES = 128 * 1024;
 /** Consecutive records of one range. Packing them makes their memory independent of their number. */
 interface Block extends RevisionSpan {
   to: number;
+  /** Of its last record. */
+  time: number;
   readonly data: Buffer;
   length: number;
   /** The buffer's count of appends when this block last grew. */
@@ -51,11 +53,12 @@ export class ChangeBuffer {
   }
 
   /** Copies an encoded record, and evicts the oldest ones if that exceeds the limit. */
-  append(span: RevisionSpan, record: Uint8Array): void {
-    const block = this.#blockFor(span, record.length);
+  append(header: RecordHeader, record: Uint8Array): void {
+    const block = this.#blockFor(header, record.length);
     block.data.set(record, block.length);
     block.length += record.length;
-    block.to = span.to;
+    block.to = header.to;
+    block.time = header.time;
     block.lastAppend = ++this.#appends;
     this.enforceLimit();
   }
@@ -86,6 +89,18 @@ export class ChangeBuffer {
     return found;
   }
 
+  /** Whether a record starts before the position, but was written after the time. */
+  contradicts(position: Position, time: number): boolean {
+    for (const block of this.#blocks) {
+      if (block.time <= time) continue;
+      for (const record of recordsFrom(block, block.from)) {
+        if (record.from >= position.revisionOf(block.first)) break;
+        if (record.time > time) return true;
+      }
+    }
+    return false;
+  }
+
   /** Drops the blocks that have nothing beyond the position. */
   dropUpTo(position: Position): void {
     for (const block of this.#blocks)
@@ -112,7 +127,7 @@ export class ChangeBuffer {
     const shared = Math.min(MAX_BLOCK_BYTES, Math.max(MIN_BLOCK_BYTES, 2 * (tail?.length ?? 0)));
     // A large record gets a block of its own size, since the next one might not fit in the rest.
     const data = Buffer.allocUnsafeSlow(bytes > shared / 2 ? bytes : shared);
-    const block = { first, last, from, to: from, data, length: 0, lastAppend: 0 };
+    const block = { first, last, from, to: from, time: 0, data, length: 0, lastAppend: 0 };
     this.#blocks.add(block);
     this.#tails.set(first, block);
     this.bytes += data.length;

@@ -36,7 +36,10 @@ export class ChangeRecorder {
   #checkForArchiver(): void {
     if (this.#hasSeenArchiver) {
       this.#hasSeenArchiver = false;
-      const check = () => this.#checkForArchiver();
+      const check = (): void => {
+        // Without writes, nothing else notices the renewals.
+        if (this.#isRecording()) this.#checkForArchiver();
+      };
       this.#timer = this.#deps.clock.after(ARCHIVER_ABSENCE_MS, check, { unref: true });
     } else this.stop();
   }

@@ -195,9 +195,11 @@ export class Archiver {
       return 0;
     }
     for (const chain of this.#chains) chain.version = version;
+    const { position, clusterTime } = newest.writer.cursor.state;
     const request = {
       version,
-      after: newest.writer.cursor.position.toRanges(),
+      after: position,
+      afterTime: clusterTime,
       until: until?.toRanges() ?? [],
       // The newest chain's segments are uploaded last, so a restart can continue either chain from here.
       archived: newest.uploaded?.position ?? [],
@@ -218,8 +220,10 @@ export class Archiver {
     if (reply.usersVersion !== (this.#usersVersion ?? reply.usersVersion)) this.#marks.expedite();
     this.#usersVersion = reply.usersVersion;
     const now = this.#context.clock.monotonic();
-    this.#possibleGapSince = reply.gap === 'none' ? null : (this.#possibleGapSince ?? now);
-    if (reply.gap === 'certain' || now - (this.#possibleGapSince ?? now) > POSSIBLE_GAP_MS)
+    // Without the lease, a successor may have archived the changes, or their nodes may be down.
+    const gap = this.#lease.isHeld ? reply.gap : 'none';
+    this.#possibleGapSince = gap === 'none' ? null : (this.#possibleGapSince ?? now);
+    if (gap === 'certain' || now - (this.#possibleGapSince ?? now) > POSSIBLE_GAP_MS)
       await this.#endChains('no node has the next changes any more');
     await this.#sealIfDue();
     return reply.records.length;
@@ -233,7 +237,8 @@ export class Archiver {
       if (!target.hasReached(current))
         return this.#endChains('the cluster went back to an earlier state');
       if (current.hasReached(target) && chain.version.feed === this.#lease.version.feed) break;
-      if ((await this.#read(target)) === 0) await this.#wait(CATCH_UP_POLL_MS);
+      if ((await this.#read(target)) === 0)
+        await this.#wait(this.#possibleGapSince === null ? CATCH_UP_POLL_MS : POLL_MS);
     }
     for (const { writer } of this.#chains) writer.addMark(manifest);
     await this.#seal();
@@ -301,6 +306,7 @@ export class Archiver {
     const maxBacklog = this.#chains.length > 0 ? 1 : 0;
     return (
       hasRested &&
+      this.#lease.isHeld &&
       this.#fullBackup === null &&
       this.#chains.length < 2 &&
       this.#uploader.backlog <= maxBacklog

@@ -20,7 +20,10 @@ export interface ArchiverOptions {
 }
 
 export interface ArchiverContext {
-  readonly admin: Pick<AdminClient, 'archive' | 'backup'>;
+  readonly admin: {
+    readonly archive: AdminClient['archive'];
+    readonly backup: Pick<AdminClient['backup'], 'read' | 'release' | 'record'>;
+  };
   readonly archive: Archive;
   readonly clock: Clock;
   readonly options: ArchiverOptions;

@@ -116,6 +116,21 @@ function checkEnd(
     throw notFound(`${iso(time)} is after the end of the archive`);
 }
 
+/**
+ * Whether an older chain continues beyond a chain's end. A full backup can be stored although its
+ * archiver saw it fail or was replaced, and the older chain then keeps receiving the changes.
+ */
+async function wasAbandoned(archive: Archive, { chain, segments }: ChainFiles): Promise<boolean> {
+  const { version, state } = (await archive.readSegment(chain, segments - 1)).header;
+  for await (const older of archive.chains()) {
+    if (older.chain >= chain || older.fullBytes === null) continue;
+    const last = await archive.readSegment(older.chain, older.segments - 1).catch(toDamage);
+    if (last instanceof RkvError || last.header.version.feed !== version.feed) continue;
+    if (last.header.state.clusterTime > state.clusterTime) return true;
+  }
+  return false;
+}
+
 async function findByTime(archive: Archive, time: number): Promise<FoundPoint> {
   const unusable: UnusableChain[] = [];
   let next: Point | null = null;
@@ -127,6 +142,7 @@ async function findByTime(archive: Archive, time: number): Promise<FoundPoint> {
       unusable.push(await toUnusable(archive, files, missingFull(files.chain)));
     else {
       const { point, isAtEnd } = await searchChain(archive, files, { kind: 'time', time });
+      if (isAtEnd && (await wasAbandoned(archive, files))) continue;
       if (isAtEnd) checkEnd(point, time, unusable, next);
       return point;
     }

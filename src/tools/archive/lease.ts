@@ -38,6 +38,11 @@ export class Lease {
     return must(this.#version, 'an acquired lease');
   }
 
+  /** False if another archiver may have taken over, or the cluster has long been unavailable. */
+  get isHeld(): boolean {
+    return this.#context.clock.monotonic() - (this.#renewed?.at ?? -Infinity) < ARCHIVE_LEASE_MS;
+  }
+
   /**
    * Takes the lease and keeps renewing it. Waits out the lease of an archiver that has crashed.
    *

@@ -255,7 +255,7 @@ const SAMPLES: {
   forgetArchive: [{}, undefined],
   markArchive: [{ pauseMs: 250 }, { manifest, position }],
   readChanges: [
-    { version: feedVersion, after: position, until: position, archived: position },
+    { version: feedVersion, after: position, afterTime: 1, until: position, archived: position },
     { records: bytes, gap: 'possible', usersVersion: 2 },
   ],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
