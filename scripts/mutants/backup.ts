@@ -6,6 +6,11 @@ const scenario = (test: string): TestDetector => ({
   test,
 });
 
+const archiveScenario = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/archive.test.ts',
+  test,
+});
+
 const NO_PAUSE = {
   file: 'src/raftstore/replica/write-queue.ts',
   find: 'this.evaluator.isPaused = true;',
@@ -17,7 +22,7 @@ const NO_DRAINING = [
   { file: PART, find: 'locks.hasImminentWrites', replace: 'false' },
 ];
 
-/** Violations of the protocol in docs/internals/backup.md. */
+/** Violations of the protocols in docs/internals/backup.md and archive.md. */
 export const BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'backup: there is no barrier',
@@ -50,5 +55,43 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
       { file: PART, find: '?.locks.chunkedIntents().length', replace: ' === undefined' },
     ],
     caughtBy: [scenario('waits for a long command')],
+  },
+  {
+    name: 'archive: points ignore prepared intents',
+    edits: [
+      {
+        file: 'src/cluster/backup/change-record.ts',
+        find: '!hasUnappliedWrites(locks)',
+        replace: 'true',
+      },
+    ],
+    caughtBy: [archiveScenario('inherits through a merge'), archiveScenario('of a long command')],
+  },
+  {
+    name: 'archive: a merge leaves no record',
+    edits: [{ file: 'src/cluster/backup/change-recorder.ts', find: 'from < to', replace: 'false' }],
+    caughtBy: [archiveScenario('splits and merges')],
+  },
+  {
+    name: 'archive: nodes drop changes before they are uploaded',
+    edits: [
+      {
+        file: 'src/tools/archive/archiver.ts',
+        find: 'newest.uploaded?.position ?? []',
+        replace: 'position',
+      },
+    ],
+    caughtBy: [archiveScenario('takes over after its crash')],
+  },
+  {
+    name: 'archive: the feed survives a rollback',
+    edits: [
+      {
+        file: 'src/cluster/metadata/archive-lease.ts',
+        find: 'known.renewals > renewals',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [archiveScenario('if all disks go back')],
   },
 ];

@@ -1,0 +1,43 @@
+/** Stops simulated time during compression and spooling, so that no result depends on their speed. */
+import type { Transform } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import { createDeflate } from 'node:zlib';
+import { onTestFinished, vi } from 'vitest';
+import { Spool } from '../../../src/tools/archive/spool.js';
+import type { Cluster } from '../cluster.js';
+
+/** Lasts until the end of the test. */
+export function waitForRealIo(cluster: Cluster): void {
+  const pending = new Set<Promise<unknown>>();
+  /** `toEnd` returns a promise that settles when the work of a call has ended. */
+  function track<Self>(
+    prototype: Self,
+    method: keyof Self & string,
+    toEnd: (self: Self, result: unknown) => unknown,
+  ): void {
+    const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
+    const original = methods[method]!;
+    const spy = vi.spyOn(methods, method).mockImplementation(function (this: Self, ...args) {
+      const result = original.apply(this, args);
+      const end: Promise<unknown> = Promise.allSettled([toEnd(this, result)]).then(() =>
+        pending.delete(end),
+      );
+      pending.add(end);
+      return result;
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+  for (const method of ['check', 'push', 'peek', 'shift'] as const)
+    track(Spool.prototype, method, (_, result) => result);
+  // `deflate` and `inflate` each end a stream, and the two classes share a parent.
+  const zlib: Transform = Object.getPrototypeOf(Object.getPrototypeOf(createDeflate().destroy()));
+  track(zlib, 'end', (stream) => new Promise((resolve) => stream.once('close', resolve)));
+
+  const run = cluster.run.bind(cluster);
+  cluster.run = async (until, stop = () => false) => {
+    do {
+      while (pending.size > 0) await Promise.all(pending).then(() => setImmediate());
+      await run(until, () => pending.size > 0 || stop());
+    } while (cluster.timeline.now < until && cluster.violation === null && !stop());
+  };
+}
