@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { FAST_COMMANDS } from '../../src/cli/fast-commands.js';
@@ -19,13 +19,16 @@ const COMMONJS_SHIM = [
 /**
  * Bundles the CLI and the server into a few chunks. Unbundled, resolving hundreds of small modules
  * dominates startup time (ADR 10).
+ *
+ * The AWS SDK ships only in these chunks. As a dependency, its version ranges would admit releases
+ * that need Node.js 22, and `bundleDependencies` would add thousands of files to the package.
  */
 export async function bundleCli(): Promise<void> {
   const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const unbundled = Object.keys(dependencies).filter((name) => !BUNDLED_PACKAGES.includes(name));
   const commands = listFiles(join(ROOT, 'commands')).filter((path) => path.endsWith('.ts'));
   rmSync(join(ROOT, 'dist/chunks'), { recursive: true, force: true });
-  await build({
+  const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: [...commands, 'src/cli/main.ts', 'src/cluster/txn/long/worker-main.ts'],
     outbase: ROOT,
@@ -38,11 +41,29 @@ export async function bundleCli(): Promise<void> {
     target: 'node20',
     sourcemap: true,
     sourcesContent: false,
+    metafile: true,
     banner: { js: COMMONJS_SHIM },
     external: [...unbundled, ...OPTIONAL_PACKAGES],
     logLevel: 'warning',
   });
+  writeLicenses(Object.keys(metafile.inputs));
   await bundleFastCommands();
+}
+
+/** Collects the license files of the packages that `inputs` belong to. */
+function writeLicenses(inputs: readonly string[]): void {
+  const packages = inputs.flatMap(
+    (path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [],
+  );
+  const licenses = [...new Set(packages)].sort().flatMap((dir) =>
+    readdirSync(join(ROOT, dir))
+      .filter((name) => /^(license|notice)/i.test(name))
+      .map(
+        (name) =>
+          `${dir.split('node_modules/').at(-1)}\n\n${readFileSync(join(ROOT, dir, name), 'utf8')}`,
+      ),
+  );
+  writeFileSync(join(ROOT, 'dist/chunks/licenses.txt'), licenses.join('\n\n'));
 }
 
 /**

@@ -58,6 +58,12 @@ describe.skipIf(!hasS3Server())('S3', () => {
     return () => spy.mock.calls.map(([request]) => request);
   }
 
+  /** Uses the built CLI, because the SDK loads its credential providers on demand from the bundle. */
+  async function expectAccess(): Promise<void> {
+    const { stderr, stdout } = await sandbox.rkv(['backup', 'list', location()]);
+    expect(stderr + stdout).toContain('there is no archive');
+  }
+
   async function unfinishedUploads() {
     const { Uploads = [] } = await server.client.listMultipartUploads({
       Bucket: BUCKET,
@@ -74,8 +80,6 @@ describe.skipIf(!hasS3Server())('S3', () => {
     setEnv(server.env);
   });
   afterEach(() => vi.unstubAllEnvs());
-
-  describeDestination(location);
 
   it('lists more than fits in a page', async () => {
     const destination = open({ pageSize: 2 });
@@ -171,7 +175,7 @@ aws_secret_access_key = ${SECRET_KEY}`;
     await writeFile(file, profile);
     setEnv({ ...NO_KEYS, AWS_ENDPOINT_URL: '', AWS_CONFIG_FILE: file, AWS_PROFILE: 'backups' });
     const requests = recordRequests();
-    expect(await open().create('a', DATA)).toBe(true);
+    await expectAccess();
     expect(requests()[0]!.headers.authorization).toContain('/eu-north-1/');
   });
 
@@ -190,7 +194,7 @@ aws_secret_access_key = ${SECRET_KEY}`;
       AWS_WEB_IDENTITY_TOKEN_FILE: sandbox.path('token'),
       AWS_ROLE_ARN: 'arn:aws:iam::123456789012:role/archiver',
     });
-    expect(await open().create('a', DATA)).toBe(true);
+    await expectAccess();
   });
 
   it('has the server encrypt every kind of write', async () => {
@@ -281,4 +285,6 @@ aws_secret_access_key = ${SECRET_KEY}`;
     await chart('restore.sh', archive, `--at=${id}`);
     expect([await redis.dbsize(), await redis.get('order:999')]).toEqual([1001, '999']);
   });
+
+  describeDestination(location);
 });

@@ -69,10 +69,10 @@ it('ships the classic-level version that ADR 19 depends on', () => {
   expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);
 });
 
-it('bundles the AWS SDK, whose version ranges admit releases that drop Node.js 20', () => {
+it('installs no AWS SDK for users, since its version ranges admit releases that drop Node.js 20', () => {
   const sdk = packages.filter(([path]) => /^@(aws|smithy)/.test(packageName(path)));
   expect(sdk).not.toEqual([]);
-  expect(sdk.filter(([, entry]) => !entry.inBundle)).toEqual([]);
+  expect(sdk.filter(([, entry]) => !entry.dev)).toEqual([]);
 });
 
 // npm 11 warns about every install script that it would have to run, including `prepare`.

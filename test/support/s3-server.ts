@@ -84,7 +84,9 @@ export class S3Server {
     vi.unstubAllEnvs();
     const wait = { timeout: 90_000, interval: 200 };
     await vi.waitFor(() => this.client.createBucket({ Bucket: BUCKET }), wait);
-    await vi.waitFor(() => this.client.putObject({ Bucket: BUCKET, Key: 'up', Body: 'x' }), wait);
+    // A new server delays one of its first writes by 15 s, which must not hit a test's timeout.
+    for (const Key of ['1', '2', '3', '4', '5', '6'])
+      await vi.waitFor(() => this.client.putObject({ Bucket: BUCKET, Key, Body: 'x' }), wait);
   }
 
   async stop(): Promise<void> {
