@@ -59,7 +59,7 @@ it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup
   await redisOf(cluster).acl('SETUSER', 'admin', 'on', `>${password}`, '~*', '&*', '+@all');
   const client = await connect({
     endpoints: [cluster.nodes[0]!.addresses.grpc!],
-    username: 'admin',
+    user: 'admin',
     password,
   });
   onTestFinished(() => client.close());
