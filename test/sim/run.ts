@@ -6,6 +6,7 @@
 import type { LongCommand } from '../../src/cluster/txn/long/long-commands.js';
 import { discardInterpreters } from '../../src/kv/scripting/interpreter.js';
 import type { BucketRange } from '../../src/shard/descriptor.js';
+import { FeedFollower, followsFeed } from './archive/feed-follower.js';
 import { Cluster } from './cluster.js';
 import { buggify } from './faults/buggify.js';
 import { trackClockLag } from './faults/clocks.js';
@@ -117,6 +118,7 @@ export class Run {
   readonly pipelines: PipelineWorkload;
   readonly queues: QueueWorkload;
   readonly seed: number;
+  readonly feed: FeedFollower;
   operations = 0;
 
   constructor(seed: number, echo: ((line: string) => void) | null) {
@@ -167,6 +169,7 @@ export class Run {
     const backups = new BackupWorkload(this.cluster, new Rng(seed + 3).fork(), (backup) =>
       this.#onBackup(backup),
     );
+    this.feed = new FeedFollower(this.cluster, new Rng(seed + 6).fork());
     const context = { ...this.triggerWatchers, backups };
     this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), context);
     this.watchers = new WatchWorkload(this.cluster, this.watches, new Rng(seed + 1).fork());
@@ -213,6 +216,7 @@ export class Run {
     if (swarm?.has('watcher') ?? true) this.watchers.start();
     if (swarm?.has('ordered pipelines') ?? true) this.pipelines.start();
     if (swarm?.has('queues')) this.queues.start();
+    if (followsFeed(this.seed)) this.feed.start();
     trackClockLag(cluster);
     if (lastingFault !== null) return runLastingFault(cluster, lastingFault, this.normalLatency);
     await cluster.run(cluster.plan.faultPhase.from);
@@ -256,6 +260,7 @@ export class Run {
     this.watchers.isHealing = true;
     this.pipelines.stop();
     this.queues.stop();
+    this.feed.finish();
     for (const client of cluster.clients) client.stop();
     if (cluster.plan.damage) this.isBeyondRepair = !(await this.repair.wait(cluster));
     if (this.isBeyondRepair) return;

@@ -1,15 +1,15 @@
 /** Replays change batches on plain arrays, independently of the store and of a restore. */
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedBackup } from '../../../src/api/backup.js';
+import { MAX_USER_DATABASE } from '../../../src/api/limits.js';
 import type { ChangeBatch } from '../../../src/cluster/backup/change-record.js';
 import { applyPatches } from '../../../src/common/bytes.js';
 import type { KeyWrite, TreeWrite } from '../../../src/kv/entry/types.js';
 import { type BackupKey, decodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { contains } from '../../../src/shard/descriptor.js';
+import { keyBucket } from '../../../src/shard/slot.js';
 import type { KeyRef } from '../../../src/storage/store/types.js';
 import { CellCursor } from '../../../src/storage/tree/cells.js';
-import { MAX_USER_DATABASE } from '../../../src/api/limits.js';
-import { keyBucket } from '../../../src/shard/slot.js';
 import { stringOf } from '../workload/backups.js';
 import type { ArchiveClient } from './client.js';
 
