@@ -21,6 +21,8 @@ export interface ChainFiles {
   readonly chain: number;
   /** Null while the full backup is being written, or if it failed or was lost. */
   readonly fullBytes: number | null;
+  /** Tells a lost full backup from one that never finished. */
+  readonly hadFull: boolean;
   /** The number of segments that the chain should have. */
   readonly segments: number;
   readonly segmentBytes: number;
@@ -32,6 +34,7 @@ export interface ChainFiles {
 
 const IDENTITY = 'archive.json';
 const FULL = 'full.rkvb';
+const FULL_STORED = 'full.stored';
 const HEAD = 'head';
 const TOMBSTONE = 'pruned';
 /** Hides the latency of object storage. */
@@ -166,7 +169,8 @@ export class Archive {
     while (present.has(consecutive)) consecutive++;
     const firstMissing = consecutive < segments ? consecutive : null;
     const isPruned = objects.some(({ name }) => name === TOMBSTONE);
-    return { chain, fullBytes, segments, segmentBytes, firstMissing, isPruned };
+    const hadFull = objects.some(({ name }) => name === FULL || name === FULL_STORED);
+    return { chain, fullBytes, hadFull, segments, segmentBytes, firstMissing, isPruned };
   }
 
   async readSegment(chain: number, sequence: number): Promise<Segment> {
@@ -228,11 +232,16 @@ export class Archive {
   }
 
   /** The chain's first segment must exist, which reserves its number. */
-  writeFull<T>(
+  async writeFull<T>(
     chain: number,
     fill: (write: (bytes: Buffer) => Promise<void>) => Promise<T>,
   ): Promise<T> {
-    return this.#destination.upload(pathOf(chain, FULL), fill);
+    const result = await this.#destination.upload(pathOf(chain, FULL), fill);
+    // The chain can be restored without the marker, so that is not worth another full backup.
+    await this.#destination
+      .replace(pathOf(chain, FULL_STORED), Buffer.alloc(0))
+      .catch(() => undefined);
+    return result;
   }
 
   /** Idempotent. Returns false if another archiver has written a different segment in its place. */

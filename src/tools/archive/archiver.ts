@@ -394,7 +394,7 @@ export class Archiver {
         await archive.initialize();
       }
       for await (const chain of pruneChains(archive, options.retainMs, clock.wall()))
-        this.#inform('pruned', `deleted chain ${chain}, which is beyond the retention period`);
+        this.#inform('pruned', `deleted chain ${chain}, which is no longer needed`);
     } catch (thrown) {
       if (this.#stopBy === null)
         this.#warn('failing', `cannot prune: ${toRkvError(thrown).message}`);

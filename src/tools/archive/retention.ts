@@ -27,7 +27,8 @@ async function hasReplacement(archive: Archive, newer: readonly KeptChain[], key
 
 /**
  * Deletes the chains that have no point within the retention period and that a verified chain
- * replaces. A chain whose last segment is unreadable stays, since its age is unknown.
+ * replaces, and older ones whose full backup never finished.
+ * A chain whose last segment is unreadable stays, since its age is unknown.
  *
  * @param retainMs - Counts back from the archive's last point, or from `now` if that is earlier,
  *   so that one wrong clock deletes nothing.
@@ -42,7 +43,7 @@ export async function* pruneChains(
   const newer: KeptChain[] = [];
   const isObsolete = async (files: ChainFiles): Promise<boolean> => {
     if (files.isPruned) return true;
-    if (files.segments === 0) return newer.length > 0;
+    if (!files.hadFull || files.segments === 0) return newer.length > 0;
     const last = await archive.readSegment(files.chain, files.segments - 1).catch(toDamage);
     if (last instanceof RkvError) return false;
     const { state } = last.header;

@@ -48,3 +48,10 @@ it('hides a chain whose deletion was interrupted, and finishes it', async () => 
   destination.beforeWrite = () => undefined;
   expect(await prune(archive, 1000)).toEqual([2]);
 });
+
+it('deletes a chain that never had its full backup at once, but not one that lost it', async () => {
+  const { archive, objects } = await withKeys(9, 9, 9, 9);
+  for (const chain of [1, 2, 4]) objects.delete(fullName(chain));
+  for (const chain of [2, 4]) objects.delete(fullName(chain).replace('.rkvb', '.stored'));
+  expect(await prune(archive, 1000)).toEqual([1, 3, 4]);
+});
