@@ -146,5 +146,6 @@ export const SLOW_READS_CLUSTER_VERSION = 12;
 
 /** The call `followerAcks`, by which WAIT counts the followers of a shard that another node leads. */
 export const FOLLOWER_ACKS_CLUSTER_VERSION = 12;
+
 /** Continuous backup: the archiver's lease in the metadata, marks, and the calls of the change feed. */
 export const ARCHIVE_CLUSTER_VERSION = 12;
