@@ -9,23 +9,37 @@ import {
   type PointTarget,
   withNearestPoint,
 } from '../tools/archive/find-point.js';
-import { listArchive } from '../tools/archive/listing.js';
+import { type ChainSummary, type Flush, listArchive } from '../tools/archive/listing.js';
 import { describePoint, formatPointId } from '../tools/archive/point-id.js';
 import { backupIdOf } from '../tools/archive/replayer.js';
 import { withScratchDirectory } from '../tools/archive/scratch.js';
 import { writePoint } from '../tools/archive/write-point.js';
+import { SHRINK_FACTOR } from '../tools/backup/prune.js';
 import { createOutputFile, fileError } from '../tools/output-file.js';
 import { exitOnSignal, exitQuietlyOnSignal } from './exit.js';
 import type { PointBackup } from './restore-view.js';
 import { withTransferProgress } from './transfer.js';
 
 /** The latest point is rarely the one that an operator wants after a flush. */
-async function warnOfFlush(archive: Archive, latest: FoundPoint): Promise<string[]> {
-  const flush = (await listArchive(archive)).flushes.findLast(({ time }) => time <= latest.time);
+function warnOfFlush(flushes: readonly Flush[], latest: FoundPoint): string[] {
+  const flush = flushes.findLast(({ time }) => time <= latest.time);
   if (flush === undefined) return [];
   const command = flush.database === null ? 'FLUSHALL' : `FLUSHDB of database ${flush.database}`;
   return [
     `the latest point follows a ${command} at ${new Date(flush.time).toISOString()}; for the keys before it, pass --at ${formatPointId(flush.before)}`,
+  ];
+}
+
+/** An archiver that outlives the loss of all disks goes on to archive the empty cluster. */
+function warnOfLoss(chains: readonly ChainSummary[], latest: FoundPoint): string[] {
+  const keys = chains.find(({ chain }) => chain === latest.chain)?.points?.peakKeys ?? Infinity;
+  const larger = chains
+    .flatMap(({ points }) => points ?? [])
+    .findLast(({ last, peakKeys }) => last.chain < latest.chain && peakKeys > SHRINK_FACTOR * keys);
+  if (larger === undefined) return [];
+  const { last, peakKeys } = larger;
+  return [
+    `the number of keys peaked at ${keys} in the latest chain, but at ${peakKeys} in chain ${last.chain}, which ends at ${describePoint(last)}; if keys were lost, pass that point or an earlier one to --at`,
   ];
 }
 
@@ -46,7 +60,9 @@ export class SelectedPoint {
     const point = await findPoint(archive, target).catch(async (error: unknown) => {
       throw await withNearestPoint(archive, target, error);
     });
-    const warnings = target.kind === 'latest' ? await warnOfFlush(archive, point) : [];
+    if (target.kind !== 'latest') return new SelectedPoint(archive, point, []);
+    const { chains, flushes } = await listArchive(archive);
+    const warnings = [...warnOfFlush(flushes, point), ...warnOfLoss(chains, point)];
     return new SelectedPoint(archive, point, warnings);
   }
 

@@ -6,7 +6,12 @@ import type { FlushPart, Point } from './segment.js';
 
 export interface ChainSummary extends ChainFiles {
   /** The range that appears to be restorable. Null if there is none. */
-  readonly points: { readonly first: Point; readonly last: Point } | null;
+  readonly points: {
+    readonly first: Point;
+    readonly last: Point;
+    /** The highest number of keys at any mark. */
+    readonly peakKeys: number;
+  } | null;
   /** The earliest damage that the listing came across. */
   readonly problem: string | null;
 }
@@ -56,7 +61,11 @@ async function summarize(archive: Archive, files: ChainFiles) {
       continue;
     }
     const { startedAt, state, previousWithFlushes } = segment.header;
-    points ??= { first: { chain, index: 0, time: startedAt }, last: state.lastPoint };
+    points ??= {
+      first: { chain, index: 0, time: startedAt },
+      last: state.lastPoint,
+      peakKeys: state.peakKeys,
+    };
     flushes.push(segment.header.flushes);
     sequence = previousWithFlushes ?? -1;
   }

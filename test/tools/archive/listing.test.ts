@@ -43,13 +43,13 @@ it('reads only the last segment and those with flushes', async () => {
 
 it('ends a chain at a missing segment, and shows the gap', async () => {
   const { archive, objects } = await buildArchive([
-    [0, [mark(1)], [mark(2)], [flush(3, 'a')]],
+    [0, [mark(1, 7)], [mark(2, 9)], [flush(3, 'a')]],
     [3],
   ]);
   objects.delete(segmentName(1, 2));
   expect(listingSummary(archive, await listArchive(archive))).toMatchObject({
     chains: [
-      { last: { id: 'c1p1' }, problem: `${segmentName(1, 2)} is missing` },
+      { last: { id: 'c1p1' }, peakKeys: 7, problem: `${segmentName(1, 2)} is missing` },
       { problem: null },
     ],
     gaps: [{ from: '1970-01-01T00:00:01.000Z', to: '1970-01-01T00:00:03.000Z' }],
