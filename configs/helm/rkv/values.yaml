@@ -87,7 +87,7 @@ archiver:
   location: ""
   # More flags of `rkv backup create --follow`, such as --retain=30d.
   args: []
-  # The spool takes up to 1 GiB of ephemeral storage.
+  # With a location, the restore job gets these too. The spool takes up to 1 GiB of ephemeral storage.
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 1Gi }

@@ -109,6 +109,7 @@ describe.skipIf(!canRun('helm', ['version']))('the Helm chart', () => {
       const containers = [{ env, envFrom: [{ secretRef: { name: 'aws' } }] }];
       expect(template.spec).toMatchObject({ serviceAccountName: 'role', containers });
       expect(JSON.stringify(template)).not.toContain('/backups');
+      expect(template.spec.containers[0].resources.limits.memory).toBe('1Gi');
     }
     const hook = JSON.stringify(await find('Job', 'rkv-reconcile', values));
     expect(hook).toMatch(/post-install.*ensure_user backup.*rkv-backup/);

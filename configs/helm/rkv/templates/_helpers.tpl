@@ -137,6 +137,7 @@ The template of a pod that reaches the cluster and its backups. Takes `root`, `n
 {{- $backup := .root.Values.backup }}
 {{- $archiver := include "rkv.archiver" .root | fromYaml }}
 {{- $isArchiver := eq .name "archiver" }}
+{{- $usesArchive := or $isArchiver (and (eq .name "restore") (not (empty $archiver.location))) }}
 {{- $isArchiveOnClaim := hasPrefix "/" $archiver.location }}
 {{- $claim := ternary $backup.claimName "" (or $isArchiveOnClaim (not $isArchiver)) -}}
 metadata:
@@ -193,7 +194,7 @@ spec:
         {{- end }}
         {{- include "rkv.clientEnv" .root | nindent 8 }}
       resources:
-        {{- toYaml (ternary $archiver.resources .root.Values.jobResources $isArchiver) | nindent 8 }}
+        {{- toYaml (ternary $archiver.resources .root.Values.jobResources $usesArchive) | nindent 8 }}
       volumeMounts:
         - { name: secrets, mountPath: /etc/rkv, readOnly: true }
         - { name: tmp, mountPath: /tmp }
