@@ -17,6 +17,8 @@ export interface FeedVersion {
 export interface RenewArchiveRequest {
   /** Unique to the archiver's process. */
   readonly owner: string;
+  /** If set, any other cluster refuses. One can take over the addresses while the archiver runs. */
+  readonly clusterId?: string | undefined;
   /** The latest version that the archiver or its archive has seen. */
   readonly known?: FeedVersion | undefined;
   /** The time of the last restorable point, in Unix milliseconds. */

@@ -7,6 +7,7 @@ import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import type { JobRequest } from '../../src/api/jobs.js';
 import { connect } from '../../src/client/connect.js';
+import { portsForNode } from '../../src/launcher/ports.js';
 import { decodeChunk } from '../../src/rpc/codec/backup-chunk.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import { Archive } from '../../src/tools/archive/archive.js';
@@ -43,6 +44,7 @@ function follow({ name }: LocalCluster, flags: string[] = [], env = {}) {
   });
   const closed = once(child, 'close');
   return {
+    child,
     logs: (text: string) => expect.poll(() => log, { timeout: 60_000 }).toContain(text),
     async stop() {
       child.kill('SIGTERM');
@@ -94,6 +96,19 @@ it('brings back 1,000 orders after FLUSHALL by the runbook, with only the backup
   expect(await sandbox.rkv(['backup', 'unfollow'], { env })).toMatchObject({ code: 7 });
   await archiver.stop();
   expect(await sandbox.rkv(['backup', 'unfollow'], { env })).toMatchObject({ code: 0 });
+});
+
+it('does not adopt another cluster that appears at the same address', async () => {
+  const cluster = await sandbox.up(['-n', '1']);
+  const archiver = follow(cluster, ['--interval', '1s']);
+  await archiver.logs('the full backup is stored');
+  const grpc = cluster.nodes[0]!.addresses.grpc!;
+  const basePort = Number(grpc.split(':')[1]) - portsForNode(0, 1).grpc;
+  await sandbox.json(['cluster', 'down', '--wipe', '--name', cluster.name]);
+  await sandbox.up(['-n', '1', '--base-port', `${basePort}`], cluster.name);
+  await expect.poll(() => archiver.child.exitCode, { timeout: 40_000 }).toBe(7);
+  await archiver.logs('another cluster');
+  expect((await list()).chains).toHaveLength(1);
 });
 
 /** Edits that depend on the earlier state, for every data type. */

@@ -112,10 +112,17 @@ export class ArchiveService {
   /**
    * Takes, renews or releases the archiver's lease.
    *
-   * @throws {RkvError} `CONFLICT` if another archiver holds it, or the cluster version is too low.
+   * @throws {RkvError} `CONFLICT` if another archiver holds it, or the cluster version is too low;
+   *   `WRONG_IDENTITY` if the request is for another cluster.
    */
   async renew(request: RenewArchiveRequest, timeoutMs: number): Promise<FeedVersion> {
-    const { metaClient, randomBytes } = this.#deps;
+    const { metaClient, randomBytes, clusterId } = this.#deps;
+    if ((request.clusterId ?? clusterId) !== clusterId) {
+      const message = `the endpoints lead to another cluster, ${clusterId}, than the archive's`;
+      throw new RkvError('WRONG_IDENTITY', message, {
+        hint: 'give each cluster its own directory or prefix',
+      });
+    }
     const { owner, lastPointAt = 0 } = request;
     if (owner === '' || owner.length > MAX_OWNER_LENGTH)
       throw new RkvError('USAGE', `the owner must have 1 to ${MAX_OWNER_LENGTH} characters`);

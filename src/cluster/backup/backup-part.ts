@@ -124,7 +124,8 @@ export class BackupPart {
     const result =
       replica &&
       (await new Promise<RouteResult>((done) => replica.read({ ...BARRIER_READ, deadline, done })));
-    if (result?.kind !== 'reply') throw notReady(`shard ${group} is unavailable`);
+    if (result?.kind !== 'reply')
+      throw notReady(`shard ${group} is unavailable, or is committing a long command`);
     return this.#describe(group);
   }
 

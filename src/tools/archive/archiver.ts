@@ -329,6 +329,9 @@ export class Archiver {
       .openBackup(isFirstTry ? CALL_TIMEOUT_MS : options.timeoutMs)
       .catch(toCurable);
     if (opened instanceof RkvError) return this.#onFullFailed(opened);
+    const unconfirmed = await this.#lease.confirm().catch(toCurable);
+    // The nodes close the backup once it has gone unread for a minute.
+    if (unconfirmed !== undefined) return this.#onFullFailed(unconfirmed);
     await this.#addMark(opened);
     const writer = ChainWriter.start(archive.identity.clusterId, this.#nextChain++, opened);
     const { keys, wallOffsetMs } = opened.manifest;

@@ -36,6 +36,7 @@ export const CALL_TIMEOUT_MS = 4000;
 /** Returns the error of a call to the cluster if waiting may cure it, and throws it otherwise. */
 export function toCurable(thrown: unknown): RkvError {
   const error = toRkvError(thrown);
-  if (['UNAUTHENTICATED', 'NOT_ALLOWED', 'USAGE'].includes(error.code)) throw error;
+  if (['UNAUTHENTICATED', 'NOT_ALLOWED', 'USAGE', 'WRONG_IDENTITY'].includes(error.code))
+    throw error;
   return error;
 }

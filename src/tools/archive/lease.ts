@@ -74,6 +74,11 @@ export class Lease {
     return false;
   }
 
+  /** Renews the lease now, which proves that the endpoints still lead to the archive's cluster. */
+  confirm(): Promise<undefined> {
+    return this.#renew(false);
+  }
+
   /** If this fails, the lease expires instead. */
   async release(): Promise<void> {
     this.#task?.stop();
@@ -101,10 +106,11 @@ export class Lease {
   }
 
   async #renew(release: boolean): Promise<undefined> {
-    const { admin, clock } = this.#context;
+    const { admin, archive, clock } = this.#context;
+    const { clusterId } = archive.identity;
     const { lastPointAt } = this;
     const at = clock.monotonic();
-    const request = { owner: this.#owner, known: this.#version, lastPointAt, release };
+    const request = { owner: this.#owner, clusterId, known: this.#version, lastPointAt, release };
     this.#version = await admin.archive.renew(request, CALL_TIMEOUT_MS);
     this.#renewed = { at, lastPointAt };
   }

@@ -90,7 +90,11 @@ export class ArchiveHarness {
     waitForRealIo(scenario.cluster);
     await scenario.execute(command('mset', 'a', '100', 'b', '-100'));
     const destination = new MemoryDestination();
-    const archive = await Archive.openFor(destination, { clusterId: 'id', clusterName: 'sim' });
+    const { cluster } = await scenario.administer((admin) => admin.status(1000), 1);
+    const archive = await Archive.openFor(destination, {
+      clusterId: cluster.id,
+      clusterName: 'sim',
+    });
     const harness = new ArchiveHarness(scenario, destination, archive, options);
     await harness.nextPoint();
     return harness;

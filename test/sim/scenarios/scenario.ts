@@ -184,10 +184,10 @@ export class Scenario {
     return this.execute(command('get', key), node);
   }
 
-  /** Calls the admin API of node 3 and waits for the result. */
-  async administer<T>(call: (admin: Admin) => Promise<T>): Promise<T> {
+  /** Calls the admin API of a node and waits for the result. */
+  async administer<T>(call: (admin: Admin) => Promise<T>, node = 3): Promise<T> {
     let isDone = false;
-    const result = call(this.node(3).running!.grpc!.admin).finally(() => {
+    const result = call(this.node(node).running!.grpc!.admin).finally(() => {
       isDone = true;
     });
     await this.until('the call returns', () => isDone);
