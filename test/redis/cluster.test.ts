@@ -126,7 +126,11 @@ describe('discovery', () => {
     'lists each node once in CLUSTER SHARDS, with leaders $leaders',
     async ({ leaders, slots, ports }) => {
       const options = serverOptions(new FakeRouter('manual'));
-      const shards = SHARDS.map((shard, i) => ({ ...shard, leader: leaders[i]! }));
+      const shards = SHARDS.map((shard, i) => ({
+        ...shard,
+        leader: leaders[i]!,
+        nodes: [1, 2, 3],
+      }));
       const node = { ...options.node, shards: () => shards };
       const server = await startRespServer({ ...options, node });
       cleanups.push(() => server.close(0));

@@ -54,8 +54,9 @@ it('lists only the nodes with a Sentinel port as sentinels', async () => {
   expect(await sentinel.call('SENTINEL', 'SENTINELS', 'mymaster')).toEqual([
     expect.arrayContaining(['7425']),
   ]);
+  // One shard has only two voters, so WAIT can reach one replica.
   expect(await sentinel.call('INFO')).toContain(
-    'master0:name=mymaster,status=ok,address=127.0.0.1:7411,slaves=2,sentinels=2',
+    'master0:name=mymaster,status=ok,address=127.0.0.1:7411,slaves=1,sentinels=2',
   );
 });
 
