@@ -1,4 +1,4 @@
-/** Checks that a restore repeats when it starts. Making them early spares a long replay that would be in vain. */
+/** Checks that a restore repeats when it starts. Making them early avoids a needless long replay. */
 import { isUnfinished, restoreInProgress } from '../../api/backup.js';
 import { USER_DATABASES } from '../../api/limits.js';
 import { unwrapReply } from '../../api/reply.js';
