@@ -6,7 +6,8 @@ import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
 import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lock.js';
-import { onSignals, readProcessStat, signalExitCode } from '../common/process.js';
+import { readProcessStat } from '../common/platform.js';
+import { onSignals, signalExitCode } from '../common/process.js';
 import { reportSpawnError, waitForExit } from './subprocess.js';
 
 const POLL_MS = 20;

@@ -1,7 +1,8 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
 
 import { type ChildProcess, execFileSync } from 'node:child_process';
-import { readProcessStat, signalExitCode } from '../common/process.js';
+import { readProcessStat } from '../common/platform.js';
+import { signalExitCode } from '../common/process.js';
 
 /** The exit codes that POSIX shells use. */
 const EXIT_NOT_EXECUTABLE = 126;

@@ -13,26 +13,9 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { readFileSync, readlinkSync } from 'node:fs';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { readProcessStat } from './process.js';
-
-/** Distinguishes a process from a later one with the same PID. */
-export interface ProcessIdentity {
-  readonly pid: number;
-  /** Start time in kernel ticks since boot, or null if unavailable. */
-  readonly startTicks: number | null;
-  /** The kernel's boot ID, or null if unavailable. */
-  readonly machineBoot: string | null;
-  /** Host name, if known. A PID is meaningless on another host. */
-  readonly host?: string;
-  /** Distinguishes containers on the same host. */
-  readonly pidNamespace?: string;
-}
-
-/** `unknown`: the process belongs to another container or host and cannot be checked. */
-export type Liveness = 'alive' | 'gone' | 'unknown';
+import { identifyProcess, isAlive, type ProcessIdentity } from './platform.js';
 
 export interface FileLock {
   /** Removes the lock if it is still ours. */
@@ -48,72 +31,15 @@ const MAX_BREAK_DEPTH = 4;
 /** An attempt is retried only if another process released or replaced the lock during it. */
 const MAX_ATTEMPTS = 100;
 
-/** Returns null if `read` fails, as it does on a system without /proc. */
-function readProc(read: () => string): string | null {
-  try {
-    return read().trim();
-  } catch {
-    return null;
-  }
-}
-
-const readBootId = () => readProc(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1'));
-const pidNamespace = () => readProc(() => readlinkSync('/proc/self/ns/pid'));
-
-/** Returns the identity of a running process. */
-export function identifyProcess(pid: number): ProcessIdentity {
-  const startTicks = readProcessStat(pid)?.startTicks ?? null;
-  const namespace = pidNamespace();
-  return {
-    pid,
-    startTicks,
-    machineBoot: readBootId(),
-    host: hostname(),
-    ...(namespace === null ? {} : { pidNamespace: namespace }),
-  };
-}
-
-/** Whether the process would be visible to this one if it were running. */
-function isObservable({ machineBoot, host, pidNamespace: namespace }: ProcessIdentity): boolean {
-  // A different boot ID with the same host name means this host has rebooted. Host names can
-  // change, so they are used only in this case.
-  if (machineBoot !== readBootId()) return host === undefined || host === hostname();
-  return namespace === undefined || namespace === (pidNamespace() ?? namespace);
-}
-
-export function checkLiveness(identity: ProcessIdentity): Liveness {
-  if (!isObservable(identity)) return 'unknown';
-  return isRunningLocally(identity) ? 'alive' : 'gone';
-}
-
-/** Whether the process is known to be running. */
-export const isAlive = (identity: ProcessIdentity): boolean => checkLiveness(identity) === 'alive';
-
-/** Without /proc, falls back to checking only the PID. */
-function isRunningLocally(identity: ProcessIdentity): boolean {
-  const boot = readBootId();
-  if (boot !== null) {
-    if (identity.machineBoot !== boot) return false;
-    const stat = readProcessStat(identity.pid);
-    if (stat === null || stat.state === 'Z' || stat.state === 'X') return false;
-    return identity.startTicks === null || stat.startTicks === identity.startTicks;
-  }
-  try {
-    process.kill(identity.pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM';
-  }
-}
-
 function parseHolder(text: string): ProcessIdentity | null {
   try {
-    const { pid, startTicks, machineBoot, host, pidNamespace } = JSON.parse(text);
+    const { pid, startTicks, startedAt, machineBoot, host, pidNamespace } = JSON.parse(text);
     if (!Number.isSafeInteger(pid) || pid < 1) return null;
     return {
       pid,
       startTicks: typeof startTicks === 'number' ? startTicks : null,
       machineBoot: typeof machineBoot === 'string' ? machineBoot : null,
+      ...(typeof startedAt === 'number' && { startedAt }),
       ...(typeof host === 'string' && { host }),
       ...(typeof pidNamespace === 'string' && { pidNamespace }),
     };

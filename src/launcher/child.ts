@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, resolve } from 'node:path';
-import { identifyProcess, type ProcessIdentity } from '../common/lockfile.js';
+import { identifyProcess, type ProcessIdentity } from '../common/platform.js';
 import type {
   ChildReport,
   ChildRequestBody,

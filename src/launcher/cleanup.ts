@@ -11,14 +11,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
-import {
-  acquireLock,
-  checkLiveness,
-  type FileLock,
-  isAlive,
-  lockHolder,
-  type ProcessIdentity,
-} from '../common/lockfile.js';
+import { acquireLock, type FileLock, lockHolder } from '../common/lockfile.js';
+import { checkLiveness, isAlive, type ProcessIdentity, sendSignal } from '../common/platform.js';
 import { removeControlSocket } from './control.js';
 import { ownedDataDirs } from './data-dirs.js';
 import { clusterDir, clusterLockPath, makeClusterDir } from './home.js';
@@ -132,7 +126,7 @@ export function requireVisibleSupervisor(
   cluster: string,
   supervisor: ProcessIdentity | null,
 ): void {
-  if (supervisor === null || checkLiveness(supervisor) !== 'unknown') return;
+  if (supervisor === null || checkLiveness(supervisor) !== 'elsewhere') return;
   const onHost = supervisor.host === undefined ? '' : ` on ${supervisor.host}`;
   throw runningElsewhereError(
     cluster,
@@ -174,7 +168,7 @@ async function lockStores(cluster: string, dirs: readonly string[]): Promise<Fil
  * Rejects with `IN_USE` if a node is running in another container or on another machine.
  */
 export async function ensureNodesStopped(record: ClusterRecord): Promise<void> {
-  if (record.supervisor === null || checkLiveness(record.supervisor) === 'alive') return;
+  if (record.supervisor === null || isAlive(record.supervisor)) return;
   await killOrphanedNodes(record);
   const dirs = record.nodes.map(({ dataDir }) => dataDir);
   await (await lockStores(record.name, dirs)).release();
@@ -226,13 +220,4 @@ async function signalAndWait(
 ): Promise<boolean> {
   for (const target of targets) sendSignal(target, signal);
   return pollUntil(systemClock, () => !targets.some(isAlive), timeoutMs, 10);
-}
-
-/** Does nothing if the process has exited. */
-export function sendSignal(target: ProcessIdentity, signal: NodeJS.Signals): void {
-  try {
-    if (isAlive(target)) process.kill(target.pid, signal);
-  } catch {
-    // The process exited after the liveness check.
-  }
 }

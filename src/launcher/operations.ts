@@ -6,12 +6,12 @@
 import { constants } from 'node:os';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
-import { isAlive, lockHolder } from '../common/lockfile.js';
+import { lockHolder } from '../common/lockfile.js';
+import { isAlive, sendSignal } from '../common/platform.js';
 import {
   cleanUpOrphans,
   ensureNodesStopped,
   requireVisibleSupervisor,
-  sendSignal,
   terminateSupervisor,
   wipeCluster,
 } from './cleanup.js';

@@ -12,7 +12,7 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { replaceFile } from '../common/atomic-file.js';
-import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
+import { isAlive, type ProcessIdentity } from '../common/platform.js';
 import type { Options } from '../config/options.js';
 import { clusterDir, clusterNames } from './home.js';
 import type { NodePorts } from './ports.js';

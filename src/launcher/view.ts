@@ -2,7 +2,7 @@
 
 import type { Addresses } from '../api/status.js';
 import { UPSTASH_PATH, upstashToken } from '../api/upstash.js';
-import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
+import { isAlive, type ProcessIdentity } from '../common/platform.js';
 import { defaultOptions } from '../config/options.js';
 import { clusterDir } from './home.js';
 import { byListener } from './ports.js';

@@ -4,7 +4,8 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { acquireLock, checkLiveness, identifyProcess, isAlive } from '../../src/common/lockfile.js';
+import { acquireLock } from '../../src/common/lockfile.js';
+import { checkLiveness, identifyProcess, isAlive } from '../../src/common/platform.js';
 
 let dir: string;
 let path: string;
@@ -60,15 +61,15 @@ describe('lock file', () => {
     await (await mustAcquire()).release();
   });
 
-  it('reports unknown liveness for other containers and hosts', async () => {
+  it('recognizes holders in other containers and hosts', async () => {
     const identity = identifyProcess(process.pid);
     if (identity.startTicks === null) return;
-    expect(checkLiveness(identity)).toBe('alive');
-    expect(checkLiveness({ ...identity, host: 'renamed since' })).toBe('alive');
-    expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('unknown');
+    expect(checkLiveness(identity)).toBe('same');
+    expect(checkLiveness({ ...identity, host: 'renamed since' })).toBe('same');
+    expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('elsewhere');
     expect(checkLiveness({ ...identity, machineBoot: 'another' })).toBe('gone');
     const foreign = { ...identity, machineBoot: 'another', host: 'another' };
-    expect(checkLiveness(foreign)).toBe('unknown');
+    expect(checkLiveness(foreign)).toBe('elsewhere');
     await writeFile(path, JSON.stringify(foreign));
     const held = await acquireLock(path, (holder) => checkLiveness(holder) !== 'gone');
     expect(held).toEqual({ kind: 'in-use', holder: foreign });

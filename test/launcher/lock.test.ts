@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { identifyProcess } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/platform.js';
 import { clusterLockPath } from '../../src/launcher/home.js';
 import { down, prune } from '../../src/launcher/operations.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RkvError } from '../../src/api/errors.js';
-import { identifyProcess } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/platform.js';
 import { planCluster, portLayouts } from '../../src/launcher/plan.js';
 import { bind, consecutivePorts, portsForNode } from '../../src/launcher/ports.js';
 import type { ClusterRecord } from '../../src/launcher/record.js';

@@ -5,7 +5,7 @@ import { mkdir, readlink, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { identifyProcess, isAlive } from '../../src/common/lockfile.js';
+import { identifyProcess, isAlive } from '../../src/common/platform.js';
 import {
   callSupervisor,
   clusterStatus,

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { identifyProcess } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/platform.js';
 import { down, listClusters } from '../../src/launcher/operations.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { TestHome } from './support.js';

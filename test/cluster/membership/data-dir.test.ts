@@ -25,8 +25,8 @@ import {
   retryWithReserve,
   writeStartupReserve,
 } from '../../../src/cluster/membership/data-dir.js';
-import { identifyProcess } from '../../../src/common/lockfile.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
+import { identifyProcess } from '../../../src/common/platform.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import { nodeId } from '../../../src/shard/ids.js';
 

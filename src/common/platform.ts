@@ -1,0 +1,158 @@
+/** What differs between operating systems. Linux is asked through /proc, because minimal images have no ps. */
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync, readlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
+
+/** Distinguishes a process from a later one with the same PID. */
+export interface ProcessIdentity {
+  readonly pid: number;
+  /** Start time in kernel ticks since boot, or null if unavailable. */
+  readonly startTicks: number | null;
+  /** Start time in milliseconds since the epoch. Replaces `startTicks` on systems without /proc. */
+  readonly startedAt?: number;
+  /** The kernel's boot ID, or null if unavailable. */
+  readonly machineBoot: string | null;
+  /** Host name, if known. A PID is meaningless on another host. */
+  readonly host?: string;
+  /** Distinguishes containers on the same host. */
+  readonly pidNamespace?: string;
+}
+
+/**
+ * What has become of a recorded process.
+ *
+ * - `same`: it is running. Only such a process may be signaled.
+ * - `gone`: it has exited, although another process may have its PID.
+ * - `unknown`: some process has its PID, but there are no start times to compare.
+ * - `elsewhere`: it belongs to another container or host, and cannot be checked.
+ */
+export type Liveness = 'same' | 'gone' | 'unknown' | 'elsewhere';
+
+/** Returns null if `read` fails, as it does on a system without /proc. */
+function readProc(read: () => string): string | null {
+  try {
+    return read().trim();
+  } catch {
+    return null;
+  }
+}
+
+const readBootId = () => readProc(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1'));
+const pidNamespace = () => readProc(() => readlinkSync('/proc/self/ns/pid'));
+
+/**
+ * Returns null if the process or /proc does not exist.
+ *
+ * @see proc_pid_stat(5)
+ */
+export function readProcessStat(pid: number) {
+  try {
+    const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    // The parenthesized command name may itself contain parentheses and spaces.
+    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+    const stat = {
+      pid,
+      state: fields[0] ?? '',
+      parent: Number(fields[1]),
+      group: Number(fields[2]),
+      session: Number(fields[3]),
+      /** The foreground process group of its controlling terminal. */
+      foregroundGroup: Number(fields[5]),
+      /** In kernel ticks since boot. */
+      startTicks: Number(fields[19]),
+    };
+    return Number.isFinite(stat.startTicks) ? stat : null;
+  } catch {
+    return null;
+  }
+}
+
+const PS_TIMEOUT_MS = 10_000;
+
+/** Returns the words of each line that ps prints, or no lines if it fails. */
+function ps(columns: readonly string[], selection: readonly string[]): string[][] {
+  try {
+    const args = [...columns.flatMap((column) => ['-o', `${column}=`]), ...selection];
+    // The user's PATH, locale and time zone must not affect the result.
+    const output = execFileSync('/bin/ps', args, {
+      env: { LC_ALL: 'C', TZ: 'UTC0' },
+      encoding: 'latin1',
+      stdio: ['ignore', 'pipe', 'ignore'],
+      timeout: PS_TIMEOUT_MS,
+    });
+    return (output.match(/\S.*/g) ?? []).map((line) => line.trim().split(/\s+/));
+  } catch {
+    return [];
+  }
+}
+
+/** Without /proc: when a process started, in milliseconds since the epoch, or null if unknown. */
+function readStartTime(pid: number): number | 'zombie' | null {
+  const [state, ...date] = ps(['stat', 'lstart'], ['-p', `${pid}`])[0] ?? [];
+  if (state?.startsWith('Z')) return 'zombie';
+  return Date.parse(`${date.join(' ')} UTC`) || null;
+}
+
+function isPidInUse(pid: number): boolean {
+  try {
+    // A process that failed to spawn is recorded as 0, which kill(2) takes for the caller's group.
+    return pid > 0 && process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
+
+/** Returns the identity of a running process. */
+export function identifyProcess(pid: number): ProcessIdentity {
+  const startTicks = readProcessStat(pid)?.startTicks ?? null;
+  const machineBoot = readBootId();
+  const startedAt = machineBoot === null ? readStartTime(pid) : null;
+  const namespace = pidNamespace();
+  return {
+    pid,
+    startTicks,
+    ...(typeof startedAt === 'number' && { startedAt }),
+    machineBoot,
+    host: hostname(),
+    ...(namespace !== null && { pidNamespace: namespace }),
+  };
+}
+
+/** Whether the process would be visible to this one if it were running. */
+function isObservable({ machineBoot, host, pidNamespace: namespace }: ProcessIdentity): boolean {
+  // A different boot ID with the same host name means this host has rebooted. Host names can
+  // change, so they are used only in this case.
+  if (machineBoot !== readBootId()) return host === undefined || host === hostname();
+  return namespace === undefined || namespace === (pidNamespace() ?? namespace);
+}
+
+export function checkLiveness(identity: ProcessIdentity): Liveness {
+  if (!isObservable(identity)) return 'elsewhere';
+  const { pid, machineBoot } = identity;
+  const boot = readBootId();
+  if (boot !== null) {
+    const stat = machineBoot === boot ? readProcessStat(pid) : null;
+    if (stat === null || stat.state === 'Z' || stat.state === 'X') return 'gone';
+    if (identity.startTicks === null) return 'unknown';
+    return stat.startTicks === identity.startTicks ? 'same' : 'gone';
+  }
+  if (!isPidInUse(pid)) return 'gone';
+  const startedAt = readStartTime(pid);
+  if (startedAt === 'zombie' || !isPidInUse(pid)) return 'gone';
+  if (startedAt === null || identity.startedAt === undefined) return 'unknown';
+  return startedAt === identity.startedAt ? 'same' : 'gone';
+}
+
+/** Whether the process must be assumed to be running here. That is not enough to signal it. */
+export const isAlive = (identity: ProcessIdentity): boolean =>
+  ['same', 'unknown'].includes(checkLiveness(identity));
+
+/** Does nothing unless the process is running and has been identified by more than its PID. */
+export function sendSignal(target: ProcessIdentity, signal: NodeJS.Signals): void {
+  try {
+    if (checkLiveness(target) === 'same') process.kill(target.pid, signal);
+  } catch {
+    // The process exited after the liveness check.
+  }
+}
