@@ -9,6 +9,7 @@ import type { LocalShard, Routing } from '../../../src/cluster/router/routing-ta
 import type { AttemptDeps } from '../../../src/cluster/txn/attempt.js';
 import { EventLoopRunner } from '../../../src/cluster/txn/event-loop-runner.js';
 import { KnownRevisions } from '../../../src/cluster/txn/known-revisions.js';
+import { SLOW_FETCH_LIMITS } from '../../../src/cluster/txn/limits.js';
 import { Transaction } from '../../../src/cluster/txn/transaction.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -23,6 +24,7 @@ import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { groupId, revision } from '../../../src/shard/ids.js';
 import { DEFAULT_PAGE_BYTES } from '../../../src/storage/tree/page.js';
 import { at, command, Driver, show } from '../../kv/driver.js';
+import { manualClock } from '../../support/manual-clock.js';
 
 const times = <T>(count: number, make: (i: number) => T): T[] =>
   Array.from({ length: count }, (_, i) => make(i));
@@ -32,7 +34,9 @@ const MEMBERS = times(6000, member);
 const SCATTERED = times(1000, (i) => member(7 * i));
 
 /** Runs the handler without locks, and counts what it fetches from the leader. */
-async function coordinate(request: Command, leader: Driver, local: Driver | null) {
+async function coordinate(request: Command, leader: Driver, local: Driver | null, roundTripMs = 0) {
+  // In real time, a busy machine would exceed `SLOW_FETCH_LIMITS`.
+  const clock = manualClock();
   const fetched = { roundTrips: 0, pages: 0 };
   const send = async (
     operation: OperationOf<'read-keys'>,
@@ -42,6 +46,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     const response = await leader.readRaw(operation);
     assert(response.kind === 'completed', 'the shard must serve the read');
     fetched.roundTrips++;
+    clock.advance(roundTripMs);
     for (const { pages } of (response.result as { results: readonly ReadItemResult[] }).results)
       fetched.pages += pages.length;
     onResult(response.result, operation.items);
@@ -54,7 +59,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     pubsub: { publish: async () => 0, countReceivers: async () => [] },
     routing: {
       grace: { deadline: () => 0 },
-      clock: systemClock,
+      clock,
       clusterNow: () => at(leader.time),
       pageBytes: DEFAULT_PAGE_BYTES,
       budget: shortBudget(10 * SHORT_STEPS),
@@ -74,7 +79,9 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
   const routed = { work: toRequest(request), read: LINEARIZABLE, deadline };
   const txn = new Transaction(deps.routing, routed, { kind: 'not-applied', clientId: null }, 1);
   txn.mode = { kind: 'read' };
-  const { result, writes } = (await new EventLoopRunner(deps, txn, 'txn').execute())!;
+  const execution = await new EventLoopRunner(deps, txn, 'txn').execute();
+  if (execution === null) throw new Error('the attempt was abandoned');
+  const { result, writes } = execution;
   return { reply: show(replyOf(result)), mutations: writes.flat(), ...fetched };
 }
 
@@ -154,6 +161,11 @@ describe('a large collection', () => {
     const encode = (mutations: readonly Mutation[]) =>
       Buffer.from(JSON.stringify(mutations.map((each) => ({ ...each, change: null }))));
     expect(Buffer.compare(encode(remote.mutations), encode(local.mutations))).toBe(0);
+  });
+
+  it('is not fetched on the event loop if that takes many slow round trips', async () => {
+    const slow = coordinate(popLoop('lpop'), shard, null, SLOW_FETCH_LIMITS.ms);
+    await expect(slow).rejects.toThrow('abandoned');
   });
 
   it.each([
