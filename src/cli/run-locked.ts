@@ -2,35 +2,21 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
 import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lock.js';
-import { readProcessStat } from '../common/platform.js';
+import { KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
 import { onSignals, signalExitCode } from '../common/process.js';
 import { reportSpawnError, waitForExit } from './subprocess.js';
 
 const POLL_MS = 20;
 /** SIGKILL takes milliseconds, unless a process is in uninterruptible sleep or has another owner. */
 const KILL_TIMEOUT_MS = 1000;
-/**
- * Reads the command's process ID. If stdin closes before a second line, kills its process group and,
- * on Linux, the other groups of its session. For the fields, see proc_pid_stat(5).
- */
+/** Reads the command's process ID, and kills its processes if stdin closes before a second line. */
 const WATCHDOG_SCRIPT = `
 trap "" HUP INT QUIT TERM
 read leader && ! read line || exit
-kill -s KILL -- "-$leader"
-for file in /proc/[0-9]*/stat; do
-  read -r stat < "$file" && set -- \${stat##*)} && [ "$4" = "$leader" ] && kill -s KILL -- "-$3"
-done`;
-
-/** Lists the processes on Linux, except zombies. */
-const listProcesses = () =>
-  readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name))
-    .flatMap((name) => readProcessStat(Number(name)) ?? [])
-    .filter(({ state }) => state !== 'Z');
+${KILL_SESSION_SCRIPT}`;
 
 /** Returns false if the group has no process that may be signaled. */
 function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
@@ -47,6 +33,8 @@ class ProcessTree {
   readonly exited: Promise<number>;
   /** The command's session, and any that its descendants were seen to create. */
   readonly #sessions = new Set<number>();
+  /** The processes of the previous scan, by PID, with their start times. */
+  #starts: Map<number, string> | undefined;
   /** Stops the command if this process is killed. */
   readonly #watchdog = spawn('/bin/sh', ['-c', WATCHDOG_SCRIPT], {
     detached: true,
@@ -93,8 +81,12 @@ class ProcessTree {
 
   /** Programs such as `timeout` and `setsid` leave the command's own process group. */
   #findGroups(): Set<number> {
-    if (process.platform !== 'linux') return this.#sessions;
     const processes = listProcesses();
+    if (processes.length === 0) return new Set([...this.#sessions].slice(0, 1));
+    // A session's ID is its leader's PID, so a new process with that PID means the session has ended.
+    for (const { pid, start } of processes)
+      if (this.#starts && this.#starts.get(pid) !== start) this.#sessions.delete(pid);
+    this.#starts = new Map(processes.map(({ pid, start }) => [pid, start]));
     const members = new Set(processes.filter(({ session }) => this.#sessions.has(session)));
     // The loop also visits the members that it adds.
     for (const { pid, session } of members) {

@@ -1,7 +1,7 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
 
-import { type ChildProcess, execFileSync } from 'node:child_process';
-import { readProcessStat } from '../common/platform.js';
+import type { ChildProcess } from 'node:child_process';
+import { isInForeground } from '../common/platform.js';
 import { signalExitCode } from '../common/process.js';
 
 /** The exit codes that POSIX shells use. */
@@ -20,18 +20,6 @@ export function waitForExit(child: ChildProcess): Promise<number> {
     child.on('error', reject);
     child.on('exit', (code, signal) => resolve(code ?? signalExitCode(signal as NodeJS.Signals)));
   });
-}
-
-/** Whether a process is in the foreground process group of its controlling terminal. */
-function isInForeground(pid: number): boolean {
-  try {
-    // Minimal Linux images have no ps.
-    const stat = readProcessStat(pid);
-    if (stat !== null) return stat.group === stat.foregroundGroup;
-    return execFileSync('ps', ['-o', 'stat=', '-p', `${pid}`], { stdio: 'pipe' }).includes('+');
-  } catch {
-    return false;
-  }
 }
 
 /**

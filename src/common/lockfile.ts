@@ -15,7 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { identifyProcess, isAlive, type ProcessIdentity } from './platform.js';
+import { boundStartTime, identifyProcess, isAlive, type ProcessIdentity } from './platform.js';
 
 export interface FileLock {
   /** Removes the lock if it is still ours. */
@@ -31,11 +31,11 @@ const MAX_BREAK_DEPTH = 4;
 /** An attempt is retried only if another process released or replaced the lock during it. */
 const MAX_ATTEMPTS = 100;
 
-function parseHolder(text: string): ProcessIdentity | null {
+function parseHolder(text: string, path: string): ProcessIdentity | null {
   try {
     const { pid, startTicks, startedAt, machineBoot, host, pidNamespace } = JSON.parse(text);
     if (!Number.isSafeInteger(pid) || pid < 1) return null;
-    return {
+    const holder = {
       pid,
       startTicks: typeof startTicks === 'number' ? startTicks : null,
       machineBoot: typeof machineBoot === 'string' ? machineBoot : null,
@@ -43,6 +43,7 @@ function parseHolder(text: string): ProcessIdentity | null {
       ...(typeof host === 'string' && { host }),
       ...(typeof pidNamespace === 'string' && { pidNamespace }),
     };
+    return boundStartTime(holder, path);
   } catch {
     return null;
   }
@@ -57,7 +58,7 @@ export async function lockHolder(
   isHeld: IsHeld = isAlive,
 ): Promise<ProcessIdentity | null> {
   const text = await readOrNull(path);
-  const holder = text === null ? null : parseHolder(text);
+  const holder = text === null ? null : parseHolder(text, path);
   return holder !== null && isHeld(holder) ? holder : null;
 }
 
@@ -82,7 +83,7 @@ export async function acquireLock(
       const existing = await readOrNull(path);
       if (existing === null) continue;
       // `link` only publishes complete files, so an unparsable lock has no live holder.
-      const holder = parseHolder(existing);
+      const holder = parseHolder(existing, path);
       if (holder !== null && isHeld(holder)) return { kind: 'in-use', holder };
       if (depth >= MAX_BREAK_DEPTH)
         throw new Error(

@@ -1,7 +1,7 @@
 /** What differs between operating systems. Linux is asked through /proc, because minimal images have no ps. */
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 
 /** Distinguishes a process from a later one with the same PID. */
@@ -11,6 +11,8 @@ export interface ProcessIdentity {
   readonly startTicks: number | null;
   /** Start time in milliseconds since the epoch. Replaces `startTicks` on systems without /proc. */
   readonly startedAt?: number;
+  /** An upper bound of the start time, if that is missing. See `boundStartTime`. */
+  readonly startedBefore?: number;
   /** The kernel's boot ID, or null if unavailable. */
   readonly machineBoot: string | null;
   /** Host name, if known. A PID is meaningless on another host. */
@@ -46,7 +48,7 @@ const pidNamespace = () => readProc(() => readlinkSync('/proc/self/ns/pid'));
  *
  * @see proc_pid_stat(5)
  */
-export function readProcessStat(pid: number) {
+function readProcessStat(pid: number) {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
     // The parenthesized command name may itself contain parentheses and spaces.
@@ -119,6 +121,20 @@ export function identifyProcess(pid: number): ProcessIdentity {
   };
 }
 
+/** Covers coarse file times and small corrections of the clock. */
+const FILE_TIME_MARGIN_MS = 5000;
+
+/**
+ * Completes an identity that was read from `file` and has no start time, as 1.0.0-rc.4 wrote it
+ * without /proc. A process that is younger than the file has only inherited the PID. The bound never
+ * makes a process the `same`, and if the clock misleads it, the kernel's locks still guard the stores.
+ */
+export function boundStartTime(identity: ProcessIdentity, file: string): ProcessIdentity {
+  if (identity.startTicks !== null || identity.startedAt !== undefined) return identity;
+  const stat = statSync(file, { throwIfNoEntry: false });
+  return stat ? { startedBefore: stat.mtimeMs + FILE_TIME_MARGIN_MS, ...identity } : identity;
+}
+
 /** Whether the process would be visible to this one if it were running. */
 function isObservable({ machineBoot, host, pidNamespace: namespace }: ProcessIdentity): boolean {
   // A different boot ID with the same host name means this host has rebooted. Host names can
@@ -140,7 +156,9 @@ export function checkLiveness(identity: ProcessIdentity): Liveness {
   if (!isPidInUse(pid)) return 'gone';
   const startedAt = readStartTime(pid);
   if (startedAt === 'zombie' || !isPidInUse(pid)) return 'gone';
-  if (startedAt === null || identity.startedAt === undefined) return 'unknown';
+  if (startedAt === null) return 'unknown';
+  if (identity.startedAt === undefined)
+    return startedAt > (identity.startedBefore ?? Infinity) ? 'gone' : 'unknown';
   return startedAt === identity.startedAt ? 'same' : 'gone';
 }
 
@@ -155,4 +173,78 @@ export function sendSignal(target: ProcessIdentity, signal: NodeJS.Signals): voi
   } catch {
     // The process exited after the liveness check.
   }
+}
+
+export interface ProcessEntry {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  /** The ps of macOS does not report sessions, so there each group counts as one. */
+  readonly session: number;
+  /** The start time, in a form that is only good for testing equality. */
+  readonly start: string;
+}
+
+/** Lists the processes of a Unix system, except zombies. Empty if they cannot be listed. */
+export function listProcesses(): ProcessEntry[] {
+  if (readProcessStat(process.pid) !== null)
+    return readdirSync('/proc')
+      .filter((name) => /^\d+$/.test(name))
+      .flatMap((name) => readProcessStat(Number(name)) ?? [])
+      .filter(({ state }) => state !== 'Z')
+      .map((stat) => ({ ...stat, start: `${stat.startTicks}` }));
+  return ps(['stat', 'pid', 'ppid', 'pgid', 'lstart'], ['-A'])
+    .filter(([state]) => !state?.startsWith('Z'))
+    .map(([, pid, parent, group, ...date]) => ({
+      pid: Number(pid),
+      parent: Number(parent),
+      group: Number(group),
+      session: Number(group),
+      start: date.join(' '),
+    }));
+}
+
+/**
+ * Shell code that kills the process group `$leader`. On Linux it also kills the other groups of that
+ * session (for the fields, see proc_pid_stat(5)), and elsewhere the groups of its descendants.
+ */
+export const KILL_SESSION_SCRIPT =
+  process.platform === 'linux'
+    ? `
+kill -s KILL -- "-$leader"
+for file in /proc/[0-9]*/stat; do
+  read -r stat < "$file" && set -- \${stat##*)} && [ "$4" = "$leader" ] && kill -s KILL -- "-$3"
+done`
+    : `
+others=$(/bin/ps -A -o pid= -o ppid= -o pgid= | awk -v leader="$leader" '
+  { parent[$1] = $2; group[$1] = $3 }
+  END {
+    found[leader] = 1
+    do {
+      added = 0
+      for (pid in parent)
+        if ((group[parent[pid]] in found) && !(group[pid] in found)) {
+          added = found[group[pid]] = 1
+          print group[pid]
+        }
+    } while (added)
+  }')
+for group in $leader $others; do kill -s KILL -- "-$group"; done`;
+
+/** Whether a process is in the foreground process group of its controlling terminal. */
+export function isInForeground(pid: number): boolean {
+  const stat = readProcessStat(pid);
+  if (stat !== null) return stat.group === stat.foregroundGroup;
+  return ps(['stat'], ['-p', `${pid}`])[0]?.[0]?.includes('+') ?? false;
+}
+
+/** The soft limit (which Node.js raises at startup), or null if there is none or it is unknown. */
+export function openFileLimit(): number | null {
+  if (process.platform === 'win32') return null;
+  const limits = readProc(() => readFileSync('/proc/self/limits', 'latin1'));
+  const soft =
+    limits === null
+      ? readProc(() => String(execFileSync('/bin/sh', ['-c', 'ulimit -n'], { stdio: 'pipe' })))
+      : /^Max open files +(\d+)/m.exec(limits)?.[1];
+  return Number(soft) || null;
 }

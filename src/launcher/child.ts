@@ -229,9 +229,13 @@ export function resolveExecArgs(args: readonly string[]): string[] {
 
 /** Applies `resolveExecArgs` to a NODE_OPTIONS value. */
 export function resolveNodeOptions(options = process.env.NODE_OPTIONS): string | undefined {
-  const args = options?.split(' ').filter((arg) => arg !== '');
-  const quoted = (arg: string): string => (arg.includes(' ') ? JSON.stringify(arg) : arg);
-  return args && resolveExecArgs(args).map(quoted).join(' ');
+  if (options === undefined) return undefined;
+  // Node.js splits at spaces outside double quotes. A backslash escapes only inside them.
+  const args = (options.match(/(?:"(?:\\.|[^"\\])*"|[^ ])+/g) ?? []).map((arg) =>
+    arg.replace(/"((?:\\.|[^"\\])*)"/g, (_, text: string) => text.replace(/\\(.)/g, '$1')),
+  );
+  const quoted = (arg: string): string => (/[ "]/.test(arg) ? JSON.stringify(arg) : arg);
+  return resolveExecArgs(args).map(quoted).join(' ');
 }
 
 /** Package names need resolving too, because they are looked up from the working directory. */

@@ -200,8 +200,16 @@ const KILL_TIMEOUT_MS = 5000;
 /** Must exceed the time that the supervisor gives its nodes to stop. */
 const STOP_TIMEOUT_MS = 2 * STOP_GRACE_MS;
 
-/** Sends SIGTERM to a supervisor and waits for it to exit. Rejects with `NOT_READY` on timeout. */
+/**
+ * Sends SIGTERM to a supervisor and waits for it to exit.
+ *
+ * @throws {RkvError} `NOT_READY` on timeout, `IN_USE` if the process may be another program.
+ */
 export async function terminateSupervisor(target: ProcessIdentity): Promise<void> {
+  if (checkLiveness(target) === 'unknown')
+    throw new RkvError('IN_USE', `cannot tell whether process ${target.pid} is the supervisor`, {
+      hint: 'see which program has that PID, end it yourself, and retry',
+    });
   if (await signalAndWait([target], 'SIGTERM', STOP_TIMEOUT_MS)) return;
   throw new RkvError(
     'NOT_READY',

@@ -12,7 +12,7 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { replaceFile } from '../common/atomic-file.js';
-import { isAlive, type ProcessIdentity } from '../common/platform.js';
+import { boundStartTime, isAlive, type ProcessIdentity } from '../common/platform.js';
 import type { Options } from '../config/options.js';
 import { clusterDir, clusterNames } from './home.js';
 import type { NodePorts } from './ports.js';
@@ -163,12 +163,15 @@ function fromStoredRecord(stored: ClusterRecord, dir: string): ClusterRecord {
   const [first] = stored.nodes;
   if (first === undefined) return stored;
   const originalDir = dirname(first.log);
+  const bound = (identity: ProcessIdentity | null) =>
+    identity && boundStartTime(identity, join(dir, 'cluster.json'));
   const nodes = stored.nodes.map((node) => ({
     ...node,
+    process: bound(node.process),
     dataDir: resolve(dir, node.dataDir),
     log: join(dir, basename(node.log)),
   }));
-  const record = { ...stored, nodes };
+  const record = { ...stored, nodes, supervisor: bound(stored.supervisor) };
   return isCopy(stored, originalDir, dir) ? detachFromOriginal(record, originalDir) : record;
 }
 

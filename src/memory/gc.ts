@@ -16,7 +16,7 @@
 
 import { existsSync, openSync, readSync } from 'node:fs';
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MAX_HEAP_BYTES, type MemoryBudget } from './budget.js';
 
@@ -67,20 +67,19 @@ export function createCollectionPolicy(): (leftBytes: number, oldBytes: number) 
 }
 
 /**
- * Applies this module's rules for the life of the process. Does nothing outside Linux.
+ * Applies this module's rules for the life of the process.
  *
  * @param cacheBytes - Returns the memory that caches may currently borrow from the budget.
  * @returns A function that reads the resident bytes without mapped files, or 0 if they are unknown.
  */
 export function monitorMemory(budget: MemoryBudget, cacheBytes: () => number): () => number {
-  if (!existsSync(STATUS_PATH)) return () => 0;
   const monitor = new MemoryMonitor(budget, cacheBytes);
   monitor.start();
   return monitor.readResidentBytes;
 }
 
 class MemoryMonitor {
-  readonly readResidentBytes = openMemoryStatus();
+  readonly readResidentBytes = existsSync(STATUS_PATH) ? openMemoryStatus() : estimateResidentBytes;
   readonly #budget: MemoryBudget;
   readonly #cacheBytes: () => number;
   readonly #collectBlocking = exposeGc();
@@ -205,6 +204,19 @@ function openMemoryStatus(): () => number {
     const status = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0));
     return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0);
   };
+}
+
+/**
+ * Without /proc, counts only what V8 knows about. The resident set size would include the tables that
+ * the stock LevelDB maps, and charging those would make a node with a large store refuse requests.
+ */
+function estimateResidentBytes(): number {
+  const { total_physical_size, malloced_memory, external_memory } = getHeapStatistics();
+  // External memory includes pages that were never touched.
+  return Math.min(
+    total_physical_size + malloced_memory + external_memory,
+    process.memoryUsage.rss(),
+  );
 }
 
 function onFullCollection(listener: () => void): void {

@@ -2,7 +2,6 @@
  * Implements `rkv serve`: resolves options from flags, environment and file, and starts the node.
  */
 
-import { readFile } from 'node:fs/promises';
 import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
@@ -22,6 +21,7 @@ import { immutableOptions, inheritStoredOptions, type Options } from '../config/
 import { isOptionName, type OptionName } from '../config/specs.js';
 import { requireLoopback, validateConstraints } from '../config/validate.js';
 import type { YamlNode } from '../config/yaml.js';
+import { openFileLimit } from '../common/platform.js';
 import { monitorMemory } from '../memory/gc.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { FaultInjector, handleLauncherRequests } from './faults.js';
@@ -75,7 +75,7 @@ export async function serve(request: ServeRequest): Promise<number> {
     const { startNode } = await import('./node.js');
     const { systemEnvironment } = await import('./environment.js');
     const environment = { ...systemEnvironment, monitorMemory };
-    const capped = await capConnectionsToFileLimit(options, log.logger);
+    const capped = capConnectionsToFileLimit(options, log.logger);
     const start = () => startNode({ ...nodeOptions, ...capped }, log.logger, environment);
     return startWhenPortsFree(start, options, request.portTimeoutMs ?? 0, log.logger);
   }, log);
@@ -182,25 +182,17 @@ const RESERVED_FILES = 100 + 4 * DESCRIPTORS_PER_PORT;
 /** The gRPC, RESP and HTTP servers each have their own connection limit. */
 const CLIENT_SERVERS = 3;
 
-/** The soft limit (which Node.js raises at startup), or null if it cannot be determined. */
-async function openFileLimit(): Promise<number | null> {
-  const limits = await readFile('/proc/self/limits', 'utf8').catch(() => '');
-  const soft = /^Max open files +(\d+)/m.exec(limits)?.[1];
-  return soft === undefined ? null : Number(soft);
-}
-
 /**
  * Keeps client connections from exhausting file descriptors. The WAL and LevelDB open files
  * continually, and LevelDB fails permanently if it cannot.
  *
  * Lowers `maxConnections` to fit the open file limit, with a warning.
  */
-export async function capConnectionsToFileLimit(
+export function capConnectionsToFileLimit(
   options: Options,
   logger: Logger,
-  limit = openFileLimit(),
-): Promise<Pick<NodeOptions, 'options' | 'connectionCap'>> {
-  const openFiles = await limit;
+  openFiles = openFileLimit(),
+): Pick<NodeOptions, 'options' | 'connectionCap'> {
   if (openFiles === null) return { options };
   // Connections in a TLS handshake have a limit of their own.
   const limits = CLIENT_SERVERS + (options.tlsCertFile === null ? 0 : 1);

@@ -87,6 +87,10 @@ it('makes module and file paths absolute and leaves other flags unchanged', () =
 });
 
 it('resolves paths in NODE_OPTIONS', () => {
-  expect(resolveNodeOptions('--import tsx  --no-warnings')).toBe(`--import ${TSX} --no-warnings`);
+  const tsx = TSX.includes(' ') ? JSON.stringify(TSX) : TSX;
+  expect(resolveNodeOptions('--import tsx  --no-warnings')).toBe(`--import ${tsx} --no-warnings`);
+  expect(resolveNodeOptions('--import "tsx" --title="a  b"')).toBe(
+    `--import ${tsx} "--title=a  b"`,
+  );
   expect(resolveNodeOptions('')).toBe('');
 });

@@ -155,14 +155,10 @@ describe('the open file limit', () => {
     [1_048_576, 10_000],
     [1024, 201],
     [100, 1],
-  ])('a file limit of %s allows %s connections per server', async (limit, connections) => {
+  ])('a file limit of %s allows %s connections per server', (limit, connections) => {
     const lines: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
-    const { options } = await capConnectionsToFileLimit(
-      defaultOptions(),
-      logger,
-      Promise.resolve(limit),
-    );
+    const { options } = capConnectionsToFileLimit(defaultOptions(), logger, limit);
     expect(options.maxConnections).toBe(connections);
     expect(lines).toHaveLength(connections === 10_000 ? 0 : 1);
   });
