@@ -1,23 +1,25 @@
 #!/bin/sh
 # Exercises a cluster from start to shutdown using only exit codes. Set RKV to test another build.
 set -eu
-RKV="${RKV:-node $(dirname "$0")/../bin/run.js}"
+run_rkv() { # RKV is split into words, but the default path may contain spaces
+  if [ -n "${RKV:-}" ]; then $RKV "$@"; else node "$(dirname "$0")/../bin/run.js" "$@"; fi
+}
 RKV_HOME="$(mktemp -d)"
 RKV_CLUSTER="smoke-$$"
 export RKV_HOME RKV_CLUSTER
 unset RKV_ENDPOINTS
-trap '$RKV cluster down --wipe >/dev/null 2>&1 || true; rm -rf "$RKV_HOME"' EXIT
+trap 'run_rkv cluster down --wipe >/dev/null 2>&1 || true; rm -rf "$RKV_HOME"' EXIT
 trap 'exit 130' INT TERM
 
 fail() { echo "smoke: $*" >&2; exit 1; }
 expect_exit() { # usage: expect_exit CODE ARGS...
   want=$1; shift; actual=0
-  $RKV "$@" >/dev/null 2>&1 || actual=$?
+  run_rkv "$@" >/dev/null 2>&1 || actual=$?
   [ "$actual" = "$want" ] || fail "rkv $* exits $actual, not $want"
 }
 expect_output() { # usage: expect_output TEXT ARGS...
   want=$1; shift
-  actual=$($RKV "$@") || fail "rkv $* exits $?"
+  actual=$(run_rkv "$@") || fail "rkv $* exits $?"
   [ "$actual" = "$want" ] || fail "rkv $* prints '$actual', not '$want'"
 }
 

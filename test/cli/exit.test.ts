@@ -4,6 +4,7 @@ import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
+import { needsLinux } from '../support/platform.js';
 
 const EXIT_MODULE = pathToFileURL(join(import.meta.dirname, '../../src/cli/exit.ts')).href;
 const PROGRAM = `
@@ -18,7 +19,8 @@ const PROGRAM = `
   setInterval(() => undefined, 1000);
 `;
 
-it('runs the shutdown hook, then exits with 5, when stdout cannot be written', async () => {
+it('runs the shutdown hook, then exits with 5, when stdout cannot be written', async (context) => {
+  needsLinux(context, '/dev/full');
   const full = openSync('/dev/full', 'w');
   const args = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM];
   const child = spawn(process.execPath, args, { stdio: ['ignore', full, 'pipe'] });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { acquireLock } from '../../src/common/lockfile.js';
 import { checkLiveness, identifyProcess, isAlive } from '../../src/common/platform.js';
+import { needsLinux } from '../support/platform.js';
 
 let dir: string;
 let path: string;
@@ -54,16 +55,15 @@ describe('lock file', () => {
 
   it('detects PID reuse', async () => {
     const identity = identifyProcess(process.pid);
-    if (identity.startTicks === null) return;
-    expect(isAlive({ ...identity, startTicks: identity.startTicks - 1 })).toBe(false);
-    expect(isAlive({ ...identity, machineBoot: 'an earlier boot' })).toBe(false);
-    await writeFile(path, JSON.stringify({ ...identity, startTicks: identity.startTicks - 1 }));
+    const earlier = { ...identity, startTicks: 1, startedAt: 1 };
+    expect([identity, earlier].map(checkLiveness)).toEqual(['same', 'gone']);
+    await writeFile(path, JSON.stringify(earlier));
     await (await mustAcquire()).release();
   });
 
-  it('recognizes holders in other containers and hosts', async () => {
+  it('recognizes holders in other containers and hosts', async (context) => {
+    needsLinux(context, 'boot IDs and PID namespaces');
     const identity = identifyProcess(process.pid);
-    if (identity.startTicks === null) return;
     expect(checkLiveness(identity)).toBe('same');
     expect(checkLiveness({ ...identity, host: 'renamed since' })).toBe('same');
     expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('elsewhere');

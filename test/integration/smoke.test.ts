@@ -1,15 +1,17 @@
 /** Runs the shell smoke test against a real cluster. */
 import { execFile } from 'node:child_process';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { PROJECT, useSandbox } from './support.js';
+import { needsUnix } from '../support/platform.js';
 
 const sandbox = useSandbox('each');
 
-it('sh test/smoke.sh exits 0 and leaves nothing behind', { timeout: 200_000 }, async () => {
+it('sh test/smoke.sh exits 0 and leaves nothing behind', { timeout: 200_000 }, async (context) => {
+  needsUnix(context, 'sh');
   const outcome = await new Promise<{ code: unknown; output: string }>((done) => {
-    const rkv = `${process.execPath} ${join(PROJECT, 'bin', 'run.js')}`;
-    const env = { ...process.env, RKV: rkv, TMPDIR: sandbox.temp, NO_COLOR: '1' };
+    const PATH = `${dirname(process.execPath)}:${process.env.PATH}`;
+    const env = { ...process.env, PATH, RKV: '', TMPDIR: sandbox.temp, NO_COLOR: '1' };
     const script = join(PROJECT, 'test', 'smoke.sh');
     execFile('sh', [script], { env, timeout: 180_000 }, (error, stdout, stderr) => {
       done({ code: error === null ? 0 : (error.code ?? error.signal), output: stdout + stderr });

@@ -1,8 +1,9 @@
 import { X509Certificate } from 'node:crypto';
-import { cp, readdir, stat } from 'node:fs/promises';
+import { cp, readdir } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { createCa, issueCertificate, listCertificates } from '../../src/launcher/certificates.js';
 import { useCertificates } from '../support/certificates.js';
+import { expectMode } from '../support/platform.js';
 
 const { path, read } = useCertificates();
 const request = () => ({ dir: path(''), kind: 'node', name: 'new', days: 1 }) as const;
@@ -23,8 +24,7 @@ it('keeps the hosts in a renewal that names none', async () => {
 });
 
 it('keeps keys private, and lists certificates', async () => {
-  for (const key of ['ca.key', 'node.key'])
-    expect((await stat(path(key))).mode & 0o777).toBe(0o600);
+  for (const key of ['ca.key', 'node.key']) expectMode(path(key), 0o600);
   expect(await listCertificates(path('foreign'))).toMatchObject([{ kind: 'ca' }, { kind: 'node' }]);
 });
 

@@ -64,7 +64,7 @@ describe('resolveEndpoints', () => {
   it('falls back to the default endpoint if the default cluster is not running', async () => {
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
     await record('default', 7700, {
-      supervisor: { ...identifyProcess(process.pid), startTicks: 1 },
+      supervisor: { ...identifyProcess(process.pid), startTicks: 1, startedAt: 1 },
     });
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
     await record('default', 7700, { supervisor: null });

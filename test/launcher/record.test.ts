@@ -40,7 +40,7 @@ it('`down` removes the ready file only if the supervisor was killed', async () =
   await writeRecord(home.path, { ...record, readyFile });
   await down(home.cluster, false);
   expect(existsSync(readyFile)).toBe(true);
-  const killed = { ...identifyProcess(process.pid), startTicks: 1 };
+  const killed = { ...identifyProcess(process.pid), startTicks: 1, startedAt: 1 };
   await writeRecord(home.path, { ...record, readyFile, supervisor: killed });
   await down(home.cluster, false);
   expect(existsSync(readyFile)).toBe(false);

@@ -2,6 +2,7 @@
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import type { Program } from '../../src/launcher/child.js';
 import { clusterStatus } from '../../src/launcher/operations.js';
 import { planCluster } from '../../src/launcher/plan.js';
@@ -118,8 +119,11 @@ export class TestHome {
   }
 
   /** PIDs of this home's running fake nodes. */
-  nodePids(): Promise<number[]> {
-    return this.#processes('cmdline', `--data-dir=${this.path}`);
+  async nodePids(): Promise<number[]> {
+    const flag = `--data-dir=${this.path}`;
+    if (process.platform === 'linux') return this.#processes('cmdline', flag);
+    const { stdout } = await execa({ lines: true })`ps -A -ww -o pid= -o args=`;
+    return stdout.filter((line) => line.includes(flag)).map((line) => Number.parseInt(line, 10));
   }
 
   /** PIDs of all processes started with this RKV_HOME, including supervisors. */
@@ -142,7 +146,8 @@ export class TestHome {
     for (const home of [this, ...this.#nested]) {
       for (const supervisor of home.#supervisors) await supervisor.stop();
     }
-    const leaked = await this.nodePids();
+    // Windows has no ps.
+    const leaked = process.platform === 'win32' ? [] : await this.nodePids();
     await rm(this.path, { recursive: true, force: true });
     if (leaked.length > 0) throw new Error(`leaked fake nodes: ${leaked.join(', ')}`);
   }

@@ -13,6 +13,7 @@ import {
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE_SERVE, misbehave } from './support.js';
+import { needsUnix } from '../support/platform.js';
 
 let dir: string;
 beforeEach(async () => {
@@ -90,13 +91,15 @@ it('the files are replaced atomically', async () => {
   expect(await readdir(dir)).toEqual(['env', 'file', 'held', 'ready']);
 });
 
-it('the writability check leaves no files behind', async () => {
+it('the writability check leaves no files behind', async (context) => {
+  needsUnix(context, '/dev/null');
   await mkdir(join(dir, 'own'));
   await checkReadyFilesWritable({ readyFile: join(dir, 'own', 'r'), envFile: '/dev/null' });
   expect(await readdir(join(dir, 'own'))).toEqual([]);
 });
 
-it('a named pipe is not removed', async () => {
+it('a named pipe is not removed', async (context) => {
+  needsUnix(context, 'FIFOs');
   const [pipe, file] = [join(dir, 'pipe'), join(dir, 'file')];
   execFileSync('mkfifo', [pipe]);
   await removeFiles([pipe, file, join(dir, 'none'), null]);

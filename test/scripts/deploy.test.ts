@@ -3,8 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../scripts/lib/paths.js';
+import { needsUnix } from '../support/platform.js';
+
+beforeEach((context) => needsUnix(context, 'bash'));
 
 function deploy(inventory: string, args: string) {
   const cwd = mkdtempSync(join(tmpdir(), 'rkv-deploy-'));

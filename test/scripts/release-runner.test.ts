@@ -1,10 +1,11 @@
 import { execSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { Scope } from '../../scripts/lib/scope.js';
 import type { Check } from '../../scripts/release/checks.js';
 import { type RunOptions, runChecks } from '../../scripts/release/runner.js';
+import { needsUnix } from '../support/platform.js';
 
 const COMMIT =
   'git add -A && git -c user.name=test -c user.email= commit -q --no-gpg-sign --allow-empty -m test';
@@ -14,6 +15,8 @@ const passing = (name: string, rest?: Partial<Check>): Check => ({
   command: 'true',
   ...rest,
 });
+
+beforeEach((context) => needsUnix(context, 'sh'));
 
 /** Creates a repository with one commit, and a directory for the results. */
 function setup() {
@@ -84,7 +87,7 @@ it('repeats a check if its command or a file that it may depend on has changed',
 
 it('retries a failed check after the others, and reports that it had failed', () => {
   const { dir, run } = setup();
-  const flaky = { name: 'flaky', command: `test -e ${dir}/tried || ! touch ${dir}/tried` };
+  const flaky = { name: 'flaky', command: `test -e "${dir}/tried" || ! touch "${dir}/tried"` };
   expect(run([flaky]).code).toBe(1);
   expect(run([flaky], { selected: [] }).code).toBe(1);
   const retry = run([flaky, passing('new')]);

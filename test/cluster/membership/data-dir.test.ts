@@ -29,6 +29,7 @@ import { silentLogger } from '../../../src/common/logging/logger.js';
 import { identifyProcess } from '../../../src/common/platform.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import { nodeId } from '../../../src/shard/ids.js';
+import { expectMode, needsUnix } from '../../support/platform.js';
 
 let root: string;
 let dir: string;
@@ -88,9 +89,9 @@ describe('a data directory', () => {
     expect(await readIdentity(dir)).toEqual(second.identity);
     await second.release();
     for (const name of ['.', 'wal', 'db', 'incoming']) {
-      expect((await stat(file(name))).mode & 0o777, name).toBe(0o700);
+      expectMode(file(name), 0o700);
     }
-    expect((await stat(file('node.json'))).mode & 0o777).toBe(0o600);
+    expectMode(file('node.json'), 0o600);
   });
 
   it('remembers its last boots', async () => {
@@ -120,7 +121,7 @@ describe('a data directory', () => {
   it('is made private when it was not', async () => {
     await mkdir(dir, { mode: 0o755 });
     await initialize();
-    expect((await stat(dir)).mode & 0o777).toBe(0o700);
+    expectMode(dir, 0o700);
   });
 
   it('may be a volume root, as may its subdirectories', async () => {
@@ -139,7 +140,8 @@ describe('a data directory', () => {
     expect((await readIdentity(dir))?.clusterId).toBe('c1');
   });
 
-  it('may belong to another user if it is writable, with a warning', async () => {
+  it('may belong to another user if it is writable, with a warning', async (context) => {
+    needsUnix(context, 'file modes');
     await mkdir(dir);
     await chmod(dir, 0o775);
     failSyscall('chmod', 'EPERM');
@@ -267,7 +269,7 @@ describe('openDataDir rejects', () => {
     await writeFile(file('thesis.txt'), 'x');
     await expect(openDataDir(request())).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });
     expect(await readdir(dir)).toEqual(['thesis.txt']);
-    expect((await stat(dir)).mode & 0o7777).toBe(0o1777);
+    expectMode(dir, 0o1777);
     await expect(openDataDir(request({ dir: file('thesis.txt') }))).rejects.toMatchObject({
       code: 'CONFLICT',
     });

@@ -6,6 +6,7 @@ import { defaultOptions, type Options } from '../../../src/config/options.js';
 import { CertificateStore } from '../../../src/server/tls/certificate-store.js';
 import { useCertificates } from '../../support/certificates.js';
 import { manualClock } from '../../support/manual-clock.js';
+import { needsUnix } from '../../support/platform.js';
 
 const { path, read, nodeOptions } = useCertificates();
 const expiryOf = (name: string) => Date.parse(new X509Certificate(read(`${name}.crt`)).validTo);
@@ -79,7 +80,8 @@ it('moves to a new CA by way of a bundle', async () => {
   }
 });
 
-it('warns about a key that other users can read', async () => {
+it('warns about a key that other users can read', async (context) => {
+  needsUnix(context, 'file modes');
   await install('node');
   await chmod(path('live.key'), 0o644);
   const { warn } = await open('live');

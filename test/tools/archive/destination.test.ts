@@ -1,11 +1,12 @@
 /** Directories, and what needs no server. test/integration/archive-s3.test.ts has the rest. */
-import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { isArchiveLocation, openDestination } from '../../../src/tools/archive/open-destination.js';
 import { MAX_PARTS, partBytes } from '../../../src/tools/archive/s3/multipart-upload.js';
 import { DATA, describeDestination } from './destination-conformance.js';
+import { expectMode } from '../../support/platform.js';
 
 let dir: string;
 const root = () => join(dir, 'new/archive');
@@ -29,8 +30,8 @@ it('creates nothing to read, and only private files to write', async () => {
   await destination.replace('a/2', DATA);
   await destination.upload('a/3', (write) => write(DATA));
   const names = (await readdir(dir, { recursive: true })).sort();
-  const modes = names.map(async (name) => ((await stat(join(dir, name))).mode & 0o777).toString(8));
-  expect(await Promise.all(modes)).toEqual(['700', '700', '700', '600', '600', '600']);
+  expect(names).toHaveLength(6);
+  for (const [i, name] of names.entries()) expectMode(join(dir, name), i < 3 ? 0o700 : 0o600);
 });
 
 it('does not recreate a directory that has vanished', async () => {

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -6,6 +6,7 @@ import { RkvError } from '../../../src/api/errors.js';
 import type { AdminClient } from '../../../src/client/admin.js';
 import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
+import { expectMode } from '../../support/platform.js';
 
 const OPTIONS = { timeoutMs: 10_000, bumpRevision: 0, clusterVersion: 10 };
 const manifest = {
@@ -69,7 +70,7 @@ it('replaces a file only on request, with a complete and private one', async () 
   expect(await readdir(dir)).toEqual(['file']);
   expect(await readFile(path, 'utf8')).toBe('old');
   await createBackup(cluster, path, force);
-  expect((await stat(path)).mode & 0o777).toBe(0o600);
+  expectMode(path, 0o600);
 });
 
 it('reports unusable paths as usage errors', async () => {

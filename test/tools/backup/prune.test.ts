@@ -8,6 +8,7 @@ import { encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { keyBucket } from '../../../src/shard/slot.js';
 import { createBackup } from '../../../src/tools/backup/backup.js';
 import { applyPrune, planPrune } from '../../../src/tools/backup/prune.js';
+import { needsUnix } from '../../support/platform.js';
 
 const NOW = 8;
 let dir: string;
@@ -78,7 +79,8 @@ it('takes no damaged, foreign or future backup for a replacement', async () => {
   expect(await prune(1)).toBe('1 2 3 4 9');
 });
 
-it('does not delete a backup in favor of a link to it', async () => {
+it('does not delete a backup in favor of a link to it', async (context) => {
+  needsUnix(context, 'unprivileged symbolic links');
   await symlink(await backUp(1, 5), join(dir, '0'));
   expect(await prune(1)).toBe('0 1');
 });

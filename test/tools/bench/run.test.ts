@@ -10,6 +10,7 @@ import { type BenchOptions, formatBenchReport, runBench } from '../../../src/too
 import { RECORDING_END } from '../../../src/tools/verify/history.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
+import { needsLinux } from '../../support/platform.js';
 
 const OPTIONS: BenchOptions = {
   callers: 4,
@@ -238,7 +239,8 @@ describe('runBench', () => {
     expect(target.data.size).toBe(0);
   });
 
-  it('completes the run if the disk holding the history fills up', async () => {
+  it('completes the run if the disk holding the history fills up', async (context) => {
+    needsLinux(context, '/dev/full');
     const target = new MemoryTarget();
     const report = await run({ verify: true, record: '/dev/full' }, target);
     expect(report.result.operations).toBeGreaterThan(0);
