@@ -6,6 +6,7 @@ import { RkvError } from '../api/errors.js';
 import { readIdentity } from '../cluster/membership/data-dir.js';
 import { DESCRIPTORS_PER_PORT } from '../common/listener.js';
 import { createLog, type Logger } from '../common/logging/logger.js';
+import { openFileLimit } from '../common/platform.js';
 import { type ChildReport, reportToParent, toErrorReport } from '../config/launcher-ipc.js';
 import { type LoadedOptions, loadOptions } from '../config/load.js';
 import {
@@ -21,7 +22,6 @@ import { immutableOptions, inheritStoredOptions, type Options } from '../config/
 import { isOptionName, type OptionName } from '../config/specs.js';
 import { requireLoopback, validateConstraints } from '../config/validate.js';
 import type { YamlNode } from '../config/yaml.js';
-import { openFileLimit } from '../common/platform.js';
 import { monitorMemory } from '../memory/gc.js';
 import { type NodeId, nodeId } from '../shard/ids.js';
 import { FaultInjector, handleLauncherRequests } from './faults.js';

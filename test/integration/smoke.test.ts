@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { PROJECT, useSandbox } from './support.js';
 import { needsUnix } from '../support/platform.js';
+import { PROJECT, useSandbox } from './support.js';
 
 const sandbox = useSandbox('each');
 

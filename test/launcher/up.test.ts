@@ -12,8 +12,8 @@ import {
 } from '../../src/launcher/ready-files.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
-import { FAKE_SERVE, misbehave } from './support.js';
 import { needsUnix } from '../support/platform.js';
+import { FAKE_SERVE, misbehave } from './support.js';
 
 let dir: string;
 beforeEach(async () => {

@@ -358,17 +358,13 @@ describe('unauthenticated peers', () => {
   });
 
   test('disconnects from a peer that sends malformed data', async () => {
-    const a = await node({ id: 1, limits: { handshakeTimeoutMs: 500 } });
-    const { maxEnvelopeBytes } = DEFAULT_TRANSPORT_LIMITS;
-    const server = createPeerServer({
-      ...DEFAULT_TRANSPORT_LIMITS,
-      maxEnvelopeBytes: 2 * maxEnvelopeBytes,
-    });
+    const a = await node({ id: 1, limits: { handshakeTimeoutMs: 500, maxEnvelopeBytes: MIB } });
+    const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
     cleanups.push(async () => server.forceShutdown());
-    // A valid envelope, with one unknown field of 25 MiB.
+    // A valid envelope, with one unknown field of 2 MiB.
     const oversized = Buffer.concat([
-      Buffer.from([0x2a, 0x80, 0x80, 0xc0, 0x0c]),
-      Buffer.alloc(25 * MIB),
+      Buffer.from([0x2a, 0x80, 0x80, 0x80, 0x01]),
+      Buffer.alloc(2 * MIB),
     ]);
     const garbage = fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), 20);
     let opened = 0;

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { isArchiveLocation, openDestination } from '../../../src/tools/archive/open-destination.js';
 import { MAX_PARTS, partBytes } from '../../../src/tools/archive/s3/multipart-upload.js';
-import { DATA, describeDestination } from './destination-conformance.js';
 import { expectMode } from '../../support/platform.js';
+import { DATA, describeDestination } from './destination-conformance.js';
 
 let dir: string;
 const root = () => join(dir, 'new/archive');

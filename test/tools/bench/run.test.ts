@@ -8,9 +8,9 @@ import type { ClusterStatus } from '../../../src/api/status.js';
 import type { Client } from '../../../src/client/client.js';
 import { type BenchOptions, formatBenchReport, runBench } from '../../../src/tools/bench/run.js';
 import { RECORDING_END } from '../../../src/tools/verify/history.js';
+import { needsLinux } from '../../support/platform.js';
 import { useVirtualTime } from '../../support/virtual-time.js';
 import { MemoryTarget } from './memory-target.js';
-import { needsLinux } from '../../support/platform.js';
 
 const OPTIONS: BenchOptions = {
   callers: 4,
