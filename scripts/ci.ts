@@ -54,9 +54,11 @@ function runTier(tier: string, ...filters: string[]): void {
 
 runTier('test', 'smoke.test.ts');
 process.env.PATH = `${newestDir}${delimiter}${process.env.PATH}`;
-runTier('test');
+runTier('test', 'smoke.test.ts');
 process.env.PATH = `${ltsDir}${delimiter}${process.env.PATH}`;
 runTier('test');
+// This tier starts thousands of processes, which all compile the same modules.
+process.env.NODE_COMPILE_CACHE = join(reportDir, 'compile-cache');
 runTier('test:integration');
 
 console.log('Slowest files:');

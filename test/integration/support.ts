@@ -250,6 +250,8 @@ export class Sandbox {
 
   #environment(args: readonly string[], extra: RunOptions['env']): NodeJS.ProcessEnv {
     const { RKV_ENDPOINTS: _endpoints, RKV_CLUSTER: _cluster, ...outer } = process.env;
+    // Tests bring their own authorities, and parsing a system's bundle slows every process's start.
+    delete outer.NODE_EXTRA_CA_CERTS;
     const own = {
       ...this.#shardsForServe(args),
       ...this.env,
