@@ -4,6 +4,7 @@
  */
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { syncFile } from './file-handle.js';
 
 /** Atomically and durably replaces the file at `path` with `contents`, using mode 0600. */
 export async function replaceFile(path: string, contents: string | Uint8Array): Promise<void> {
@@ -11,7 +12,7 @@ export async function replaceFile(path: string, contents: string | Uint8Array): 
   const file = await open(tempPath, 'w', 0o600);
   try {
     await file.writeFile(contents);
-    await file.sync();
+    await syncFile(file);
   } finally {
     await file.close();
   }
@@ -23,7 +24,7 @@ export async function replaceFile(path: string, contents: string | Uint8Array): 
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
-    await handle.sync();
+    await syncFile(handle);
   } finally {
     await handle.close();
   }

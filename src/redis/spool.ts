@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { isArrayReply, type ReplyPart, toPairs } from '../api/reply.js';
 import type { ReplySink } from '../cluster/router/types.js';
+import { syncFileData } from '../common/file-handle.js';
 import type { ClientSlot } from '../server/client-pool.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { writeHeader, writeReply } from './results.js';
@@ -59,7 +60,7 @@ export class Spool implements ReplySink {
     try {
       const file = await this.#file;
       await file.appendFile(chunk);
-      if (this.usage.disk % SYNC_BYTES < length) await file.datasync();
+      if (this.usage.disk % SYNC_BYTES < length) await syncFileData(file);
     } catch (cause) {
       throw new RkvError('OVERLOADED', 'cannot buffer the reply on disk', { cause });
     }

@@ -12,6 +12,7 @@ import fs from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { type Clock, type PeriodicTask, repeat } from '../common/clock.js';
+import { syncFile } from '../common/file-handle.js';
 import { isDiskFull, systemErrorCode } from './wal/log.js';
 
 /** At `low`, writes that add data are rejected. At `critical`, Raft appends are dropped too. */
@@ -196,7 +197,7 @@ export const nodeDiskSpaceFs: DiskSpaceFs = {
         await fillRandom(chunk);
         await handle.writeFile(chunk.subarray(0, Math.min(CHUNK_BYTES, bytes - at)));
       }
-      await handle.sync();
+      await syncFile(handle);
     } finally {
       await handle.close();
     }

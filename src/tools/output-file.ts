@@ -6,6 +6,7 @@ import { dirname } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../api/errors.js';
 import { syncDirectory } from '../common/atomic-file.js';
+import { syncFile } from '../common/file-handle.js';
 
 /** Converts a system error to a user-facing one, and returns any other unchanged. */
 export function fileError(action: 'read' | 'write', path: string, thrown: unknown): unknown {
@@ -57,7 +58,7 @@ export async function createOutputFile<T>(
   process.once('exit', removePartial);
   try {
     const result = await fill(file);
-    await file.sync();
+    await syncFile(file);
     await publish(partialPath, path, overwrite);
     removePartial();
     await syncDirectory(dirname(path));

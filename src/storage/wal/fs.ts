@@ -8,6 +8,7 @@ import fsp from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { syncDirectory } from '../../common/atomic-file.js';
 import type { Clock } from '../../common/clock.js';
+import { syncFile } from '../../common/file-handle.js';
 import { isOutOfDescriptors, systemErrorCode } from './log.js';
 
 export type DoneCallback = (error: Error | null) => void;
@@ -72,7 +73,7 @@ async function truncateSynced(path: string, size: number): Promise<void> {
   const file = await fsp.open(path, 'r+');
   try {
     await file.truncate(size);
-    await file.sync();
+    await syncFile(file);
   } finally {
     await file.close();
   }
