@@ -58,8 +58,8 @@ if (!flags['if-stale'] || lacksPatch || !isFresh(ROOT)) {
   compile();
   cpSync(join(ROOT, GENERATED), join(DIST, GENERATED), { recursive: true });
   removeOrphanedOutputs();
-  const { bundleCli } = await import('./build/bundle.js');
-  await bundleCli();
+  const { bundleCli, bundleCommonJs } = await import('./build/bundle.js');
+  await Promise.all([bundleCli(), bundleCommonJs()]);
   const { bundleDashboard } = await import('./build/dashboard.js');
   await bundleDashboard();
   const { buildClassicLevel } = await import('./build/classic-level.js');

@@ -1,6 +1,7 @@
 /**
  * `npm run check:tarball`: installs the package outside the repository and uses it, to find files
  * and dependencies that only a checkout has. Packs this tree unless `--package` names a tarball.
+ * Then it renames the package, as the release does, and uses it with Jest, Yarn and pnpm.
  *
  * `--no-compiler-from install` hides the compilers after packing, as on a user's machine.
  * `--no-compiler-from build` hides them from the start, so the package must use the stock LevelDB.
@@ -13,6 +14,7 @@ import { TempCluster } from './lib/cluster.js';
 import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
+import { checkConsumers } from './release/consumers.js';
 
 const USAGE = 'npm run check:tarball -- [--package FILE] [--no-compiler-from build|install]';
 const flags = parseOptions(USAGE, {
@@ -124,5 +126,6 @@ await runMain(async (scope) => {
   const root = join(prefix, 'lib/node_modules', manifest.name);
   await expectLevelDb(root, noCompilerFrom === 'build' ? 'stock' : 'patched');
   await scope.nested((clusters) => useCluster(clusters, root), 'tarball');
+  if (noCompilerFrom !== 'build') await checkConsumers(scope, tarball, manifest.version);
   return 0;
 });

@@ -150,7 +150,7 @@ build_release() {
   mkdir -p "$release_dir"
   cp "$package" "$release_dir/rkv.tgz"
   echo '{"private": true}' >"$release_dir/package.json"
-  (cd "$release_dir" && npm install --ignore-scripts --no-audit --no-fund --prefer-offline --loglevel=error ./rkv.tgz >/dev/null)
+  (cd "$release_dir" && npm install --ignore-scripts --no-audit --no-fund --prefer-offline --loglevel=error rkv@file:rkv.tgz >/dev/null)
   rkv version >/dev/null || die "$package is not a working rkv package"
   tar -C "$release_dir" -cf - node_modules | gzip -1 >"$release_dir.partial"
   mv "$release_dir.partial" "$release_dir.tgz"

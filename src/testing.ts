@@ -1,8 +1,8 @@
 /** `rkv/testing`: real, disposable clusters for your own tests. */
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { RkvError } from './api/errors.js';
 import type { TlsOptions } from './client/types.js';
+import { PACKAGE_ROOT } from './config/release.js';
 import { callSupervisor } from './launcher/operations.js';
 import { startTemporaryCluster } from './launcher/temporary-cluster.js';
 
@@ -66,11 +66,11 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   if (!Number.isFinite(timeoutMs) || timeoutMs <= 0) {
     throw new RkvError('USAGE', `timeoutMs must be a positive number, got ${timeoutMs}`);
   }
-  const packageDir = dirname(createRequire(import.meta.url).resolve('rkv/package.json'));
+  const script = fileURLToPath(new URL('bin/run.js', PACKAGE_ROOT));
   const { home, name, ...cluster } = await startTemporaryCluster({
     ...layout,
     env: {},
-    program: { execPath: process.execPath, args: [join(packageDir, 'bin', 'run.js')] },
+    program: { execPath: process.execPath, args: [script] },
     waitMs: timeoutMs,
   });
   return {

@@ -8,6 +8,17 @@ const BUNDLED_PACKAGES = ['@oclif/core', '@grpc/grpc-js', '@sinclair/typebox'];
 /** oclif loads these on demand to run TypeScript sources. The built CLI does not need them. */
 const OPTIONAL_PACKAGES = ['ts-node', 'typescript', 'tsx', '@swc/*'];
 
+/** The library's dependencies that have no CommonJS build. */
+const ESM_ONLY_PACKAGES = ['@peculiar/x509', 'execa', 'tinyqueue'];
+
+const manifest: {
+  dependencies: Record<string, string>;
+  exports: Record<string, string | { require: string; default: string }>;
+} = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+
+const dependenciesExcept = (bundled: readonly string[]): string[] =>
+  Object.keys(manifest.dependencies).filter((name) => !bundled.includes(name));
+
 /** Defines the globals that bundled CommonJS code expects. */
 const COMMONJS_SHIM = [
   "import { createRequire as shimCreateRequire } from 'node:module';",
@@ -24,8 +35,6 @@ const COMMONJS_SHIM = [
  * that need Node.js 22, and `bundleDependencies` would add thousands of files to the package.
  */
 export async function bundleCli(): Promise<void> {
-  const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  const unbundled = Object.keys(dependencies).filter((name) => !BUNDLED_PACKAGES.includes(name));
   const commands = listFiles(join(ROOT, 'commands')).filter((path) => path.endsWith('.ts'));
   rmSync(join(ROOT, 'dist/chunks'), { recursive: true, force: true });
   const { metafile } = await build({
@@ -43,15 +52,53 @@ export async function bundleCli(): Promise<void> {
     sourcesContent: false,
     metafile: true,
     banner: { js: COMMONJS_SHIM },
-    external: [...unbundled, ...OPTIONAL_PACKAGES],
+    external: [...dependenciesExcept(BUNDLED_PACKAGES), ...OPTIONAL_PACKAGES],
     logLevel: 'warning',
   });
-  writeLicenses(Object.keys(metafile.inputs));
+  writeLicenses('dist/chunks', Object.keys(metafile.inputs));
   await bundleFastCommands();
 }
 
+/**
+ * Builds the `require` targets of the package's exports, for loaders that cannot require an ES
+ * module, such as Jest's. Node.js itself matches `module-sync` first, and so never loads two copies.
+ * The targets share one bundle, so that there is one `RkvError` class.
+ */
+export async function bundleCommonJs(): Promise<void> {
+  const entries = Object.values(manifest.exports).filter((entry) => typeof entry !== 'string');
+  const loaders = entries.map((entry) => `() => require('${entry.default.replace('dist/', '')}')`);
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    stdin: { contents: `module.exports = [${loaders.join()}];`, resolveDir: ROOT },
+    outfile: 'dist/cjs/library.cjs',
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20',
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'bundleUrl' },
+    banner: {
+      js: "'use strict';\nconst bundleUrl = require('node:url').pathToFileURL(__filename).href;",
+    },
+    external: dependenciesExcept(ESM_ONLY_PACKAGES),
+    metafile: true,
+    logLevel: 'warning',
+    logOverride: { 'empty-import-meta': 'error' },
+  });
+  writeLicenses('dist/cjs', Object.keys(metafile.inputs));
+  for (const [index, entry] of entries.entries()) {
+    const file = join(ROOT, entry.require);
+    writeFileSync(file, `module.exports = require('./library.cjs')[${index}]();\n`);
+    writeFileSync(
+      file.replace(/cjs$/, 'd.cts'),
+      '// @ts-ignore With "module": "node16", TypeScript objects to the format but uses the types.\n' +
+        `export * from '${entry.default.replace('./dist', '..')}';\n`,
+    );
+  }
+}
+
 /** Collects the license files of the packages that `inputs` belong to. */
-function writeLicenses(inputs: readonly string[]): void {
+function writeLicenses(outdir: string, inputs: readonly string[]): void {
   const packages = inputs.flatMap(
     (path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [],
   );
@@ -63,7 +110,7 @@ function writeLicenses(inputs: readonly string[]): void {
           `${dir.split('node_modules/').at(-1)}\n\n${readFileSync(join(ROOT, dir, name), 'utf8')}`,
       ),
   );
-  writeFileSync(join(ROOT, 'dist/chunks/licenses.txt'), licenses.join('\n\n'));
+  writeFileSync(join(ROOT, outdir, 'licenses.txt'), licenses.join('\n\n'));
 }
 
 /**

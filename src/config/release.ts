@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 
 const moduleUrl = import.meta.url;
-/** Paths to the package root from the CLI bundle, the source tree or the compiled library. */
+/** Paths to the package root from a bundle, the source tree or the compiled library. */
 const ROOT_CANDIDATES = ['../../', '../../../'];
 
 function findPackage(): { root: URL; version: string } {
@@ -10,8 +10,9 @@ function findPackage(): { root: URL; version: string } {
     try {
       const root = new URL(candidate, moduleUrl);
       const text = readFileSync(new URL('package.json', root), 'utf8');
-      const { name, version } = JSON.parse(text) as { name?: string; version?: string };
-      if (name === 'rkv' && version !== undefined) return { root, version };
+      // The package is recognized by its command, because it is published under other names.
+      const { bin, version } = JSON.parse(text) as { bin?: { rkv?: string }; version?: string };
+      if (bin?.rkv !== undefined && version !== undefined) return { root, version };
     } catch {
       // Try the next candidate.
     }

@@ -1,9 +1,8 @@
 /** The main thread's end of a worker thread. The other end is `worker-main.ts`. */
 
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
+import { PACKAGE_ROOT } from '../../../config/release.js';
 import {
   type Answer,
   type Call,
@@ -34,8 +33,7 @@ export class WorkerThread implements CommandWorker {
     // The main thread's heap is set up already, and its flag would override the limit below.
     setFlagsFromString('--max-semi-space-size=0');
     // This module is bundled, so its own location says nothing about the worker's.
-    const root = dirname(createRequire(import.meta.url).resolve('rkv/package.json'));
-    this.#worker = new Worker(join(root, 'dist/src/cluster/txn/long/worker-main.js'), {
+    this.#worker = new Worker(new URL('dist/src/cluster/txn/long/worker-main.js', PACKAGE_ROOT), {
       workerData: this.#signal,
       execArgv: [],
       resourceLimits: {
