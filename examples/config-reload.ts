@@ -1,9 +1,9 @@
 /**
  * Keeps an in-memory copy of the settings under `config/`, and prints it after each change.
  *
- *     npx rkv cluster up -n 3 -d
+ *     npx --no-install rkv cluster up -n 3 -d
  *     npx tsx examples/config-reload.ts &
- *     npx rkv set config/log-level debug
+ *     npx --no-install rkv set config/log-level debug
  */
 import { connect, keySlot, RkvError } from 'rkv';
 

@@ -2,9 +2,9 @@
  * Registers an instance of a service for as long as this process lives. Watchers see a `put` on
  * each renewal, a `delete` when it stops, and an `expire` if it crashes.
  *
- *     npx rkv cluster up -n 3 -d
+ *     npx --no-install rkv cluster up -n 3 -d
  *     npx tsx examples/service-registration.ts api 10.0.0.5:8080 &
- *     npx rkv watch --prefix services/api/ --initial
+ *     npx --no-install rkv watch --prefix services/api/ --initial
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

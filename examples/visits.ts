@@ -1,10 +1,10 @@
 /**
  * Increments a counter and scans a prefix on a running cluster.
  *
- *     npx rkv cluster up -n 3 -d
+ *     npx --no-install rkv cluster up -n 3 -d
  *     npx tsx examples/visits.ts
  *
- * To use another cluster, first run: eval "$(npx rkv cluster env --cluster NAME)"
+ * To use another cluster, first run: eval "$(npx --no-install rkv cluster env --cluster NAME)"
  */
 import { connect, RkvError } from 'rkv';
 

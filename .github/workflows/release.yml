@@ -66,6 +66,9 @@ jobs:
       contents: write
       id-token: write # For npm's trusted publishing, which needs no stored token.
     steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
       - uses: actions/setup-node@v4
         with:
           node-version: '24'
@@ -76,7 +79,15 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
+          NPM_NAME: ${{ vars.NPM_PACKAGE_NAME }}
           NPM_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
         run: |
-          npm publish ./rkv-*.tgz --tag "$NPM_TAG"
-          gh release create "$GITHUB_REF_NAME" ./rkv-*.tgz --generate-notes --prerelease="$PRERELEASE"
+          notes=''
+          if [ -n "$NPM_NAME" ]; then
+            scripts/release/rename-package.sh ./rkv-*.tgz "$NPM_NAME" npm.tgz
+            npm publish ./npm.tgz --access public --tag "$NPM_TAG"
+            notes="Install with \`npm install rkv@npm:$NPM_NAME@${GITHUB_REF_NAME#v}\`."
+          else
+            echo '::warning::Not published to npm, because the variable NPM_PACKAGE_NAME is not set.'
+          fi
+          gh release create "$GITHUB_REF_NAME" ./rkv-*.tgz --notes "$notes" --generate-notes --prerelease="$PRERELEASE"

@@ -2,7 +2,7 @@
  * Serves ranks and neighbors from one large sorted set while scores change and its leader is
  * killed, then compares the set with a model.
  *
- *     npx rkv cluster run -n 3 -- npx tsx examples/leaderboard/main.ts [PLAYERS]
+ *     npx --no-install rkv cluster run -n 3 -- npx tsx examples/leaderboard/main.ts [PLAYERS]
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
