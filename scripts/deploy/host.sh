@@ -16,11 +16,11 @@ inspect() {
   for program in node systemctl useradd tar gzip; do
     command -v $program >/dev/null || die "$program is not installed in $PATH"
   done
-  printf 'v20.19\n%s\n' "$(node --version)" | sort -CV || die "Node.js 20.19 or later is required"
+  printf 'v20.19\n%s\n' "$(node --version)" | sort -cV 2>/dev/null || die "Node.js 20.19 or later is required"
   if [ -f /etc/rkv/rkv.yaml ]; then
     grep -qx "nodeId: $1" /etc/rkv/rkv.yaml || die "/etc/rkv/rkv.yaml does not belong to node $1"
   fi
-  if [ ! -d /opt/rkv/releases ] && [ -n "$(ls -I lost+found /var/lib/rkv 2>/dev/null)" ]; then
+  if [ ! -d /opt/rkv/releases ] && [ -n "$(find /var/lib/rkv/ -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.*' 2>/dev/null)" ]; then
     die "/var/lib/rkv holds data from an installation that deploy.sh does not manage"
   fi
   initialized=no ca=none
@@ -79,7 +79,7 @@ finish() {
   echo "$1" >/etc/rkv/rkv.env
   cd /opt/rkv
   for release in releases/*; do
-    readlink current previous | grep -qx "$release" || rm -rf "$release"
+    { readlink current && readlink previous; } | grep -qx "$release" || rm -rf "$release"
   done
 }
 
