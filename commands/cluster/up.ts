@@ -16,7 +16,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     '<%= config.bin %> cluster up -n 3',
     '<%= config.bin %> cluster up -n 5 -d --name five',
     '<%= config.bin %> cluster up -d --secure',
-    '<%= config.bin %> cluster up -f configs/cluster.yaml -d --env-file rkv.env',
+    '<%= config.bin %> cluster up -f configs/cluster.yaml -d --write-env rkv.env',
   ];
 
   static override flags = {
@@ -36,7 +36,9 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     'ready-file': Flags.string({
       description: 'File to create when the cluster is ready and remove when it stops',
     }),
-    'env-file': Flags.string({
+    'write-env': Flags.string({
+      // Node.js looks for --env-file even among a script's arguments, and exits if the file is missing.
+      aliases: ['env-file'],
       description:
         'File to write RKV_CLUSTER, RKV_ENDPOINTS and REDIS_CLUSTER_NODES to, as NAME=value lines',
     }),

@@ -17,7 +17,7 @@ export interface UpFlags extends Omit<SpecFlags, 'basePort' | 'dataDir'> {
   readonly 'data-dir'?: string | undefined;
   readonly 'wait-timeout': number;
   readonly 'ready-file'?: string | undefined;
-  readonly 'env-file'?: string | undefined;
+  readonly 'write-env'?: string | undefined;
 }
 
 export interface UpOutcome {
@@ -45,7 +45,7 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
       onProgress,
       waitMs: flags['wait-timeout'],
       readyFile: flags['ready-file'],
-      envFile: flags['env-file'],
+      envFile: flags['write-env'],
       proxied: flags.proxied,
       secure: flags.secure,
     });

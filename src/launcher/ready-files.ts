@@ -1,4 +1,4 @@
-/** Implements `--ready-file` and `--env-file` for `cluster up`. */
+/** Implements `--ready-file` and `--write-env` for `cluster up`. */
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
@@ -12,7 +12,7 @@ export interface ReadyFiles {
 /** Writes the env file first, so that a script can source it as soon as the ready file appears. */
 export async function writeReadyFiles(files: ReadyFiles, view: ClusterView): Promise<void> {
   const lines = Object.entries(clusterEnvironment(view)).map((pair) => `${pair.join('=')}\n`);
-  await withOutputFile('--env-file', files.envFile, (path) => write(path, lines.join('')));
+  await withOutputFile('--write-env', files.envFile, (path) => write(path, lines.join('')));
   const json = `${JSON.stringify(view)}\n`;
   await withOutputFile('--ready-file', files.readyFile, (path) => write(path, json));
 }
@@ -35,7 +35,7 @@ export async function removeFiles(files: readonly ReadyFiles['readyFile'][]): Pr
  * file has unrelated content that would be overwritten.
  */
 export async function checkReadyFilesWritable({ readyFile, envFile }: ReadyFiles): Promise<void> {
-  await withOutputFile('--env-file', envFile, async (path) => {
+  await withOutputFile('--write-env', envFile, async (path) => {
     await checkWritable(path);
     if (!(await readNonEmptyLines(path)).every(isRkvEnvLine))
       throw new Error('it contains lines that rkv did not write');

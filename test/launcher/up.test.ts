@@ -43,7 +43,7 @@ it('an unusable state directory exits with 7 and suggests RKV_HOME', async () =>
 
 it.each([
   ['readyFile', '--ready-file'],
-  ['envFile', '--env-file'],
+  ['envFile', '--write-env'],
 ])('%s that cannot be written: exit 7, and no cluster', async (option, flag) => {
   for (const path of [join(dir, 'file', 'below'), dir]) {
     await expect(start({ [option]: path })).rejects.toMatchObject({
@@ -60,7 +60,7 @@ it('an env file with unrelated content is left unchanged, with exit code 7', asy
   await writeFile(envFile, text);
   await expect(start({ envFile })).rejects.toMatchObject({
     exitCode: 7,
-    message: `cannot write --env-file ${envFile}: it contains lines that rkv did not write`,
+    message: `cannot write --write-env ${envFile}: it contains lines that rkv did not write`,
   });
   expect(await readFile(envFile, 'utf8')).toBe(text);
   expect(existsSync(join(dir, 'home'))).toBe(false);
