@@ -53,7 +53,8 @@ export async function checkConsumers(
     await run`${manager} add ${alias}`;
     assert.equal(existsSync(join(cwd, '.pnp.cjs')), name === 'yarn');
     await run`${manager} exec node application.mjs`;
-    const { stdout } = await run`${manager} rkv cluster run -n 1 -- rkv status --json`;
+    const { stdout } =
+      await run`${manager} rkv cluster run -n 1 --wait-timeout 120s -- rkv status --json`;
     assert(stdout.includes(version), `Expected a node of ${version}, got ${stdout}`);
     console.log(`Ran clusters after ${name} add`);
   }

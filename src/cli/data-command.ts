@@ -1,9 +1,10 @@
 /** Base class of the key-value commands: argument decoding, read modes and values from stdin. */
-import { fstatSync } from 'node:fs';
+
 import { type Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../api/errors.js';
 import { MAX_VALUE_BYTES } from '../api/limits.js';
 import type { ConnectOptions } from '../client/types.js';
+import { statStdio } from '../common/stdio.js';
 import { parseBytesArg } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 
@@ -76,7 +77,7 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
  * directory, which Node reads as empty: `< "$DIR/$FILE"` with FILE unset would erase the value.
  */
 export async function readStdin(subject: string, maxBytes: number): Promise<Buffer> {
-  if (fstatSync(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a directory, not a file');
+  if (statStdio(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a directory, not a file');
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of process.stdin) {

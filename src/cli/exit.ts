@@ -2,10 +2,11 @@
  * Exits the CLI without losing output. A pipe holds 64 KiB; anything more is buffered in this
  * process and would be discarded by `process.exit`. Output errors map to documented exit codes.
  */
-import { fstatSync, writeSync } from 'node:fs';
+import { writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../api/errors.js';
 import { onSignals, signalExitCode } from '../common/process.js';
+import { statStdio } from '../common/stdio.js';
 import { reportError } from './report-error.js';
 
 /** 128 + SIGPIPE, the conventional code when the reader closes the pipe (`rkv scan | head`). */
@@ -30,7 +31,7 @@ export async function flushAndExit(code?: number): Promise<never> {
  * nearly full disk.
  */
 function retryShortWrites(stream: typeof process.stdout): void {
-  if (!fstatSync(stream.fd).isFile()) return;
+  if (!statStdio(stream.fd).isFile()) return;
   stream._write = (chunk: Buffer, _encoding, done) => {
     try {
       for (let offset = 0; offset < chunk.length; ) offset += writeSync(stream.fd, chunk, offset);

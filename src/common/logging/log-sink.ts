@@ -5,8 +5,9 @@
  * Files are written from the thread pool, one write at a time. Pipes and sockets use the event
  * loop, because a blocked pipe write in the thread pool would prevent the process from exiting.
  */
-import { fstatSync, write } from 'node:fs';
+import { write } from 'node:fs';
 import { raceTimeout } from '../abort.js';
+import { statStdio } from '../stdio.js';
 
 export const MAX_QUEUED_BYTES = 1024 * 1024;
 
@@ -20,7 +21,7 @@ export interface LogSink {
 export type WriteBytes = (bytes: string, done: () => void) => void;
 
 function createWriter(fd: number): WriteBytes {
-  if (fd === 2 && !fstatSync(fd).isFile()) {
+  if (fd === 2 && !statStdio(fd).isFile()) {
     process.stderr.on('error', () => undefined);
     return (bytes, done) => void process.stderr.write(bytes, () => done());
   }
