@@ -28,6 +28,17 @@ export interface BucketRange {
 export const contains = ({ first, last }: BucketRange, bucket: number): boolean =>
   first <= bucket && bucket <= last;
 
+/** Run-length encodes a revision for each bucket: adjacent buckets with the same one share a range. */
+export function toRevisionRanges(revisions: Float64Array) {
+  const ranges: (BucketRange & { readonly revision: number })[] = [];
+  for (let first = 0, last = 0; last < BUCKETS; last++) {
+    if (last + 1 < BUCKETS && revisions[last + 1] === revisions[last]) continue;
+    ranges.push({ first, last, revision: revisions[last] as number });
+    first = last + 1;
+  }
+  return ranges;
+}
+
 /** The first and the last hash slot of a range. */
 export const slotRange = ({ first, last }: BucketRange): readonly [number, number] => [
   first * SLOTS_PER_BUCKET,

@@ -1,7 +1,7 @@
 /** A place in the change feed. See docs/internals/archive.md#the-change-feed. */
 import type { RangeRevision } from '../../api/backup.js';
 import { RkvError } from '../../api/errors.js';
-import type { BucketRange } from '../../shard/descriptor.js';
+import { type BucketRange, toRevisionRanges } from '../../shard/descriptor.js';
 import { BUCKETS } from '../../shard/slot.js';
 
 /** Takes the buckets of one shard from one revision to a higher one. */
@@ -48,15 +48,7 @@ export class Position {
     return this.#revisions.every((revision, bucket) => revision >= other.revisionOf(bucket));
   }
 
-  /** Adjacent buckets with the same revision share a range. */
   toRanges(): RangeRevision[] {
-    const ranges: RangeRevision[] = [];
-    for (let first = 0, last = 0; last < BUCKETS; last++) {
-      const revision = this.revisionOf(last);
-      if (last + 1 < BUCKETS && this.revisionOf(last + 1) === revision) continue;
-      ranges.push({ first, last, revision });
-      first = last + 1;
-    }
-    return ranges;
+    return toRevisionRanges(this.#revisions);
   }
 }

@@ -13,7 +13,12 @@ import type { Timer } from '../../common/clock.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
 import type { StateMachine } from '../../kv/state-machine.js';
 import { overlaps } from '../../kv/watch/selector.js';
-import { type BucketRange, contains, limitShare } from '../../shard/descriptor.js';
+import {
+  type BucketRange,
+  contains,
+  limitShare,
+  toRevisionRanges,
+} from '../../shard/descriptor.js';
 import { type GroupId, META_GROUP } from '../../shard/ids.js';
 import { BUCKETS, keyBucket } from '../../shard/slot.js';
 import type { RemoteCall } from '../peers/messenger.js';
@@ -176,7 +181,7 @@ export class KeyChangeFeed {
     this.#notifier = new ChangeNotifier<KeyChanges>(deps, {
       method: 'awaitKeyChanges',
       since: (stateMachine, _, progress) => this.#logOf(stateMachine).since(progress),
-      progress: () => this.#progress(),
+      progress: () => toRevisionRanges(this.#revisions),
       listeners: (stateMachine) => this.#logOf(stateMachine).listeners,
       isEmpty: ({ keys, hasClear }) => keys?.length === 0 && !hasClear,
       onChanges: (changes) => this.#onChanges(changes),
@@ -253,17 +258,6 @@ export class KeyChangeFeed {
     const buckets = new Set([...this.#revisions.keys()].filter(isLost));
     if (buckets.size === BUCKETS) this.#listener?.onAllChanged('lost');
     else if (buckets.size > 0) this.#listener?.onBucketsLost(buckets);
-  }
-
-  #progress(): BucketProgress[] {
-    const runs: BucketProgress[] = [];
-    for (let first = 0, last = 0; last < BUCKETS; last++) {
-      const revision = this.#revisions[last]!;
-      if (last + 1 < BUCKETS && this.#revisions[last + 1] === revision) continue;
-      runs.push({ first, last, revision });
-      first = last + 1;
-    }
-    return runs;
   }
 
   #finishStart(): void {
