@@ -32,6 +32,8 @@ const emptyUsage = () => ({
   tableIndexes: 0,
   /** The locations of the entries in the WAL. */
   logIndex: 0,
+  /** The part of the change buffer that it keeps under memory pressure. */
+  changeBuffer: 0,
   /** What the process was measured to hold beyond its reserve and the other components. */
   other: 0,
 });

@@ -45,7 +45,7 @@ export function startMemoryAccounting(
   // Lua interpreters are per process, so charge them only if the node has the process to itself.
   if (environment.monitorMemory) meterInterpreters(memory);
   // Each of the two caches may borrow half of what requests and the change buffer leave free.
-  const cacheShareBytes = (): number => (memory.freeBytes - changeBuffer.bytes) / 2;
+  const cacheShareBytes = (): number => (memory.freeBytes - changeBuffer.borrowedBytes) / 2;
   const pageLimitBytes = (): number =>
     Math.min(
       pageCacheBytes,
@@ -57,7 +57,7 @@ export function startMemoryAccounting(
     recordCache.resize(cacheShareBytes());
   });
   const borrowedBytes = (): number =>
-    PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes + changeBuffer.bytes;
+    PAGE_CACHE_COST * pageLimitBytes() + recordCache.cachedBytes + changeBuffer.borrowedBytes;
   // The memory engine's data comes on top of the limit.
   const monitor = options.engine === 'memory' ? undefined : environment.monitorMemory;
   memory.residentBytes = monitor?.(memory, borrowedBytes) ?? null;

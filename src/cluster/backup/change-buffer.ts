@@ -36,20 +36,31 @@ function* recordsFrom({ data, length, from, to }: Block, revision: number) {
 export class ChangeBuffer {
   /** The allocated memory. */
   bytes = 0;
-  readonly #memory: Pick<MemoryBudget, 'freeBytes'>;
+  readonly #memory: MemoryBudget;
   /** In order of creation, which for each bucket is the order of its revisions. */
   readonly #blocks = new Set<Block>();
   /** The newest block that starts at each bucket. */
   readonly #tails = new Map<number, Block>();
   #appends = 0;
+  #chargedBytes = 0;
 
-  constructor(memory: Pick<MemoryBudget, 'freeBytes'>) {
+  constructor(memory: MemoryBudget) {
     this.#memory = memory;
+    memory.meter('changeBuffer', () => {
+      this.#chargedBytes = Math.min(this.bytes, MIN_BYTES);
+      return this.#chargedBytes;
+    });
+  }
+
+  /** The part of `bytes` that the budget counts as free. */
+  get borrowedBytes(): number {
+    return Math.max(0, this.bytes - this.#chargedBytes);
   }
 
   /** The buffer borrows half of the memory that requests leave free. */
   get limitBytes(): number {
-    return Math.max(MIN_BYTES, Math.min(MAX_BYTES, this.#memory.freeBytes / 2));
+    const freeBytes = this.#memory.freeBytes + this.#chargedBytes;
+    return Math.max(MIN_BYTES, Math.min(MAX_BYTES, freeBytes / 2));
   }
 
   /** Copies an encoded record, and evicts the oldest ones if that exceeds the limit. */

@@ -3,6 +3,7 @@ import { ChangeBuffer } from '../../../src/cluster/backup/change-buffer.js';
 import { encodeRecord } from '../../../src/cluster/backup/change-record.js';
 import { Position } from '../../../src/cluster/backup/position.js';
 import { MIB } from '../../../src/config/units.js';
+import { MemoryBudget } from '../../../src/memory/budget.js';
 
 const ALL = { first: 0, last: 255 };
 const LOW = { first: 0, last: 127 };
@@ -13,7 +14,7 @@ const at = (low: number, high: number) =>
     { ...HIGH, revision: high },
   ]);
 
-function createBuffer(memory = { freeBytes: 0 }) {
+function createBuffer(memory = new MemoryBudget(0)) {
   const buffer = new ChangeBuffer(memory);
   const append = (range: typeof ALL, from: number, to = from + 1, padding = 0) => {
     const header = { ...range, from, to, time: 0 };
@@ -57,13 +58,13 @@ it('drops only what has been archived', () => {
 });
 
 it('gives memory back to requests, and keeps the new record of a quiet shard', () => {
-  const memory = { freeBytes: 64 * MIB };
+  const memory = new MemoryBudget(64 * MIB);
   const { buffer, append, read } = createBuffer(memory);
   append(LOW, 0);
   for (let i = 0; i < 30; i++) append(HIGH, i, i + 1, MIB);
   append(LOW, 1);
   expect(buffer.bytes).toBeGreaterThan(30 * MIB);
-  memory.freeBytes = 0;
+  memory.charge('clients', 48 * MIB);
   buffer.enforceLimit();
   expect(buffer.bytes).toBeLessThanOrEqual(16 * MIB);
   expect(read(at(1, 0))).toBe('0-127@2');
@@ -74,4 +75,18 @@ it('needs little more than their bytes for tiny records', () => {
   const { buffer, append } = createBuffer();
   for (let i = 0; i < 50_000; i++) append(ALL, i);
   expect(buffer.bytes / 50_000).toBeLessThan(20);
+});
+
+it('charges the budget for what it would not give back', () => {
+  const memory = new MemoryBudget(64 * MIB);
+  const { buffer, append } = createBuffer(memory);
+  for (let i = 0; i < 30; i++) append(ALL, i, i + 1, MIB);
+  memory.refresh();
+  expect(memory.freeBytes).toBe(48 * MIB);
+  buffer.dropUpTo(at(29, 29));
+  memory.refresh();
+  expect(memory.freeBytes).toBe(64 * MIB - buffer.bytes);
+  buffer.clear();
+  memory.refresh();
+  expect(memory.freeBytes).toBe(64 * MIB);
 });
