@@ -216,15 +216,29 @@ export class Archive {
     chain: number,
     use: (reader: BackupReader, manifest: BackupManifest) => Promise<T>,
   ): Promise<T> {
-    const path = pathOf(chain, FULL);
     const { backupId } = (await this.readSegment(chain, 0)).header;
+    return this.#openFull(chain, (reader, manifest) => {
+      if (manifest.id !== backupId) throw reader.invalid('it belongs to another chain');
+      return use(reader, manifest);
+    });
+  }
+
+  /** Returns the unverified manifest of a chain's full backup. Needs none of the segments. */
+  readManifest(chain: number): Promise<BackupManifest> {
+    return this.#openFull(chain, async (_, manifest) => manifest);
+  }
+
+  async #openFull<T>(
+    chain: number,
+    use: (reader: BackupReader, manifest: BackupManifest) => Promise<T>,
+  ): Promise<T> {
+    const path = pathOf(chain, FULL);
     const input = this.#destination.stream(path)[Symbol.asyncIterator]();
     try {
       const reader = new BackupReader({ [Symbol.asyncIterator]: () => input }, path);
       const manifest = await reader.readManifest().catch((error: RkvError) => {
         throw error.code === 'NOT_FOUND' ? missingFull(chain) : error;
       });
-      if (manifest.id !== backupId) throw reader.invalid('it belongs to another chain');
       return await use(reader, manifest);
     } finally {
       await input.return?.();

@@ -55,3 +55,25 @@ it('deletes a chain that never had its full backup at once, but not one that los
   for (const chain of [2, 4]) objects.delete(fullName(chain).replace('.rkvb', '.stored'));
   expect(await prune(archive, 1000)).toEqual([1, 3, 4]);
 });
+
+it.each([[[1]], [[0, 1]]])(
+  'keeps a chain with the damaged segments %j until the next one covers the period',
+  async (sequences) => {
+    const { archive, truncate } = await withKeys(9, 9, 9);
+    for (const sequence of sequences) truncate(segmentName(1, sequence));
+    expect(await prune(archive, 250)).toEqual([1, 2, 3]);
+    expect(await prune(archive, 150)).toEqual([2, 3]);
+  },
+);
+
+it.each([
+  ['a point in the period', mark(290, 9)],
+  ['most of the keys', mark(50, 1000)],
+])('keeps a chain that has %s before its damaged end', async (_, readable) => {
+  const { archive, truncate } = await buildArchive([
+    [0, [readable], [mark(295)]],
+    [100, [mark(300, 9)]],
+  ]);
+  truncate(segmentName(1, 2));
+  expect(await prune(archive, 50)).toEqual([1, 2]);
+});
