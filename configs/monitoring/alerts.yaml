@@ -194,7 +194,8 @@ groups:
       # Before the first point there is no age, so the findings decide.
       - alert: RkvArchiveBehind
         expr: |
-          abs(time() - max by (job) (rkv_archive_last_point_timestamp_seconds > 0)) > 300
+          abs(time() - max by (job) (rkv_archive_last_point_timestamp_seconds > 0))
+            > max by (job) (rkv_archive_max_point_age_seconds)
           or (
             max by (job) (rkv_archive_last_point_timestamp_seconds) == 0
             and max by (job) (rkv_findings{kind=~"archiver-stopped|archive-behind"}) > 0
@@ -202,7 +203,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The archive of {{ $labels.job }} has no restorable point from the last 5 minutes"
+          summary: "The archive of {{ $labels.job }} has no recent restorable point"
           runbook: docs/guide/runbook.md#rkvarchivebehind
 
       # Without abs, a backup from a time when the clocks were ahead would silence the alert.

@@ -6,6 +6,13 @@ export const ARCHIVE_LEASE_MS = 15_000;
 /** The longest pause of writes that a mark may ask for. */
 export const MAX_MARK_PAUSE_MS = 1000;
 
+/** The time between marks, unless `--interval` is set. */
+export const DEFAULT_MARK_INTERVAL_MS = 10_000;
+
+/** How much older a healthy archive's last point can be than with the default interval. */
+export const extraPointAgeMs = (intervalMs = DEFAULT_MARK_INTERVAL_MS): number =>
+  Math.max(0, intervalMs - DEFAULT_MARK_INTERVAL_MS);
+
 /** Identifies a history of the cluster, within which a revision always means the same state. */
 export interface FeedVersion {
   /** Random. It changes if the cluster is wiped, recovered or rolled back. */
@@ -23,6 +30,8 @@ export interface RenewArchiveRequest {
   readonly known?: FeedVersion | undefined;
   /** The time of the last restorable point, in Unix milliseconds. */
   readonly lastPointAt?: number | undefined;
+  /** The time between the archiver's marks. */
+  readonly intervalMs?: number | undefined;
   /** Lets the next archiver start at once. */
   readonly release: boolean;
 }

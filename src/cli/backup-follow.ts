@@ -1,6 +1,7 @@
 /** The flags and the body of `rkv backup create --follow`. */
 import { tmpdir } from 'node:os';
 import { Flags, type Interfaces } from '@oclif/core';
+import { DEFAULT_MARK_INTERVAL_MS } from '../api/archive.js';
 import { RkvError } from '../api/errors.js';
 import { retryFor } from '../api/retry.js';
 import type { AdminClient } from '../client/admin.js';
@@ -95,7 +96,7 @@ export async function followCluster(
   const { Archiver } = await import('../tools/archive/archiver.js');
   const { openDestination } = await import('../tools/archive/open-destination.js');
   const options = {
-    intervalMs: flags.interval ?? 10_000,
+    intervalMs: flags.interval ?? DEFAULT_MARK_INTERVAL_MS,
     fullEveryMs: flags['full-every'] ?? DAY_MS,
     retainMs: flags.retain ?? 7 * DAY_MS,
     spoolDirectory: flags['spool-dir'] ?? tmpdir(),

@@ -85,6 +85,14 @@ tests:
         values: 1+0x340
       - series: rkv_backup_last_completed_timestamp_seconds{job="stalled"}
         values: 1+0x340
+      - series: rkv_archive_max_point_age_seconds{job="fresh"}
+        values: 300+0x340
+      - series: rkv_archive_max_point_age_seconds{job="stalled"}
+        values: 300+0x340
+      - series: rkv_archive_max_point_age_seconds{job="daily"}
+        values: 86690+0x340
+      - series: rkv_archive_last_point_timestamp_seconds{job="daily"}
+        values: 1+0x340
       - series: rkv_archive_last_point_timestamp_seconds{job="unfollowed"}
         values: 1 0+0x339
       - series: rkv_findings{job="unfollowed", kind="archiver-stopped"}
@@ -104,4 +112,5 @@ tests:
         exp_samples:
           - { labels: '{alertname="RkvArchiveBehind", job="stalled"}', value: 1 }
           - { labels: '{alertname="RkvArchiveBehind", job="crashed-early"}', value: 1 }
+          - { labels: '{alertname="RkvArchiveBehind", job="daily"}', value: 1 }
           - { labels: '{alertname="RkvBackupTooOld", job="stalled"}', value: 1 }

@@ -123,10 +123,11 @@ export class ArchiveService {
         hint: 'give each cluster its own directory or prefix',
       });
     }
-    const { owner, lastPointAt = 0 } = request;
+    const { owner, lastPointAt = 0, intervalMs = 0 } = request;
     if (owner === '' || owner.length > MAX_OWNER_LENGTH)
       throw new RkvError('USAGE', `the owner must have 1 to ${MAX_OWNER_LENGTH} characters`);
-    if (!Number.isFinite(lastPointAt)) throw new RkvError('USAGE', 'lastPointAt must be finite');
+    if (![lastPointAt, intervalMs].every(Number.isFinite))
+      throw new RkvError('USAGE', 'lastPointAt and intervalMs must be finite');
     const before = await readLatestMetadata(this.#deps, timeoutMs);
     checkArchiveVersion(before.clusterVersion);
     const newFeed = asBuffer(randomBytes(8)).toString('hex');

@@ -22,7 +22,7 @@ const withoutArchive = ({ archive: _, ...rest }: ClusterMetadata): ClusterMetada
 
 /** A duplicate only counts one more renewal. */
 export function renewArchive(metadata: ClusterMetadata, renewal: ArchiveRenewal): MetaResult {
-  const { owner, known, at, release, newFeed } = renewal;
+  const { owner, known, at, release, newFeed, intervalMs } = renewal;
   const lease = metadata.archive;
   if (lease?.owner !== owner) {
     if (release) return metadata;
@@ -41,6 +41,7 @@ export function renewArchive(metadata: ClusterMetadata, renewal: ArchiveRenewal)
     feed: wasRolledBack ? newFeed : (lease?.feed ?? newFeed),
     renewals: renewals + 1,
     lastPointAt,
+    ...(intervalMs !== undefined && { intervalMs }),
   };
   return { ...metadata, archive };
 }

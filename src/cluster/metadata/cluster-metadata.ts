@@ -135,6 +135,8 @@ export interface ArchiveLease {
   readonly renewals: number;
   /** The last restorable point, in Unix milliseconds, or 0 if there is none yet. */
   readonly lastPointAt: number;
+  /** The time between the archiver's marks. Absent means the default. */
+  readonly intervalMs?: number;
 }
 
 export const NO_USERS: UserTable = { version: 0, lastRequestId: null, records: [] };

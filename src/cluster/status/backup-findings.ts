@@ -1,4 +1,5 @@
 /** How much a restore would lose: the state of the archive, and the findings about it and about backups. */
+import { extraPointAgeMs } from '../../api/archive.js';
 import type { ArchiveStatus, Finding } from '../../api/status.js';
 import { isArchiverRunning } from '../metadata/archive-lease.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
@@ -8,10 +9,13 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** As for the alert RkvBackupTooOld. */
 const BACKUP_AGE_MS = 26 * HOUR_MS;
-/** As for the alert RkvArchiveBehind. */
 const POINT_AGE_MS = 5 * MINUTE_MS;
 /** The first point has to wait for a full backup. */
 const FIRST_POINT_MS = HOUR_MS;
+
+/** An archive with an older last point is behind. The alert RkvArchiveBehind reads this as a metric. */
+export const maxPointAgeMs = ({ archive }: ClusterMetadata): number =>
+  POINT_AGE_MS + extraPointAgeMs(archive?.intervalMs);
 
 function describeAge(ms: number): string {
   if (ms >= 2 * HOUR_MS) return `${Math.floor(ms / HOUR_MS)} hours`;
@@ -56,7 +60,7 @@ function* staleArchive({ metadata, now }: Observations): Iterable<Finding> {
       remedy:
         'Read its log, and start `rkv backup create LOCATION --follow` again. To stop archiving for good, run `rkv backup unfollow`.',
     };
-  else if (ageMs === undefined ? now - startedAt > FIRST_POINT_MS : ageMs > POINT_AGE_MS)
+  else if (ageMs === undefined ? now - startedAt > FIRST_POINT_MS : ageMs > maxPointAgeMs(metadata))
     yield {
       kind: 'archive-behind',
       nodes: [],

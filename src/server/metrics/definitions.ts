@@ -6,6 +6,7 @@ import { JOB_KIND_NAMES, JOB_STATES } from '../../api/jobs.js';
 import { FINDING_SEVERITY, type Finding, type MemoryStatus } from '../../api/status.js';
 import type { ClusterContext } from '../../cluster/context.js';
 import { MAX_FINISHED_JOBS } from '../../cluster/jobs/job-lifecycle.js';
+import { maxPointAgeMs } from '../../cluster/status/backup-findings.js';
 import { hasOnlineRestore, importAppliedUntil } from '../../cluster/status/checkpoints.js';
 import { type LongCommands, PHASES } from '../../cluster/txn/long/long-commands.js';
 import {
@@ -443,6 +444,10 @@ const METRICS_BY_NAME = {
   rkv_archive_last_point_timestamp_seconds: gauge(
     'Unix time of the last restorable point of continuous backup, or 0 if there is none.',
     ({ meta }) => seconds(meta.metadata.archive?.lastPointAt ?? 0),
+  ),
+  rkv_archive_max_point_age_seconds: gauge(
+    'Age of the last restorable point above which the archive is behind: 5 minutes, or more with a longer `--interval`.',
+    ({ meta }) => seconds(maxPointAgeMs(meta.metadata)),
   ),
   rkv_findings: gauge(
     'Findings of `rkv status` for the whole cluster, as this node sees it. Only the voters of the metadata group export it. The severity is `critical`, `warning` or `info`.',

@@ -261,7 +261,7 @@ export class Archiver {
 
   /** Waits while the spool is full, which leaves further changes in the nodes' buffers. */
   async #sealChain(chain: OpenChain): Promise<void> {
-    const { bytes } = await chain.writer.seal(chain.version);
+    const { bytes } = await chain.writer.seal(chain.version, this.#context.options.intervalMs);
     const onUploaded = ({ state }: Segment['header']): void => {
       chain.uploaded = state;
       this.#publish(chain);

@@ -87,12 +87,16 @@ export class ChainWriter {
   }
 
   /** Returns the next segment. Calls must not overlap. */
-  async seal(version: FeedVersion): Promise<{ header: SegmentHeader; bytes: Buffer }> {
+  async seal(
+    version: FeedVersion,
+    intervalMs: number,
+  ): Promise<{ header: SegmentHeader; bytes: Buffer }> {
     const { state } = this.cursor;
     const header = {
       ...this.identity,
       ...this.#links,
       version,
+      intervalMs,
       state,
       flushes: this.#flushes.splice(0),
     };

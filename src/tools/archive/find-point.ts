@@ -1,4 +1,5 @@
 /** Chooses the point to restore, and reads the changes that lead to it. */
+import { extraPointAgeMs } from '../../api/archive.js';
 import { RkvError } from '../../api/errors.js';
 import { type ChangeBatch, decodeBatches } from '../../cluster/backup/change-record.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
@@ -30,7 +31,7 @@ export type ReplayItem =
   | { readonly kind: 'batch'; readonly batch: ChangeBatch; readonly revision: number }
   | { readonly kind: 'mark'; readonly mark: StoredMark };
 
-/** A healthy archive is at most this far behind, so a time just after its end is not in a gap. */
+/** By default, a healthy archive is at most this far behind, so a time just after its end is not in a gap. */
 const MAX_HEALTHY_AGE_MS = 15_000;
 
 const iso = (time: number): string => new Date(time).toISOString();
@@ -61,7 +62,7 @@ async function lastPointIn(
 
 /** Verifies a chain's segments up to the target. `isAtEnd` means that no point lies beyond it. */
 async function searchChain(archive: Archive, files: ChainFiles, target: PointTarget) {
-  let { state } = (await archive.readSegment(files.chain, 0)).header;
+  let { state, intervalMs } = (await archive.readSegment(files.chain, 0)).header;
   let segments = 0;
   for await (const segment of archive.segments(files.chain, files.segments)) {
     segments++;
@@ -70,11 +71,11 @@ async function searchChain(archive: Archive, files: ChainFiles, target: PointTar
         point: { ...(await lastPointIn(segment, state, target)), segments },
         isAtEnd: false,
       };
-    state = segment.header.state;
+    ({ state, intervalMs } = segment.header);
     // The next segment is not needed, and may be damaged.
     if (target.kind === 'id' && state.lastPoint.index === target.index) break;
   }
-  return { point: { ...state.lastPoint, segments }, isAtEnd: true };
+  return { point: { ...state.lastPoint, segments }, isAtEnd: true, intervalMs };
 }
 
 async function findById(archive: Archive, target: PointTarget & PointId): Promise<FoundPoint> {
@@ -105,6 +106,7 @@ function checkEnd(
   time: number,
   unusable: readonly UnusableChain[],
   next: Point | null,
+  intervalMs: number | undefined,
 ): void {
   const skipped = unusable.find(({ until }) => Math.min(until, time) > point.time);
   if (skipped !== undefined) throw skipped.damage;
@@ -112,7 +114,7 @@ function checkEnd(
     throw notFound(
       `${iso(time)} is in a gap of the archive, from ${iso(point.time)} to ${describePoint(next)}`,
     );
-  if (time !== Infinity && time > point.time + MAX_HEALTHY_AGE_MS)
+  if (time !== Infinity && time > point.time + MAX_HEALTHY_AGE_MS + extraPointAgeMs(intervalMs))
     throw notFound(`${iso(time)} is after the end of the archive`);
 }
 
@@ -141,9 +143,12 @@ async function findByTime(archive: Archive, time: number): Promise<FoundPoint> {
     else if (files.fullBytes === null)
       unusable.push(await toUnusable(archive, files, missingFull(files.chain)));
     else {
-      const { point, isAtEnd } = await searchChain(archive, files, { kind: 'time', time });
+      const { point, isAtEnd, intervalMs } = await searchChain(archive, files, {
+        kind: 'time',
+        time,
+      });
       if (isAtEnd && (await wasAbandoned(archive, files))) continue;
-      if (isAtEnd) checkEnd(point, time, unusable, next);
+      if (isAtEnd) checkEnd(point, time, unusable, next, intervalMs);
       return point;
     }
   }

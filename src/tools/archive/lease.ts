@@ -106,11 +106,18 @@ export class Lease {
   }
 
   async #renew(release: boolean): Promise<undefined> {
-    const { admin, archive, clock } = this.#context;
+    const { admin, archive, clock, options } = this.#context;
     const { clusterId } = archive.identity;
     const { lastPointAt } = this;
     const at = clock.monotonic();
-    const request = { owner: this.#owner, clusterId, known: this.#version, lastPointAt, release };
+    const request = {
+      owner: this.#owner,
+      clusterId,
+      known: this.#version,
+      lastPointAt,
+      intervalMs: options.intervalMs,
+      release,
+    };
     this.#version = await admin.archive.renew(request, CALL_TIMEOUT_MS);
     this.#renewed = { at, lastPointAt };
   }

@@ -56,6 +56,8 @@ export interface SegmentHeader {
   /** The checksum of the previous segment, or null in the first. */
   readonly previous: string | null;
   readonly version: FeedVersion;
+  /** The time between the archiver's marks. Absent means the default. */
+  readonly intervalMs?: number;
   /** The state after this segment. */
   readonly state: ChainState;
   readonly flushes: readonly FlushPart[];

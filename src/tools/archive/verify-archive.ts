@@ -1,11 +1,12 @@
 /** Checks all chains of an archive, and tells damage from a full backup that never finished. */
+import { extraPointAgeMs } from '../../api/archive.js';
 import { RkvError } from '../../api/errors.js';
 import { type Archive, type ChainFiles, missingFull, toDamage } from './archive.js';
 import { describePoint, formatPointId } from './point-id.js';
 import type { Point } from './segment.js';
 import { verifyChain } from './verify.js';
 
-/** A running archiver uploads a segment every few seconds, even while the cluster is idle. */
+/** By default, an archiver uploads a segment every few seconds, even while the cluster is idle. */
 const MAX_ACTIVE_AGE_MS = 60_000;
 
 interface PointRange {
@@ -39,9 +40,10 @@ async function excuseMissingFull(
 ): Promise<string | null> {
   const last = await archive.readSegment(chain, segments - 1).catch(toDamage);
   if (last instanceof RkvError) return null;
-  const { startedAt, state } = last.header;
+  const { startedAt, state, intervalMs } = last.header;
   if (isCovered(startedAt, state.lastPoint.time, ranges)) return 'other chains cover its time';
-  return state.lastPoint.time >= activeSince ? 'the chain is still being written' : null;
+  const isActive = state.lastPoint.time + extraPointAgeMs(intervalMs) >= activeSince;
+  return isActive ? 'the chain is still being written' : null;
 }
 
 async function verifyChains(

@@ -102,6 +102,8 @@ it.each([
   ['archiver-stopped', { owner: null }],
   ['archiver-stopped', { renewedAt: CLUSTER_NOW - 20_000 }],
   ['archive-behind', { lastPointAt: NOW - 360_000 }],
+  ['', { lastPointAt: NOW - 800_000, intervalMs: 600_000 }],
+  ['archive-behind', { lastPointAt: NOW - 900_000, intervalMs: 600_000 }],
   ['archive-behind; backup-old', { lastPointAt: NOW - 2 * DAY_MS }],
   ['archive-behind; backup-old', { lastPointAt: 0 }],
   ['backup-old', { lastPointAt: 0, startedAt: CLUSTER_NOW - 360_000 }],

@@ -115,3 +115,9 @@ it('reads an archive that has lost its identity file, and still refuses another 
     Archive.openFor(destination, { clusterId: 'two', clusterName: 'test' }),
   ).rejects.toThrow('another cluster');
 });
+
+it('accepts a time until the next point of a long interval is overdue', async () => {
+  const { archive } = await buildArchive(CHAINS, 'one', 60_000);
+  expect(await find(archive, 268)).toBe('c2p3');
+  expect(await find(archive, 269)).toContain('after the end');
+});

@@ -52,7 +52,11 @@ export const fullName = (chain: number) => `chain-00000${chain}/full.rkvb`;
 /** The time of the full backup, and the steps of each segment after the first. */
 export type ChainSpec = readonly [start: number, ...segments: Step[][]];
 
-export async function buildArchive(chains: readonly ChainSpec[], clusterId = 'one') {
+export async function buildArchive(
+  chains: readonly ChainSpec[],
+  clusterId = 'one',
+  intervalMs = 10_000,
+) {
   const destination = new MemoryDestination();
   const archive = await Archive.openFor(destination, { clusterId, clusterName: 'test' });
   await archive.initialize();
@@ -66,7 +70,7 @@ export async function buildArchive(chains: readonly ChainSpec[], clusterId = 'on
     const writer = ChainWriter.start(clusterId, i + 1, opened);
     for (const steps of [[], ...segments]) {
       for (const step of steps) step(writer);
-      const { header, bytes } = await writer.seal({ feed: 'feed', renewals: 1 });
+      const { header, bytes } = await writer.seal({ feed: 'feed', renewals: 1 }, intervalMs);
       await archive.writeSegment(header, bytes);
     }
     const source = { open: async () => opened, read: async () => null, release: () => undefined };

@@ -65,3 +65,10 @@ it('ignores a chain that is pruned while it is read', async () => {
   };
   expect((await verifyArchive(archive, 0, prune)).ranges).toMatchObject([{ first: { chain: 2 } }]);
 });
+
+it('allows for a long interval while a full backup is being written', async () => {
+  const { archive, objects } = await buildArchive([FIRST, SECOND], 'one', 600_000);
+  objects.delete(fullName(2));
+  expect((await verifyArchive(archive, 650_000)).warnings).toHaveLength(1);
+  await expect(verifyArchive(archive, 750_000)).rejects.toMatchObject({ code: 'CORRUPT' });
+});

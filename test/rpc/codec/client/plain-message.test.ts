@@ -249,7 +249,14 @@ const SAMPLES: {
   ],
   openBackup: [{}, { manifest, nodes: [1], pausedMs: 2, position }],
   renewArchive: [
-    { owner: 'a', clusterId: 'c', known: feedVersion, lastPointAt: 2 ** 41, release: true },
+    {
+      owner: 'a',
+      clusterId: 'c',
+      known: feedVersion,
+      lastPointAt: 2 ** 41,
+      intervalMs: 1,
+      release: true,
+    },
     feedVersion,
   ],
   forgetArchive: [{}, undefined],
