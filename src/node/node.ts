@@ -71,6 +71,7 @@ import { startMetadataPoller } from './metadata-watcher.js';
 import { openPeerLink, type PeerLink } from './peer-link.js';
 import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
+import { deleteSavedChanges, loadChanges, saveChanges } from './saved-changes.js';
 import { startScrubber } from './scrubber.js';
 import {
   onFatalError,
@@ -188,6 +189,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     options.listenHttp === OFF ? undefined : await environment.loadHttpServer?.();
   const local = await openLocalState(context);
   const { storage, meta } = local;
+  const changeBuffer = new ChangeBuffer(memory);
+  const hasSavedChanges = await loadChanges(context, local, changeBuffer);
   const isBootstrapping = !context.dataDir.identity.bootstrapped;
   const link = await openPeerLink(context, local);
   const { transport } = link;
@@ -197,7 +200,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const peers = definePeerMethods(messenger, transport, () => cluster);
   const raftStore = createRaftStore(context, local, link, peers);
   context.raftStore = raftStore;
-  const changeBuffer = new ChangeBuffer(memory);
   const memoryStatus = startMemoryAccounting(context, raftStore, storage, changeBuffer);
   const { clusterId } = context.dataDir.identity;
   const load = createLoadMeter(
@@ -350,6 +352,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     memoryStatus,
     startHttpServer,
   });
+  // A start that fails, as on a port in use, leaves the file for the next one.
+  if (hasSavedChanges) await deleteSavedChanges(context);
   local.diskSpace.onReady();
   const announcer = pubsub.presence.start();
   const poller = startMetadataPoller(cluster);
@@ -388,8 +392,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       announcer.stop();
       raftStore.stop();
       await transport.close();
-      await archive.close();
       await storage.close();
+      await saveChanges(context, local, changeBuffer);
+      await archive.close();
       await context.dataDir.release();
     },
   };

@@ -3,6 +3,7 @@
  *
  * @see docs/internals/archive.md#the-change-feed
  */
+import { asBuffer } from '../../common/bytes.js';
 import type { MemoryBudget } from '../../memory/budget.js';
 import type { BucketRange } from '../../shard/descriptor.js';
 import { type ChangeRecord, type RecordHeader, readRecords } from './change-record.js';
@@ -26,6 +27,9 @@ interface Block extends RevisionSpan {
   /** The buffer's count of appends when this block last grew. */
   lastAppend: number;
 }
+
+/** A block without its unused space. */
+export type SavedBlock = Omit<Block, 'data' | 'length'> & { readonly records: Uint8Array };
 
 function* recordsFrom({ data, length, from, to }: Block, revision: number) {
   if (revision < from || revision >= to) return;
@@ -116,6 +120,22 @@ export class ChangeBuffer {
   dropUpTo(position: Position): void {
     for (const block of this.#blocks)
       if (block.to <= position.revisionOf(block.first)) this.#drop(block);
+  }
+
+  /** Returns views of all blocks, in the order that `restore` needs. */
+  savedBlocks(): SavedBlock[] {
+    return Array.from(this.#blocks, ({ data, length, ...block }) => ({
+      ...block,
+      records: data.subarray(0, length),
+    }));
+  }
+
+  /** Adopts a block of an earlier process without copying it. Call before any `append`. */
+  restore({ records, ...block }: SavedBlock): void {
+    this.#blocks.add({ ...block, data: asBuffer(records), length: records.length });
+    this.#appends = Math.max(this.#appends, block.lastAppend);
+    this.bytes += records.length;
+    this.enforceLimit();
   }
 
   clear(): void {

@@ -25,6 +25,8 @@ export class ChangeRecorder {
     this.#buffer = buffer;
     deps.raftStore.onWritesApplied((group, batches, from) => this.#onWrites(group, batches, from));
     deps.raftStore.mergeApplier.onMerge((merge) => this.#onMerge(merge));
+    // Records from before a restart must expire too, even if no write follows.
+    if (buffer.bytes > 0 && !this.#isRecording()) buffer.clear();
   }
 
   /** Starts recording, or postpones its end. */

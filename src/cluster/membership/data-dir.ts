@@ -97,7 +97,15 @@ const IDENTITY_FILE = 'node.json';
 const PEERS_FILE = 'peers.json';
 const PENDING_JOIN_FILE = 'joining.json';
 const LOCK_FILE = 'LOCK';
-const FILES = [IDENTITY_FILE, PEERS_FILE, PENDING_JOIN_FILE, LOCK_FILE, BALLAST_NAME];
+export const CHANGE_BUFFER_FILE = 'change-buffer';
+const FILES = [
+  IDENTITY_FILE,
+  PEERS_FILE,
+  PENDING_JOIN_FILE,
+  LOCK_FILE,
+  BALLAST_NAME,
+  CHANGE_BUFFER_FILE,
+];
 /** A peer can miss this many restarts and still find the boot that it saw last. */
 const MAX_BOOT_HISTORY = 64;
 

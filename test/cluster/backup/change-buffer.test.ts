@@ -90,3 +90,16 @@ it('charges the budget for what it would not give back', () => {
   memory.refresh();
   expect(memory.freeBytes).toBe(64 * MIB);
 });
+
+it('restores saved blocks within a lower limit, and reads a replayed record once', () => {
+  const before = createBuffer(new MemoryBudget(64 * MIB));
+  before.append(LOW, 0);
+  for (let i = 0; i < 30; i++) before.append(HIGH, i, i + 1, MIB);
+  before.append(LOW, 1);
+  const { buffer, append, read } = createBuffer();
+  for (const block of before.buffer.savedBlocks()) buffer.restore(block);
+  expect(buffer.bytes).toBeLessThanOrEqual(16 * MIB);
+  append(LOW, 1);
+  append(LOW, 2);
+  expect(read(at(0, 29))).toBe('0-127@1 0-127@2 128-255@30 0-127@3');
+});

@@ -34,6 +34,15 @@ async function stopNode(s: Scenario, id: number): Promise<void> {
   s.kill(id);
 }
 
+/** A crash would not lose them, because the node would apply the end of its log again. */
+async function stopAndLoseChanges(s: Scenario, id: number): Promise<void> {
+  await stopNode(s, id);
+  for (const name of savedBuffers(s, id)) s.node(id).disk.names.delete(name);
+}
+
+const savedBuffers = (s: Scenario, id: number): string[] =>
+  [...s.node(id).disk.names.keys()].filter((name) => name.endsWith('/change-buffer'));
+
 async function split(s: Scenario, shard: number, child: number): Promise<void> {
   requestJob(s.cluster, { kind: 'split', args: { shard, at: null, into: 2 } });
   await s.until('the shard splits', () => s.leader(child) !== null);
@@ -90,6 +99,38 @@ describe('one chain continues through', () => {
     await h.verify();
   });
 
+  it.each([[[1]], [ALL]])('two restarts of all nodes, %j, with unread changes', async (ids) => {
+    const { h, s } = await open(2, { nodes: ids.length, replicas: ids.length });
+    h.archiver.client.process.pause();
+    for (let restart = 0; restart < 2; restart++) {
+      await s.execute(buildExec(TRANSFER));
+      for (const id of ids) await stopNode(s, id);
+      await s.start(...ids);
+    }
+    h.archiver.client.process.resume();
+    await h.verify();
+    expect(savedBuffers(s, 1)).toEqual([]);
+  });
+
+  it('a rollback of unarchived writes that leaves their saved buffer behind', async () => {
+    const { h, s } = await open(1, { nodes: 1, replicas: 1, rewritesHistory: true });
+    await h.closeBank();
+    await h.archiver.stop();
+    const { disk } = s.node(1);
+    const rollBack = s.node(1).snapshotDisk();
+    await s.set('lost', 'write');
+    await stopNode(s, 1);
+    const [name] = savedBuffers(s, 1);
+    const file = disk.names.get(name!)!;
+    expect(file.cache.includes('lost')).toBe(true);
+    rollBack(s.cluster.groupIds);
+    disk.names.set(name!, file);
+    await s.start(1);
+    await s.set('other', 'write');
+    h.archiver = h.startArchiver();
+    await h.verify();
+  });
+
   it('a long power cut of all nodes, whose logs have the unread changes', async () => {
     const { h, s } = await open(2);
     await h.closeBank();
@@ -112,7 +153,7 @@ describe('one chain continues through', () => {
     await s.advance(3000);
     await s.start(1);
     await s.until('it catches up', () => s.cluster.coverage.get('snapshot: installed') > 0);
-    await stopNode(s, 2);
+    await stopAndLoseChanges(s, 2);
     await s.start(2);
     s.isolate(3);
     await s.advance(4000);
@@ -188,7 +229,7 @@ describe('one chain continues through', () => {
     h.archiver.client.process.pause();
     await s.advance(1000);
     await h.closeBank();
-    await stopNode(s, 1);
+    await stopAndLoseChanges(s, 1);
     await s.start(1);
     await s.converge();
     s.isolate(1);
@@ -319,20 +360,47 @@ describe('points', () => {
 });
 
 describe('a gap is reported, and a new chain starts', () => {
-  it.each([[ALL], [[1, 2]]])(
-    'if all nodes stop with unread changes, and %j return',
-    async (ids) => {
-      const { h, s } = await open(1);
-      await h.archiver.stop();
-      await s.advance(1000);
-      const time = h.archiver.client.process.wall();
+  it.each([[ALL], [[1, 2]]])('if all nodes lose unread changes, and %j return', async (ids) => {
+    const { h, s } = await open(1);
+    await h.archiver.stop();
+    await s.advance(1000);
+    const time = h.archiver.client.process.wall();
+    await h.closeBank();
+    for (const id of ALL) await stopAndLoseChanges(s, id);
+    await s.start(...ids);
+    h.archiver = h.startArchiver();
+    await h.nextPoint(ids === ALL ? 10_000 : 70_000);
+    await h.verify({ gaps: 1 });
+    await expect(findPoint(h.archive, { kind: 'time', time })).rejects.toThrow('is in a gap');
+  });
+
+  it.each(['altered', 'truncated', 'refused by a full disk'])(
+    'if the saved buffer is %s',
+    async (fault) => {
+      const { h, s } = await open(1, { nodes: 1, replicas: 1 });
       await h.closeBank();
-      for (const id of ALL) await stopNode(s, id);
-      await s.start(...ids);
+      await h.archiver.stop();
+      await s.set('key', 'unread');
+      const { disk } = s.node(1);
+      if (fault === 'refused by a full disk') {
+        const { savedBlocks } = ChangeBuffer.prototype;
+        const spy = vi.spyOn(ChangeBuffer.prototype, 'savedBlocks');
+        onTestFinished(() => spy.mockRestore());
+        spy.mockImplementation(function (this: ChangeBuffer) {
+          disk.faults.freeBytes = 0;
+          return savedBlocks.call(this);
+        });
+      }
+      await stopNode(s, 1);
+      disk.faults.freeBytes = null;
+      const [file] = savedBuffers(s, 1).map((name) => disk.names.get(name)!);
+      if (fault === 'altered') file!.cache.write('U', file!.cache.indexOf('unread'));
+      else if (fault === 'truncated') file!.truncate(file!.cache.length - 1);
+      else expect(file).toBeUndefined();
+      await s.start(1);
       h.archiver = h.startArchiver();
-      await h.nextPoint(ids === ALL ? 10_000 : 70_000);
       await h.verify({ gaps: 1 });
-      await expect(findPoint(h.archive, { kind: 'time', time })).rejects.toThrow('is in a gap');
+      expect(savedBuffers(s, 1)).toEqual([]);
     },
   );
 
@@ -371,7 +439,7 @@ describe('a gap is reported, and a new chain starts', () => {
       await s.set('other', 'write');
       // After a restart, only the count of renewals shows the rollback.
       if (lostMs > 5000) {
-        for (const id of ALL) await stopNode(s, id);
+        for (const id of ALL) await stopAndLoseChanges(s, id);
         await s.start(...ALL);
       }
       await s.execute(buildExec(TRANSFER));
@@ -385,7 +453,9 @@ describe('a gap is reported, and a new chain starts', () => {
     const { h, s } = await open(1, { rewritesHistory: true }, DEFAULT_INTERVAL);
     await s.makeLeader(1);
     await h.closeBank();
-    s.kill(3);
+    await s.set('saved', 'write');
+    await stopNode(s, 3);
+    expect(savedBuffers(s, 3)).toHaveLength(1);
     await s.set('lost', 'write');
     await h.archiver.stop();
     for (const id of ALL) s.kill(id);
@@ -446,6 +516,17 @@ describe('the cluster', () => {
     expect(delays).toHaveLength(5);
     slowLeader.mockRestore();
     await h.verify();
+  });
+
+  it("learns the archiver's interval, as does the archive", async () => {
+    const { h, s } = await open(1, { nodes: 1, replicas: 1 }, { intervalMs: 600_000 });
+    await h.closeBank();
+    await s.advance(310_000);
+    await findPoint(h.archive, { kind: 'time', time: h.archiver.client.process.wall() });
+    expect(h.pointAgeMs).toBeGreaterThan(300_000);
+    const status = await s.administer((admin) => admin.status(TIMEOUT_MS), 1);
+    expect(JSON.stringify(status)).not.toContain('archive-behind');
+    await h.archiver.stop();
   });
 
   it('refuses an archiver while its version is held', async () => {
