@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { familySync } from 'detect-libc';
 import { execa } from 'execa';
 import { ROOT } from '../lib/paths.js';
 
@@ -15,7 +16,12 @@ const CACHE = join(ROOT, 'node_modules/.cache/rkv-classic-level');
 const OUTPUT = join(ROOT, 'dist/classic-level');
 const LEVELDB = 'deps/leveldb/leveldb-1.20';
 const SNAPPY = 'deps/snappy/snappy';
-const BINARY = `${process.platform}-${process.arch}.node`;
+/** Such as linux-arm64-musl.node or darwin-arm64.node. The released package has several. */
+const BINARY = `${[process.platform, process.arch, familySync()].filter(Boolean).join('-')}.node`;
+/** Trying each binary in turn would be unsafe, because musl also loads libraries built for glibc. */
+const LOADER = `const system = [process.platform, process.arch, require('detect-libc').familySync()];
+module.exports = require('./' + system.filter(Boolean).join('-') + '.node');
+`;
 const SCRIPTS = ['index.js', 'iterator.js', 'chained-batch.js'];
 const COMPILER = process.env.CXX || 'c++';
 /** The binding uses only Node-API, so the binary also loads in other versions of Node.js. */
@@ -69,10 +75,7 @@ export async function buildClassicLevel(isRequired: boolean): Promise<void> {
   }
   await cp(cached, join(OUTPUT, BINARY));
   await writeFile(join(OUTPUT, 'package.json'), '{ "type": "commonjs" }\n');
-  await writeFile(
-    join(OUTPUT, 'binding.js'),
-    "module.exports = require('./' + process.platform + '-' + process.arch + '.node');\n",
-  );
+  await writeFile(join(OUTPUT, 'binding.js'), LOADER);
 }
 
 async function findMissingPrerequisite(): Promise<string | null> {

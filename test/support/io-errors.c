@@ -26,13 +26,13 @@ static ssize_t usable_bytes(char operation, int fd, long offset, ssize_t size) {
   return size;
 }
 
-ssize_t pread64(int fd, void *buffer, size_t size, off64_t offset) {
+ssize_t pread64(int fd, void *buffer, size_t size, off_t offset) {
   ssize_t usable = usable_bytes('r', fd, offset, size);
   return usable < 0 ? -1 : syscall(SYS_pread64, fd, buffer, usable, offset);
 }
 
 /* LevelDB calls this only with RWF_NOWAIT, and an unreadable page is never cached. */
-ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags) {
+ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
   if (usable_bytes('r', fd, offset, parts->iov_len) == (ssize_t)parts->iov_len)
     return syscall(SYS_preadv2, fd, parts, count, offset, 0L, flags);
   errno = EAGAIN;
@@ -47,12 +47,16 @@ size_t(fread_unlocked)(void *buffer, size_t size, size_t count, FILE *file) {
   return done;
 }
 
-ssize_t pwrite64(int fd, const void *buffer, size_t size, off64_t offset) {
+ssize_t pwrite64(int fd, const void *buffer, size_t size, off_t offset) {
   ssize_t usable = usable_bytes('w', fd, offset, size);
   return usable < 0 ? -1 : syscall(SYS_pwrite64, fd, buffer, usable, offset);
 }
 
-/* Some builds of libuv call these names. */
+/* musl has only these names, and some builds of libuv call them on glibc too. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
+  return preadv64v2(fd, parts, count, offset, flags);
+}
+
 ssize_t pread(int fd, void *buffer, size_t size, off_t offset) { return pread64(fd, buffer, size, offset); }
 
 ssize_t pwrite(int fd, const void *buffer, size_t size, off_t offset) { return pwrite64(fd, buffer, size, offset); }

@@ -25,8 +25,10 @@ export async function createIoErrors(dir: string) {
   const rulesPath = join(dir, RULES_FILE);
   const source = join(import.meta.dirname, 'io-errors.c');
   await execa`cc -shared -fPIC ${`-DRULES_PATH="${rulesPath}"`} -o ${library} ${source}`;
+  // A sanitizer's runtime must stay loaded.
+  const preload = `${library} ${process.env.LD_PRELOAD ?? ''}`.trim();
   return {
-    env: { LD_PRELOAD: library, UV_USE_IO_URING: '0' },
+    env: { LD_PRELOAD: preload, UV_USE_IO_URING: '0' },
     set: (...rules: IoErrorRule[]) => setIoErrors(dir, ...rules),
   };
 }

@@ -13,6 +13,7 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { familySync } from 'detect-libc';
 import { execa } from 'execa';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadLevelBinary } from '../../../src/storage/engine/level-binary.js';
@@ -27,7 +28,7 @@ import { openShard, put } from '../store/helpers.js';
 import { HAS_PATCH, STOCK } from './binaries.js';
 
 const THREAD_IO = '/proc/thread-self/io';
-const IS_GLIBC = JSON.stringify(process.report.getReport()).includes('glibcVersionRuntime');
+const IS_GLIBC = familySync() === 'glibc';
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 const KEYS = Array.from({ length: 100 }, (_, i) => Buffer.from(`k${1000 + i}`));
 const valueFor = (key: Uint8Array, version = 'new') => `${key} ${version} `.repeat(30);
@@ -253,6 +254,30 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
     expect(store.tables?.damage()).toBeNull();
   });
 
+  it('does not wait for a block that is missing from the page cache', async ({ skip }) => {
+    skip(process.platform !== 'linux', 'RWF_NOWAIT is a Linux feature');
+    const evict = join(dir, 'evict');
+    await execa`cc -o ${evict} ${join(import.meta.dirname, 'evict.c')}`;
+    await writeTable('old');
+    const table = await writeTable('new');
+    const { exitCode } = await execa(evict, [table], { reject: false });
+    skip(exitCode === 2, 'the temporary directory does not support RWF_NOWAIT');
+    const key = KEYS[99]!;
+    const readLastBlockAfter = async (prepare: () => Promise<unknown>) => {
+      // Empties LevelDB's own cache, and opens the table by reading its first block.
+      await reopen();
+      await store.getMany([KEYS[0]!]);
+      await prepare();
+      return store.getIfCached!(key);
+    };
+    expect(String(await readLastBlockAfter(() => readFile(table)))).toBe(valueFor(key));
+    // The kernel may keep a busy page, or finish its read-ahead within the call.
+    await expect.poll(() => readLastBlockAfter(() => execa(evict, [table]))).toBeUndefined();
+    expectValues(await store.getMany(KEYS));
+    expect(String(store.getIfCached!(key))).toBe(valueFor(key));
+    expect(store.tables?.damage()).toBeNull();
+  });
+
   it('stays writable and keeps reporting the damage if compactions are off', async () => {
     await writeTable('old');
     const table = await writeTable('new');
@@ -269,8 +294,23 @@ describe.skipIf(!HAS_PATCH)('the patched LevelDB', () => {
   it('loads if the dependencies of classic-level are not hoisted', async () => {
     await cp('dist/classic-level', join(dir, 'patched'), { recursive: true });
     await mkdir(join(dir, 'node_modules'));
-    await symlink(resolve('node_modules/classic-level'), join(dir, 'node_modules/classic-level'));
+    for (const name of ['classic-level', 'detect-libc'])
+      await symlink(resolve('node_modules', name), join(dir, 'node_modules', name));
     await execa({ cwd: dir, env: { NODE_PATH: '' } })`${process.execPath} patched`;
+  });
+
+  it.runIf(process.platform === 'linux')('loads only the binary for this system', async () => {
+    const patched = join(dir, 'patched');
+    await cp('dist/classic-level', patched, { recursive: true });
+    await symlink(resolve('node_modules'), join(dir, 'node_modules'));
+    const isMusl = (await readFile('/proc/self/maps', 'utf8')).includes('ld-musl');
+    const own = `linux-${process.arch}-${isMusl ? 'musl' : 'glibc'}.node`;
+    const binary = await readFile(join(patched, own));
+    for (const system of ['x64-glibc', 'x64-musl', 'arm64-glibc', 'arm64-musl'])
+      await writeFile(join(patched, `linux-${system}.node`), binary);
+    await execa`${process.execPath} ${patched}`;
+    await rm(join(patched, own));
+    expect(loadLevelBinary(patched)).toEqual({ ...STOCK, loadError: expect.stringContaining(own) });
   });
 
   it.runIf(IS_GLIBC)('returns freed buffers between live ones to the system', async () => {

@@ -58,6 +58,8 @@ if (name === 'sector') {
   await store.makeDurable();
   await store.close();
   store = await open();
+  // In scripts/platforms/linux.sh, prlimit is built for another system than the injector.
+  delete process.env.LD_PRELOAD;
   execFileSync('prlimit', [`--pid=${process.pid}`, '--nofile=256']);
   const held: number[] = [];
   assert.throws(() => {
