@@ -31,6 +31,9 @@ jobs:
         with:
           name: ci
 
+  platforms:
+    uses: ./.github/workflows/platforms.yml
+
   versions:
     runs-on: ubuntu-latest
     timeout-minutes: 15

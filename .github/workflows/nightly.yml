@@ -47,6 +47,18 @@ jobs:
         with:
           name: nightly-${{ strategy.job-index }}
 
+  sanitizers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '20.19'
+      - run: npm ci && scripts/platforms/sanitize.sh
+
   simulator:
     runs-on: ubuntu-latest
     timeout-minutes: 360

@@ -1,4 +1,4 @@
-# Builds and checks the package. Only a pushed tag publishes it; a manual run is a rehearsal.
+# Builds and checks the package and the image. Only a pushed tag publishes them; a manual run is a rehearsal.
 name: Release
 
 on:
@@ -10,14 +10,13 @@ permissions:
   contents: read
 
 jobs:
-  # Every tier, including those of ci.yml.
+  # Every tier, including those of ci.yml and platforms.yml.
   test:
     uses: ./.github/workflows/nightly.yml
 
   pack:
+    needs: test
     runs-on: ubuntu-latest
-    # The patched LevelDB may not load on a glibc older than the one it was built with, here 2.31.
-    container: buildpack-deps:bullseye
     steps:
       - uses: actions/checkout@v4
         with:
@@ -30,7 +29,20 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - name: Name this repository in the package, as npm's trusted publishing requires
         run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
-      - run: npm ci && npm run build -- --if-stale --require-patch && npm pack
+      - run: npm ci && npm run build -- --if-stale --require-patch
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: leveldb-*
+          merge-multiple: true
+          path: tested
+      - name: Pack the LevelDB binaries that passed the engine's tests, and no others
+        run: |
+          rm dist/classic-level/*.node
+          cp tested/*.node dist/classic-level
+          npm pack --ignore-scripts # The scripts would rebuild dist/.
+          for binary in linux-{x64,arm64}-{glibc,musl}.node; do
+            tar -xzOf rkv-*.tgz "package/dist/classic-level/$binary" | cmp - "tested/$binary"
+          done
       - uses: actions/upload-artifact@v4
         with:
           name: package
@@ -38,9 +50,10 @@ jobs:
 
   install:
     needs: pack
-    runs-on: ubuntu-latest
+    runs-on: ${{ matrix.os }}
     strategy:
       matrix:
+        os: [ubuntu-latest, ubuntu-24.04-arm]
         node: ['20.19', '22', '24', '26']
     steps:
       - uses: actions/checkout@v4
@@ -56,11 +69,66 @@ jobs:
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:
-          name: tarball-${{ matrix.node }}
+          name: tarball-${{ matrix.os }}-${{ matrix.node }}
+
+  image:
+    runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    timeout-minutes: 30
+    strategy:
+      matrix:
+        arch: [amd64, arm64]
+    env:
+      ARCH: ${{ matrix.arch }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '24'
+      - run: docker build --tag "rkv:$ARCH" --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+      - name: Write and read a key
+        run: |
+          docker run --detach --name rkv "rkv:$ARCH" serve --insecure-listen --advertise-host localhost
+          timeout 120 sh -c 'until docker exec rkv rkv set greeting hello; do sleep 1; done'
+          test "$(docker exec rkv rkv get greeting)" = hello
+      - name: Run the engine's tests on the image's LevelDB
+        run: |
+          npm ci
+          rm -r dist/classic-level
+          docker cp rkv:/opt/rkv/dist/classic-level dist/
+          npx vitest run test/storage/engine
+      - run: docker save --output "$ARCH.tar" "rkv:$ARCH"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image-${{ matrix.arch }}
+          path: ${{ matrix.arch }}.tar
+
+  publish-image:
+    needs: publish
+    runs-on: ubuntu-latest
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: image-*
+          merge-multiple: true
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for arch in amd64 arm64; do
+            docker load --input "$arch.tar"
+            docker tag "rkv:$arch" "$image-$arch"
+            docker push "$image-$arch"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
 
   publish:
     if: github.event_name == 'push' && github.ref_type == 'tag'
-    needs: [test, install]
+    needs: [test, install, image]
     runs-on: ubuntu-latest
     permissions:
       contents: write

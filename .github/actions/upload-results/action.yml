@@ -10,6 +10,7 @@ runs:
   using: composite
   steps:
     - name: Take over the files of tests that ran as root
+      if: runner.os == 'Linux'
       shell: bash
       run: if [ -d test-results ]; then sudo chown -R "$(id -u)" test-results; fi
     - uses: actions/upload-artifact@v4

@@ -74,7 +74,7 @@ it.skipIf(!hasKubernetes || !canCreateHosts())(
 );
 
 it.skipIf(!canRun('actionlint', ['-version']))('has valid workflows', async () => {
-  const names = ['ci', 'nightly', 'pull-request', 'release'];
+  const names = ['ci', 'nightly', 'platforms', 'pull-request', 'release'];
   const workflows = names.map((name) => `.github/workflows/${name}.yml`);
   await run`actionlint ${workflows}`;
 });

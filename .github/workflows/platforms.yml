@@ -1,0 +1,73 @@
+# The systems of docs/guide/platforms.md. The release takes its LevelDB binaries from here.
+name: Platforms
+
+on:
+  pull_request:
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  linux:
+    runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        arch: [x64, arm64]
+        libc: [glibc, musl]
+        # A binary may not load on a C library older than the one it was built with.
+        include:
+          - libc: glibc
+            image: node:20-bullseye # glibc 2.31
+          - libc: musl
+            image: node:20-alpine3.20 # musl 1.2.5, the first with preadv2
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # JavaScript actions cannot run in an Alpine job container on arm64.
+      # /tmp is a volume, because the page cache test would skip on overlayfs.
+      - run: >-
+          docker run --detach --init --name test --env CI --volume /tmp
+          --volume "$PWD:/src" --workdir /src ${{ matrix.image }} sleep 3600
+      - if: matrix.libc == 'musl'
+        run: docker exec test apk add g++ patch util-linux-misc
+      - run: docker exec test npm ci
+      - run: docker exec test npm run build -- --if-stale --require-patch
+      - run: docker exec test npx vitest run test/storage/engine
+      - run: docker exec test npm run check:quick-start
+      - uses: actions/upload-artifact@v4
+        with:
+          name: leveldb-${{ matrix.arch }}-${{ matrix.libc }}
+          path: dist/classic-level/linux-${{ matrix.arch }}-${{ matrix.libc }}.node
+          if-no-files-found: error
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: linux-${{ matrix.arch }}-${{ matrix.libc }}
+
+  checkout:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: '24'
+      - run: npm ci
+      - run: npm run check:quick-start
+      - if: runner.os != 'Windows' # The test suite needs a POSIX system.
+        run: npm test
+      - uses: ./.github/actions/upload-results
+        if: failure() || cancelled()
+        with:
+          name: ${{ matrix.os }}
