@@ -140,7 +140,9 @@ export async function readFirstPage(
 const SYSTEM_CODES: readonly (readonly [phrase: string, code: string])[] = [
   ['No space left on device', 'ENOSPC'],
   ['Disk quota exceeded', 'EDQUOT'],
+  ['Quota exceeded', 'EDQUOT'], // musl
   ['Input/output error', 'EIO'],
+  ['I/O error', 'EIO'], // musl
   ['Read-only file system', 'EROFS'],
   ['Too many open files', 'EMFILE'],
   ['No file descriptors available', 'EMFILE'], // musl
