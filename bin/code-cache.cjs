@@ -8,8 +8,12 @@ const { crc32 } = require('node:zlib');
 
 const CHECKSUM_BYTES = 4;
 
+/** Windows has no user IDs or modes. The cache is in the user's profile, which is private. */
+const IS_WINDOWS = process.platform === 'win32';
+
 /** The cache is executable code, so no other user may be able to change it. */
-const isPrivate = ({ uid, mode }) => uid === process.geteuid() && (mode & 0o022) === 0;
+const isPrivate = ({ uid, mode }) =>
+  IS_WINDOWS || (uid === process.geteuid() && (mode & 0o022) === 0);
 
 function readCache(file, seed) {
   let fd;
@@ -31,7 +35,7 @@ function readCache(file, seed) {
 /** Refuses to build on another user's directory: under sudo, HOME may still be the caller's. */
 function ensureOwnDirectory(dir) {
   const stats = fs.statSync(dir, { throwIfNoEntry: false });
-  if (stats !== undefined) return stats.uid === process.geteuid();
+  if (stats !== undefined) return IS_WINDOWS || stats.uid === process.geteuid();
   if (!ensureOwnDirectory(dirname(dir))) return false;
   fs.mkdirSync(dir, 0o700);
   return true;

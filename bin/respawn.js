@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 
-const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'];
+const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2', 'SIGBREAK'];
 
 export function respawn(environment) {
   const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
@@ -15,7 +15,9 @@ export function respawn(environment) {
     child.on('message', (message) => process.connected && process.send(message));
     process.on('disconnect', () => child.connected && child.disconnect());
   }
-  for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
+  // On Windows, the console has signaled the child too, and `kill` would end it at once.
+  const forward = (signal) => process.platform === 'win32' || child.kill(signal);
+  for (const signal of FORWARDED) process.on(signal, forward);
   child.on('error', (error) => {
     process.stderr.write(`rkv: cannot start: ${error.message}\n`);
     process.exitCode = 70;

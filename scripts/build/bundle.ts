@@ -127,6 +127,8 @@ async function bundleFastCommands(): Promise<void> {
     // A script that is restored from the code cache cannot call import().
     supported: { 'dynamic-import': false },
     logLevel: 'warning',
+    // For `createRequire`, which takes a path as well as a URL.
+    define: { 'import.meta.url': '__filename' },
     logOverride: { 'empty-import-meta': 'error' },
   } as const;
   const loaders = FAST_COMMANDS.map((name) => `${name}: () => import('./commands/${name}.js')`);

@@ -1,11 +1,16 @@
 /** Implements `cluster run`. Stdin and stdout belong to the user's command. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { onSignals, signalExitCode } from '../common/process.js';
 import {
   startTemporaryCluster,
   type TemporaryClusterOptions,
 } from '../launcher/temporary-cluster.js';
-import { isDeliveredByTerminal, reportSpawnError, waitForExit } from './subprocess.js';
+import {
+  isDeliveredByTerminal,
+  reportSpawnError,
+  spawnCommand,
+  waitForExit,
+} from './subprocess.js';
 
 /**
  * Runs a command against a temporary cluster and returns its exit code. A termination signal
@@ -26,7 +31,10 @@ export async function clusterRun(
     const cluster = await startTemporaryCluster({ ...options, signal: startup.signal });
     let code: number;
     try {
-      child = spawn(command, args, { stdio: 'inherit', env: { ...process.env, ...cluster.env } });
+      child = spawnCommand(command, args, {
+        stdio: 'inherit',
+        env: { ...process.env, ...cluster.env },
+      });
       code = await waitForExit(child);
     } catch (error) {
       await cluster.stop();

@@ -5,9 +5,10 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
 import { type Lock, type LockOptions, lockLost, stopGraceMs } from '../client/lock.js';
-import { KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
-import { onSignals, signalExitCode } from '../common/process.js';
-import { reportSpawnError, waitForExit } from './subprocess.js';
+import { IS_WINDOWS, KILL_SESSION_SCRIPT, listProcesses } from '../common/platform.js';
+import { onSignals, signalExitCode, TERMINATION_SIGNALS } from '../common/process.js';
+import { JobObject } from '../common/win32.js';
+import { reportSpawnError, spawnCommand, waitForExit } from './subprocess.js';
 
 const POLL_MS = 20;
 /** SIGKILL takes milliseconds, unless a process is in uninterruptible sleep or has another owner. */
@@ -27,9 +28,18 @@ function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** Runs a command in its own session, so that it can be stopped together with its descendants. */
-class ProcessTree {
+/** A running command and its descendants. */
+interface ProcessTree {
   /** The exit code of the command itself, or 126 or 127 if it could not start. */
+  readonly exited: Promise<number>;
+  /** Signals every process, and returns whether there was any. */
+  signal(signal: NodeJS.Signals | 0): boolean;
+  /** Lets any remaining processes outlive this one. */
+  detach(): void;
+}
+
+/** Runs a command in its own session, so that it can be stopped together with its descendants. */
+class SessionTree implements ProcessTree {
   readonly exited: Promise<number>;
   /** The command's session, and any that its descendants were seen to create. */
   readonly #sessions = new Set<number>();
@@ -51,7 +61,7 @@ class ProcessTree {
   }
 
   async #run(command: string, args: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
-    const child = spawn(command, args, { detached: true, stdio: 'inherit', env });
+    const child = spawnCommand(command, args, { detached: true, stdio: 'inherit', env });
     if (child.pid !== undefined) {
       this.#sessions.add(child.pid);
       this.#watchdog.stdin.write(`${child.pid}\n`);
@@ -59,22 +69,10 @@ class ProcessTree {
     return waitForExit(child);
   }
 
-  /** Signals every process, and returns whether there was any. */
   signal(signal: NodeJS.Signals | 0): boolean {
     return [...this.#findGroups()].filter((group) => signalGroup(group, signal)).length > 0;
   }
 
-  /** Waits up to `graceMs` for every process to exit, and then kills the rest. */
-  async killAfter(graceMs: number): Promise<void> {
-    const killAt = performance.now() + graceMs;
-    while (performance.now() < killAt + KILL_TIMEOUT_MS) {
-      if (!this.signal(performance.now() < killAt ? 0 : 'SIGKILL')) return;
-      await sleep(POLL_MS);
-    }
-    this.signal('SIGKILL');
-  }
-
-  /** Lets any remaining processes outlive this one. */
   detach(): void {
     this.#watchdog.stdin.end(this.#sessions.size > 0 ? '\n' : '');
   }
@@ -97,7 +95,38 @@ class ProcessTree {
   }
 }
 
-const TERMINATING_SIGNALS: NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'];
+/** Runs a command in a Windows job object, on this process's console. */
+class JobTree implements ProcessTree {
+  readonly exited: Promise<number>;
+  readonly #job = new JobObject();
+
+  constructor(command: string, args: readonly string[], env: NodeJS.ProcessEnv) {
+    const run = async () => waitForExit(spawnCommand(command, args, { stdio: 'inherit', env }));
+    this.exited = run().catch((error) => reportSpawnError(command, error));
+  }
+
+  /** Sends only SIGKILL. The console delivers Ctrl-C itself, and there are no other signals. */
+  signal(signal: NodeJS.Signals | 0): boolean {
+    if (signal === 'SIGKILL') this.#job.killMembers();
+    return this.#job.members().length > 0;
+  }
+
+  detach(): void {
+    this.#job.release();
+  }
+}
+
+/** Waits up to `graceMs` for every process to exit, and then kills the rest. */
+async function killAfter(tree: ProcessTree, graceMs: number): Promise<void> {
+  const killAt = performance.now() + graceMs;
+  while (performance.now() < killAt + KILL_TIMEOUT_MS) {
+    if (!tree.signal(performance.now() < killAt ? 0 : 'SIGKILL')) return;
+    await sleep(POLL_MS);
+  }
+  tree.signal('SIGKILL');
+}
+
+const TERMINATING_SIGNALS: NodeJS.Signals[] = [...TERMINATION_SIGNALS, 'SIGQUIT'];
 const OTHER_FORWARDED_SIGNALS: NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH'];
 /** The longest time between SIGTERM and SIGKILL. */
 const MAX_GRACE_MS = 10_000;
@@ -134,7 +163,7 @@ export async function runLocked(
   ]);
   try {
     const lock = await client.lock(name, { ...options, signal: interrupted });
-    tree = new ProcessTree(command, args, {
+    tree = new (IS_WINDOWS ? JobTree : SessionTree)(command, args, {
       ...process.env,
       RKV_FENCING_TOKEN: String(lock.fencingToken),
       RKV_LOCK_KEY: lock.condition.key,
@@ -142,8 +171,8 @@ export async function runLocked(
     });
     await Promise.race([waitForTree(tree, interrupted), once(lock.signal, 'abort')]);
     if (lock.signal.aborted) {
-      tree.signal('SIGTERM');
-      await tree.killAfter(Math.min(stopGraceMs(options.ttlMs), MAX_GRACE_MS));
+      tree.signal(IS_WINDOWS ? 'SIGKILL' : 'SIGTERM');
+      await killAfter(tree, Math.min(stopGraceMs(options.ttlMs), MAX_GRACE_MS));
       throw lock.signal.reason;
     }
     if (!(await release(lock))) throw lockLost(name);
@@ -163,7 +192,7 @@ async function waitForTree(tree: ProcessTree, interrupted: AbortSignal): Promise
   if (!interrupted.aborted) return;
   // Background jobs of a shell ignore SIGINT and SIGQUIT.
   if (interrupted.reason !== 'SIGTERM') tree.signal('SIGTERM');
-  await tree.killAfter(MAX_GRACE_MS);
+  await killAfter(tree, MAX_GRACE_MS);
 }
 
 /** Returns false if the lock turns out to be lost. An outage does not hide the command's status. */

@@ -1,8 +1,12 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
 
-import type { ChildProcess } from 'node:child_process';
-import { isInForeground } from '../common/platform.js';
+import type { ChildProcess, spawn } from 'node:child_process';
+import crossSpawn from 'cross-spawn';
+import { IS_WINDOWS, isInForeground } from '../common/platform.js';
 import { signalExitCode } from '../common/process.js';
+
+/** Like Node's `spawn`, but also runs the batch files of Windows, such as npm.cmd. */
+export const spawnCommand = crossSpawn as typeof spawn;
 
 /** The exit codes that POSIX shells use. */
 const EXIT_NOT_EXECUTABLE = 126;
@@ -25,10 +29,13 @@ export function waitForExit(child: ChildProcess): Promise<number> {
 /**
  * Whether the child has also received a signal that this process received. A terminal sends Ctrl-C
  * to its whole foreground group, and many programs skip their cleanup on a second signal. Node.js
- * does not report the sender, so any SIGINT in the foreground counts as Ctrl-C.
+ * does not report the sender, so any SIGINT in the foreground counts as Ctrl-C. On Windows, every
+ * signal comes from the console.
  */
 export const isDeliveredByTerminal = (signal: unknown, { pid }: ChildProcess): boolean =>
-  signal === 'SIGINT' && pid !== undefined && [process.pid, pid].every(isInForeground);
+  IS_WINDOWS
+    ? signal !== undefined
+    : signal === 'SIGINT' && pid !== undefined && [process.pid, pid].every(isInForeground);
 
 /** Prints why a command could not start, and returns the exit code for that. */
 export function reportSpawnError(command: string, error: unknown): number {

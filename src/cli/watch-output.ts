@@ -1,11 +1,15 @@
 /** Prints the events of `rkv watch`, or passes them to a command. */
 import { isUtf8 } from 'node:buffer';
-import { spawn } from 'node:child_process';
 import { watchMessageJson } from '../api/kv-json.js';
 import type { KeyEvent, WatchEvent } from '../client/types.js';
 import { printable } from './bytes.js';
 import { type OutputFormat, render } from './output.js';
-import { isDeliveredByTerminal, reportSpawnError, waitForExit } from './subprocess.js';
+import {
+  isDeliveredByTerminal,
+  reportSpawnError,
+  spawnCommand,
+  waitForExit,
+} from './subprocess.js';
 
 /** Linux limits one variable to 128 KiB, including its name. */
 const MAX_ENV_BYTES = 127 * 1024;
@@ -59,7 +63,7 @@ export async function runForEvent(
     RKV_EVENT_TOKEN: event.token,
   };
   try {
-    const child = spawn(command, args, { env, stdio: ['pipe', 'inherit', 'inherit'] });
+    const child = spawnCommand(command, args, { env, stdio: ['pipe', 'inherit', 'inherit'] });
     // The command need not read its input.
     child.stdin.on('error', () => undefined).end(jsonLine(event));
     const terminate = () => isDeliveredByTerminal(signal.reason.cause, child) || child.kill();

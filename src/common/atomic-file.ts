@@ -5,6 +5,7 @@
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncFile } from './file-handle.js';
+import { IS_WINDOWS, retryWhileBusy } from './platform.js';
 
 /** Atomically and durably replaces the file at `path` with `contents`, using mode 0600. */
 export async function replaceFile(path: string, contents: string | Uint8Array): Promise<void> {
@@ -16,13 +17,21 @@ export async function replaceFile(path: string, contents: string | Uint8Array): 
   } finally {
     await file.close();
   }
-  await rename(tempPath, path);
+  await retryWhileBusy(() => rename(tempPath, path));
   await syncDirectory(dirname(path));
 }
 
 /** Makes file creations, renames and deletions in a directory durable. */
 export async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r');
+  if (!IS_WINDOWS) return openAndSync(path, 'r');
+  // Windows syncs a directory only with write access, and not on every file system.
+  await openAndSync(path, 'r+').catch((error) => {
+    if (['ENOENT', 'EIO', 'ENOSPC'].includes(error.code)) throw error;
+  });
+}
+
+async function openAndSync(path: string, flags: string): Promise<void> {
+  const handle = await open(path, flags);
   try {
     await syncFile(handle);
   } finally {

@@ -12,6 +12,7 @@ import {
   type Socket,
 } from 'node:net';
 import { socketAddress, splitAddress } from './address.js';
+import { IS_WINDOWS } from './platform.js';
 
 export interface Listener {
   /** The bound port. */
@@ -104,7 +105,8 @@ function listenAt(
     const server = createServer(options, onSocket);
     // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
-    if (options.acceptsInBatches) acceptInBatches(server, options);
+    // On Windows, libuv already keeps several accepts pending.
+    if (options.acceptsInBatches && !IS_WINDOWS) acceptInBatches(server, options);
     server.listen({ host, port }, () => resolve(server));
   });
 }

@@ -15,7 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { boundStartTime, identifyProcess, isAlive, type ProcessIdentity } from './platform.js';
+import { boundStartTime, identifyProcess, isAlive, type ProcessIdentity, retryWhileBusy } from './platform.js';
 
 export interface FileLock {
   /** Removes the lock if it is still ours. */
@@ -93,7 +93,7 @@ export async function acquireLock(
       if (breakLock.kind === 'in-use') return breakLock;
       try {
         if ((await readOrNull(path)) !== existing) continue;
-        await rename(tempPath, path);
+        await retryWhileBusy(() => rename(tempPath, path));
         return held;
       } finally {
         await breakLock.lock.release();
@@ -109,13 +109,13 @@ export async function acquireLock(
 }
 
 const linkUnlessExists = (from: string, to: string): Promise<boolean> =>
-  link(from, to).then(
+  retryWhileBusy(() => link(from, to)).then(
     () => true,
     (error: NodeJS.ErrnoException) => (error.code === 'EEXIST' ? false : Promise.reject(error)),
   );
 
 const readOrNull = (path: string): Promise<string | null> =>
-  readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  retryWhileBusy(() => readFile(path, 'utf8')).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw error;
   });

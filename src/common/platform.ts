@@ -3,6 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readCreationTime, restrictToUser } from './win32.js';
+
+export const IS_WINDOWS = process.platform === 'win32';
 
 /** Distinguishes a process from a later one with the same PID. */
 export interface ProcessIdentity {
@@ -91,6 +95,7 @@ function ps(columns: readonly string[], selection: readonly string[]): string[][
 
 /** Without /proc: when a process started, in milliseconds since the epoch, or null if unknown. */
 function readStartTime(pid: number): number | 'zombie' | null {
+  if (IS_WINDOWS) return readCreationTime(pid);
   const [state, ...date] = ps(['stat', 'lstart'], ['-p', `${pid}`])[0] ?? [];
   if (state?.startsWith('Z')) return 'zombie';
   return Date.parse(`${date.join(' ')} UTC`) || null;
@@ -240,11 +245,37 @@ export function isInForeground(pid: number): boolean {
 
 /** The soft limit (which Node.js raises at startup), or null if there is none or it is unknown. */
 export function openFileLimit(): number | null {
-  if (process.platform === 'win32') return null;
+  if (IS_WINDOWS) return null;
   const limits = readProc(() => readFileSync('/proc/self/limits', 'latin1'));
   const soft =
     limits === null
       ? readProc(() => String(execFileSync('/bin/sh', ['-c', 'ulimit -n'], { stdio: 'pipe' })))
       : /^Max open files +(\d+)/m.exec(limits)?.[1];
   return Number(soft) || null;
+}
+
+/**
+ * Completes `mkdir` with mode 0700 on Windows, which ignores modes.
+ *
+ * @throws {Error} If the directory's access control list cannot be changed.
+ */
+export function applyPrivateAcl(dir: string): void {
+  if (IS_WINDOWS && !restrictToUser(dir)) throw new Error(`cannot make ${dir} private`);
+}
+
+const BUSY_CODES = ['EPERM', 'EACCES', 'EBUSY'];
+const BUSY_RETRIES = 100;
+const BUSY_RETRY_MS = 20;
+
+/**
+ * Runs a file operation. Windows refuses to replace a file that a reader or a virus scanner has
+ * open, or to open one that is being deleted, so there it is retried for two seconds.
+ */
+export function retryWhileBusy<T>(operation: () => Promise<T>, retries = BUSY_RETRIES): Promise<T> {
+  if (!IS_WINDOWS || retries === 0) return operation();
+  return operation().catch(async (error) => {
+    if (!BUSY_CODES.includes(error.code)) throw error;
+    await sleep(BUSY_RETRY_MS);
+    return retryWhileBusy(operation, retries - 1);
+  });
 }

@@ -1,7 +1,13 @@
 /** Signal handlers and exit codes. */
 import { constants } from 'node:os';
+import { IS_WINDOWS } from './platform.js';
 
-export const TERMINATION_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+export const TERMINATION_SIGNALS: readonly NodeJS.Signals[] = [
+  'SIGINT',
+  'SIGTERM',
+  'SIGHUP',
+  ...(IS_WINDOWS ? ['SIGBREAK' as const] : []),
+];
 
 /** The conventional exit code of a process that a signal has ended. */
 export const signalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];

@@ -42,6 +42,9 @@ export interface FaultHits {
 
 export const NO_FAULTS: NodeFaults = { disk: { kind: 'none' }, clockOffsetMs: 0 };
 
+/** Sent to any node in place of SIGTERM on Windows, where a signal ends a process at once. */
+export const STOP_MESSAGE = 'stop';
+
 export type ChildRequest = ChildRequestBody & { readonly requestId: number };
 
 export type ChildRequestBody =

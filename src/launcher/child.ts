@@ -3,12 +3,14 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, resolve } from 'node:path';
-import { identifyProcess, type ProcessIdentity } from '../common/platform.js';
-import type {
-  ChildReport,
-  ChildRequestBody,
-  FaultHits,
-  NodeFaults,
+import { pathToFileURL } from 'node:url';
+import { IS_WINDOWS, identifyProcess, type ProcessIdentity } from '../common/platform.js';
+import {
+  type ChildReport,
+  type ChildRequestBody,
+  type FaultHits,
+  type NodeFaults,
+  STOP_MESSAGE,
 } from '../config/launcher-ipc.js';
 import { toFlags } from '../config/load.js';
 import { SEMI_SPACE_MIB } from '../config/memory.js';
@@ -189,7 +191,10 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
     identity: identifyProcess(subprocess.pid ?? 0),
     ready,
     exit,
-    signal: (signal) => void subprocess.kill(signal),
+    signal(signal) {
+      if (!IS_WINDOWS || signal !== 'SIGTERM') subprocess.kill(signal);
+      else if (subprocess.connected) subprocess.send(STOP_MESSAGE, () => undefined);
+    },
     setFaults: (faults) => request({ kind: 'faults', faults }),
     addPeers: (peers) => request({ kind: 'dial-peers', list: formatPeers(peers) }),
   };
@@ -222,7 +227,7 @@ export function resolveExecArgs(args: readonly string[]): string[] {
     // Handle both `--flag=value` and `--flag value`.
     const [, flag = args[index - 1] ?? '', value = arg] = /^(--[^=]+)=(.*)$/.exec(arg) ?? [];
     const prefix = arg.slice(0, arg.length - value.length);
-    if (MODULE_FLAGS.includes(flag)) return prefix + resolveModule(value);
+    if (MODULE_FLAGS.includes(flag)) return prefix + resolveModule(flag, value);
     return FILE_FLAGS.includes(flag) ? prefix + resolve(value) : arg;
   });
 }
@@ -239,9 +244,11 @@ export function resolveNodeOptions(options = process.env.NODE_OPTIONS): string |
 }
 
 /** Package names need resolving too, because they are looked up from the working directory. */
-function resolveModule(name: string): string {
+function resolveModule(flag: string, name: string): string {
   try {
-    return createRequire(resolve('here')).resolve(name);
+    const path = createRequire(resolve('here')).resolve(name);
+    // The ES module loader would take a drive letter for a URL scheme.
+    return IS_WINDOWS && flag !== '-r' && flag !== '--require' ? pathToFileURL(path).href : path;
   } catch {
     // A URL or a missing module: leave it for Node.js to load or report.
     return name;

@@ -12,7 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
 import { acquireLock, type FileLock, lockHolder } from '../common/lockfile.js';
-import { checkLiveness, isAlive, type ProcessIdentity, sendSignal } from '../common/platform.js';
+import {
+  checkLiveness,
+  IS_WINDOWS,
+  isAlive,
+  type ProcessIdentity,
+  retryWhileBusy,
+  sendSignal,
+} from '../common/platform.js';
 import { removeControlSocket } from './control.js';
 import { ownedDataDirs } from './data-dirs.js';
 import { clusterDir, clusterLockPath, makeClusterDir } from './home.js';
@@ -59,7 +66,10 @@ export async function wipeCluster(home: string, name: string): Promise<boolean> 
     const entries = names.map((entry) => join(dir, entry));
     const stores = await lockStores(name, [...new Set([...entries, ...owned])]);
     try {
-      for (const entry of [...owned, ...entries]) await rm(entry, { recursive: true, force: true });
+      // Windows cannot delete a locked file. The cluster lock still keeps a supervisor out.
+      if (IS_WINDOWS) await stores.release();
+      for (const entry of [...owned, ...entries])
+        await retryWhileBusy(() => rm(entry, { recursive: true, force: true }));
     } finally {
       await stores.release();
     }

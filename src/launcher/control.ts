@@ -1,6 +1,7 @@
 /**
  * The control protocol between CLI commands and a supervisor: a Unix socket in a private temporary
- * directory, carrying one JSON request line and one response line per connection.
+ * directory, carrying one JSON request line and one response line per connection. For Windows, see
+ * control-pipe.ts.
  */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -10,7 +11,9 @@ import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import { pollUntil, systemClock } from '../common/clock.js';
+import { IS_WINDOWS } from '../common/platform.js';
 import { type ErrorReport, fromErrorReport, toErrorReport } from '../config/launcher-ipc.js';
+import { ControlPipe, connectToPipe } from './control-pipe.js';
 import type { Fault, FaultOutcome } from './fault-injector.js';
 import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
 import type { ClusterRecord } from './record.js';
@@ -94,24 +97,31 @@ export async function startControlServer(
   fallbackParents: readonly string[] = [],
 ): Promise<ControlServer> {
   const dir = await makeTempDir(
-    [tmpdir(), '/tmp', '/dev/shm', ...fallbackParents].filter(canHoldSocket),
+    IS_WINDOWS
+      ? [tmpdir(), ...fallbackParents]
+      : [tmpdir(), '/tmp', '/dev/shm', ...fallbackParents].filter(canHoldSocket),
   );
   const path = join(dir, 'control');
+  const pipe = IS_WINDOWS ? new ControlPipe() : null;
   const sockets = new Set<Socket>();
   const pendingResponses = new Set<Promise<void>>();
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
     socket.on('error', () => socket.destroy());
-    readLine(socket, MAX_REQUEST_CHARS, (line) => {
-      const work = respond(socket, line, handle).finally(() => pendingResponses.delete(work));
-      pendingResponses.add(work);
-    });
+    const serve = () =>
+      readLine(socket, MAX_REQUEST_CHARS, (line) => {
+        const work = respond(socket, line, handle).finally(() => pendingResponses.delete(work));
+        pendingResponses.add(work);
+      });
+    if (pipe === null) serve();
+    else pipe.accept(socket, serve);
   });
   // A failure to restore the socket must not crash the supervisor.
   server.on('error', () => undefined);
-  await once(server.listen(path), 'listening');
-  const watchdog = setInterval(() => restoreSocket(server, path), SOCKET_CHECK_MS).unref();
+  await once(server.listen(pipe?.name ?? path), 'listening');
+  pipe?.publish(path);
+  const watchdog = setInterval(() => restoreSocket(server, path, pipe), SOCKET_CHECK_MS).unref();
   return {
     path,
     async close() {
@@ -132,12 +142,13 @@ export async function startControlServer(
 const canHoldSocket = (parent: string): boolean =>
   isAbsolute(parent) && Buffer.byteLength(join(parent, 'rkv-XXXXXX/control')) < MAX_SOCKET_PATH;
 
-function restoreSocket(server: Server, path: string): void {
+function restoreSocket(server: Server, path: string, pipe: ControlPipe | null): void {
   if (existsSync(path)) return;
   try {
     ensurePrivateDir(dirname(path));
     // Closing unlinks the path, so it must come first. Open connections are unaffected.
-    server.close().listen(path);
+    if (pipe === null) server.close().listen(path);
+    else pipe.publish(path);
   } catch {
     // The next check tries again.
   }
@@ -177,6 +188,8 @@ function readLine(socket: Socket, maxChars: number, onLine: (line: string) => vo
   socket.on('data', onData);
 }
 
+const connect: typeof connectToPipe = IS_WINDOWS ? connectToPipe : createConnection;
+
 /**
  * Sends a request to a cluster's supervisor.
  *
@@ -205,19 +218,19 @@ export async function sendControlRequest<Request extends ControlRequest>(
       else if ('ok' in result) resolve(result.ok as ControlResult<Request>);
       else reject(fromErrorReport(result.error));
     };
-    const socket = createConnection(control ?? '', () =>
-      socket.write(`${JSON.stringify(request)}\n`),
-    );
+    const socket = connect(control ?? '', () => {
+      socket.write(`${JSON.stringify(request)}\n`);
+      readLine(socket, Infinity, (line) => {
+        result = JSON.parse(line) as ControlResponse;
+        if (!waitForExit || !('ok' in result)) finish();
+      });
+    });
     socket.once('error', finish);
     socket.once('close', finish);
     socket.setTimeout(timeoutMs, () => {
       const timeoutHint = `fg if it was suspended with Ctrl-Z; otherwise ${hint}`;
       reject(new RkvError('NOT_READY', `timed out waiting for ${subject}`, { hint: timeoutHint }));
       finish();
-    });
-    readLine(socket, Infinity, (line) => {
-      result = JSON.parse(line) as ControlResponse;
-      if (!waitForExit || !('ok' in result)) finish();
     });
   });
 }

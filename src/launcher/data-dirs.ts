@@ -8,6 +8,7 @@
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { RkvError } from '../api/errors.js';
+import { retryWhileBusy } from '../common/platform.js';
 import { findData } from '../common/volume.js';
 import {
   type ClusterRecord,
@@ -121,7 +122,7 @@ export async function archiveDataDir(dataDir: string): Promise<void> {
   const existing = await archivedDirs(dataDir);
   let archived = `${dataDir}.lost`;
   for (let n = 2; existing.includes(archived); n++) archived = `${dataDir}.lost-${n}`;
-  await rename(dataDir, archived).catch((error: NodeJS.ErrnoException) => {
+  await retryWhileBusy(() => rename(dataDir, archived)).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
   });
 }

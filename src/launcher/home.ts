@@ -4,11 +4,13 @@ import { mkdtemp } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
+import { applyPrivateAcl, IS_WINDOWS } from '../common/platform.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export const DEFAULT_CLUSTER = 'default';
 const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+const WINDOWS_RESERVED_NAME = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)|\.$/i;
 
 /** The state directory of a user without a writable home directory, as is common in containers. */
 export const fallbackHome = (): string => resolve(tmpdir(), `rkv-user-${process.getuid?.()}`);
@@ -47,7 +49,8 @@ export function canCreate(dir: string): boolean {
 /** Creates a directory at a predictable, shared path. Throws `CONFLICT` if another user has it. */
 export function ensurePrivateDir(dir: string): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  if (lstatSync(dir).uid === process.getuid?.()) return;
+  applyPrivateAcl(dir);
+  if (IS_WINDOWS || lstatSync(dir).uid === process.getuid?.()) return;
   throw new RkvError('CONFLICT', `${dir} belongs to another user`, {
     hint: 'set RKV_HOME to a writable directory',
   });
@@ -57,7 +60,9 @@ export function ensurePrivateDir(dir: string): void {
 export async function makeTempDir(parents: readonly string[]): Promise<string> {
   for (const parent of parents) {
     const dir = await mkdtemp(resolve(parent, 'rkv-')).catch(() => null);
-    if (dir !== null) return dir;
+    if (dir === null) continue;
+    applyPrivateAcl(dir);
+    return dir;
   }
   const tried = [...new Set(parents)].join(', ');
   throw new RkvError('CONFLICT', `cannot create a temporary directory in ${tried}`, {
@@ -74,6 +79,7 @@ export function makeClusterDir(home: string, name: string): string {
   try {
     if (home === fallbackHome()) ensurePrivateDir(home);
     mkdirSync(dir, { recursive: true, mode: 0o700 });
+    applyPrivateAcl(dir);
     accessSync(dir, constants.W_OK);
     return dir;
   } catch (error) {
@@ -90,6 +96,8 @@ export const clusterLockPath = (home: string, name: string): string =>
 
 /** Returns the name, or throws `USAGE` if it is not a portable directory name. */
 export function validateClusterName(name: string): string {
+  if (IS_WINDOWS && WINDOWS_RESERVED_NAME.test(name))
+    throw new RkvError('USAGE', `invalid cluster name '${name}': Windows reserves it`);
   if (NAME_PATTERN.test(name)) return name;
   throw new RkvError(
     'USAGE',

@@ -2,6 +2,7 @@
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RkvError } from '../api/errors.js';
+import { retryWhileBusy } from '../common/platform.js';
 import { type ClusterView, clusterEnvironment } from './view.js';
 
 export interface ReadyFiles {
@@ -73,7 +74,7 @@ async function write(path: string, text: string): Promise<void> {
   const tempPath = tempPathFor(path);
   try {
     await writeFile(tempPath, text);
-    await rename(tempPath, path);
+    await retryWhileBusy(() => rename(tempPath, path));
   } finally {
     await rm(tempPath, { force: true });
   }

@@ -8,7 +8,7 @@
  */
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { RkvError } from '../api/errors.js';
 import type { Addresses } from '../api/status.js';
 import { replaceFile } from '../common/atomic-file.js';
@@ -146,6 +146,8 @@ export function noClusterError(home: string, name: string): RkvError {
 /** Returns `path` relative to `dir`, or null if it is not inside it. */
 function relativeIfInside(dir: string, path: string): string | null {
   const relativePath = relative(dir, resolve(dir, path));
+  // On Windows, no relative path leads to another drive.
+  if (isAbsolute(relativePath)) return null;
   return relativePath === '' || relativePath.split(sep)[0] === '..' ? null : relativePath;
 }
 
@@ -179,7 +181,8 @@ function fromStoredRecord(stored: ClusterRecord, dir: string): ClusterRecord {
 export function isSameDir(a: string, b: string): boolean {
   if (a === b) return true;
   try {
-    const [statA, statB] = [statSync(a), statSync(b)];
+    // The file IDs of NTFS exceed 2^53.
+    const [statA, statB] = [statSync(a, { bigint: true }), statSync(b, { bigint: true })];
     return statA.dev === statB.dev && statA.ino === statB.ino;
   } catch {
     return false;

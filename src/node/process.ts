@@ -7,8 +7,14 @@ import { setFlagsFromString } from 'node:v8';
 import { RkvError, toRkvError } from '../api/errors.js';
 import { raceTimeout } from '../common/abort.js';
 import type { Log } from '../common/logging/logger.js';
+import { IS_WINDOWS } from '../common/platform.js';
 import { onSignals, signalExitCode } from '../common/process.js';
-import { type ChildReport, reportToParent, toErrorReport } from '../config/launcher-ipc.js';
+import {
+  type ChildReport,
+  reportToParent,
+  STOP_MESSAGE,
+  toErrorReport,
+} from '../config/launcher-ipc.js';
 import { HEAP_GROWTH_PERCENT } from '../config/memory.js';
 import type { RunningNode } from './types.js';
 
@@ -99,6 +105,8 @@ function waitForExitReason(): Promise<ExitReason> {
     });
     if (process.channel !== undefined) {
       process.once('disconnect', () => resolve('orphaned'));
+      if (IS_WINDOWS)
+        process.on('message', (message) => message === STOP_MESSAGE && resolve('SIGTERM'));
     }
   });
 }

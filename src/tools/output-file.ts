@@ -7,6 +7,7 @@ import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../api/errors.js';
 import { syncDirectory } from '../common/atomic-file.js';
 import { syncFile } from '../common/file-handle.js';
+import { retryWhileBusy } from '../common/platform.js';
 
 /** Converts a system error to a user-facing one, and returns any other unchanged. */
 export function fileError(action: 'read' | 'write', path: string, thrown: unknown): unknown {
@@ -33,7 +34,7 @@ async function publish(partialPath: string, path: string, overwrite: boolean): P
     // The file exists, or the file system has no hard links, like FAT and many FUSE mounts.
   }
   await checkTarget(path, overwrite);
-  await rename(partialPath, path);
+  await retryWhileBusy(() => rename(partialPath, path));
 }
 
 /** Whether `name` is that of a file which `createOutputFile` has not finished. */

@@ -1,9 +1,11 @@
-/** Runs the shell smoke test against a real cluster. */
+/** Runs the shell smoke test, or on Windows the quick start, against a real cluster. */
 import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { needsUnix } from '../support/platform.js';
 import { PROJECT, useSandbox } from './support.js';
+import { execa } from 'execa';
+import { IS_WINDOWS } from '../../src/common/platform.js';
 
 const sandbox = useSandbox('each');
 
@@ -18,4 +20,9 @@ it('sh test/smoke.sh exits 0 and leaves nothing behind', { timeout: 200_000 }, a
     });
   });
   expect(outcome.code, outcome.output).toBe(0);
+});
+
+it.runIf(IS_WINDOWS)('the quick start passes', { timeout: 600_000 }, async () => {
+  const { stdout } = await execa({ cwd: PROJECT })`npm run check:quick-start`;
+  expect(stdout).toContain('Passed on win32');
 });

@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { sendControlRequest, startControlServer } from '../../src/launcher/control.js';
+import { needsUnix } from '../support/platform.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
-it('a request fails on timeout or when no supervisor is listening', async () => {
+it('a request fails on timeout or when no supervisor is listening', async (context) => {
+  needsUnix(context, 'Unix sockets in Node.js');
   const dir = await mkdtemp(join(tmpdir(), 'rkv-control-'));
   const path = join(dir, 'control');
   const sockets: Socket[] = [];
@@ -33,11 +35,12 @@ it('a request fails on timeout or when no supervisor is listening', async () => 
   await rm(dir, { recursive: true });
 });
 
-it.each([
+it.for<[string, string]>([
   ['a path too long in bytes', `/tmp/${'ö'.repeat(40)}`],
   ['a relative path', '.'],
   ['a missing directory', '/tmp/rkv-none/none'],
-])('the socket falls back to /tmp if TMPDIR is %s', async (_, dir) => {
+])('the socket falls back to /tmp if TMPDIR is %s', async ([, dir], context) => {
+  needsUnix(context, '/tmp');
   if (dir.includes('ö')) await mkdir(dir, { recursive: true });
   vi.stubEnv('TMPDIR', dir);
   const server = await startControlServer(async () => 'here');

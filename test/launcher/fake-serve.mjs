@@ -26,6 +26,7 @@ process.on('SIGTERM', () => {
 // Reports the request count as fault hits, and saves the last payload to a file for tests to read.
 let requests = 0;
 process.on('message', (message) => {
+  if (message === 'stop') return void process.emit('SIGTERM');
   if (!process.argv.includes('--inject-faults')) return;
   const [name, payload] = Object.entries(message).find(
     ([key]) => key === 'faults' || key === 'list',

@@ -3,11 +3,12 @@
  * most network file systems, and is released when the process exits.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../../api/errors.js';
 import { syncDirectory } from '../../common/atomic-file.js';
+import { IS_WINDOWS } from '../../common/platform.js';
 import { isDiskFull } from '../wal/log.js';
 import { isMarkedCompressed } from './compression-marker.js';
 import { levelBinary } from './level-binary.js';
@@ -27,6 +28,7 @@ const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
 export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<StoreLock | null> {
   const lock = resolve(dir, 'LOCK');
   if (!existsSync(lock)) return NO_LOCK;
+  if (IS_WINDOWS) return openExclusively(dir, lock);
   const proxyDir = await createProxyDir(lock, scratchDir);
   const remove = async (): Promise<void> => {
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
@@ -45,6 +47,20 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
     await remove();
     if (storeErrorCode(error) === 'LEVEL_LOCKED') return null;
     if (errorIfExists || isDiskFull(storeErrorCode(error))) return NO_LOCK;
+    throw new StoreOpenFailed(dir, error);
+  }
+}
+
+/** libuv's flag for opening a file without sharing it. Node.js does not export it. */
+const UV_FS_O_EXLOCK = 0x1000_0000;
+
+/** Takes the lock as LevelDB does on Windows. Until it is released, the file cannot be deleted. */
+async function openExclusively(dir: string, lock: string): Promise<StoreLock | null> {
+  try {
+    const file = await open(lock, UV_FS_O_EXLOCK);
+    return { release: () => file.close() };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EBUSY') return null;
     throw new StoreOpenFailed(dir, error);
   }
 }

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { syncDirectory } from '../../common/atomic-file.js';
 import type { Clock } from '../../common/clock.js';
 import { syncFile } from '../../common/file-handle.js';
+import { retryWhileBusy } from '../../common/platform.js';
 import { isOutOfDescriptors, systemErrorCode } from './log.js';
 
 export type DoneCallback = (error: Error | null) => void;
@@ -90,8 +91,8 @@ export const nodeLogFs: LogFs = {
   close: promisify(fs.close),
   size: async (path) => (await fsp.stat(path)).size,
   truncate: truncateSynced,
-  rename: (from, to) => fsp.rename(from, to),
-  unlink: (path) => fsp.unlink(path),
+  rename: (from, to) => retryWhileBusy(() => fsp.rename(from, to)),
+  unlink: (path) => retryWhileBusy(() => fsp.unlink(path)),
   list: (dir) => fsp.readdir(dir),
   mkdir: async (dir) => (await fsp.mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined,
   dirsync: syncDirectory,

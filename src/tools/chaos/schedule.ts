@@ -1,6 +1,7 @@
 /** Plans a run's faults up front. The same seed, duration and rates give the same schedule. */
 
 import { RkvError } from '../../api/errors.js';
+import { IS_WINDOWS } from '../../common/platform.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { FAULT_KINDS, type FaultKind } from '../../launcher/fault-injector.js';
 import type { Direction } from '../../launcher/proxies.js';
@@ -170,6 +171,8 @@ export function resolveRates(
 function checkSupported(kind: FaultKind, capabilities: ClusterCapabilities): RkvError | null {
   const { proxied, nodes, inMemory, cluster } = capabilities;
   const subject = `--${kind}: cluster '${cluster}'`;
+  if (kind === 'pause' && IS_WINDOWS)
+    return new RkvError('USAGE', '--pause: a node cannot be paused on Windows');
   if (NEEDS_PROXIES.includes(kind) && !proxied)
     return new RkvError('USAGE', `${subject} is not proxied`, {
       hint: `rkv cluster down --name ${cluster}, then up --proxied --name ${cluster}`,
