@@ -28,7 +28,7 @@ if [ ! -d "$drive/rkv" ]; then
   mkdir "$drive/rkv"
 fi
 git -C "$root" ls-files -z --cached --others --exclude-standard |
-  tar -C "$root" --null -T - -cf - | tar -C "$drive/rkv" -xf -
+  tar -C "$root" --null -T - -cf - | tar -C "$drive/rkv" --keep-newer-files --warning=no-ignore-newer -xf -
 
 # Wine 8 fails a connection whose keep-alive time was set in advance, as npm does.
 echo "require('node:net').Socket.prototype.setKeepAlive = function () { return this; };" > "$drive/wine.cjs"

@@ -1,7 +1,6 @@
 /** The list of release checks. Most are derived from the lists of tests, mutants and scenarios. */
 import { execFileSync } from 'node:child_process';
-import { relative } from 'node:path';
-import { listFiles, ROOT } from '../lib/paths.js';
+import { listFiles, ROOT, repositoryPath } from '../lib/paths.js';
 import { MUTANTS } from '../mutants/table.js';
 
 export interface Check {
@@ -61,7 +60,7 @@ const tarballs = (): Check[] => [
 /** One check for each file of the long tier, which includes the upgrades and the deployments. */
 const longTests = (): Check[] =>
   listFiles(`${ROOT}/test/long`)
-    .map((file) => relative(ROOT, file))
+    .map(repositoryPath)
     .filter(isTest)
     .map((file) => ({
       name: file.slice('test/'.length, -'.test.ts'.length),

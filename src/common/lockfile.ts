@@ -15,7 +15,13 @@
 import { randomUUID } from 'node:crypto';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { boundStartTime, identifyProcess, isAlive, type ProcessIdentity, retryWhileBusy } from './platform.js';
+import {
+  boundStartTime,
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  retryWhileBusy,
+} from './platform.js';
 
 export interface FileLock {
   /** Removes the lock if it is still ours. */

@@ -159,7 +159,7 @@ export function parseSignal(text: string): NodeJS.Signals {
   const upper = text.toUpperCase();
   const name = upper.startsWith('SIG') ? upper : `SIG${upper}`;
   if (IS_WINDOWS && !['SIGKILL', 'SIGTERM'].includes(name))
-    throw new RkvError('USAGE', `Windows has no signal '${text}'`, {
+    throw new RkvError('USAGE', `unknown signal '${text}' on Windows`, {
       hint: '--signal KILL or TERM',
     });
   if (Object.hasOwn(constants.signals, name)) return name as NodeJS.Signals;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { listFiles, ROOT } from '../../scripts/lib/paths.js';
+import { listFiles, ROOT, repositoryPath } from '../../scripts/lib/paths.js';
 import * as list from '../../src/api/cluster-versions.js';
 
 /** A constant that is named like a gate, or a comparison of the cluster version with a number. */
@@ -20,5 +20,5 @@ it('is the only file that defines gates', () => {
   const files = ['src', 'commands']
     .flatMap((dir) => listFiles(join(ROOT, dir)))
     .filter((file) => file.endsWith('.ts') && GATE.test(readFileSync(file, 'utf8')));
-  expect(files.map((file) => relative(ROOT, file))).toEqual(['src/api/cluster-versions.ts']);
+  expect(files.map(repositoryPath)).toEqual(['src/api/cluster-versions.ts']);
 });

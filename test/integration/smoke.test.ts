@@ -1,11 +1,11 @@
 /** Runs the shell smoke test, or on Windows the quick start, against a real cluster. */
 import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
+import { execa } from 'execa';
 import { expect, it } from 'vitest';
+import { IS_WINDOWS } from '../../src/common/platform.js';
 import { needsUnix } from '../support/platform.js';
 import { PROJECT, useSandbox } from './support.js';
-import { execa } from 'execa';
-import { IS_WINDOWS } from '../../src/common/platform.js';
 
 const sandbox = useSandbox('each');
 

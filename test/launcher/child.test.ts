@@ -1,7 +1,9 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { IS_WINDOWS } from '../../src/common/platform.js';
 import {
   childEnvironment,
   loadSpawn,
@@ -39,7 +41,7 @@ it("a spawn failure is written to the node's log", async () => {
   const dir = await mkdtemp(join(tmpdir(), 'rkv-child-'));
   const log = join(dir, 'node-1.log');
   const child = startChild(await loadSpawn(), {
-    program: { execPath: join(dir, 'none'), args: [] },
+    program: { execPath: join(dir, 'none.exe'), args: [] },
     options: {},
     node: {
       id: 1,
@@ -63,7 +65,8 @@ it("a spawn failure is written to the node's log", async () => {
   await rm(dir, { recursive: true });
 });
 
-const TSX = resolve('node_modules/tsx/dist/loader.mjs');
+const TSX_PATH = resolve('node_modules/tsx/dist/loader.mjs');
+const TSX = IS_WINDOWS ? pathToFileURL(TSX_PATH).href : TSX_PATH;
 
 it('makes module and file paths absolute and leaves other flags unchanged', () => {
   const args = [

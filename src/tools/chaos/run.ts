@@ -9,6 +9,7 @@ import { RkvError, toRkvError } from '../../api/errors.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
 import { repeat, systemClock } from '../../common/clock.js';
+import { IS_WINDOWS } from '../../common/platform.js';
 import { createPrng } from '../../common/prng.js';
 import type { Fault, FaultKind } from '../../launcher/fault-injector.js';
 import {
@@ -160,7 +161,13 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const { supervisor, state, proxied = false, nodes, name } = await clusterStatus(cluster);
   if (supervisor === null || state !== 'running') throw noClusterError(cluster.home, cluster.name);
   const inMemory = readRecord(cluster.home, name)?.options.engine === 'memory';
-  const capabilities = { proxied, nodes: nodes.length, inMemory, cluster: name };
+  const capabilities = {
+    proxied,
+    nodes: nodes.length,
+    inMemory,
+    isWindows: IS_WINDOWS,
+    cluster: name,
+  };
   const rates = resolveRates(options.requestedKinds, options.rates, capabilities);
   const recorder = options.record === null ? null : await HistoryRecorder.open(options.record);
   const opened: { close(): unknown }[] = [];

@@ -1,7 +1,6 @@
 /** Plans a run's faults up front. The same seed, duration and rates give the same schedule. */
 
 import { RkvError } from '../../api/errors.js';
-import { IS_WINDOWS } from '../../common/platform.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { FAULT_KINDS, type FaultKind } from '../../launcher/fault-injector.js';
 import type { Direction } from '../../launcher/proxies.js';
@@ -127,6 +126,7 @@ export interface ClusterCapabilities {
   readonly nodes: number;
   /** Whether the nodes use the memory engine. */
   readonly inMemory: boolean;
+  readonly isWindows?: boolean;
   readonly cluster: string;
 }
 
@@ -171,7 +171,7 @@ export function resolveRates(
 function checkSupported(kind: FaultKind, capabilities: ClusterCapabilities): RkvError | null {
   const { proxied, nodes, inMemory, cluster } = capabilities;
   const subject = `--${kind}: cluster '${cluster}'`;
-  if (kind === 'pause' && IS_WINDOWS)
+  if (kind === 'pause' && capabilities.isWindows)
     return new RkvError('USAGE', '--pause: a node cannot be paused on Windows');
   if (NEEDS_PROXIES.includes(kind) && !proxied)
     return new RkvError('USAGE', `${subject} is not proxied`, {

@@ -275,9 +275,10 @@ describe('openDataDir rejects', () => {
     });
   });
 
-  it.each(['EPERM', 'EROFS'])(
+  it.for(['EPERM', 'EROFS'])(
     'a directory that is not private and cannot be used (%s)',
-    async (code) => {
+    async (code, context) => {
+      needsUnix(context, 'file modes');
       await mkdir(dir);
       await chmod(dir, 0o775);
       failSyscall('chmod', code);

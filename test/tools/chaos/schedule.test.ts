@@ -90,6 +90,12 @@ const PROXIED = { proxied: true, nodes: 3, inMemory: false, cluster: 'c' };
 const PLAIN = { ...PROXIED, proxied: false };
 
 describe('resolveRates', () => {
+  it('leaves out pauses on Windows, and refuses a request for them', () => {
+    const windows = { ...PLAIN, isWindows: true };
+    expect([...resolveRates([], new Map(), windows).keys()]).toEqual(['kill']);
+    expect(() => resolveRates(['pause'], new Map(), windows)).toThrow('paused on Windows');
+  });
+
   it('defaults to all supported kinds', () => {
     expect([...resolveRates([], new Map(), PROXIED).keys()]).toEqual([...FAULT_KINDS]);
     expect([...resolveRates([], new Map(), PLAIN).keys()]).toEqual(['kill', 'pause']);
