@@ -32,7 +32,8 @@ git -C "$root" ls-files -z --cached --others --exclude-standard |
 
 # Wine 8 fails a connection whose keep-alive time was set in advance, as npm does.
 echo "require('node:net').Socket.prototype.setKeepAlive = function () { return this; };" > "$drive/wine.cjs"
-export NODE_OPTIONS='--require C:/wine.cjs'
+# libuv aborts when it reads an empty title, which Wine gives to a hidden console.
+export NODE_OPTIONS='--require C:/wine.cjs --title=node'
 
 # Node.js cannot use a pipe or file that it inherits from Linux, so cmd.exe redirects the output.
 job=job-$$

@@ -1,12 +1,13 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve as resolvePath } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/platform.js';
 import { localSecurity, resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
 import { portsForNode } from '../../src/launcher/ports.js';
 import { type ClusterRecord, RECORD_FORMAT, writeRecord } from '../../src/launcher/record.js';
+import { needsUnix } from '../support/platform.js';
 
 let home: string;
 beforeEach(async () => {
@@ -92,11 +93,15 @@ describe('resolveEndpoints', () => {
 
 describe('home', () => {
   it('is RKV_HOME, else XDG, else below ~/.local/state', () => {
-    expect(rkvHome({ RKV_HOME: '/a', XDG_STATE_HOME: '/b', HOME: '/c' })).toBe('/a');
-    expect(rkvHome({ XDG_STATE_HOME: '/b', HOME: '/c' })).toBe('/b/rkv');
+    expect(rkvHome({ RKV_HOME: '/a', XDG_STATE_HOME: '/b', HOME: '/c' })).toBe(resolvePath('/a'));
+    expect(rkvHome({ XDG_STATE_HOME: '/b', HOME: '/c' })).toBe(resolvePath('/b/rkv'));
     expect(rkvHome({ HOME: home })).toBe(join(home, '.local/state/rkv'));
-    expect(rkvHome({ HOME: '/dev/null' })).toBe(join(tmpdir(), `rkv-user-${process.getuid?.()}`));
     expect(rkvHome({})).toBe(join(homedir(), '.local/state/rkv'));
+  });
+
+  it('is a temporary directory if HOME is not writable', (context) => {
+    needsUnix(context, '/dev/null');
+    expect(rkvHome({ HOME: '/dev/null' })).toBe(join(tmpdir(), `rkv-user-${process.getuid?.()}`));
   });
 });
 

@@ -1,7 +1,7 @@
 /** Reconciling a spec with an existing cluster. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RkvError } from '../../src/api/errors.js';
 import { identifyProcess } from '../../src/common/platform.js';
@@ -120,8 +120,7 @@ describe('an existing cluster', () => {
     const conflict = { code: 'CONFLICT', exitCode: 7 };
     await expect(plan(text, { dataDir: '/new' }, record)).rejects.toMatchObject({
       ...conflict,
-      message:
-        "node 2 of cluster 'default' uses data directory /all/node-2 (you asked for /new/node-2); cluster up cannot move a node",
+      message: `node 2 of cluster 'default' uses data directory ${resolve('/all/node-2')} (you asked for ${resolve('/new/node-2')}); cluster up cannot move a node`,
     });
     await expect(plan(text.replace('/d', '/e'), {}, record)).rejects.toMatchObject(conflict);
     const plain = await existingCluster(null, { nodes: 1 });

@@ -117,7 +117,7 @@ describe('LevelDB store', () => {
         await mkdir(join(dir, `${String(number).padStart(6, '0')}.${kind}`));
       }
       await expect(store.makeDurable()).rejects.toThrow(
-        kind === 'ldb' ? 'Is a directory' : 'LevelDB did not flush',
+        kind === 'ldb' ? /failed to flush.*\.ldb/ : 'LevelDB did not flush',
       );
       expect(await readdir(dir)).toContain(log);
       await store.close();
