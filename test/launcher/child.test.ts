@@ -37,11 +37,12 @@ describe('the environment of a node process', () => {
   });
 });
 
-it("a spawn failure is written to the node's log", async () => {
+it("a spawn failure is written to the node's log", async ({ skip }) => {
+  skip(IS_WINDOWS, 'execa leaves a missing program for cmd.exe to report');
   const dir = await mkdtemp(join(tmpdir(), 'rkv-child-'));
   const log = join(dir, 'node-1.log');
   const child = startChild(await loadSpawn(), {
-    program: { execPath: join(dir, 'none.exe'), args: [] },
+    program: { execPath: join(dir, 'none'), args: [] },
     options: {},
     node: {
       id: 1,

@@ -1,4 +1,5 @@
 /** The control socket's location, and unresponsive supervisors. */
+import { rmSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -56,7 +57,8 @@ it('restores the socket after it or its directory is deleted', async () => {
   const server = await startControlServer(async () => 'here');
   try {
     for (const deleted of [dirname(server.path), server.path]) {
-      await rm(deleted, { recursive: true });
+      // Synchronous, so that the socket is not restored before its directory is deleted.
+      rmSync(deleted, { recursive: true });
       const response = sendControlRequest({ name: 'x', control: server.path }, { op: 'status' });
       expect(await response).toBe('here');
     }
