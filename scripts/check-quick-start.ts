@@ -116,7 +116,9 @@ async function startLockedJob(name: string) {
 async function lock(): Promise<void> {
   const locked = (...command: string[]) => rkv('lock', 'a', REQUEST_TIMEOUT, '--', ...command);
   assert.match(await locked('node', '-p', 'process.env.RKV_FENCING_TOKEN'), /^\d+$/);
-  await assert.rejects(locked('no-such-program'), { exitCode: 127 });
+  const missing = await locked('no-such-program').catch((error) => error);
+  // Wine's cmd.exe exits with 9009 instead of 1, which rkv takes for the command's own status.
+  assert.match(String(missing.exitCode), /^(127|9009)$/);
 
   const lost = await startLockedJob('lost');
   await request('del', 'lock:lost');
