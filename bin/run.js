@@ -1,5 +1,7 @@
-#!/usr/bin/env -S node --
-// Entry point of the built package.
+#!/bin/sh
+// 2>/dev/null; exec node -- "$0" "$@"
+//
+// Entry point of the built package. The shell runs only the line above (ADR 61).
 //
 // `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
 // module runs. It then also sets two limits that the memory budget relies on. With one glibc arena
