@@ -78,11 +78,13 @@ async function* readFrames(files: LogFs, path: string): AsyncGenerator<Buffer, v
 /** Call once the storage is closed, so that the file takes neither its time nor its disk space. */
 export async function saveChanges(
   context: NodeContext,
-  { storage, diskSpace }: LocalState,
+  { storage, diskSpace, meta }: LocalState,
   buffer: ChangeBuffer,
 ): Promise<void> {
   const { dataDir, environment, logger, nodeOptions } = context;
   if (buffer.bytes === 0 || nodeOptions.options.engine === 'memory') return;
+  // After `backup unfollow`, the next start would neither load nor delete the file.
+  if (meta.metadata.archive === undefined) return;
   const [boot = ''] = dataDir.identity.boots;
   function* payloads() {
     yield encode(HEADER, { format: FORMAT, boot, lastWalFrame: storage.log.lastFrame });

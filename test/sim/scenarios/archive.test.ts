@@ -529,6 +529,17 @@ describe('the cluster', () => {
     await h.archiver.stop();
   });
 
+  it('keeps no changes on disk for an archiver that it has forgotten', async () => {
+    const { h, s } = await open(1, { nodes: 1, replicas: 1 });
+    await h.closeBank();
+    await h.archiver.stop();
+    await s.set('key', 'unread');
+    await settle(s, new ArchiveClient(s.cluster).archive.forget());
+    await stopNode(s, 1);
+    await s.start(1);
+    expect(savedBuffers(s, 1)).toEqual([]);
+  });
+
   it('refuses an archiver while its version is held', async () => {
     const s = await Scenario.open({ options: { holdClusterVersion: true } });
     const { archive } = new ArchiveClient(s.cluster);
