@@ -139,7 +139,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/fs.ts',
-        find: 'await file.truncate(size); await file.sync();',
+        find: 'await file.truncate(size); await syncFile(file);',
         replace: 'await file.truncate(size);',
       },
     ],
