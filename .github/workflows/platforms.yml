@@ -65,8 +65,7 @@ jobs:
           node-version: '24'
       - run: npm ci
       - run: npm run check:quick-start
-      - if: runner.os != 'Windows' # The test suite needs a POSIX system.
-        run: npm test
+      - run: npm test
       - uses: ./.github/actions/upload-results
         if: failure() || cancelled()
         with:

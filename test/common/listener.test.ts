@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { DESCRIPTORS_PER_PORT, listen, peerAddress } from '../../src/common/listener.js';
+import { needsUnix } from '../support/platform.js';
 
 it('listens on every resolved address and rejects if the port is in use', async () => {
   const accepted: string[] = [];
@@ -29,7 +30,8 @@ it('listens on every resolved address and rejects if the port is in use', async 
 
 const BATCHED = { acceptsInBatches: true };
 
-it('accepts many connections per event-loop iteration, and frees the port when closed', async () => {
+it('accepts many connections per event-loop iteration, and frees the port when closed', async (context) => {
+  needsUnix(context, 'need for duplicate listening sockets');
   let batch = 0;
   let largestBatch = 0;
   const listener = await listen(
