@@ -1,4 +1,4 @@
-# Builds and checks the package and the image. Only a pushed tag publishes them; a manual run is a rehearsal.
+# Builds and checks the package and the image. Only a pushed tag publishes the package; a manual run is a rehearsal.
 name: Release
 
 on:
@@ -86,7 +86,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: '24'
-      - run: docker build --tag "rkv:$ARCH" --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+      - run: docker build --tag "rkv:$ARCH" .
       - name: Write and read a key
         run: |
           docker run --detach --name rkv "rkv:$ARCH" serve --insecure-listen --advertise-host localhost
@@ -103,28 +103,6 @@ jobs:
         with:
           name: image-${{ matrix.arch }}
           path: ${{ matrix.arch }}.tar
-
-  publish-image:
-    needs: publish
-    runs-on: ubuntu-latest
-    permissions:
-      packages: write
-    steps:
-      - uses: actions/download-artifact@v4
-        with:
-          pattern: image-*
-          merge-multiple: true
-      - env:
-          GH_TOKEN: ${{ github.token }}
-        run: |
-          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          for arch in amd64 arm64; do
-            docker load --input "$arch.tar"
-            docker tag "rkv:$arch" "$image-$arch"
-            docker push "$image-$arch"
-          done
-          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
 
   publish:
     if: github.event_name == 'push' && github.ref_type == 'tag'
