@@ -54,7 +54,8 @@ const pidNamespace = () => readProc(() => readlinkSync('/proc/self/ns/pid'));
  */
 function readProcessStat(pid: number) {
   try {
-    const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    // qemu-user shows a process a made-up /proc/PID/stat of itself, but not of its main thread.
+    const text = readFileSync(`/proc/${pid}/task/${pid}/stat`, 'latin1');
     // The parenthesized command name may itself contain parentheses and spaces.
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
     const stat = {
