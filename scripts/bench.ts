@@ -24,6 +24,7 @@ import { interleave, Results } from './bench/compare.js';
 import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
 import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
+import { QUEUE_COST_SCENARIO } from './bench/queue-costs.js';
 import { SCALE_OUT_SCENARIO } from './bench/scale-out/scenario.js';
 import type { Scenario } from './bench/scenario.js';
 import { SLOW_NODE_SCENARIO } from './bench/slow-node.js';
@@ -47,6 +48,7 @@ const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
   FAILOVER_SCENARIO,
   ...BULLMQ_SCENARIOS,
+  QUEUE_COST_SCENARIO,
   IDIOM_SCENARIO,
   COLD_SCENARIO,
   COMMAND_SCENARIO,
