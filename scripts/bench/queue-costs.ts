@@ -23,9 +23,23 @@ const HASH_FIELDS = 1000;
 
 const portOf = (address: string | null): number => Number(address?.split(':')[1]);
 
-async function startCluster({ scope, root }: BenchContext): Promise<Target> {
+/** Starts the servers, and returns a function that finds their current leader. */
+type Start = (context: BenchContext) => Promise<() => Promise<Target>>;
+
+const startSingle =
+  (start: typeof startRedis): Start =>
+  async (context) => {
+    const server = await start(context);
+    return async () => server;
+  };
+
+const startCluster: Start = async ({ scope, root }) => {
   const cluster = await TempCluster.start(scope, { root });
   await cluster.waitForBalancedLeaders();
+  return () => findLeader(cluster);
+};
+
+async function findLeader(cluster: TempCluster): Promise<Target> {
   const nodes = await cluster.runningNodes();
   const [shard] = (await cluster.status()).shards;
   const leader = nodes.find(({ id }) => id === shard?.leader)!;
@@ -116,15 +130,19 @@ const HGETALL_CASE: Case = {
   },
 };
 
-const runCases = (start: (context: BenchContext) => Promise<Target>, all: readonly Case[]) =>
+const runCases = (start: Start, all: readonly Case[]) =>
   async function* (context: BenchContext): AsyncGenerator<Sample> {
-    const target = await start(context);
+    const findTarget = await start(context);
+    let target = await findTarget();
     for (const { workload, measure } of all.filter((each) => context.cases.test(each.workload))) {
       // The first run includes compiling the code, so it gets its own row.
       for (let i = 0; i <= context.repeats; i++) {
         const metrics = await measure(target, context.quick ? 1 / 20 : 1);
         await target.settle();
-        yield { workload: i === 0 ? `${workload}, first run` : workload, metrics };
+        const { port } = target;
+        target = await findTarget();
+        if (target.port !== port) console.error(`${workload}: discarded, since the leader changed`);
+        else yield { workload: i === 0 ? `${workload}, first run` : workload, metrics };
       }
     }
   };
@@ -138,8 +156,12 @@ export const QUEUE_COST_SCENARIO: Scenario = {
     {
       name: 'Redis',
       program: 'redis-server',
-      run: runCases(startRedis, [...QUEUE_CASES, HGETALL_CASE]),
+      run: runCases(startSingle(startRedis), [...QUEUE_CASES, HGETALL_CASE]),
     },
-    { name: 'Kvrocks', program: 'kvrocks', run: runCases(startKvrocks, [HGETALL_CASE]) },
+    {
+      name: 'Kvrocks',
+      program: 'kvrocks',
+      run: runCases(startSingle(startKvrocks), [HGETALL_CASE]),
+    },
   ],
 };
