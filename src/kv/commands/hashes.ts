@@ -97,7 +97,7 @@ const listCommand = (
     const hash = openHash(txn, args);
     if (txn.replyStream) return txn.replyStream.items(hash.iterateLiveFields(), toItems, kind);
     const items: Uint8Array[] = [];
-    for (const field of hash.liveFields()) items.push(...toItems(field));
+    for (const field of hash.liveFields()) for (const item of toItems(field)) items.push(item);
     return kind === 'map' ? mapReply(items) : items;
   },
 });

@@ -19,6 +19,7 @@ import {
   MAX_INLINE_NAME_BYTES,
 } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
 import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
 import { leafBytesFor, newTree, openTree } from '../tree-write.js';
@@ -363,8 +364,7 @@ export class BufferedKey implements Key {
   }
 
   slice(start: number, end: number, reverse = false): Element[] {
-    const count = Math.max(Math.min(end, this.elementCount) - start, 0);
-    this.#txn.charge(ELEMENT_LOOKUP_STEPS + count * ELEMENT_SCAN_STEPS);
+    this.#chargeSlice(start, end);
     const elements: Element[] = [];
     let bytes = 0;
     for (const element of this.#tree()?.select(start, end, reverse) ?? []) {
@@ -374,6 +374,20 @@ export class BufferedKey implements Key {
       elements.push(element);
     }
     return elements;
+  }
+
+  mapSlice<T>(start: number, end: number, decode: (element: ElementView) => T): T[] {
+    this.#chargeSlice(start, end);
+    const items: T[] = [];
+    let bytes = 0;
+    this.#tree()?.forEach(start, end, (element) => {
+      const size = element.name.length + element.value.length;
+      this.#txn.charge(size / BYTES_PER_STEP);
+      bytes += size;
+      this.#txn.checkSize(bytes);
+      items.push(decode(element));
+    });
+    return items;
   }
 
   range({ from, to, reverse = false, limit = Infinity }: ElementRange): Iterable<Element> {
@@ -487,6 +501,11 @@ export class BufferedKey implements Key {
       edits: tree.edits,
       change: tree.finish(),
     };
+  }
+
+  #chargeSlice(start: number, end: number): void {
+    const count = Math.max(Math.min(end, this.elementCount) - start, 0);
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + count * ELEMENT_SCAN_STEPS);
   }
 
   #otherKey(key: Key): BufferedKey {

@@ -16,6 +16,7 @@ import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { Prng } from '../../common/prng.js';
 import type { EpochMs } from '../../common/time.js';
 import type { Revision } from '../../shard/ids.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import type { Element } from '../../storage/tree/page.js';
 import type { KeyspaceEvent } from './events.js';
 import type { ReplyStream } from './reply-stream.js';
@@ -256,6 +257,8 @@ export interface Key {
   select(start: number, end: number, reverse?: boolean): Iterable<Element>;
   /** Like `select`, but reads the whole range. A range that exceeds the budget ends the run at once. */
   slice(start: number, end: number, reverse?: boolean): Element[];
+  /** Like `slice`, and cheaper if the results are parts of the elements. `decode` must not keep the view. */
+  mapSlice<T>(start: number, end: number, decode: (element: ElementView) => T): T[];
   /** Like `select`, for a range of names. */
   range(range: ElementRange): Iterable<Element>;
   /** Deletes the elements with `start <= rank < end`, in O(log n) however many they are. */

@@ -11,6 +11,7 @@ import { crc32 } from '../../common/checksum.js';
 import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
 import type { EpochMs } from '../../common/time.js';
 import { MAX_INLINE_NAME_BYTES } from '../../storage/tree/cells.js';
+import type { ByteSpan } from '../../storage/tree/element-view.js';
 import { MEMBER_TOO_LARGE } from '../handler/errors.js';
 
 const POSITION_BYTES = 5;
@@ -46,6 +47,8 @@ export function checkMemberName(name: ByteKey): void {
 export const memberText = (name: ByteKey): ByteKey => name.slice(1 + POSITION_BYTES);
 
 export const decodeMember = (name: ByteKey): Buffer => fromByteKey(memberText(name));
+
+export const memberInSpan = (name: ByteSpan): Uint8Array => name.toBytes(1 + POSITION_BYTES);
 
 export const decodePosition = (name: ByteKey): number => decodeUint(name, 1, POSITION_BYTES);
 

@@ -14,6 +14,7 @@ import { mapKey } from '../../common/map-key.js';
 import type { EpochMs } from '../../common/time.js';
 import { ByteReader, ByteWriter, sizeOfVarint } from '../../rpc/codec/byte-codec.js';
 import { weightOf } from '../../storage/store/expiry-index.js';
+import type { ElementView } from '../../storage/tree/element-view.js';
 import { toClusterTime, toUnixTime } from '../commands/expiry.js';
 import { inNameOrder } from '../handler/bulk.js';
 import { BAD_FORMAT, CommandError, MEMBER_TOO_LARGE, VALUE_TOO_LARGE } from '../handler/errors.js';
@@ -25,6 +26,7 @@ import {
   expiryIndexMember,
   expiryIndexName,
   expiryIndexTime,
+  memberInSpan,
   memberName,
 } from './element-names.js';
 import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
@@ -57,12 +59,14 @@ function encodeField({ value, expiresAt, sequence }: Field): Buffer {
   return out.buffer;
 }
 
-export function decodeField(record: Uint8Array): Field {
+/** Decodes the value of a field's element, which is the bytes `start <= offset < end` of `record`. */
+export function decodeField(record: Uint8Array, start = 0, end = record.length): Field {
   const reader = new ByteReader(record);
+  reader.offset = start;
   const tag = reader.varint();
   const expiresAt =
     tag % 2 === 0 ? null : (getUint56(record, reader.advance(UINT56_BYTES)) as EpochMs);
-  return { value: record.subarray(reader.offset), expiresAt, sequence: Math.floor(tag / 2) };
+  return { value: record.subarray(reader.offset, end), expiresAt, sequence: Math.floor(tag / 2) };
 }
 
 export interface FieldWrite {
@@ -78,6 +82,11 @@ export interface NamedField extends Field {
 export function toNamedField({ name, value: record }: Element): NamedField {
   const { value, expiresAt, sequence } = decodeField(record);
   return { name: decodeMember(name), value, expiresAt, sequence };
+}
+
+function viewToNamedField({ name, value: record }: ElementView): NamedField {
+  const { value, expiresAt, sequence } = decodeField(record.bytes, record.start, record.end);
+  return { name: memberInSpan(name), value, expiresAt, sequence };
 }
 
 /** Sorts fields into insertion order, if they are few enough to have one. */
@@ -182,7 +191,7 @@ export class Hash {
   fields(): NamedField[] {
     const { length } = this;
     this.#txn.charge(length * DECODE_STEPS);
-    return inInsertionOrder(this.key.slice(0, length).map(toNamedField));
+    return inInsertionOrder(this.key.mapSlice(0, length, viewToNamedField));
   }
 
   /** Like `liveFields`, but lazy, unless the hash must be sorted as a whole. */

@@ -41,7 +41,7 @@ export class List {
 
   /** Returns the elements with `start <= index < end`. */
   slice(start: number, end: number): Uint8Array[] {
-    return this.key.slice(start, end).map(({ value }) => value);
+    return this.key.mapSlice(start, end, ({ value }) => value.toBytes());
   }
 
   /** Returns the indexes of up to `maxMatches` equal elements within `maxScanned` of one end. */

@@ -37,6 +37,7 @@ import {
   valueFingerprint,
   withTruncatedName,
 } from './cells.js';
+import { ElementView } from './element-view.js';
 import {
   addSummaries,
   childCells,
@@ -328,6 +329,23 @@ export class Tree {
         cell.next();
         yield { name: this.#name(cell), value: this.#value(cell) };
         scan.readCount++;
+      }
+    }
+  }
+
+  /** Like `select`, but copies each leaf once instead of each name and value. Reuses the view. */
+  forEach(start: number, end: number, visit: (element: ElementView) => void): void {
+    const view = new ElementView();
+    for (const { cell, count, scan } of this.#leaves(start, end, false)) {
+      const offset = cell.end;
+      const bytes = fromByteKey(cell.cells.slice(offset, cell.skip(count)));
+      cell.end = offset;
+      for (let i = 0; i < count && cell.next(); i++, scan.readCount++) {
+        if (cell.isTruncated) view.name.set(fromByteKey(this.#name(cell)));
+        else view.name.set(bytes, cell.nameStart - offset, cell.valueStart - offset);
+        if (cell.isOutOfLine) view.value.set(this.#value(cell));
+        else view.value.set(bytes, cell.valueStart - offset, cell.end - offset);
+        visit(view);
       }
     }
   }
