@@ -330,8 +330,13 @@ export function encodeTreeValue(root: TreeRoot, header: Uint8Array = EMPTY_BYTES
   return out.finish();
 }
 
+export interface TreeValue {
+  readonly root: TreeRoot;
+  readonly header: Uint8Array;
+}
+
 /** The header is a view into `value`. Throws `MalformedRecord`. */
-export function decodeTreeValue(value: Uint8Array): { root: TreeRoot; header: Uint8Array } {
+export function decodeTreeValue(value: Uint8Array): TreeValue {
   const reader = new ByteReader(value);
   const count = reader.varint();
   const bytes = reader.varint();
