@@ -4,9 +4,23 @@ export type ByteKey = string;
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-export const toByteKey = (bytes: Uint8Array): ByteKey => asBuffer(bytes).toString('latin1');
 /** Up to this length, a loop is faster than a native call. */
 const SHORT_STRING = 32;
+
+/** A reused array of character codes for each short length. */
+const charCodes = Array.from({ length: SHORT_STRING + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
+
+/** Reads the range `start <= offset < end`, which must lie within `bytes`, as a latin1 string. */
+export function getLatin1(bytes: Uint8Array, start: number, end: number): ByteKey {
+  if (end - start > SHORT_STRING) return asBuffer(bytes).toString('latin1', start, end);
+  const codes = charCodes[end - start] as number[];
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[start + i] as number;
+  return String.fromCharCode.apply(null, codes);
+}
+
+export const toByteKey = (bytes: Uint8Array): ByteKey => getLatin1(bytes, 0, bytes.length);
 
 /** Writes a latin1 string into a buffer that has room for it. */
 export function putLatin1(to: Buffer, offset: number, text: ByteKey): void {

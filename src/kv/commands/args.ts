@@ -26,11 +26,13 @@ export function unlessInvalid<T>(parse: () => T): T | null {
 /** Returns the argument in uppercase, or an empty string if it cannot be an option. */
 export function optionToken(value: Uint8Array | undefined): string {
   if (value === undefined || value.length > MAX_OPTION_BYTES) return '';
-  let token = '';
+  const codes = new Array<number>(value.length);
   // Only ASCII letters are folded: toUpperCase() would turn the byte 0xdf into SS.
-  for (const byte of value)
-    token += String.fromCharCode(byte >= 0x61 && byte <= 0x7a ? byte - 0x20 : byte);
-  return token;
+  for (let i = 0; i < codes.length; i++) {
+    const byte = value[i] as number;
+    codes[i] = byte >= 0x61 && byte <= 0x7a ? byte - 0x20 : byte;
+  }
+  return String.fromCharCode.apply(null, codes);
 }
 
 /** Parses a signed 64-bit integer. */

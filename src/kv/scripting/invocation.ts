@@ -12,11 +12,10 @@ import {
   type ScriptLogLevel,
 } from '../../api/reply.js';
 import { DEFAULT_USER } from '../../api/users.js';
-import { asBuffer } from '../../common/bytes.js';
+import { asBuffer, toByteKey } from '../../common/bytes.js';
 import type { Access } from '../access/access.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import { type Denial, denialText, Permissions } from '../access/permissions.js';
-import { optionToken } from '../commands/args.js';
 import { isPublish, parseMessage } from '../commands/publish.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
 import { unsupportedCommandText } from '../commands/unsupported.js';
@@ -41,7 +40,10 @@ const STEPS_PER_SECOND = 1e8;
 const MAX_LOG_BYTES = 16 * 1024;
 const LOG_LINE_OVERHEAD_BYTES = 64;
 
-const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
+const MAX_NAME_BYTES = 32;
+
+const lowercase = (name: Uint8Array | undefined): string =>
+  name === undefined || name.length > MAX_NAME_BYTES ? '' : toByteKey(name).toLowerCase();
 
 function unknownCommand([name]: Args): Reply {
   const unsupported = unsupportedCommandText(lowercase(name));

@@ -1,5 +1,5 @@
 /** A binary-safe view of Lua's C API. JavaScript strings are latin1: one character per byte. */
-import { copyRange } from '../../common/bytes.js';
+import { copyRange, getLatin1 } from '../../common/bytes.js';
 import { type LuaApi, type LuaInstance, verify } from './wasm.js';
 
 const TYPES = [
@@ -103,7 +103,7 @@ export class LuaStack {
   text(index: number): string {
     const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
     const end = pointer + this.#chargeString(index, pointer);
-    return this.#instance.heap.toString('latin1', pointer, end);
+    return getLatin1(this.#instance.heap, pointer, end);
   }
 
   /** Like `text`, but returns a copy of the bytes. */
@@ -146,6 +146,14 @@ export class LuaStack {
       this.#instance.release(pointer);
     }
     return 1;
+  }
+
+  /** Pushes `length` bytes of the string at an index, without copying them to the host. */
+  pushSubstring(index: number, offset: number, length: number): void {
+    const pointer = this.#api.luaL_checklstring(this.#state, index, 0) + offset;
+    this.charge(STRING_STEPS);
+    this.#instance.chargeRegion(pointer, length);
+    this.#api.lua_pushlstring(this.#state, pointer, length);
   }
 
   pushCopy(index: number): void {

@@ -1,6 +1,7 @@
 /** Stream entry IDs. */
 
 import { bulk } from '../../api/reply.js';
+import { assert } from '../../common/assert.js';
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { CommandError } from '../handler/errors.js';
 
@@ -21,12 +22,19 @@ export const idTime = (id: StreamId): bigint => id >> 64n;
 export const idSequence = (id: StreamId): bigint => id & MAX_SEQUENCE;
 export const formatId = (id: StreamId): Buffer => bulk(`${idTime(id)}-${idSequence(id)}`);
 
-export const readId = (bytes: Buffer, offset = 0): StreamId =>
-  streamId(bytes.readBigUInt64BE(offset), bytes.readBigUInt64BE(offset + 8));
+/** A `DataView` converts a bigint in one step, where the methods of `Buffer` allocate several. */
+const scratch = new DataView(new ArrayBuffer(ID_BYTES));
+
+export function readId(bytes: Buffer, offset = 0): StreamId {
+  for (let i = 0; i < ID_BYTES; i += 4) scratch.setInt32(i, bytes.readInt32BE(offset + i));
+  return streamId(scratch.getBigUint64(0), scratch.getBigUint64(8));
+}
 
 export function writeId(bytes: Buffer, id: StreamId, offset = 0): Buffer {
-  bytes.writeBigUInt64BE(idTime(id), offset);
-  bytes.writeBigUInt64BE(idSequence(id), offset + 8);
+  assert(id >= 0n && id <= MAX_ID, 'a stream ID must have 128 bits');
+  scratch.setBigUint64(0, idTime(id));
+  scratch.setBigUint64(8, id);
+  for (let i = 0; i < ID_BYTES; i += 4) bytes.writeInt32BE(scratch.getInt32(i), offset + i);
   return bytes;
 }
 

@@ -141,7 +141,7 @@ export class Stream {
 
   /** Like `append` for each entry in turn. */
   appendAll(entries: readonly StreamEntry[]): void {
-    this.key.addElements(
+    this.key.appendElements(
       entries.map(({ id, fields }) => ({
         name: nameWithId(ENTRY_PREFIX, id),
         value: encodeFields(fields),

@@ -5,7 +5,7 @@
 
 import { RkvError } from '../../api/errors.js';
 import { assert } from '../../common/assert.js';
-import { asBuffer, copyRange, putLatin1 } from '../../common/bytes.js';
+import { asBuffer, copyRange, getLatin1, putLatin1 } from '../../common/bytes.js';
 
 const INITIAL_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this is released on reset. */
@@ -272,7 +272,7 @@ export class ByteReader {
 
   latin1(length: number): string {
     const start = this.advance(length);
-    return this.buffer.toString('latin1', start, this.offset);
+    return getLatin1(this.buffer, start, this.offset);
   }
 
   /** Reads a list length and checks it against the remaining input, at one byte or more per item. */

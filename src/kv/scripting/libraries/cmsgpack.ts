@@ -93,16 +93,17 @@ function unpack(lua: LuaStack, limit: number, start: number): number {
     if (tag >= TAG.fixMap && tag < TAG.fixString) pushTable(tag < TAG.fixArray, tag & 0x0f, depth);
     else if (tag >= TAG.array16 && tag < TAG.negativeFixInt)
       pushTable(tag >= TAG.map16, readNumber('unsigned', 2 << (tag & 1)), depth);
+    else if (tag >= TAG.fixString && tag < TAG.nil) pushString(tag - TAG.fixString);
+    else if (tag >= TAG.string8 && tag < TAG.array16)
+      pushString(readNumber('unsigned', 1 << (tag - TAG.string8)));
     else lua.push(readScalar(tag));
   }
 
-  function readScalar(tag: number): null | boolean | number | string {
+  function readScalar(tag: number): null | boolean | number {
     if (tag < TAG.fixMap) return tag;
     if (tag >= TAG.negativeFixInt) return tag - 256;
-    if (tag < TAG.nil) return readText(tag - TAG.fixString);
     if (tag === TAG.nil) return null;
     if (tag === TAG.false || tag === TAG.true) return tag === TAG.true;
-    if (tag >= TAG.string8) return readText(readNumber('unsigned', 1 << (tag - TAG.string8)));
     if (tag < TAG.float32 || tag > TAG.int64) return lua.fail('Bad data format in input.');
     if (tag < TAG.uint8) return readNumber('float', 4 << (tag - TAG.float32));
     return readNumber(tag < TAG.int8 ? 'unsigned' : 'signed', 1 << (tag & 3));
@@ -122,8 +123,8 @@ function unpack(lua: LuaStack, limit: number, start: number): number {
     return decodeNumber(data(), advance(size), { kind, size });
   }
 
-  function readText(length: number): string {
-    return data().toString('latin1', advance(length), offset);
+  function pushString(length: number): void {
+    lua.pushSubstring(1, advance(length), length);
   }
 
   /** Skips `length` bytes and returns their offset. */
