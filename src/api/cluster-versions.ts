@@ -149,3 +149,6 @@ export const FOLLOWER_ACKS_CLUSTER_VERSION = 12;
 
 /** Continuous backup: the archiver's lease in the metadata, marks, and the calls of the change feed. */
 export const ARCHIVE_CLUSTER_VERSION = 12;
+
+/** A forwarded script is named by its ID, and its source is sent to each node only once. */
+export const SCRIPT_ID_CLUSTER_VERSION = 12;

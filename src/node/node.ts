@@ -299,7 +299,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   environment.observer?.watch?.(watch);
   const registration = new Registration(context, cluster, transport);
   const delayMonitor = new DelayMonitor(context, raftStore, local, messenger);
-  serveForwards(messenger, raftStore, clock, scheduler, routing.forward, routing.clusterVersion);
+  serveForwards(
+    messenger,
+    raftStore,
+    clock,
+    scheduler,
+    routing.forward,
+    routing.clusterVersion,
+    memory,
+  );
   link.messenger = messenger;
   link.onJoin = (request) => handleJoinRequest({ ...cluster, dataDir: context.dataDir }, request);
   closers.push(async () => {

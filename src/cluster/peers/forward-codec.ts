@@ -12,7 +12,7 @@ import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
 import { readRequestId, writeRequestId } from '../../kv/entry/request-ids.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
-import type { FunctionLibrary, ScriptIdentity } from '../../kv/handler/txn.js';
+import type { ScriptIdentity } from '../../kv/handler/txn.js';
 import {
   isOperationKind,
   isRequest,
@@ -31,8 +31,10 @@ import {
   type SingleRequest,
 } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
+import { MAX_SCRIPT_BYTES, SOURCE_DIGEST_LENGTH, sourceId } from '../../kv/scripting/source.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../rpc/codec/byte-codec.js';
 import { epoch, groupId } from '../../shard/ids.js';
+import { IncomingSources, OutgoingSources, type SourceCache } from './forwarded-sources.js';
 
 const WRITE = 1;
 const READ = 2;
@@ -57,21 +59,10 @@ const RESPONSE_KINDS = [
   'busy',
 ] as const;
 
-const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4 } as const;
+/** `script` is a command whose first argument is replaced by an ID. See forwarded-sources.ts. */
+const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4, script: 5 } as const;
 
 const LIBRARY_TAGS = { unresolved: 0, missing: 1, digest: 2, source: 3 } as const;
-
-/**
- * The function libraries, by digest, that a receiver has been sent. A call of one of these carries only
- * the digest. By default they are those earlier in the same message.
- */
-export interface SentLibraries {
-  get(sha: string): FunctionLibrary | undefined;
-  set(sha: string, library: FunctionLibrary): unknown;
-}
-
-/** The receiver no longer has a library whose source the sender left out. */
-export const UNKNOWN_LIBRARY = new Error('a forwarded call names an unknown library');
 
 const writer = new ByteWriter();
 
@@ -87,7 +78,7 @@ const withoutLocalState = (prepare: OperationOf<'prepare'>) => ({
   })),
 });
 
-function writeWork(out: ByteWriter, work: ShardWork, sent: SentLibraries): void {
+function writeWork(out: ByteWriter, work: ShardWork, sources: OutgoingSources): void {
   if (!isRequest(work)) {
     out.byte(WORK_TAGS.operation);
     writeValue(out, work.kind === 'prepare' ? withoutLocalState(work) : work);
@@ -95,25 +86,25 @@ function writeWork(out: ByteWriter, work: ShardWork, sent: SentLibraries): void 
     out.byte(WORK_TAGS.group);
     out.varint(work.members.length);
     const scripts: Uint8Array[] = [];
-    for (const member of work.members) writeRequest(out, member, scripts, sent);
-  } else writeRequest(out, work, [], sent);
+    for (const member of work.members) writeRequest(out, member, scripts, sources);
+  } else writeRequest(out, work, [], sources);
 }
 
 /** Encodes a request for `readWork`. */
 export function* encodeRequestInSteps(request: SingleRequest): Steps<Buffer> {
   const out = new ByteWriter();
-  const sent: SentLibraries = new Map();
-  if (request.kind !== 'batch') writeRequest(out, request, [], sent);
+  const sources = new OutgoingSources();
+  if (request.kind !== 'batch') writeRequest(out, request, [], sources);
   else {
     writeBatchHeader(out, request);
-    yield* forEachInSteps(request.members, (member) => writeMember(out, member, sent));
+    yield* forEachInSteps(request.members, (member) => writeMember(out, member, sources));
     writeOptions(out, request);
   }
   return out.buffer.subarray(0, out.offset);
 }
 
 /** @throws {RkvError} `UNKNOWN_COMMAND` for a command or operation of a newer build. */
-export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): Steps<ShardWork> {
+export function* readWork(reader: ByteReader, sources = new IncomingSources()): Steps<ShardWork> {
   const tag = reader.byte();
   if (tag === WORK_TAGS.operation) {
     const operation = readValue(reader) as Operation | null;
@@ -122,30 +113,31 @@ export function* readWork(reader: ByteReader, sent: SentLibraries = new Map()): 
     throw new RkvError('UNKNOWN_COMMAND', `unknown operation '${operation.kind}'`);
   }
   const scripts: Uint8Array[] = [];
-  if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts, sent);
+  if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts, sources);
   const members: SingleRequest[] = [];
   for (let left = reader.count(); left > 0; left--)
-    members.push(yield* readRequest(reader, reader.byte(), scripts, sent));
+    members.push(yield* readRequest(reader, reader.byte(), scripts, sources));
   return groupRequest(members);
 }
 
-/** @param scripts - The sources written so far. A group often runs the same script many times. */
+/** @param scripts - The sources written so far without an ID. A group often repeats a script. */
 function writeRequest(
   out: ByteWriter,
   request: SingleRequest,
   scripts: Uint8Array[],
-  sent: SentLibraries,
+  sources: OutgoingSources,
 ): void {
   if (request.kind === 'batch') {
     writeBatchHeader(out, request);
-    for (const member of request.members) writeMember(out, member, sent);
-  } else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request, sent);
+    for (const member of request.members) writeMember(out, member, sources);
+  } else if (request.kind === 'once' || request.name !== 'eval' || usesScriptId(request, sources))
+    writeMember(out, request, sources);
   else {
     const source = request.args[0] as Uint8Array;
     const index = scripts.indexOf(source);
     if (index < 0) scripts.push(source);
     const call = index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) };
-    writeMember(out, call, sent);
+    writeMember(out, call, sources);
     out.varint(index + 1);
   }
   writeOptions(out, request);
@@ -163,12 +155,12 @@ function* readRequest(
   reader: ByteReader,
   tag: number,
   scripts: Uint8Array[],
-  sent: SentLibraries,
+  sources: IncomingSources,
 ): Steps<SingleRequest> {
   let request = yield* tag === WORK_TAGS.batch
-    ? readBatch(reader, sent)
-    : readMember(reader, tag, sent);
-  if (request.kind === 'command' && request.name === 'eval') {
+    ? readBatch(reader, sources)
+    : readMember(reader, tag, sources);
+  if (tag !== WORK_TAGS.script && request.kind === 'command' && request.name === 'eval') {
     const index = reader.varint() - 1;
     const source = index < 0 ? request.args[0] : scripts[index];
     if (source === undefined) throw new MalformedRecord(`script ${index} of ${scripts.length}`);
@@ -194,7 +186,7 @@ function writeBatchHeader(out: ByteWriter, { watched, members }: BatchRequest): 
   out.varint(members.length);
 }
 
-function* readBatch(reader: ByteReader, sent: SentLibraries): Steps<BatchRequest> {
+function* readBatch(reader: ByteReader, sources: IncomingSources): Steps<BatchRequest> {
   const watched: Watched[] = [];
   for (let left = reader.count(); left > 0; left--) {
     watched.push({ database: reader.byte(), key: reader.bytes(), revision: reader.double() });
@@ -202,22 +194,43 @@ function* readBatch(reader: ByteReader, sent: SentLibraries): Steps<BatchRequest
   }
   const members: BatchMember[] = [];
   for (let left = reader.count(); left > 0; left--) {
-    members.push(yield* readMember(reader, reader.byte(), sent));
+    members.push(yield* readMember(reader, reader.byte(), sources));
     if (left % ITEMS_PER_STEP === 0) yield;
   }
   return batchRequest(members, { watched });
 }
 
-function writeMember(out: ByteWriter, member: BatchMember, sent: SentLibraries): void {
-  out.byte(WORK_TAGS[member.kind]);
+function usesScriptId({ name, args }: CommandRequest, sources: OutgoingSources): boolean {
+  if (!sources.allowsScriptIds || (name !== 'eval' && name !== 'eval_ro')) return false;
+  const { length } = args[0] as Uint8Array;
+  return length > SOURCE_DIGEST_LENGTH && length <= MAX_SCRIPT_BYTES;
+}
+
+function writeScript(out: ByteWriter, source: Uint8Array, sources: OutgoingSources): void {
+  const id = sourceId(source);
+  const isIncluded = sources.include(id);
+  out.text(id);
+  out.flag(isIncluded);
+  if (isIncluded) out.bytes(source);
+}
+
+function readScript(reader: ByteReader, sources: IncomingSources): Uint8Array {
+  const id = reader.text();
+  return reader.flag() ? sources.add(id, reader.bytes()) : sources.get(id);
+}
+
+function writeMember(out: ByteWriter, member: BatchMember, sources: OutgoingSources): void {
+  const hasScriptId = member.kind === 'command' && usesScriptId(member, sources);
+  out.byte(hasScriptId ? WORK_TAGS.script : WORK_TAGS[member.kind]);
   if (member.kind === 'once') out.bytes(member.idempotencyKey);
   const { name, database, args, buckets } = member.kind === 'once' ? member.command : member;
   out.text(name);
   out.byte(database);
   out.varint(args.length);
-  for (const arg of args) out.bytes(arg);
+  if (hasScriptId) writeScript(out, args[0] as Uint8Array, sources);
+  for (let i = hasScriptId ? 1 : 0; i < args.length; i++) out.bytes(args[i] as Uint8Array);
   out.flag(buckets !== undefined);
-  if (member.kind === 'command' && isFunctionCall(name)) writeLibrary(out, member, sent);
+  if (member.kind === 'command' && isFunctionCall(name)) writeLibrary(out, member, sources);
   if (buckets === undefined) return;
   out.byte(buckets.first);
   out.byte(buckets.last);
@@ -226,52 +239,52 @@ function writeMember(out: ByteWriter, member: BatchMember, sent: SentLibraries):
 function writeLibrary(
   out: ByteWriter,
   { library, growsData }: CommandRequest,
-  sent: SentLibraries,
+  sources: OutgoingSources,
 ): void {
   if (!library) {
     out.byte(library === null ? LIBRARY_TAGS.missing : LIBRARY_TAGS.unresolved);
     return;
   }
-  const isKnown = sent.get(library.sha) !== undefined;
-  out.byte(isKnown ? LIBRARY_TAGS.digest : LIBRARY_TAGS.source);
+  const isIncluded = sources.include(library.sha);
+  out.byte(isIncluded ? LIBRARY_TAGS.source : LIBRARY_TAGS.digest);
   out.flag(growsData);
   out.text(library.sha);
-  if (isKnown) return;
-  out.bytes(library.source);
-  sent.set(library.sha, library);
+  if (isIncluded) out.bytes(library.source);
 }
 
 function readLibrary(
   reader: ByteReader,
   call: CommandRequest,
-  sent: SentLibraries,
+  sources: IncomingSources,
 ): CommandRequest {
   const tag = reader.byte();
   if (tag === LIBRARY_TAGS.unresolved) return call;
   if (tag === LIBRARY_TAGS.missing) return { ...call, library: null };
   const [growsData, sha] = [reader.flag(), reader.text()];
-  // The copy does not pin the message.
-  const library =
-    tag === LIBRARY_TAGS.source ? { sha, source: new Uint8Array(reader.bytes()) } : sent.get(sha);
-  if (library === undefined) throw UNKNOWN_LIBRARY;
-  if (tag === LIBRARY_TAGS.source) sent.set(sha, library);
-  return { ...call, library, growsData };
+  const source = tag === LIBRARY_TAGS.source ? sources.add(sha, reader.bytes()) : sources.get(sha);
+  return { ...call, library: { sha, source }, growsData };
 }
 
-function* readMember(reader: ByteReader, tag: number, sent: SentLibraries): Steps<BatchMember> {
-  if (tag > WORK_TAGS.once) throw new MalformedRecord(`request tag ${tag}`);
+function* readMember(
+  reader: ByteReader,
+  tag: number,
+  sources: IncomingSources,
+): Steps<BatchMember> {
+  const hasScriptId = tag === WORK_TAGS.script;
+  if (tag > WORK_TAGS.once && !hasScriptId) throw new MalformedRecord(`request tag ${tag}`);
   const idempotencyKey = tag === WORK_TAGS.once ? reader.bytes() : null;
   const name = reader.text();
   const database = reader.byte();
   const args = new Array<Uint8Array>(reader.count());
-  for (let i = 0; i < args.length; ) {
+  if (hasScriptId) args[0] = readScript(reader, sources);
+  for (let i = hasScriptId ? 1 : 0; i < args.length; ) {
     args[i] = reader.bytes();
     if (++i % ITEMS_PER_STEP === 0) yield;
   }
   const buckets = reader.flag() ? { first: reader.byte(), last: reader.byte() } : undefined;
   const command = commandRequest({ name, database, args, buckets });
   if (idempotencyKey !== null) return onceRequest(idempotencyKey, command);
-  return isFunctionCall(name) ? readLibrary(reader, command, sent) : command;
+  return isFunctionCall(name) ? readLibrary(reader, command, sources) : command;
 }
 
 function forwardKind(forward: ForwardRequest): number {
@@ -283,7 +296,7 @@ function forwardKind(forward: ForwardRequest): number {
 export function encodeForward(
   forward: ForwardRequest,
   timeoutMs: number,
-  sent: SentLibraries = new Map(),
+  sources = new OutgoingSources(),
 ): Buffer {
   writer.reset();
   writer.byte(forwardKind(forward));
@@ -297,7 +310,7 @@ export function encodeForward(
     if (forward.mode.kind === 'stale') writer.varint(Math.floor(forward.mode.maxStalenessMs));
     writer.varint(forward.rangeEpoch ?? 0);
   }
-  writeWork(writer, forward.work, sent);
+  writeWork(writer, forward.work, sources);
   return writer.finish();
 }
 
@@ -306,28 +319,29 @@ export interface DecodedForward {
   readonly timeoutMs: number;
 }
 
-export const decodeForward = (bytes: Uint8Array, sent?: SentLibraries): DecodedForward =>
-  runToEnd(decodeForwardInSteps(bytes, sent));
+export const decodeForward = (bytes: Uint8Array, cache?: SourceCache): DecodedForward =>
+  runToEnd(decodeForwardInSteps(bytes, cache));
 
 export function* decodeForwardInSteps(
   bytes: Uint8Array,
-  sent?: SentLibraries,
+  cache?: SourceCache,
 ): Steps<DecodedForward> {
   const reader = new ByteReader(bytes);
+  const sources = new IncomingSources(cache);
   const kind = reader.byte();
   const group = groupId(reader.varint());
   const timeoutMs = reader.varint();
   if (kind === WRITE || kind === RELAYED_WRITE) {
     const requestId = reader.flag() ? readRequestId(reader) : null;
     const waitingSince = (reader.varint() as EpochMs) || undefined;
-    const work = yield* readWork(reader, sent);
+    const work = yield* readWork(reader, sources);
     const write = { kind: 'write', group, work, requestId, waitingSince } as const;
     return { forward: kind === WRITE ? write : { ...write, relay: true }, timeoutMs };
   }
   const mode = readMode(reader, kind);
   // Epochs start at 1, so 0 means that no range epoch was given.
   const rangeEpoch = epoch(reader.varint()) || undefined;
-  const work = yield* readWork(reader, sent);
+  const work = yield* readWork(reader, sources);
   return { forward: { kind: 'read', group, work, mode, rangeEpoch }, timeoutMs };
 }
 

@@ -1,9 +1,11 @@
 /** Forwarding of client requests to the node that leads their shard: both ends of the RPC. */
 
-import { LRUCache } from 'lru-cache';
-import { REMOTE_PHASES_CLUSTER_VERSION } from '../../api/cluster-versions.js';
+import {
+  REMOTE_PHASES_CLUSTER_VERSION,
+  SCRIPT_ID_CLUSTER_VERSION,
+} from '../../api/cluster-versions.js';
 import { RkvError } from '../../api/errors.js';
-import { MAX_FORWARDED_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../api/limits.js';
+import { MAX_FORWARDED_REPLY_BYTES } from '../../api/limits.js';
 import { replyBytes, toRecorded } from '../../api/reply.js';
 import type { Clock } from '../../common/clock.js';
 import type { StepRunner } from '../../common/steps.js';
@@ -11,8 +13,8 @@ import type { MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes, Trace } from '../../common/trace.js';
 import { UnknownEntryError } from '../../kv/entry/errors.js';
 import { valueBytes } from '../../kv/entry/value.js';
-import type { FunctionLibrary } from '../../kv/handler/txn.js';
 import type { Completed, ForwardRequest, Replied, RouteResult } from '../../kv/routing.js';
+import type { MemoryBudget } from '../../memory/budget.js';
 import type { LeaderCache } from '../../raftstore/leader-cache.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Respond, Transport } from '../../rpc/transport/transport.js';
@@ -25,8 +27,14 @@ import {
   encodeForward,
   encodeForwardResponse,
   type ForwardResponse,
-  UNKNOWN_LIBRARY,
 } from './forward-codec.js';
+import {
+  type DeliveredIds,
+  newDeliveredIds,
+  newSourceCache,
+  OutgoingSources,
+  UNKNOWN_SOURCE,
+} from './forwarded-sources.js';
 import { type Messenger, methodId } from './messenger.js';
 
 const FORWARD = 'forward';
@@ -60,30 +68,21 @@ function tryDecodeResponse(body: Uint8Array): ForwardResponse | null {
   }
 }
 
-/**
- * Holds the libraries of several requests of the maximum size. On three nodes, sending only the digest
- * gives 73% more calls per second for a library of 64 KiB, and nothing for one of 8 KiB.
- */
-const newLibraryCache = () =>
-  new LRUCache<string, FunctionLibrary>({
-    maxSize: 4 * MAX_REQUEST_BYTES,
-    sizeCalculation: ({ source }) => source.length,
-  });
-
-export function forwardOver(transport: Pick<Transport, 'request'>): Forward {
-  const sentByNode = new Map<NodeId, ReturnType<typeof newLibraryCache>>();
+export function forwardOver(
+  transport: Pick<Transport, 'request'>,
+  clusterVersion: () => number,
+): Forward {
+  const deliveredByNode = new Map<NodeId, DeliveredIds>();
   return (to, forward, timeoutMs, done) => {
-    let sent = sentByNode.get(to);
-    if (sent === undefined) {
-      sent = newLibraryCache();
-      sentByNode.set(to, sent);
-    }
-    const body = encodeForward(forward, timeoutMs, sent);
+    const delivered = deliveredByNode.get(to) ?? newDeliveredIds();
+    deliveredByNode.set(to, delivered);
+    const sources = new OutgoingSources(delivered, clusterVersion() >= SCRIPT_ID_CLUSTER_VERSION);
+    const body = encodeForward(forward, timeoutMs, sources);
     transport.request(to, FORWARD_ID, body, timeoutMs, (failure, response) => {
       const decoded = failure === null ? tryDecodeResponse(response) : null;
-      // The node may lack a library, so the retry carries its source.
-      if (decoded?.result.kind === 'unreachable' && sentByNode.get(to) === sent)
-        sentByNode.delete(to);
+      // The node may lack a source, so the retry must include it.
+      if (decoded?.result.kind === 'unreachable') delivered.clear();
+      else if (decoded !== null) sources.onDelivered();
       if (decoded !== null) done(decoded.result, decoded.times);
       else done(failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward));
     });
@@ -168,7 +167,7 @@ const NOT_LEADER = encodeForwardResponse({ kind: 'not-leader' });
 /** During an upgrade, the next leader may know a command that this node does not. */
 function onUndecodable(error: unknown, respond: Respond): void {
   if (error instanceof RkvError && error.code === 'UNKNOWN_COMMAND') respond(NOT_LEADER);
-  else if (error === UNKNOWN_LIBRARY) respond(encodeForwardResponse(UNREACHABLE));
+  else if (error === UNKNOWN_SOURCE) respond(encodeForwardResponse(UNREACHABLE));
 }
 
 /**
@@ -184,8 +183,9 @@ export function serveForwards(
   scheduler: StepRunner,
   relay: Forward,
   clusterVersion: () => number,
+  memory: MemoryBudget,
 ): void {
-  const libraries = newLibraryCache();
+  const sources = newSourceCache(memory);
 
   function execute(
     { forward, timeoutMs }: DecodedForward,
@@ -222,7 +222,7 @@ export function serveForwards(
   messenger.handle(FORWARD, (body, respond) => {
     const receivedAt = clock.monotonic();
     if (body.length > MAX_UNSLICED_FORWARD_BYTES) {
-      scheduler.runSteps(decodeForwardInSteps(body, libraries)).then(
+      scheduler.runSteps(decodeForwardInSteps(body, sources)).then(
         (decoded) => execute(decoded, receivedAt, respond),
         (error: unknown) => onUndecodable(error, respond),
       );
@@ -230,7 +230,7 @@ export function serveForwards(
     }
     let decoded: DecodedForward;
     try {
-      decoded = decodeForward(body, libraries);
+      decoded = decodeForward(body, sources);
     } catch (error) {
       onUndecodable(error, respond);
       return;

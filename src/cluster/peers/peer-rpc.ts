@@ -40,7 +40,7 @@ export function definePeerMethods(
   const method = <In, Out>(name: string, handler: (request: In, node: LocalNode) => Out) =>
     messenger.defineJson(name, (request: In) => handler(request, local()));
 
-  const forward = forwardOver(transport);
+  const forward = forwardOver(transport, () => local().meta.clusterVersion);
   const peers = {
     /** Number of client commands forwarded since this node started. */
     forwardedCommands: 0,

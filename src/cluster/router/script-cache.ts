@@ -141,13 +141,17 @@ export class ScriptCache {
     }
   }
 
-  /** @param cachedAt - Cluster time. A later SCRIPT FLUSH makes the entry stale. */
-  add(scripts: UserCache, sha: string, source: Uint8Array, cachedAt: EpochMs): void {
+  /**
+   * @param cachedAt - Cluster time. A later SCRIPT FLUSH makes the entry stale.
+   * @returns The cached copy of the source.
+   */
+  add(scripts: UserCache, sha: string, source: Uint8Array, cachedAt: EpochMs): Uint8Array {
     const cached = scripts.peek(sha);
     // An unpooled copy does not pin a socket buffer.
     const body = cached?.body ?? Buffer.from(new Uint8Array(source).buffer);
     scripts.set(sha, { body, cachedAt, checkedAt: this.#routing.clock.monotonic() });
     if (cached === undefined) this.#trim();
+    return body;
   }
 
   get #bytes(): number {

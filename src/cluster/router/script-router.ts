@@ -156,8 +156,19 @@ export class ScriptRouter implements Router {
       if (functions !== null && isFunctionCall(name))
         return { ...command, ...(functions.get(functionId(arg(args, 0))) ?? { library: null }) };
       // Cached before it runs: clients switch to EVALSHA even if their first EVAL times out.
-      if (hasCacheableSource(command))
-        this.#scripts.add(scripts, sha1Hex(arg(args, 0)), arg(args, 0), this.#routing.clusterNow());
+      if (hasCacheableSource(command)) {
+        const source = arg(args, 0);
+        const copy = this.#scripts.add(
+          scripts,
+          sha1Hex(source),
+          source,
+          this.#routing.clusterNow(),
+        );
+        // The copy saves `sourceId` a second hash per call. It differs only after a SHA-1 collision.
+        return Buffer.compare(copy, source) === 0
+          ? { ...command, args: args.with(0, copy) }
+          : command;
+      }
       if (!takesSha(command) || scriptKeyIndexes(args) === null) return command;
       const sha = parseSha(arg(args, 0));
       const cached = scripts.get(sha);

@@ -29,9 +29,6 @@ export const SCRIPTING = {
   accesses: (): Access[] => [],
 } as const;
 
-/** The scripts that each transaction has run. Only the first use in an EXEC carries the source. */
-const scriptsByTxn = new WeakMap<Txn, Map<string, Uint8Array>>();
-
 /** Returns null if `numkeys` is invalid. */
 export function scriptKeyIndexes(args: Args): number[] | null {
   const count = parseSafeInteger(arg(args, 1), 0);
@@ -81,12 +78,12 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec): Command
     allowsFullDisk: (args) => allowsFullDisk(arg(args, 0)),
     handler(txn, args) {
       const [keys, values] = splitKeys(args);
-      const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();
-      const body = takesSha ? scripts.get(parseSha(arg(args, 0))) : arg(args, 0);
+      const body = takesSha ? txn.scripts?.get(parseSha(arg(args, 0))) : arg(args, 0);
       if (body === undefined) throw NO_SCRIPT;
       return withInterpreter(txn, findSpec, (interpreter, invocation) => {
         const script = interpreter.compile(body);
-        scriptsByTxn.set(txn, scripts.set(script.sha, body));
+        txn.scripts ??= new Map();
+        txn.scripts.set(script.sha, body);
         const mayWrite = !(script.flags?.includes('no-writes') ?? isReadOnly);
         if (isReadOnly && mayWrite) throw WRITES_IN_RO;
         invocation.mode = mayWrite ? 'write' : 'read';
@@ -146,7 +143,7 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     handler(txn, args) {
       checkFlushMode(args, new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option'));
       new ScriptStore(txn).flush(txn.now);
-      scriptsByTxn.delete(txn);
+      txn.scripts?.clear();
       return OK;
     },
   },

@@ -90,6 +90,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly notifier: Notifier | null;
   database = 0;
   scriptIdentity: ScriptIdentity | undefined;
+  scripts: Map<string, Uint8Array> | null = null;
   library: FunctionLibrary | null | undefined;
   undoLog: UndoLog | null = null;
   /** Execution budget used so far. */

@@ -75,6 +75,8 @@ export interface Txn {
   readonly random: Prng;
   /** Undefined for the default user with all permissions. */
   readonly scriptIdentity: ScriptIdentity | undefined;
+  /** The scripts that have run, by SHA-1 digest. Only the first use in an EXEC carries the source. */
+  scripts: Map<string, Uint8Array> | null;
   /** For a running FCALL: see `CommandRequest.library`. */
   readonly library: FunctionLibrary | null | undefined;
   /** Set for a long read whose reply goes straight to a Redis client, and not to a script or MULTI. */

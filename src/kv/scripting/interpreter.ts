@@ -22,7 +22,7 @@ import { baseOverrides, mathOverrides, stringOverrides } from './libraries/stand
 import { STRUCT } from './libraries/struct.js';
 import { readReply, scriptError, singleLine } from './replies.js';
 import { SANDBOX_SOURCE } from './sandbox.js';
-import { invalidScript, libraryCode, parseSource, sha1Hex } from './source.js';
+import { invalidScript, libraryCode, parseSource, sha1Hex, sourceId } from './source.js';
 import { GLOBALS, type HostFunction, type Library, LuaStack, REGISTRY } from './stack.js';
 import { LuaInstance, type Meter } from './wasm.js';
 
@@ -76,11 +76,10 @@ export class Interpreter {
   readonly #instance = new LuaInstance(() => this.#setupMeter ?? this.invocation);
   readonly #lua: LuaStack;
   readonly #pushFunction: (run: HostFunction) => void;
-  /** Keyed by source, which is cheaper to look up than to digest. */
+  /** By `sourceId`. */
   readonly #compiled = new LRUCache<string, CompiledScript>({
     max: MAX_COMPILED_SCRIPTS,
     maxSize: MAX_COMPILED_SOURCE_BYTES,
-    sizeCalculation: (_, source) => source.length + 1,
     dispose: ({ reference }) => this.#lua.releaseReference(reference),
   });
   /** By digest. */
@@ -133,15 +132,15 @@ export class Interpreter {
   compile(body: Uint8Array): CompiledScript {
     const lua = this.#lua;
     lua.charge(SCRIPT_STEPS + body.length / BYTES_PER_STEP);
-    const source = toByteKey(body);
-    const cached = this.#compiled.get(source);
+    const id = sourceId(body);
+    const cached = this.#compiled.get(id);
     if (cached !== undefined) return cached;
     lua.charge(body.length);
-    const { code, flags } = parseSource(source);
+    const { code, flags } = parseSource(toByteKey(body));
     this.isIntact = false;
     if (!lua.compile(code, '@user_script')) this.#fail('compiling script (new function)');
     const script = { sha: sha1Hex(body), flags, reference: lua.createReference() };
-    this.#compiled.set(source, script);
+    this.#compiled.set(id, script, { size: body.length + 1 });
     this.isIntact = true;
     return script;
   }

@@ -24,6 +24,25 @@ export const INVALID_NAME =
 export const sha1Hex = (bytes: Uint8Array): string =>
   createHash('sha1').update(bytes).digest('hex');
 
+export const SOURCE_DIGEST_LENGTH = 64;
+const sourceDigests = new WeakMap<Uint8Array, string>();
+
+/**
+ * Identifies a script by its SHA-256 digest, or by its text if that is shorter. With SHA-1, a user
+ * could craft two scripts with one ID.
+ *
+ * @param source - Must not change afterwards, because each buffer is hashed only once.
+ */
+export function sourceId(source: Uint8Array): string {
+  if (source.length < SOURCE_DIGEST_LENGTH) return toByteKey(source);
+  let digest = sourceDigests.get(source);
+  if (digest === undefined) {
+    digest = createHash('sha256').update(source).digest('hex');
+    sourceDigests.set(source, digest);
+  }
+  return digest;
+}
+
 /** Normalizes a digest argument. One of the wrong length matches no script. */
 export const parseSha = (text: Uint8Array): string =>
   text.length === SHA_LENGTH ? toByteKey(text).toLowerCase() : '';

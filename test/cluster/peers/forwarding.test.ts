@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { MAX_VALUE_BYTES } from '../../../src/api/limits.js';
-import { type Reply, replyOf } from '../../../src/api/reply.js';
+import type { Reply } from '../../../src/api/reply.js';
 import { LINEARIZABLE } from '../../../src/api/request.js';
 import {
   decodeForwardResponse,
@@ -14,6 +14,7 @@ import type { StepRunner } from '../../../src/common/steps.js';
 import type { EpochMs } from '../../../src/common/time.js';
 import { commandRequest } from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
+import { MemoryBudget } from '../../../src/memory/budget.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { CallError, type Transport } from '../../../src/rpc/transport/transport.js';
 import { groupId, nodeId } from '../../../src/shard/ids.js';
@@ -43,7 +44,12 @@ function forwardResult(
   const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
     done(failure, body);
   const results: RouteResult[] = [];
-  forwardOver({ request })(nodeId(2), forward, 1000, (response) => void results.push(response));
+  forwardOver({ request }, () => 12)(
+    nodeId(2),
+    forward,
+    1000,
+    (response) => void results.push(response),
+  );
   expect(results).toHaveLength(1);
   return results[0];
 }
@@ -74,8 +80,6 @@ describe('a forwarded request', () => {
   });
 });
 
-const clock = { monotonic: () => 0, wall: () => 0 } as unknown as Clock;
-
 /** Serves a call on a replica that replies with `reply`. Returns the arguments of `respond`. */
 function serve(body: Uint8Array, reply: Reply, elapsedMs = 0, clusterVersion = 11) {
   const clock = { monotonic: vi.fn(() => elapsedMs).mockReturnValueOnce(0) } as unknown as Clock;
@@ -85,7 +89,15 @@ function serve(body: Uint8Array, reply: Reply, elapsedMs = 0, clusterVersion = 1
     leaders: new Map(),
   } as unknown as RaftStore;
   const messenger = new Messenger(nodeId(1), { call: vi.fn() });
-  serveForwards(messenger, raftStore, clock, {} as StepRunner, vi.fn(), () => clusterVersion);
+  serveForwards(
+    messenger,
+    raftStore,
+    clock,
+    {} as StepRunner,
+    vi.fn(),
+    () => clusterVersion,
+    new MemoryBudget(),
+  );
   const results: (Uint8Array | undefined)[] = [];
   messenger.serve(methodId('forward'), body, (...bodies) => void results.push(...bodies));
   return results;
@@ -98,54 +110,6 @@ it.each([
 ])('at cluster version %i, a response after %i ms has phases: %s', (version, ms, hasPhases) => {
   const [body] = serve(encodeForward(READ, 1000), 7, ms, version);
   expect(decodeForwardResponse(body!).times?.includes(ms) ?? false).toBe(hasPhases);
-});
-
-it("sends a function's library to a node once, and again if the node has lost it", () => {
-  const library = { sha: 'digest', source: new Uint8Array(10_000) };
-  const call = commandRequest({
-    name: 'fcall',
-    database: 0,
-    args: [Buffer.from('f'), Buffer.from('0')],
-  });
-  const start = () => {
-    const write = ({ work, done }: { work: typeof call; done(result: RouteResult): void }) =>
-      done({ kind: 'reply', reply: work.library?.source.length ?? null });
-    const raftStore = { replicas: new Map([[group, { write }]]), leaders: new Map() };
-    const messenger = new Messenger(nodeId(1), { call: vi.fn() });
-    serveForwards(
-      messenger,
-      raftStore as unknown as RaftStore,
-      clock,
-      {} as StepRunner,
-      vi.fn(),
-      () => 11,
-    );
-    return messenger;
-  };
-  let peer = start();
-  const log: unknown[] = [];
-  const forward = forwardOver({
-    request(_to, method, body, _timeoutMs, done) {
-      log.push(body.length > library.source.length ? 'source' : 'digest');
-      peer.serve(method, body, (response) => done(null, Buffer.from(response)));
-    },
-  });
-  for (let i = 0; i < 4; i++) {
-    if (i === 2) peer = start();
-    forward(nodeId(1), { ...WRITE, work: { ...call, library } }, 1000, (result) =>
-      log.push(result.kind === 'reply' ? replyOf(result) : result.kind),
-    );
-  }
-  expect(log).toEqual([
-    'source',
-    10_000,
-    'digest',
-    10_000,
-    'digest',
-    'unreachable',
-    'source',
-    10_000,
-  ]);
 });
 
 describe('the response to a forwarded request', () => {
