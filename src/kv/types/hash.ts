@@ -75,19 +75,29 @@ export interface FieldWrite {
   readonly expiresAt: EpochMs | null;
 }
 
-export interface NamedField extends Field {
+/**
+ * A class, because V8 allocates a literal in the old generation once many have survived a collection.
+ * Each would then keep its two buffers alive until the next full collection.
+ */
+export class NamedField implements Field {
   readonly name: Uint8Array;
+  readonly value: Uint8Array;
+  readonly expiresAt: EpochMs | null;
+  readonly sequence: number;
+
+  constructor(name: Uint8Array, { value, expiresAt, sequence }: Field) {
+    this.name = name;
+    this.value = value;
+    this.expiresAt = expiresAt;
+    this.sequence = sequence;
+  }
 }
 
-export function toNamedField({ name, value: record }: Element): NamedField {
-  const { value, expiresAt, sequence } = decodeField(record);
-  return { name: decodeMember(name), value, expiresAt, sequence };
-}
+export const toNamedField = ({ name, value }: Element): NamedField =>
+  new NamedField(decodeMember(name), decodeField(value));
 
-function viewToNamedField({ name, value: record }: ElementView): NamedField {
-  const { value, expiresAt, sequence } = decodeField(record.bytes, record.start, record.end);
-  return { name: memberInSpan(name), value, expiresAt, sequence };
-}
+const viewToNamedField = ({ name, value }: ElementView): NamedField =>
+  new NamedField(memberInSpan(name), decodeField(value.bytes, value.start, value.end));
 
 /** Sorts fields into insertion order, if they are few enough to have one. */
 export const inInsertionOrder = (fields: NamedField[]): NamedField[] =>

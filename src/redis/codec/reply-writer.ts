@@ -11,6 +11,7 @@ import { formatDouble } from '../../common/double.js';
 
 const CR = 0x0d;
 const LF = 0x0a;
+const ZERO = 0x30;
 const NO_BYTES = Buffer.alloc(0);
 const INITIAL_CHUNK_BYTES = 1024;
 const MAX_CHUNK_BYTES = 16 * 1024;
@@ -175,10 +176,29 @@ export class ReplyWriter {
   }
 
   #blob(type: string, bytes: Uint8Array): void {
-    this.#line(type, String(bytes.length));
+    this.#blobHeader(type, bytes.length);
     if (bytes.length >= REFERENCE_BYTES) this.reference(asBuffer(bytes));
     else this.#copy(bytes);
-    this.#line('', '');
+    this.#endLine();
+  }
+
+  /** Like `#line`, without converting the length to a string. */
+  #blobHeader(type: string, length: number): void {
+    let digits = 1;
+    for (let limit = 10; limit <= length; limit *= 10) digits++;
+    const bytes = this.#reserve(1 + digits);
+    const offset = this.#offset;
+    bytes[offset] = type.charCodeAt(0);
+    for (let i = digits, rest = length; i > 0; i--, rest = (rest / 10) | 0)
+      bytes[offset + i] = ZERO + (rest % 10);
+    this.#offset = offset + 1 + digits;
+    this.#endLine();
+  }
+
+  #endLine(): void {
+    const bytes = this.#reserve(2);
+    bytes[this.#offset++] = CR;
+    bytes[this.#offset++] = LF;
   }
 
   /** Writes a type character, unless it is empty, then latin1 text and CRLF. */

@@ -81,6 +81,11 @@ class Model {
     const range = entries.slice(start, end);
     assert.deepEqual(toEntries(tree.select(start, end)), range);
     assert.deepEqual(toEntries(tree.select(start, end, true)), range.toReversed());
+    const visited: Element[] = [];
+    tree.forEach(start, end, ({ name, value }) => {
+      visited.push({ name: toByteKey(name.toBytes()), value: value.toBytes() });
+    });
+    assert.deepEqual(toEntries(visited), range);
     for (const wanted of [this.#value(), range.at(-1)?.[1] ?? '']) {
       const indexes = range.flatMap(([, value], i) => (value === wanted ? [start + i] : []));
       assert.deepEqual(tree.indexesOf(fromByteKey(wanted), start, end), indexes);
