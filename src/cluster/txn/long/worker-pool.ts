@@ -6,6 +6,12 @@ import { type CommandWorker, MIN_WORKER_BYTES } from './protocol.js';
 
 /** An idle worker ends after this long, which frees its memory. */
 const IDLE_MS = 10_000;
+/**
+ * The last worker stays this long while it takes at most `WARM_SHARE` of the free memory. A new one
+ * spends seconds of CPU on compiling the handlers again.
+ */
+const WARM_IDLE_MS = 10 * 60_000;
+const WARM_SHARE = 1 / 8;
 /** Workers leave this share of the budget free, so that short requests are still served. */
 const SPARED_SHARE = 1 / 16;
 /** A worker allocates a few megabytes in this time. */
@@ -86,8 +92,7 @@ export class WorkerPool {
     if (!worker.isUsable) return void this.#end(worker);
     if (worker.usedBytes > MIN_WORKER_BYTES + this.maxBytes / 8) return this.#end(worker);
     this.#resize(worker, worker.usedBytes);
-    const timer = this.#clock.after(IDLE_MS, () => this.#end(worker));
-    this.#idle.set(worker, timer);
+    this.#scheduleEnd(worker, IDLE_MS);
   }
 
   /** Resolves once the workers that have no command now have exited. */
@@ -112,6 +117,17 @@ export class WorkerPool {
         void largestFirst[0]?.terminate();
       this.#pollResidentMemory();
     });
+  }
+
+  /** @param idleMs - How long the worker will have been idle when the timer fires. */
+  #scheduleEnd(worker: CommandWorker, idleMs: number): void {
+    const timer = this.#clock.after(IDLE_MS, () => {
+      const isAffordable = worker.usedBytes <= WARM_SHARE * this.freeBytes;
+      if (isAffordable && this.#idle.size === 1 && idleMs < WARM_IDLE_MS)
+        this.#scheduleEnd(worker, idleMs + IDLE_MS);
+      else void this.#end(worker);
+    });
+    this.#idle.set(worker, timer);
   }
 
   #removeFromIdle(worker: CommandWorker): void {

@@ -72,7 +72,7 @@ describe('workers', () => {
     workers[0]!.isUsable = false;
     await runOne();
     expect(workers).toMatchObject([{ isUsable: false }, { isUsable: true }]);
-    clock.advance(60_000);
+    clock.advance(10 * 60_000);
     await settle();
     expect(queue.memory.usage().longCommands).toBe(0);
     expect(workers[1]!.isUsable).toBe(false);

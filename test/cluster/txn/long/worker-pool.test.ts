@@ -28,3 +28,15 @@ it('trims the heap for a command that starts with a large reservation', () => {
 
   expect(memory.trimHeap).toHaveBeenCalledOnce();
 });
+
+it('keeps one idle worker for longer, while memory is plentiful', async () => {
+  const { queue, clock } = fakeLongCommands({}, 1024 * MIB);
+  const started = [1, 2].map(() => queue.workers.take(MIN_WORKER_BYTES)!);
+  for (const worker of started) await queue.workers.putIdle(worker);
+  clock.advance(60_000);
+  expect(started).toMatchObject([{ isUsable: false }, { isUsable: true }]);
+
+  queue.memory.charge('clients', 800 * MIB);
+  clock.advance(10_000);
+  expect(started[1]!.isUsable).toBe(false);
+});
