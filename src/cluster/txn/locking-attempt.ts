@@ -201,7 +201,7 @@ export class LockingAttempt extends Attempt {
       // The first locks are never backdated, so that the time is not before the request either.
       await this.#advanceTime();
       this.#initialKeysLockedAt = this.deps.routing.clock.monotonic();
-    } else if (this.#mayBackdateLocks) {
+    } else if (this.#mayBackdateLocks && !staged?.size) {
       for (const lockedSince of lockTimes) this.time.onLocked(false, lockedSince);
     } else if (!this.#wereLockedByRanges(items)) await this.#advanceTime();
     return { results };
@@ -371,12 +371,18 @@ export class LockingAttempt extends Attempt {
 
   /**
    * Whether a lock on a missing key may count from the key's last use, so that the handler need not run
-   * again at a later time. Long commands, staging and range locks rely on when a lock was really taken.
+   * again at a later time. Staged locks, range locks and long reads rely on when a lock was really taken.
    *
    * @see docs/internals/transactions.md, "Locks on missing keys"
    */
   get #mayBackdateLocks(): boolean {
-    return this.txn.mode.kind === 'locking' && this.#staging === 'none' && this.#ranges.size === 0;
+    if (this.#ranges.size > 0) return false;
+    // A missing key does not expire, so a long write does not stage its lock.
+    if (this.#isLong)
+      return (
+        this.#options.logsIntent && this.#staging === 'expiring' && !this.time.hasUnstagedExpiry
+      );
+    return this.txn.mode.kind === 'locking' && this.#staging === 'none';
   }
 
   /** The log time from which a lock counts. */

@@ -3,7 +3,8 @@
  *
  * A read of anything else is a miss. A worker usually blocks until the data has arrived. Otherwise the
  * data appears empty and the run is speculative: its result is discarded, but letting it continue
- * collects many misses for one round trip.
+ * collects many misses for one round trip. A worker keeps the result if the run has missed only keys,
+ * and they really are absent (`confirmRun`).
  *
  * The source sends nothing itself. Its caller passes each `Fetch` to the `Attempt` and the answer
  * to `add`: first those of `firstFetches`, and then those of `nextFetches` after each `run` that
@@ -167,6 +168,10 @@ const toItem = ({ bucket, id }: KeyLock, maxValueBytes: number): ReadItem => ({
   maxValueBytes,
 });
 
+/** Whether a key has been acquired, and is not stored. */
+export const isAbsent = ({ snapshot }: Pick<RemoteKey, 'snapshot'>): boolean =>
+  snapshot?.type === NONE;
+
 function pagesItem(
   key: RemoteKey,
   refs: Iterable<PageRef>,
@@ -186,6 +191,20 @@ class Misses {
   pageCount = 0;
   readonly channels = new NameMap<ChannelId>();
   query: KeyQuery | null = null;
+  /** Whether the run was interrupted, or has asked since when a missed key is absent. */
+  needsRerun = false;
+
+  /** Whether the run's only guess is that `keys` are absent. */
+  get areOnlyKeys(): boolean {
+    const otherCount = this.values.size + this.trees.size + this.channels.size;
+    return otherCount === 0 && this.query === null && !this.needsRerun;
+  }
+}
+
+interface IncompleteRun {
+  readonly kind: 'incomplete';
+  /** The run's outcome, if it may still turn out to be right. See `RemoteSource.confirmRun`. */
+  readonly tentative?: Execution;
 }
 
 export class RemoteSource implements TxnSource {
@@ -306,7 +325,8 @@ export class RemoteSource implements TxnSource {
     }
     // The missed values and pages may show that the new keys and the query are not needed.
     if (items.length > 0) return [...fetches, { kind: 'reread', items }];
-    if (keys.size > 0) fetches.push(this.#acquireFetch([...keys]));
+    const newKeys = [...keys].filter(({ snapshot }) => snapshot === null);
+    if (newKeys.length > 0) fetches.push(this.#acquireFetch(newKeys));
     if (query !== null) {
       this.#recordQuery(query);
       fetches.push({ kind: 'query', query });
@@ -344,7 +364,7 @@ export class RemoteSource implements TxnSource {
     seed: number,
     budget: Budget,
     acceptsPrefix = false,
-  ): Execution | { readonly kind: 'incomplete' } | { readonly kind: 'over-budget' } {
+  ): Execution | IncompleteRun | { readonly kind: 'over-budget' } {
     this.#runCount++;
     this.#misses = null;
     this.#usedRevision = null;
@@ -359,12 +379,28 @@ export class RemoteSource implements TxnSource {
     }
     const { result } = execution;
     const hasPrefix = acceptsPrefix && isGroupResult(result) && result.memberResults.length > 0;
-    const isRevisionCurrent = (this.#usedRevision ?? this.#revision) === this.#revision;
     // The misses belong to the member after the prefix.
     if (hasPrefix) this.#misses = null;
-    return isRevisionCurrent && !this.#isOutdated && !hasMissed()
-      ? execution
-      : { kind: 'incomplete' };
+    if (!this.#isRunCurrent()) return { kind: 'incomplete' };
+    if (!hasMissed()) return execution;
+    return {
+      kind: 'incomplete',
+      ...(this.#ensureMisses().areOnlyKeys && { tentative: execution }),
+    };
+  }
+
+  /**
+   * Acquires the keys that a run with a `tentative` outcome has missed, until one proves it wrong.
+   *
+   * @param fetchInBatches - Passes the answer for each batch to `add`, and yields it. May end early.
+   * @returns Whether the outcome stands. If not, continue with `nextFetches`.
+   */
+  confirmRun(fetchInBatches: (fetch: Fetch) => Iterable<Fetched>): boolean {
+    const keys = [...must(this.#misses, 'a speculative run').keys];
+    const fetch = { ...this.#acquireFetch(keys), stableUntil: this.#stableUntil };
+    for (const { results = [] } of fetchInBatches(fetch))
+      if (!this.#isRunCurrent() || !results.every(isAbsent)) return false;
+    return keys.every(isAbsent);
   }
 
   /** The acquired keys that the last run has read or written. */
@@ -411,7 +447,9 @@ export class RemoteSource implements TxnSource {
   }
 
   absence(ref: KeyRef): Absence {
-    return this.#keys.get(toKeyId(ref))?.snapshot?.absence ?? UNKNOWN_ABSENCE;
+    const snapshot = this.#keys.get(toKeyId(ref))?.snapshot;
+    if (!snapshot && this.#misses) this.#misses.needsRerun = true;
+    return snapshot?.absence ?? UNKNOWN_ABSENCE;
   }
 
   page(treeRef: TreeRef, ref: PageRef, reader: Tree): Page {
@@ -442,6 +480,11 @@ export class RemoteSource implements TxnSource {
     if (!this.#receivers.has(channel) && !this.#fetchBlocking(fetch))
       this.#ensureMisses().channels.set(channel, channel);
     return this.#receivers.get(channel) ?? 0;
+  }
+
+  /** Whether the time and the revision that the last run has seen hold for all locks so far. */
+  #isRunCurrent(): boolean {
+    return !this.#isOutdated && (this.#usedRevision ?? this.#revision) === this.#revision;
   }
 
   /** Notes that the run would have seen something else from this time on. */
@@ -529,8 +572,10 @@ export class RemoteSource implements TxnSource {
     if (
       missed.size >=
       this.#host.baseMissedKeyLimit + MISSED_KEYS_PER_ACQUIRED_KEY * this.#acquiredCount
-    )
+    ) {
+      this.#ensureMisses().needsRerun = true;
       throw INTERRUPTED;
+    }
   }
 
   /** A script that opens one key of a query's result usually goes on to the others. */

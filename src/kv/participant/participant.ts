@@ -199,6 +199,7 @@ export class Participant {
       unprepared: new Map(),
     };
     grant.expiresAt = expiresAt;
+    if (isLong && mode === 'exclusive') this.#timestamps.keepDetail(expiresAt);
     if (isLong && waits && waitingSince !== undefined)
       locks.reservations.release(waitingSince, wants);
     locks.grant(grant, lockedItems, ranges);

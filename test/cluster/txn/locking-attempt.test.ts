@@ -16,11 +16,20 @@ const CHUNK = { bucket: PRIMARY, keys: [], weight: 1, writes: encodeWrites([]) }
 const item = (bucket: number) => ({ bucket, key: `\0${bucket}`, maxValueBytes: 0 });
 
 /** Locks a key in each of two shards. `shards` controls their later answers. */
-async function start(expiresAt: number | null = null) {
-  const shards = { logTimes: [100, 100], silentBucket: -1 };
+async function start(expiresAt: number | null = null, isLong = false) {
+  const shards = {
+    logTimes: [100, 100],
+    silentBucket: -1,
+    unusedSince: undefined as number | undefined,
+  };
   const answer = (kind: string, { bucket }: BucketItem) => {
     const results = [{ snapshot: { expiresAt, tree: null }, pages: [] }];
-    const grant = { token: `token${bucket}`, revision: 1, results };
+    const grant = {
+      token: `token${bucket}`,
+      revision: 1,
+      results,
+      unusedSince: shards.unusedSince,
+    };
     const logTime = shards.logTimes[bucket - PRIMARY];
     return kind === 'prepare' ? { outcome: 'prepared' } : { logTime, grant };
   };
@@ -34,6 +43,7 @@ async function start(expiresAt: number | null = null) {
   const resolver = { commit: vi.fn(), abort: vi.fn() };
   const deps = { routing: environment(manualClock()), operations: { send }, resolver };
   const txn = newTransaction({ identity: withClientId() });
+  if (isLong) txn.next({ kind: 'over-budget' });
   const attempt = new LockingAttempt(deps as unknown as AttemptDeps, txn, {
     id: 'txn',
     logsIntent: true,
@@ -64,6 +74,24 @@ it('does not commit without the vote of every participant', async () => {
   await expect(prepare()).rejects.toThrow('every participant');
   expect(resolver.commit).not.toHaveBeenCalled();
 });
+
+it.for([
+  { unusedSince: 100, isOutdated: false },
+  { unusedSince: 101, isOutdated: true },
+  { unusedSince: undefined, isOutdated: true },
+])(
+  "counts a long write's lock from the key's last use: %o",
+  async ({ unusedSince, isOutdated }) => {
+    const { attempt, shards } = await start(null, true);
+    Object.assign(shards, { logTimes: [200, 200], unusedSince });
+    const fetched = await attempt.fetch({
+      kind: 'acquire',
+      items: [item(OTHER)],
+      stableUntil: 101,
+    });
+    expect(fetched).toMatchObject({ now: 100, isOutdated });
+  },
+);
 
 it('does not prepare after a failure', async () => {
   const { attempt, prepare } = await start();

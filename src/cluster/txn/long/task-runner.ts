@@ -10,7 +10,7 @@
  *
  * - It is speculative. A round trip can take as long as hundreds of reads, so a run that keeps
  *   opening new keys stops blocking on them. It treats them as absent ("missed"), and they are
- *   fetched in batches before the next run.
+ *   fetched in batches afterward. If they are all absent indeed, a write keeps the run's result.
  * - It is outdated: a lock that it got later has invalidated the time at which it ran. See "Time and
  *   expiry" in docs/internals/transactions.md.
  * - It has read the revision of its writes, and a later lock has raised that revision.
@@ -47,7 +47,13 @@ import { ByteReader, ByteWriter } from '../../../rpc/codec/byte-codec.js';
 import { type Page, pageMemory } from '../../../storage/tree/page.js';
 import { readWork } from '../../peers/forward-codec.js';
 import { MAX_CHUNK_BYTES, MAX_RANGES } from '../limits.js';
-import { type Fetch, type Fetched, MAX_READ_AHEAD_KEYS, RemoteSource } from '../remote-source.js';
+import {
+  type Fetch,
+  type Fetched,
+  isAbsent,
+  MAX_READ_AHEAD_KEYS,
+  RemoteSource,
+} from '../remote-source.js';
 import { toChunks } from './chunks.js';
 import {
   type Answer,
@@ -83,6 +89,11 @@ const RESULT_FRAMING_BYTES = 64;
 const ROUND_TRIP_STEPS = 20_000;
 /** How many keys even a short run may fetch one at a time before it becomes speculative. */
 const MIN_BLOCKING_KEYS = 16;
+/**
+ * After the first run's `MIN_BLOCKING_KEYS`, a round trip that finds no key counts this many times,
+ * because speculating would have been right.
+ */
+const ABSENT_KEY_WEIGHT = 4;
 /** The extra steps that a speculative run is allowed for each key that it misses. */
 const STEPS_PER_MISSED_KEY = 100_000;
 /** The total weight of the chunks in one `stage` call, unless a single chunk is heavier. */
@@ -139,8 +150,11 @@ class RunningTask implements Budget {
   #stepsBeforeMiss = 0;
   /** The value of `#stepsBeforeMiss` when the current run last waited for a lock. */
   #stepsAtLastLock = 0;
-  /** How many keys the current run has asked for one at a time. Infinity forbids blocking on one. */
+  /** How many keys the current run has asked for one at a time. See `ABSENT_KEY_WEIGHT`. */
   #singleKeyFetches = 0;
+  /** After a run that missed many keys, the next one probably will too, and blocks on only a few. */
+  #expectsManyKeys = false;
+  #isFirstRun = true;
 
   constructor(task: WorkerTask, thread: Thread) {
     this.#task = task;
@@ -171,14 +185,35 @@ class RunningTask implements Budget {
         if (fetched === null) return null;
         source.add(fetch, fetched);
       }
-      this.#stepsBeforeMiss = 0;
-      this.#stepsAtLastLock = 0;
-      // After a run that missed many keys, the next one probably will too, and does not block on them.
-      this.#singleKeyFetches = source.missedKeyCount >= MAX_READ_AHEAD_KEYS ? Infinity : 0;
-      const run = source.run(request, this.#task.seed, this);
-      if (run.kind === 'ran' && !this.#hasEnded) return run;
+      const execution = this.#runOnce(request);
+      if (execution !== null && !this.#hasEnded) return execution;
     }
     return null;
+  }
+
+  /** Returns null if the run must be repeated. */
+  #runOnce(request: SingleRequest): Execution | null {
+    const { source } = this;
+    this.#stepsBeforeMiss = 0;
+    this.#stepsAtLastLock = 0;
+    this.#singleKeyFetches = 0;
+    this.#expectsManyKeys = source.missedKeyCount >= MAX_READ_AHEAD_KEYS;
+    const run = source.run(request, this.#task.seed, this);
+    this.#isFirstRun = false;
+    if (run.kind === 'ran') return run;
+    if (run.kind === 'over-budget' || !run.tentative || !this.#task.logsIntent) return null;
+    return source.confirmRun((fetch) => this.#fetchWhileMemoryLasts(fetch)) ? run.tentative : null;
+  }
+
+  /** A lack of memory does not end the task here, since dropping the tentative outcome may be enough. */
+  *#fetchWhileMemoryLasts(fetch: Fetch): Generator<Fetched> {
+    for (const batch of toBatches(fetch)) {
+      if (!this.#tryReserve(BYTES_PER_MEMORY_CHECK)) return;
+      const fetched = this.#call(batch) as Fetched | null;
+      if (fetched === null) return;
+      this.source.add(batch, fetched);
+      yield fetched;
+    }
   }
 
   sendOutput({ result, writes }: Execution): void {
@@ -305,10 +340,15 @@ class RunningTask implements Budget {
     if (fetch.kind === 'acquire' || fetch.kind === 'query')
       this.#stepsAtLastLock = this.#stepsBeforeMiss;
     const isSingleKey = fetch.kind === 'acquire' && fetch.items.length === 1;
-    const maxBlockingKeys = MIN_BLOCKING_KEYS + this.#stepsBeforeMiss / ROUND_TRIP_STEPS;
+    const maxBlockingKeys =
+      MIN_BLOCKING_KEYS + (this.#expectsManyKeys ? 0 : this.#stepsBeforeMiss / ROUND_TRIP_STEPS);
     if (isSingleKey && this.#singleKeyFetches++ >= maxBlockingKeys) return null;
     const fetched = this.#fetch(fetch);
     if (fetched === null) throw new Error('the task has ended');
+    const isWeighted =
+      isSingleKey && this.#isFirstRun && this.#singleKeyFetches > MIN_BLOCKING_KEYS;
+    if (isWeighted && fetched.results?.every(isAbsent))
+      this.#singleKeyFetches += ABSENT_KEY_WEIGHT - 1;
     return fetched;
   }
 
@@ -329,8 +369,14 @@ function toBatches(fetch: Fetch): Fetch[] {
   if (fetch.kind !== 'start' && fetch.kind !== 'acquire') return [fetch];
   const items = fetch.items.toSorted((a, b) => a.bucket - b.bucket);
   const batches: Fetch[] = [];
+  // Every batch can advance the attempt's time, so each says how far that may go.
+  const { stableUntil = Infinity } = fetch;
   let start = 0;
   for (; start + MAX_READ_AHEAD_KEYS < items.length; start += MAX_READ_AHEAD_KEYS)
-    batches.push({ kind: 'acquire', items: items.slice(start, start + MAX_READ_AHEAD_KEYS) });
+    batches.push({
+      kind: 'acquire',
+      items: items.slice(start, start + MAX_READ_AHEAD_KEYS),
+      stableUntil,
+    });
   return [...batches, { ...fetch, items: items.slice(start) }];
 }
