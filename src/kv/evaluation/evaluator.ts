@@ -211,6 +211,7 @@ export class Evaluator {
     for (const { id, expiresAt } of locks?.grants.values() ?? NOTHING)
       if (expiresAt <= now) locks?.revoke(id);
     locks?.reservations.expire(now);
+    this.#proposed.timestamps.expireDetail(now);
   }
 
   /** The requests that wait for long commands. Undefined before the first evaluation. */
@@ -218,9 +219,9 @@ export class Evaluator {
     return this.#lockTables?.proposed.reservations;
   }
 
-  /** The memory of the grants and the proposed locks. */
+  /** The memory of the grants, the proposed locks, and the uses of keys recorded for long writes. */
   get lockBytes(): number {
-    return this.#lockTables?.proposed.memoryBytes ?? 0;
+    return (this.#lockTables?.proposed.memoryBytes ?? 0) + this.#proposed.timestamps.detailBytes;
   }
 
   /**

@@ -14,6 +14,8 @@ import type { EpochMs } from '../../common/time.js';
 const SLOTS = 4096;
 /** Limits the detailed record to about two megabytes. */
 const MAX_DETAILED_KEYS = 32 * 1024;
+/** A map entry with its share of the spare capacity, and a boxed time. */
+const DETAILED_KEY_BYTES = 64;
 
 /** Keys that collide share a time, as do equal names in different databases. */
 function hashOf(key: ByteKey): number {
@@ -33,9 +35,19 @@ export class TimestampCache {
   #detail: { readonly since: number; until: number; readonly usedAt: Map<number, number> } | null =
     null;
 
+  /** The estimated memory of the detailed record. */
+  get detailBytes(): number {
+    return (this.#detail?.usedAt.size ?? 0) * DETAILED_KEY_BYTES;
+  }
+
   /** Call before each evaluation, with its cluster time. */
   advance(now: EpochMs): void {
     if (now > this.#now) this.#now = now;
+    this.expireDetail(now);
+  }
+
+  /** Frees the detailed record once its time has passed. An idle shard never calls `advance`. */
+  expireDetail(now: EpochMs): void {
     if (this.#detail !== null && now > this.#detail.until) this.#detail = null;
   }
 

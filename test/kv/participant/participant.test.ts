@@ -520,3 +520,14 @@ describe('a lock on a missing key counts from', () => {
     expect(unusedMs('c')).toBeUndefined();
   });
 });
+
+it('counts the uses recorded for a long write as lock memory, and frees them in an idle shard', async () => {
+  const { evaluator } = driver;
+  driver.lock('txn', KEYS, { isLong: true });
+  const grantBytes = evaluator.lockBytes;
+  await driver.write('del', ...Array.from({ length: 100 }, (_, i) => `{b}${i}`));
+  evaluator.expireGrants(at(0));
+  expect(evaluator.lockBytes - grantBytes).toBeGreaterThan(100 * 32);
+  evaluator.expireGrants(at(Infinity));
+  expect(evaluator.lockBytes).toBe(0);
+});
