@@ -182,6 +182,8 @@ await runMain(async (scope) => {
   // These could name one of the user's own clusters.
   delete process.env.RKV_ENDPOINTS;
   delete process.env.RKV_CLUSTER;
+  // For Redis commands: under an emulator, compiling the Lua interpreter outlasts the default.
+  process.env.RKV_REQUEST_TIMEOUT_MS = '120000';
   process.env.RKV_HOME = join(dir, 'home');
   scope.defer(() => existsSync('home/clusters/default') && cluster('down'));
   scope.failurePath = 'quick-start';
