@@ -57,6 +57,8 @@ const LOAD = ['test/load/**/*.test.ts'];
  */
 const NIGHTLY = [
   'test/integration/client-matrix.test.ts',
+  // These are here only for their duration, until `.ci/run` has room for them again.
+  'test/integration/{backup-pipelines,balance,examples,json-transfer,online-restore}.test.ts',
   'test/integration/{follow-recovery,interrupted-commands}.test.ts',
   'test/integration/{large-values,largest-elements,login-storm}.test.ts',
   'test/load/{hostile-clients,long-commands,memory-pressure}.test.ts',
