@@ -42,6 +42,9 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
   // WAL and store files are accessible to the owner only.
   process.umask(0o077);
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  // V8 allocates in the old generation wherever most objects have survived a scavenge. A burst of
+  // requests that wait for a commit looks like that, although their objects die right afterward.
+  setFlagsFromString('--no-allocation-site-pretenuring');
   // Node defines this global as an accessor, which V8 calls at every use. It inlines a plain value.
   Object.defineProperty(globalThis, 'Buffer', { value: Buffer, writable: true });
   const exitReason = waitForExitReason();
