@@ -21,6 +21,7 @@ import { COLD_SCENARIO } from './bench/cold/scenario.js';
 import { COLLECTION_SCENARIO } from './bench/collections.js';
 import { COMMAND_SCENARIO } from './bench/commands/scenario.js';
 import { interleave, Results } from './bench/compare.js';
+import { ENDURANCE_SCENARIO } from './bench/endurance.js';
 import { FAILOVER_SCENARIO } from './bench/failover.js';
 import { IDIOM_SCENARIO } from './bench/idioms.js';
 import { LARGE_VALUES_SCENARIO } from './bench/large-values.js';
@@ -59,6 +60,7 @@ const SCENARIOS = [
   ARCHIVE_SCENARIO,
   STALL_SCENARIO,
   SOAK_SCENARIO,
+  ENDURANCE_SCENARIO,
   AGING_SCENARIO,
 ];
 const USAGE =

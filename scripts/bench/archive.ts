@@ -3,16 +3,14 @@
  * changing 1% of the records adds at most 3% of a full backup; and a replay is as fast as the writes.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listArchive } from '../../src/tools/archive/listing.js';
-import { withArchive } from '../../src/tools/archive/with-archive.js';
 import { TempCluster } from '../lib/cluster.js';
-import { cpuTimeMs, hasExited, residentMb, timeMs, waitFor } from '../lib/process.js';
+import { cpuTimeMs, residentMb, timeMs, waitFor } from '../lib/process.js';
+import { startArchiver, startBackupCommand } from './archiver.js';
 import { connectPool, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 import { runTraffic } from './traffic.js';
@@ -37,32 +35,6 @@ async function startCluster({ scope, root }: BenchContext, nodes: number, shards
   const { addresses } = (await cluster.runningNodes())[0]!;
   const pool = await connectPool(scope, addresses.redis!, CONNECTIONS, TIMEOUT_MS);
   return { endpoint: addresses.grpc!, pool, pids: await cluster.pids(), cluster };
-}
-
-function startCli({ scope, root }: BenchContext, args: readonly string[]) {
-  const words = [join(root, 'bin/run.js'), 'backup', ...args];
-  return scope.adopt(spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] }));
-}
-
-/** Starts an archiver with the default options, and waits for its full backup. */
-async function follow(context: BenchContext, endpoint: string) {
-  const dir = context.scope.tempDir('archive');
-  const child = startCli(context, ['create', dir, '--follow', '--endpoints', endpoint]);
-  const exited = once(child, 'exit');
-  const chain = async () => {
-    const { chains } = await withArchive(dir, listArchive);
-    assert.equal(chains.length, 1, 'The archive must have one unbroken chain.');
-    return chains[0]!;
-  };
-  await waitFor('the full backup', async () => hasExited(child) || (await chain()).points, {
-    timeoutMs: TIMEOUT_MS,
-  });
-  const stop = async () => {
-    child.kill('SIGTERM');
-    assert.deepEqual(await exited, [0, null], 'The archiver failed.');
-    return chain();
-  };
-  return { dir, pid: child.pid!, chain, stop };
 }
 
 /** Returns the highest sample that was taken while `work` ran. */
@@ -94,7 +66,7 @@ async function saturate(
 async function replay(context: BenchContext, dir: string) {
   const file = join(context.scope.tempDir('point'), 'point.rkvb');
   const cpuBefore = cpuTimeMs([process.pid], 'children');
-  const child = startCli(context, ['restore', dir, '--to-file', file]);
+  const child = startBackupCommand(context, ['restore', dir, '--to-file', file]);
   const ms = timeMs(() => once(child, 'exit'));
   // A process that is exiting reports no memory.
   const peakMb = await peakDuring(ms, () => residentMb(child.pid!, 'RssAnon') || 0);
@@ -112,7 +84,7 @@ const webTraffic =
     const plain = { ...(await startCluster(context, 3, shards)), ms: 0 };
     const followed = { ...(await startCluster(context, 3, shards)), ms: 0 };
     for (const { pool } of [plain, followed]) await preloadWebKeys(pool[0]!, KEYS_PER_KIND * scale);
-    const archiver = await follow(context, followed.endpoint);
+    const archiver = await startArchiver(context, followed.endpoint);
     const nextCommand = webCommands();
     const takeTurns = async (turns: number) => {
       plain.ms = followed.ms = 0;
@@ -147,7 +119,7 @@ const changeRecords: Case = async (context) => {
   const { cluster, endpoint, pool } = await startCluster(context, 1);
   const setRecord = (i: number) => ['SET', `record:${i}`, randomText(RECORD_BYTES)];
   await saturate(pool, keys, setRecord);
-  const archiver = await follow(context, endpoint);
+  const archiver = await startArchiver(context, endpoint);
   await saturate(pool, keys / 100, (i) => setRecord(100 * i));
   const { fullBytes, segmentBytes } = await archiver.stop();
   await cluster.waitUntilIdle();
@@ -165,7 +137,7 @@ const replayOf =
     const writes = context.keys ?? (context.quick ? 10_000 : 600_000);
     const values = Array.from({ length: 4096 }, () => randomText(256));
     const { cluster, endpoint, pool } = await startCluster(context, 3);
-    const archiver = await follow(context, endpoint);
+    const archiver = await startArchiver(context, endpoint);
     const next = (i: number) =>
       command(Math.floor((Math.random() * writes) / 4), values[i % values.length]!, i);
     const writeMs = await timeMs(() => saturate(pool, writes, next));

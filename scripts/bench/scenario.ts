@@ -9,11 +9,11 @@ export interface BenchContext {
   readonly root: string;
   /** Use tiny workloads, just enough to check that the scenario runs. */
   readonly quick: boolean;
-  /** Overrides the number of keys in the `archive`, `cold`, `soak` and `commands` scenarios. */
+  /** Overrides the number of keys in the `archive`, `cold`, `soak`, `endurance` and `commands` scenarios. */
   readonly keys?: number | undefined;
   /** These three override the cluster size, container size and time per measurement in `cold`. */
   readonly nodeCount?: number | undefined;
-  /** Also limits each node of `soak`. */
+  /** Also limits each node of `soak`, `endurance` and `aging`. */
   readonly memoryMib?: number | undefined;
   readonly seconds?: number | undefined;
   /** Selects workloads by name. docs/benchmark-method.md lists the scenarios that support this and `repeats`. */
