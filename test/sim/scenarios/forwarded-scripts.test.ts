@@ -62,7 +62,7 @@ it.for([false, true])(
     expect(hasMissed()).toBe(true);
 
     // The leader has received the source, but not from one of its own clients.
-    const stranger = scenario.execute(command('evalsha', SHA, '1', 'n'), scenario.node(1));
-    expect(await stranger.catch(String)).toContain('No matching script');
+    const byDigest = scenario.execute(command('evalsha', SHA, '1', 'n'), scenario.node(1));
+    expect(await byDigest.catch(String)).toContain('No matching script');
   },
 );
