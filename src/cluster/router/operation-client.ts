@@ -10,8 +10,9 @@ import { OVER_BUDGET } from '../../kv/handler/budget.js';
 import type { Operation, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
 import { META_GROUP } from '../../shard/ids.js';
+import type { RoutingContext } from './routing-context.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
-import { type RoutingContext, ShardRequest, type ShardResponse } from './shard-request.js';
+import { ShardRequest, type ShardResponse } from './shard-request.js';
 
 /** Larger operations are divided into parts, so that a shard can do other work in between. */
 const MAX_PART_KEYS = 2048;

@@ -57,10 +57,11 @@ import { Resolver } from '../txn/resolver.js';
 import { deadlineAfter } from './deadline.js';
 import { OperationClient } from './operation-client.js';
 import { hasOmittedReply, recoverReads } from './recover-reads.js';
+import { RoutingContext } from './routing-context.js';
 import type { Routing } from './routing-table.js';
 import { SCAN_CONCURRENCY, scatterGather } from './scatter-gather.js';
 import type { ScriptLog } from './script-log.js';
-import { RoutingContext, ShardRequest } from './shard-request.js';
+import { ShardRequest } from './shard-request.js';
 import { SpanSampler } from './span-sampler.js';
 import type { Routed, RoutedResponse, Router } from './types.js';
 

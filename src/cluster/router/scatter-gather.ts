@@ -6,7 +6,8 @@ import { Phase } from '../../common/trace.js';
 import { isRequest, type ShardWork } from '../../kv/operation.js';
 import type { Completed, Replied } from '../../kv/routing.js';
 import type { BucketRange } from '../../shard/descriptor.js';
-import { type Handover, type RoutingContext, ShardRequest } from './shard-request.js';
+import type { RoutingContext } from './routing-context.js';
+import { type Handover, ShardRequest } from './shard-request.js';
 import type { Routed } from './types.js';
 
 /**

@@ -8,10 +8,13 @@
  *    lost contact with the majority.
  * 2. A large write first waits for flow control (write-window.ts).
  * 3. The try looks up the shard again, since it may have split or moved. A write goes to the leader
- *    (`#write`), and a read to a replica that suits its mode (`#read`). If this node knows no leader,
- *    it asks another node to pass the work on (`#relay`).
+ *    (`#write`), and a read to the replica that replica-selector.ts picks (`#read`). If this node knows
+ *    no leader, it asks another node to pass the work on (`#relay`).
  * 4. `#onResponse` finishes the request, schedules another try, or returns a `Handover` because one
  *    shard cannot do the work.
+ *
+ * Four kinds of delay can extend the deadline: a large transfer, flow control, a rebalance and a long
+ * command. Each is reported to `#onDelay`, and deadline.ts decides by how much.
  *
  * Once a try of a write has gone unanswered, it may still be applied (`#mayBeApplied`). From then on:
  *
@@ -21,10 +24,8 @@
 
 import { LEASE_CLUSTER_VERSION } from '../../api/cluster-versions.js';
 import { ERRORS, RkvError } from '../../api/errors.js';
-import { LINEARIZABLE, type ReadMode, type RequestId } from '../../api/request.js';
-import { DEFAULT_USER } from '../../api/users.js';
+import { LINEARIZABLE, type RequestId } from '../../api/request.js';
 import { unreachable } from '../../common/assert.js';
-import type { Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/time.js';
 import { Phase, type PhaseTimes } from '../../common/trace.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
@@ -35,18 +36,14 @@ import {
   type Replied,
   type RouteResult,
 } from '../../kv/routing.js';
-import { scopeSession } from '../../kv/sessions/owner.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
 import type { GroupId, NodeId } from '../../shard/ids.js';
 import { type Delay, deadlineAfter } from './deadline.js';
-import { NodeSession } from './node-session.js';
-import { Relays } from './relays.js';
+import type { NodeSession } from './node-session.js';
+import { ReplicaSelector, UNCONFIRMED } from './replica-selector.js';
+import type { RoutingContext } from './routing-context.js';
 import type { LocalShard, Routing, ShardRoute } from './routing-table.js';
 import { isPatient, type Routed } from './types.js';
-import { WriteWindows } from './write-window.js';
-
-/** Retry delay when the routing has not changed. */
-const RETRY_MS = 25;
 
 /**
  * How long a read waits for the local replica to catch up, and how long any request waits on an
@@ -63,67 +60,6 @@ export const BUSY = new RkvError(
   'TIMEOUT',
   'a long command held the keys for too long (--long-command-timeout-ms)',
 );
-
-/** For a read that is validated later. It is routed like a linearizable one, but waits for no quorum. */
-export const UNCONFIRMED: ReadMode = { kind: 'stale', maxStalenessMs: 2 ** 31 - 1 };
-
-/** What a node's shard requests share: the routing table, request IDs, flow control and the retry queue. */
-export class RoutingContext {
-  readonly routing: Routing;
-  readonly relays: Relays;
-  readonly writeWindows: WriteWindows;
-  /**
-   * Keeps a client session's writes in order under flow control. While one of them waits for a
-   * `WriteWindow`, the session has an entry here, which collects its later writes and their timeouts.
-   */
-  readonly heldWrites = new Map<string, Map<ShardRequest, Timer>>();
-  /** Number of routing changes so far. */
-  changeCount = 0;
-  /** By user, then indexed by group. */
-  readonly #sessions = new Map<string, NodeSession[]>();
-  #awaitingRetry: ShardRequest[] = [];
-  #hasRetryTimer = false;
-
-  constructor(routing: Routing) {
-    this.routing = routing;
-    this.relays = new Relays(routing);
-    this.writeWindows = new WriteWindows(routing.clock);
-    routing.onChange(() => {
-      this.changeCount++;
-      if (this.#awaitingRetry.length > 0) routing.clock.defer(this.#runRetries);
-    });
-  }
-
-  /** The source of request IDs for a user's writes to a shard that arrive without one. */
-  session(group: GroupId, user = DEFAULT_USER): NodeSession {
-    let sessions = this.#sessions.get(user);
-    if (sessions === undefined) {
-      sessions = [];
-      this.#sessions.set(user, sessions);
-    }
-    // A user name has no colon, so clients that choose their own IDs never share this owner.
-    sessions[group] ??= new NodeSession(scopeSession(`node:${user}`, this.routing.newSession()));
-    return sessions[group];
-  }
-
-  /** Schedules a retry: right away if the routing has changed since the failed try, otherwise after a delay. */
-  retry(request: ShardRequest, changeCountAtTry: number): void {
-    this.#awaitingRetry.push(request);
-    // The new leader may become known before the old leader's rejection arrives.
-    if (changeCountAtTry !== this.changeCount) this.routing.clock.defer(this.#runRetries);
-    else if (!this.#hasRetryTimer) {
-      this.#hasRetryTimer = true;
-      this.routing.clock.after(RETRY_MS, () => {
-        this.#hasRetryTimer = false;
-        this.#runRetries();
-      });
-    }
-  }
-
-  readonly #runRetries = (): void => {
-    for (const request of this.#awaitingRetry.splice(0)) request.run();
-  };
-}
 
 /** One shard cannot do the work alone. Its successor, such as the coordinator, inherits this state. */
 export interface Handover {
@@ -161,22 +97,22 @@ export class ShardRequest {
   readonly #done: (response: ShardResponse) => void;
   /** An idempotent write changes no user-visible outcome, so it never reports `OUTCOME_UNKNOWN`. */
   readonly #access: 'read' | 'write' | 'idempotent-write';
+  readonly #replicas: ReplicaSelector;
   /** The ID that this node has allocated for a write that arrived without one. */
   #nodeRequestId: { readonly session: NodeSession; readonly requestId: RequestId } | null = null;
   /** Whether a try has gone unanswered. Never reset, since that try can take effect at any later time. */
   #mayBeApplied = false;
-  /** A follower has found a lock or a restore. The leader is the first to learn of its end. */
-  #readsAtLeader = false;
-  /** The number of the try on which a read prefers the local replica: 1, or the one after `OVERLOADED`. */
-  #localReadTry = 1;
   /** The number of the current or latest try, from 1. */
   #tries = 0;
   /** The total time that the request has waited for long commands. */
   #busyMs = 0;
+  /** When the shard last answered `busy`. */
   #busyAt: MonoMs | null = null;
   /** See `ForwardRequest.waitingSince`. */
   #waitingSince: EpochMs | undefined;
+  /** See `RoutingContext.retry`. */
   #changeCountAtLastTry = 0;
+  /** Whether `#allowForTransfer` has extended the deadline. */
   #hasTransferTime = false;
   /** End of the `LOCAL_WAIT_MS` that start with a read on a local follower or the first retry. 0 before. */
   #localWaitEnd = 0 as MonoMs;
@@ -203,6 +139,7 @@ export class ShardRequest {
     this.#otherBuckets = otherBuckets;
     this.#parent = parent;
     this.#done = done;
+    this.#replicas = new ReplicaSelector(context.routing, routed);
     this.#mayBeApplied = parent?.mayBeApplied === true;
     const { work } = routed;
     if (!isWriteWork(work)) this.#access = 'read';
@@ -218,23 +155,10 @@ export class ShardRequest {
   run(): void {
     const { routing } = this.#context;
     if (this.#tries > 0) this.#recordFailedTry();
-    const { deadline, authority } = this.#routed;
-    const revoked = authority?.recheck();
-    if (revoked) {
-      this.#finish(this.#isOutcomeUnknown ? this.#deadlineError() : revoked);
+    const error = this.#reasonToGiveUp();
+    if (error !== null) {
+      this.#finish(error);
       return;
-    }
-    if (this.#tries > 0) {
-      const now = routing.clock.monotonic();
-      // Busy peers can look unreachable for a moment, so the isolation itself must have lasted.
-      const isCutOff =
-        now >= this.#localWaitEnd &&
-        routing.isolatedMs() >= LOCAL_WAIT_MS &&
-        !this.#isOutcomeUnknown;
-      if (now >= deadline || isCutOff) {
-        this.#finish(this.#deadlineError());
-        return;
-      }
     }
     const route = routing.route(this.#bucket);
     if (route !== null && this.#queueInWindow(route)) return;
@@ -250,6 +174,20 @@ export class ShardRequest {
       if (this.#access === 'read') this.#read(route);
       else this.#write(route);
     }
+  }
+
+  /** Returns null if the request may make another try. Only a revocation prevents the first one. */
+  #reasonToGiveUp(): RkvError | null {
+    const { routing } = this.#context;
+    const { deadline, authority } = this.#routed;
+    const revoked = authority?.recheck();
+    if (revoked) return this.#isOutcomeUnknown ? this.#deadlineError() : revoked;
+    if (this.#tries === 0) return null;
+    const now = routing.clock.monotonic();
+    // Busy peers can look unreachable for a moment, so the isolation itself must have lasted.
+    const isCutOff =
+      now >= this.#localWaitEnd && routing.isolatedMs() >= LOCAL_WAIT_MS && !this.#isOutcomeUnknown;
+    return now >= deadline || isCutOff ? this.#deadlineError() : null;
   }
 
   /**
@@ -290,12 +228,7 @@ export class ShardRequest {
     const { heldWrites, writeWindows, routing } = this.#context;
     const held = heldWrites.size > 0 && requestId !== null && heldWrites.get(requestId.session);
     if (held) {
-      this.#routed.trace?.enter(Phase.admission);
-      const timeout = routing.clock.after(Math.max(0, deadline - routing.clock.monotonic()), () => {
-        held.delete(this);
-        this.#finish(this.#deadlineError());
-      });
-      held.set(this, timeout);
+      this.#waitBehindEarlierWrite(held);
       return true;
     }
     // The average command decides, so that a pipeline of small writes does not count as a large one.
@@ -303,7 +236,7 @@ export class ShardRequest {
       work.bytes / (work.kind === 'group' ? work.members.length : 1),
     );
     if (window === null || routing.leader(group) === null) return false;
-    const laterWrites = new Map<ShardRequest, Timer>();
+    const laterWrites = new Set<() => void>();
     if (requestId !== null) heldWrites.set(requestId.session, laterWrites);
     const queuedAt = routing.clock.monotonic();
     this.#routed.trace?.enter(Phase.admission, queuedAt);
@@ -317,16 +250,28 @@ export class ShardRequest {
         if (requestId !== null) heldWrites.delete(requestId.session);
         if (release === null) this.#finish(this.#deadlineError());
         else this.run();
-        for (const [write, timeout] of laterWrites) {
-          timeout.cancel();
-          if (routing.clock.monotonic() >= write.#routed.deadline)
-            write.#finish(write.#deadlineError());
-          else write.run();
-        }
+        for (const resume of laterWrites) resume();
       },
       () => isPatient(requester),
     );
     return true;
+  }
+
+  /** @param held - The session's entry in `RoutingContext.heldWrites`. */
+  #waitBehindEarlierWrite(held: Set<() => void>): void {
+    const { clock } = this.#context.routing;
+    const { deadline, trace } = this.#routed;
+    trace?.enter(Phase.admission);
+    const timeout = clock.after(Math.max(0, deadline - clock.monotonic()), () => {
+      held.delete(resume);
+      this.#finish(this.#deadlineError());
+    });
+    const resume = (): void => {
+      timeout.cancel();
+      if (clock.monotonic() >= deadline) this.#finish(this.#deadlineError());
+      else this.run();
+    };
+    held.add(resume);
   }
 
   #handOver(reason: Handover['reason']): void {
@@ -440,15 +385,15 @@ export class ShardRequest {
     const isLeaseTooNew = read.kind === 'lease' && routing.clusterVersion() < LEASE_CLUSTER_VERSION;
     const mode = read.kind === 'follower' || isLeaseTooNew ? LINEARIZABLE : read;
     const local = routing.local(route.group);
-    const node = this.#pickReadNode(route, local);
+    const node = this.#replicas.pick(route, this.#tries);
     // A scan takes several steps, and must not span a split or merge.
     const rangeEpoch = bucketRange(work) && route.rangeEpoch;
     const forward = { kind: 'read', group: route.group, work, mode, rangeEpoch } as const;
-    if (node === null || (node === routing.node && this.#knowsNoLeader(route))) {
+    if (node === null) {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
       // A follower may lag for a long time, so limit the wait and then try the leader.
-      const waitsUntilDeadline = isLeading(local) || this.#tries > this.#localReadTry;
+      const waitsUntilDeadline = isLeading(local) || this.#replicas.isPastLocalTry(this.#tries);
       if (!waitsUntilDeadline)
         this.#localWaitEnd = (routing.clock.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#localWaitEnd;
@@ -457,62 +402,6 @@ export class ShardRequest {
     } else {
       this.#forward(node, forward);
     }
-  }
-
-  /** Retrying on the local replica is pointless while it has no leader to ask for a read index. */
-  #knowsNoLeader({ group }: ShardRoute): boolean {
-    return this.#tries > 1 && this.#context.routing.leader(group) === null;
-  }
-
-  /** Picks the node for this try of a read. Null if there is none, such as when no leader is known. */
-  #pickReadNode(route: ShardRoute, local: LocalShard | null): NodeId | null {
-    const { routing } = this.#context;
-    const { read } = this.#routed;
-    const leader = routing.leader(route.group);
-    const localNode = routing.isReadable(route.group) ? routing.node : null;
-    if (this.#readsAtLeader) return leader;
-    if (read.kind === 'follower') {
-      const localFollower = local?.isLeader ? null : localNode;
-      return this.#pickFollower(route, leader, localFollower) ?? leader ?? localNode;
-    }
-    if (read.kind === 'stale' && read !== UNCONFIRMED)
-      return this.#pickAnyReplica(route, localNode);
-    // The local replica gets one try, and the leader all others.
-    const isLocalTry = this.#tries === this.#localReadTry && !this.#skipsLocalReplica;
-    return isLocalTry ? (localNode ?? leader) : (leader ?? localNode);
-  }
-
-  /** Picks a healthy follower: the local one, or else a different remote one on each try. */
-  #pickFollower(
-    route: ShardRoute,
-    leader: NodeId | null,
-    localFollower: NodeId | null,
-  ): NodeId | null {
-    const { routing } = this.#context;
-    const isHealthy = (node: NodeId): boolean => routing.alive(node) && !routing.isSlow(node);
-    if (localFollower !== null && isHealthy(localFollower)) return localFollower;
-    const followers = route.nodes.filter((node) => node !== leader && isHealthy(node));
-    return followers[this.#tries % Math.max(1, followers.length)] ?? null;
-  }
-
-  /** Stale reads need no leader. Odd tries use the local replica, and even ones rotate through the others. */
-  #pickAnyReplica(route: ShardRoute, localNode: NodeId | null): NodeId | null {
-    const { routing } = this.#context;
-    if (localNode !== null && this.#tries % 2 === 1) return localNode;
-    const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
-    others.sort((a, b) => Number(routing.isSlow(a)) - Number(routing.isSlow(b)));
-    return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
-  }
-
-  /**
-   * Whether a read's first try goes to the leader although this node has a replica. Only the leader
-   * serves a lease read without a round trip to a quorum, and a slow node's replica applies late.
-   */
-  get #skipsLocalReplica(): boolean {
-    const { routing } = this.#context;
-    const { prefersLeader, read } = this.#routed;
-    if (this.#tries !== 1) return false;
-    return (prefersLeader === true && read.kind === 'lease') || routing.isSlow(routing.node);
   }
 
   /** Handles the outcome of a try. `RouteResult` says what each kind means. */
@@ -598,10 +487,8 @@ export class ShardRequest {
 
   /** Goes to the leader at once. A repeat shows that the routing table is outdated, and waits. */
   #onLocked(): void {
-    const isRepeat = this.#readsAtLeader;
-    this.#readsAtLeader = true;
-    if (isRepeat) this.#retry();
-    else this.run();
+    if (this.#replicas.switchToLeader()) this.run();
+    else this.#retry();
   }
 
   #onRefused(code: keyof typeof ERRORS, message: string = ERRORS[code].help): void {
@@ -617,13 +504,16 @@ export class ShardRequest {
       // Only this replica is damaged or behind. Another may serve the request.
       this.#retry();
     } else if ((code === 'TIMEOUT' || code === 'NOT_READY') && this.#recordFailedTry()) {
+      // A rebalance has caused the failure, and has extended the deadline.
       this.#retry();
-    } else if (code === 'RESTORING' && this.#routed.read === UNCONFIRMED && !this.#readsAtLeader) {
+    } else if (
+      code === 'RESTORING' &&
+      this.#routed.read === UNCONFIRMED &&
+      this.#replicas.switchToLeader()
+    ) {
       // A follower may not have applied the end of the restore, and a refusal is never validated.
-      this.#readsAtLeader = true;
       this.run();
-    } else if (code === 'OVERLOADED' && this.#mayReturnToLocalReplica) {
-      this.#localReadTry = this.#tries + 1;
+    } else if (code === 'OVERLOADED' && this.#fallBackToLocalReplica()) {
       this.#retry();
     } else
       this.#finish(
@@ -633,14 +523,11 @@ export class ShardRequest {
       );
   }
 
-  /** Whether a read that another node has refused as overloaded could run on this node instead. */
-  get #mayReturnToLocalReplica(): boolean {
-    const { routing } = this.#context;
-    const route = routing.route(this.#bucket);
-    const wasForwarded = this.#tries > this.#localReadTry || this.#skipsLocalReplica;
-    return (
-      this.#access === 'read' && wasForwarded && route !== null && routing.isReadable(route.group)
-    );
+  /** After `OVERLOADED` from another node. Returns whether the next try of a read can run on this one. */
+  #fallBackToLocalReplica(): boolean {
+    if (this.#access !== 'read') return false;
+    const route = this.#context.routing.route(this.#bucket);
+    return route !== null && this.#replicas.fallBackToLocal(route, this.#tries);
   }
 
   /** The error for a request that gives up. It names the most likely cause. */

@@ -24,7 +24,7 @@ import type {
   ReadItemResult,
 } from '../../kv/operation.js';
 import type { Revision } from '../../shard/ids.js';
-import { UNCONFIRMED } from '../router/shard-request.js';
+import { UNCONFIRMED } from '../router/replica-selector.js';
 import {
   type AcquireFetch,
   Attempt,
