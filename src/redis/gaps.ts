@@ -1,10 +1,19 @@
 /**
- * The rule for what a connection may run after a failure, on both ports.
+ * Keeps a pipeline in order when the cluster fails to run one of its commands.
  *
- * A command that the cluster fails to run leaves a gap in the pipeline. Every command that is ordered
- * after a gap is refused, since it would take effect without the failed command or before it. A refused
- * command is a gap too. Commands that need no data, such as SELECT and MULTI, always run, so that the
- * client and the server agree on the connection's state.
+ * A client sends `SET k 1` and `INCR k` together, and the SET fails because its shard has no leader. If the
+ * INCR ran, it would take effect without the SET, or before the client's retry of it. So the failed
+ * command leaves a *gap*, and the commands behind a gap are refused with `SKIPPED`.
+ *
+ * - **Cause.** A retryable error or an unknown outcome leaves a gap, and so does `SKIPPED` itself. An error
+ *   that Redis would give too, such as WRONGTYPE, does not.
+ * - **Scope.** A gap stops the commands that must follow the failed one (ordering.ts). It covers one
+ *   bucket if that command was ordered only within its slot, and otherwise the whole connection.
+ * - **End.** A gap closes once the failure has been sent to the client and no input is left, since the
+ *   client may have sent any further command in response to the failure.
+ *
+ * Commands that need no data, such as SELECT and MULTI, always run, so that the client and the server
+ * agree on the connection's state.
  */
 
 import { RkvError } from '../api/errors.js';
@@ -19,6 +28,7 @@ export const SKIPPED = new RkvError(
   'not run, because another command of the pipeline failed',
 );
 
+/** Whether the result is an error that leaves open if the command took effect. */
 export const mayHaveApplied = (result: RoutedResponse): boolean =>
   result instanceof RkvError && (result.kind === 'unknown' || result.kind === 'fatal');
 
@@ -30,42 +40,49 @@ function leavesGap(result: RoutedResponse): boolean {
   return isErrorReply(result) && result.code === 'NOT_READY';
 }
 
-export class Gaps {
-  /**
-   * For each value of `PendingCommand.bucket`, the commands whose replies end the gap: the first that
-   * failed, and those that were refused while in a lane. If later arrivals counted too, the gap would
-   * never end on a busy connection.
-   */
-  readonly #failed = new Map<number | null, PendingCommand[]>();
+/** The scope of a gap that is not limited to one bucket. See `PendingCommand.bucket`. */
+const WHOLE_CONNECTION = null;
 
-  /** @param result - The response to a request of the command, or what its handler threw. */
+/** The open gaps of one connection. */
+export class Gaps {
+  /** For each scope with a gap, the commands whose replies must be sent before the gap closes. */
+  readonly #open = new Map<number | typeof WHOLE_CONNECTION, PendingCommand[]>();
+
+  /**
+   * Opens or prolongs a gap if the command has failed.
+   *
+   * @param result - The response to a request of the command, or what its handler threw.
+   */
   onResult(command: PendingCommand, result: RoutedResponse): void {
     if (!leavesGap(result)) return;
     const wasInLane = command.lane !== null;
-    // All later commands are refused already. A gap in this bucket would also stop its lane's earlier ones.
-    if (result === SKIPPED && !wasInLane && this.#failed.has(null)) return;
-    const failed = this.#failed.get(command.bucket);
-    if (failed === undefined) this.#failed.set(command.bucket, [command]);
+    const wasRefusedOnArrival = result === SKIPPED && !wasInLane;
+    // The connection's gap already stops all later commands. A second gap, in this command's bucket,
+    // would also stop the commands in that bucket's lane, which may precede the failure.
+    if (wasRefusedOnArrival && this.#open.has(WHOLE_CONNECTION)) return;
+    const failed = this.#open.get(command.bucket);
+    if (failed === undefined) this.#open.set(command.bucket, [command]);
+    // If new arrivals prolonged a gap too, it would never close on a busy connection.
     else if (wasInLane) failed.push(command);
   }
 
-  /** Whether the commands left in a lane must be refused. A gap elsewhere is not ordered before them. */
-  isInLane({ bucket }: Lane): boolean {
-    return this.#failed.size > 0 && this.#failed.has(bucket);
+  /** Whether the commands that already wait in a lane must be refused. Only the lane's own gap counts. */
+  refusesQueued({ bucket }: Lane): boolean {
+    return this.#open.size > 0 && this.#open.has(bucket);
   }
 
-  /** Whether a command that was sent after the failed ones must be refused. */
-  refuses({ ordering }: PendingCommand): boolean {
-    const failed = this.#failed;
-    if (failed.size === 0) return false;
-    if (!isPerSlot(ordering) || failed.has(null)) return true;
-    return ordering.some((slot) => failed.has(slotToBucket(slot)));
+  /** Whether a command that is not in a lane yet must be refused. It was sent after every failed one. */
+  refusesNew({ ordering }: PendingCommand): boolean {
+    const open = this.#open;
+    if (open.size === 0) return false;
+    if (!isPerSlot(ordering) || open.has(WHOLE_CONNECTION)) return true;
+    return ordering.some((slot) => open.has(slotToBucket(slot)));
   }
 
-  /** Call between pipelines. Forgets the failures that the client has been told about. */
-  clearReported(): void {
-    if (this.#failed.size === 0) return;
-    for (const [bucket, commands] of this.#failed)
-      if (commands.every(({ isReplied }) => isReplied)) this.#failed.delete(bucket);
+  /** Closes the gaps whose failures have been sent to the client. Call it when no input is left. */
+  closeReported(): void {
+    if (this.#open.size === 0) return;
+    for (const [scope, failed] of this.#open)
+      if (failed.every(({ isReplied }) => isReplied)) this.#open.delete(scope);
   }
 }

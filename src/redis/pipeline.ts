@@ -158,7 +158,7 @@ export class Pipeline implements Requester {
     const client = this.#client;
     // A barrier or an open MULTI block belongs to the failed pipeline, and has yet to be refused.
     if (this.#barrier !== null || client.transaction !== null) return;
-    this.#gaps.clearReported();
+    this.#gaps.closeReported();
     if (client.failedWatch === UNTIL_PIPELINE_END) client.failedWatch = null;
   }
 
@@ -378,7 +378,7 @@ export class Pipeline implements Requester {
     pending.ordering = orderingOf(request, client.mode, this.#context.limits.order);
     // A gap takes precedence over a redirect, which would make the client run the command on
     // another node, ahead of the one that failed.
-    if (this.#gaps.refuses(pending)) {
+    if (this.#gaps.refusesNew(pending)) {
       this.replies.push(pending);
       this.#completeAndContinue(pending, SKIPPED);
       return;
@@ -472,7 +472,7 @@ export class Pipeline implements Requester {
       lane.onResponse(group.length, response.length);
       for (const reply of response) this.#completeFirst(lane, reply);
     }
-    if (this.#gaps.isInLane(lane)) {
+    if (this.#gaps.refusesQueued(lane)) {
       this.#lanes.markDependents(lane, group);
       while (lane.head !== null) this.#completeFirst(lane, SKIPPED);
     }
@@ -511,7 +511,7 @@ export class Pipeline implements Requester {
   /** Routes a request of a local command. */
   async #routeLocal(pending: PendingCommand, request: Request): Promise<RoutedResponse> {
     if (request.kind === 'batch') this.#beginTracking(pending, request);
-    const result = this.#gaps.refuses(pending)
+    const result = this.#gaps.refusesNew(pending)
       ? SKIPPED
       : await new Promise<RoutedResponse>((done) =>
           this.#route(request, LINEARIZABLE, [pending], done),
@@ -695,7 +695,7 @@ export class Pipeline implements Requester {
       this.replies.head !== barrier
     )
       return;
-    if (barrier.request !== null && this.#gaps.refuses(barrier)) {
+    if (barrier.request !== null && this.#gaps.refusesNew(barrier)) {
       this.#completeAndContinue(barrier, SKIPPED);
       return;
     }
