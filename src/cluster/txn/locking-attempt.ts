@@ -10,6 +10,9 @@
  * 3. **Prepare.** Each shard replaces the grant with an *intent* in its log. The attempt has committed
  *    once all of them have done so, and the `Resolver` then applies the writes and releases the locks.
  *
+ * The handler sees one instant, the attempt's time, for `TIME` and for every expiry. `AttemptClock` keeps
+ * it, and `LockStart` explains how each new lock affects it.
+ *
  * @see docs/internals/transactions.md
  */
 
@@ -95,6 +98,22 @@ interface Votes {
   hasLostAnswer: boolean;
 }
 
+/**
+ * The time from which a new lock counts.
+ *
+ * The attempt's time must not be before any of its locks. Suppose that a script reads the time 100, and
+ * locks a missing key at 120. Another client may have deleted that key at 110, so the script must run
+ * again at 120. But if the key has been unused since 90, a lock taken at 90 would have made no
+ * difference. The lock is then *backdated* to 90, and the run stands.
+ *
+ * - `now`: the latest log time that the shards have reported. This is always safe.
+ * - `last-use`: backdated to the time that each shard's leader reports. See `lastUse`.
+ * - `range-lock`: the attempt's range locks already cover the keys, and have been counted.
+ *
+ * @see docs/internals/transactions.md, "Locks on missing keys"
+ */
+type LockStart = 'now' | 'last-use' | 'range-lock';
+
 type LockAnswer = OperationResults['lock'];
 type ChunkDraft = NewChunk & { weight: number; keys: KeyId[]; firstKeyExpiry?: EpochMs };
 
@@ -103,6 +122,9 @@ const TOO_MANY_RANGES = errorReply(
   `ERR a command can list keys in at most ${MAX_TOTAL_RANGES} separate ranges; nothing was written`,
 );
 const NO_WRITES = encodeWrites([]);
+
+/** A leader knows the last use only if all requested keys are missing. Otherwise it may be just now. */
+const lastUse = ({ grant, logTime }: LockAnswer): EpochMs => grant?.unusedSince ?? logTime;
 
 export class LockingAttempt extends Attempt {
   /** Whether a key query has got its range lock, and has begun to read. */
@@ -167,8 +189,11 @@ export class LockingAttempt extends Attempt {
     if (access === 'acquire') {
       this.time.onObserved(stableUntil);
       this.#recordKey(item, result, false);
-      const unchangedSince = Math.min(answer.lastWriteAt, this.#lockedSince(answer)) as EpochMs;
-      if (!this.#wereLockedByRanges(items)) this.time.onLocked(false, unchangedSince);
+      const start = this.#lockStart(items);
+      const lockedAt = start === 'last-use' ? lastUse(answer) : answer.logTime;
+      // A local leader also reports the shard's last write, after which no key can have changed.
+      if (start !== 'range-lock')
+        this.#countLocksFrom(Math.min(lockedAt, answer.lastWriteAt) as EpochMs);
     }
     return this.toFetched({ results: [result] });
   }
@@ -182,7 +207,7 @@ export class LockingAttempt extends Attempt {
     const { items } = fetch;
     const { progress } = this.#options;
     const isStart = fetch.kind === 'start';
-    const { results, lockTimes } = await this.#lock({
+    const { results, lastUses } = await this.#lock({
       access: 'acquire',
       keys: items,
       // The primary bucket stores the reply, so it takes part even if the request has no key.
@@ -196,14 +221,11 @@ export class LockingAttempt extends Attempt {
     for (const [i, item] of items.entries())
       this.#recordKey(item, results[i] as ReadItemResult, staged?.has(item) ?? false);
 
-    // The attempt's time must not be before any of its locks.
-    if (isStart) {
-      // The first locks are never backdated, so that the time is not before the request either.
-      await this.#advanceTime();
-      this.#initialKeysLockedAt = this.deps.routing.clock.monotonic();
-    } else if (this.#mayBackdateLocks && !staged?.size) {
-      for (const lockedSince of lockTimes) this.time.onLocked(false, lockedSince);
-    } else if (!this.#wereLockedByRanges(items)) await this.#advanceTime();
+    // Backdating the first locks could put the attempt's time before its request.
+    const start = isStart ? 'now' : this.#lockStart(items, staged?.size);
+    if (start === 'now') await this.#countLocksFromNow();
+    else if (start === 'last-use') for (const usedAt of lastUses) this.#countLocksFrom(usedAt);
+    if (isStart) this.#initialKeysLockedAt = this.deps.routing.clock.monotonic();
     return { results };
   }
 
@@ -214,7 +236,7 @@ export class LockingAttempt extends Attempt {
   protected async query(query: KeyQuery): Promise<FetchedData> {
     if (!this.#ranges.coversQuery(query)) {
       await this.#lock({ access: 'acquire', ranges: this.#addRanges([query]) });
-      await this.#advanceTime();
+      await this.#countLocksFromNow();
     }
     if (this.failure !== null) return null;
     this.hasStartedQuery = true;
@@ -237,7 +259,7 @@ export class LockingAttempt extends Attempt {
   /**
    * Sends a lock operation to each shard concerned.
    *
-   * @returns Unless the attempt has failed: a result for each key, and each shard's `#lockedSince`.
+   * @returns Unless the attempt has failed: a result for each key, and each shard's `lastUse`.
    */
   async #lock({ access, keys = [], buckets = [], ranges = [] }: LockRequest) {
     const items: LockItem[] = [...keys];
@@ -247,16 +269,16 @@ export class LockingAttempt extends Attempt {
       if (bucket !== keys[0]?.bucket) items.push({ bucket });
     const operation = this.#lockOperation(items, ranges, access);
     const results = new ResultsByItem();
-    const lockTimes: EpochMs[] = [];
+    const lastUses: EpochMs[] = [];
     const onAnswer = (answer: LockAnswer, own: readonly LockItem[]): void => {
-      lockTimes.push(this.#lockedSince(answer));
+      lastUses.push(lastUse(answer));
       results.add(own, this.#onLockAnswer(answer, own, access));
     };
     // A renewal runs in the background, so the slow log must not count its time.
     const isRenewal = access === 'reread' && keys.length === 0;
     const trace = isRenewal ? undefined : this.txn.request.trace;
     await this.send(operation, onAnswer, { isSequential: operation.waits, trace });
-    return { results: results.inOrderOf(keys), lockTimes };
+    return { results: results.inOrderOf(keys), lastUses };
   }
 
   /** Also records the items' buckets for `abort`. */
@@ -340,6 +362,7 @@ export class LockingAttempt extends Attempt {
 
   // The attempt's time. `AttemptClock` has the rules, and these methods give it the facts.
 
+  /** Polls the shards until they have reached what the handler has seen (rule 2 of `AttemptClock`). */
   async awaitLogTimes(): Promise<void> {
     const { clock } = this.deps.routing;
     const deadline = this.nextDeadline() + this.time.remainingLeadMs;
@@ -357,46 +380,40 @@ export class LockingAttempt extends Attempt {
     return null;
   }
 
+  /** Decides from when the locks on these keys count. Call it after `#recordKey`. */
+  #lockStart(items: readonly ReadItem[], stagedCount = 0): LockStart {
+    // Such an attempt relies on blocking readers from its time on, which only its real locks do.
+    if (this.#staging === 'all') return 'now';
+    // Listed keys may expire, and `#countLocksFromNow` guards against that.
+    if (this.#ranges.size > 0) return this.#ranges.coversKeys(items) ? 'range-lock' : 'now';
+    return stagedCount === 0 && this.#mayBackdateLocks ? 'last-use' : 'now';
+  }
+
   /**
-   * Counts the new locks from now. If something is likely to expire before the prepare, first asks all
-   * shards for their log times, which can spare the attempt a retry. See `AttemptClock.validUntil`.
+   * False for the attempts that may have to outlast the expiry of a key that they have read.
+   * `AttemptClock.validUntil` allows that based on when the locks were really taken.
    */
-  async #advanceTime(): Promise<void> {
+  get #mayBackdateLocks(): boolean {
+    if (!this.#isLong) return this.txn.mode.kind === 'locking' && this.#staging === 'none';
+    // A long write protects its expiring keys by staging them, and a missing key is not among those.
+    return this.#options.logsIntent && this.#staging === 'expiring' && !this.time.hasUnstagedExpiry;
+  }
+
+  #countLocksFrom(unchangedSince: EpochMs): void {
+    this.time.onLocked(false, unchangedSince);
+  }
+
+  /**
+   * If a key is likely to expire before the prepare, first asks all shards for their log times. That
+   * proves that the attempt held all its locks before any shard had passed its time, so that a later
+   * expiry need not fail it. See `AttemptClock.validUntil`.
+   */
+  async #countLocksFromNow(): Promise<void> {
     const expectsExpiry = this.#ranges.size > 0 || (this.#isLong && this.time.hasUnstagedExpiry);
     const shards = expectsExpiry ? this.#oneBucketPerShard() : [];
     // A single shard has just reported its log time with the lock.
     if (shards.length > 1) await this.renew(shards);
     this.time.onLocked(expectsExpiry);
-  }
-
-  /**
-   * Whether a lock on a missing key may count from the key's last use, so that the handler need not run
-   * again at a later time. Staged locks, range locks and long reads rely on when a lock was really taken.
-   *
-   * @see docs/internals/transactions.md, "Locks on missing keys"
-   */
-  get #mayBackdateLocks(): boolean {
-    if (this.#ranges.size > 0) return false;
-    // A missing key does not expire, so a long write does not stage its lock.
-    if (this.#isLong)
-      return (
-        this.#options.logsIntent && this.#staging === 'expiring' && !this.time.hasUnstagedExpiry
-      );
-    return this.txn.mode.kind === 'locking' && this.#staging === 'none';
-  }
-
-  /** The log time from which a lock counts. */
-  #lockedSince({ grant, logTime }: LockAnswer): EpochMs {
-    return this.#mayBackdateLocks ? (grant?.unusedSince ?? logTime) : logTime;
-  }
-
-  /**
-   * Whether range locks have already kept writes and purges away from these keys, so that locking them
-   * need not advance the time. An attempt that stages all locks also relies on blocking readers from its
-   * time on, which a range lock does not do.
-   */
-  #wereLockedByRanges(items: readonly ReadItem[]): boolean {
-    return this.#staging !== 'all' && this.#ranges.coversKeys(items);
   }
 
   #oneBucketPerShard(): number[] {
