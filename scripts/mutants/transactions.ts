@@ -19,9 +19,15 @@ const oneRoundTest = (test: string): TestDetector => ({
   test,
 });
 
+const backdatingTest = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/backdated-locks.test.ts',
+  test,
+});
+
 const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const PARTICIPANT = 'src/kv/participant/participant.ts';
+const TIMESTAMP_CACHE = 'src/kv/evaluation/timestamp-cache.ts';
 
 /** Violations of the invariants in docs/internals/transactions.md. */
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
@@ -217,5 +223,38 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [instantTest('names its keys by the time')],
+  },
+  {
+    name: 'transactions: a lock is backdated past a new leader',
+    edits: [
+      {
+        file: TIMESTAMP_CACHE,
+        find: 'Math.max(this.#floor, Math.min(bySlot, byHash))',
+        replace: 'Math.min(bySlot, byHash)',
+      },
+    ],
+    caughtBy: [backdatingTest('a leader change')],
+  },
+  {
+    name: 'transactions: a lock is backdated past a merge',
+    edits: [
+      {
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'this.#proposed.timestamps.recordAll();',
+        replace: '',
+      },
+    ],
+    caughtBy: [backdatingTest('a merge')],
+  },
+  {
+    name: 'transactions: a lock is backdated past an overflow of the recorded uses',
+    edits: [
+      {
+        file: TIMESTAMP_CACHE,
+        find: 'MAX_DETAILED_KEYS) this.#detail = null;',
+        replace: 'MAX_DETAILED_KEYS) this.#detail.usedAt.clear();',
+      },
+    ],
+    caughtBy: [backdatingTest('an overflow')],
   },
 ];
