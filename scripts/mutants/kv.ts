@@ -161,7 +161,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/store/read/key-reader.ts',
-        find: 'counters.isCleared(request.bucket, request.database, stored.revision)',
+        find: 'this.#isCleared(request, stored)',
         replace: 'false',
       },
     ],

@@ -122,6 +122,7 @@ const INVARIANTS = [
   'state machine safety',
   'monotonicity',
   'equal digests',
+  'read layers',
   'at most once',
   'slots are owned once',
   'linearizability',

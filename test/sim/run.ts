@@ -39,6 +39,7 @@ import {
   ELECTION_TIMEOUTS,
   type Survivor,
 } from './invariants/progress.js';
+import { ReadLayers } from './invariants/read-layers.js';
 import { Repair } from './invariants/repair.js';
 import { Rewrites } from './invariants/rewrites.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
@@ -135,6 +136,7 @@ export class Run {
       new StateMachineSafety(),
       new Monotonicity(),
       new EqualDigests(),
+      new ReadLayers(),
       this.sessions,
       this.slots,
       this.linearizability,

@@ -46,6 +46,11 @@ export class CachedKey implements KeyRef {
     this.storedExpiry = earliestExpiry(meta);
   }
 
+  /** Whether the store may lack the key's latest state. */
+  get isDirty(): boolean {
+    return this.dirtyFlushNumber !== 0;
+  }
+
   /** Whether `keyRecord` can be served from memory. */
   hasValue(): boolean {
     return this.meta === null || this.value !== null || this.record !== null;
@@ -131,13 +136,16 @@ export class KeyMap {
     return cachedKey;
   }
 
-  set(cachedKey: CachedKey): void {
+  /** Returns false if it has replaced an entry. */
+  set(cachedKey: CachedKey): boolean {
     const { database } = cachedKey;
     while (this.#maps.length <= database) this.#maps.push(undefined);
     const map = this.#maps[database] ?? new NameMap<CachedKey>();
     this.#maps[database] = map;
+    const { size } = map;
     map.set(cachedKey.key, cachedKey);
     this.#last = cachedKey;
+    return map.size > size;
   }
 
   /** Returns false if the map does not hold this exact object. */

@@ -4,9 +4,9 @@
  *
  * A dirty key stays until its flush is durable. Clean keys stay until they reach a size limit, and are
  * then evicted together, in a later event-loop iteration and so never during a command. An evicted key
- * leaves its metadata in the key metadata cache.
+ * leaves its metadata in the key metadata cache. These are the first two layers of read/key-reader.ts.
  */
-import { must } from '../../../common/assert.js';
+import { assert, must } from '../../../common/assert.js';
 import { type BucketRange, contains, limitShare } from '../../../shard/descriptor.js';
 import { decodeTreeValue, type PageRef, references } from '../../tree/page.js';
 import type { CachedKeys, ShardAccess } from '../context.js';
@@ -67,12 +67,19 @@ export class KeyOverlay implements CachedKeys {
   }
 
   cache(cachedKey: CachedKey): void {
-    this.#map.set(cachedKey);
+    assert(
+      this.#shard.prefixForBucket(cachedKey.bucket) !== 0,
+      'a shard must cache only its own keys',
+    );
+    const isNew = this.#map.set(cachedKey);
+    assert(isNew, 'a lower layer must not replace a key in the overlay');
     this.#clean.push(cachedKey);
     this.#addCleanBytes(KEY_OVERHEAD_BYTES + cachedKey.key.length);
   }
 
   cacheValue(cachedKey: CachedKey, value: Uint8Array): void {
+    assert(!cachedKey.isDirty, 'a stored value must not replace an unflushed one');
+    assert(cachedKey.meta !== null, 'an absent key must not get a value');
     cachedKey.value = value;
     this.#addCleanBytes(value.length);
   }
@@ -100,14 +107,14 @@ export class KeyOverlay implements CachedKeys {
     this.#shard.context.clock.defer(() => {
       this.#isEvictionScheduled = false;
       if (!this.#isOverLimit) return;
-      for (const cachedKey of this.#clean)
-        if (cachedKey.dirtyFlushNumber === 0) this.#evict(cachedKey);
+      for (const cachedKey of this.#clean) if (!cachedKey.isDirty) this.#evict(cachedKey);
       this.#clean = [];
       this.#cleanBytes = 0;
     });
   }
 
   #evict(cachedKey: CachedKey): void {
+    assert(!cachedKey.isDirty, 'a dirty key must stay in the overlay');
     // `#clean` may still refer to the key.
     cachedKey.record = null;
     cachedKey.value = null;
@@ -149,6 +156,7 @@ export class KeyOverlay implements CachedKeys {
 
   /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
   deleteCleared(cachedKey: CachedKey, storedValue: Uint8Array): void {
+    assert(!cachedKey.isDirty, 'a key written after FLUSHDB must not be collected');
     cachedKey.value = storedValue;
     this.#dropTree(cachedKey);
     if (cachedKey.beginChange(this.#shard.context.overlay.nextFlush)) this.dirty.push(cachedKey);
@@ -162,6 +170,7 @@ export class KeyOverlay implements CachedKeys {
   /** Evicts a key after a flush, unless it has changed again. */
   release(cachedKey: CachedKey, flush: number): void {
     if (cachedKey.dirtyFlushNumber !== flush) return;
+    assert(cachedKey.batchedFlushNumber === flush, 'a key must be written before it becomes clean');
     cachedKey.dirtyFlushNumber = 0;
     this.#shard.expiryIndex.onClean(cachedKey);
     this.#evict(cachedKey);
@@ -184,7 +193,7 @@ export class KeyOverlay implements CachedKeys {
   transferTo(to: KeyOverlay | null, firstBucket: number): void {
     for (const cachedKey of this.#map.removeBucketsFrom(firstBucket)) {
       // Clean keys can be read again.
-      if (to !== null && cachedKey.dirtyFlushNumber !== 0) to.#map.set(cachedKey);
+      if (to !== null && cachedKey.isDirty) to.#map.set(cachedKey);
     }
     const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
     const leaves = (cachedKey: CachedKey): boolean => cachedKey.bucket >= firstBucket;

@@ -1,6 +1,28 @@
 /**
- * Reads a replica's key records from the store, and verifies them. A read is synchronous, so its
- * result cannot be stale. `load` only spares a later read of many keys from missing (ADR 8).
+ * Reads a replica's key records. A read asks five layers in this order, and the first that knows answers:
+ *
+ * | Layer             | Knows                                                    | Asked by            |
+ * |-------------------|----------------------------------------------------------|---------------------|
+ * | 1. Overlay        | Every unflushed (dirty) key, and the keys in recent use  | `KeyOverlay.lookup` |
+ * | 2. Metadata cache | The metadata or absence of keys that have left layer 1   | `KeyOverlay.lookup` |
+ * | 3. Key filter     | That a key is not stored                                 | `#readStored`       |
+ * | 4. Record cache   | Copies of small stored records                           | `#readStored`       |
+ * | 5. Store          | Every flushed record                                     | `#readStored`       |
+ *
+ * Layers 1 and 2 describe the applied state. Layers 3 to 5 describe the disk, which lacks the unflushed
+ * changes and may still hold keys that FLUSHDB has removed. The order is correct because:
+ *
+ * - Layer 1 answers every read of a dirty key, and keeps the key until a flush has written it.
+ * - Nothing from a lower layer replaces a key in layer 1.
+ * - A key is in at most one of layers 1 and 2.
+ * - All layers that know a clean key agree on it.
+ *
+ * This class and `KeyOverlay` assert the first two rules. A faulty disk can break the last, so
+ * `#checkIsCurrent` reports corruption instead. The checks that need extra lookups run only in tests
+ * (test/support/read-layers.ts).
+ *
+ * A read is synchronous, so its result cannot be stale. `load` only spares a later read of many keys
+ * from missing (ADR 8).
  */
 
 import { RkvError } from '../../../api/errors.js';
@@ -56,20 +78,21 @@ export class KeyReader {
   #open(ref: KeyRef, read: ReadRecord): CachedKey | undefined {
     const cachedKey = this.#shard.keys.lookup(ref);
     if (cachedKey !== undefined) return cachedKey;
-    const stored = this.#read(ref, read);
+    const stored = this.#readStored(ref, read);
     return stored === undefined ? undefined : this.#cache(ref, stored);
   }
 
+  /** Layer 2 has no values, so it only verifies the record, and the key does not move up to layer 1. */
   #keyRecord(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
-    const { keys, counters } = this.#shard;
+    const { keys } = this.#shard;
     const cachedKey = keys.peek(ref);
     const cached = cachedKey?.keyRecord();
     if (cached !== undefined) return cached;
-    const stored = this.#read(ref, read);
+    assert(!cachedKey?.isDirty, 'the overlay must answer the read of a dirty key');
+    const stored = this.#readStored(ref, read);
     if (stored === undefined) return undefined;
-    const isCleared =
-      !cachedKey && stored && counters.isCleared(ref.bucket, ref.database, stored.revision);
-    const record = isCleared ? null : stored;
+    // FLUSHDB deletes the keys in the overlay at once.
+    const record = !cachedKey && stored && this.#isCleared(ref, stored) ? null : stored;
     this.#checkIsCurrent(ref, record, cachedKey ? cachedKey.meta?.crc : keys.cachedCrc(ref));
     // A transaction may access the value of a key that it has opened thousands of times.
     if (cachedKey && record) keys.cacheValue(cachedKey, record.value);
@@ -85,7 +108,7 @@ export class KeyReader {
       for (const [i, request] of requests.entries()) {
         if (!this.#needsRead(request)) continue;
         slice ??= new TimeSlice(context.clock, budgetMs);
-        const stored = slice.isSpent ? undefined : this.#read(request, context.points.tryGet);
+        const stored = slice.isSpent ? undefined : this.#readStored(request, context.points.tryGet);
         if (stored === undefined) return keys.keepDuring(this.#loadInBackground(requests.slice(i)));
         this.#cache(request, stored);
       }
@@ -101,8 +124,9 @@ export class KeyReader {
     if (this.#shard.prefixForBucket(request.bucket) === 0) return false;
     const cachedKey = this.#shard.keys.lookup(request) ?? this.#cacheKnownMeta(request);
     if (cachedKey === undefined) return true;
-    if (request.need !== 'value') return false;
-    return !cachedKey.hasValue() && (cachedKey.meta?.size ?? 0) <= MAX_LOADED_VALUE_BYTES;
+    if (request.need !== 'value' || cachedKey.hasValue()) return false;
+    assert(!cachedKey.isDirty, 'a dirty key must not need a load');
+    return (cachedKey.meta?.size ?? 0) <= MAX_LOADED_VALUE_BYTES;
   }
 
   #cacheKnownMeta(request: PrefetchRequest): CachedKey | undefined {
@@ -130,13 +154,11 @@ export class KeyReader {
   async #loadSlice(requests: readonly PrefetchRequest[]): Promise<number> {
     const { context, readValidator } = this.#shard;
     const { version } = readValidator;
-    const reads: { request: PrefetchRequest; key: Buffer }[] = [];
+    const reads: { request: PrefetchRequest; key: Uint8Array }[] = [];
     for (const request of requests) {
-      const key = this.#storeKey(request);
-      if (!context.keyFilter.mayContain(key)) continue;
-      const cached = context.records.get(key);
-      if (cached === undefined) reads.push({ request, key });
-      else if (this.#needsRead(request)) this.#cache(request, this.#decode(request, key, cached));
+      // Collects the reads that reach the store, to run them together in the thread pool.
+      const stored = this.#readStored(request, (key) => void reads.push({ request, key }));
+      if (stored && this.#needsRead(request)) this.#cache(request, stored);
     }
     const values = await (reads.length === 0
       ? yieldToEventLoop(context.clock).then(() => [])
@@ -162,8 +184,13 @@ export class KeyReader {
     return dataKey(storagePrefix, bucket, database, key);
   }
 
-  /** Returns the stored record, even if FLUSHDB has removed the key. */
-  #read(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
+  /**
+   * Asks layers 3 to 5, the last one through `read`.
+   *
+   * @returns The stored record, even if FLUSHDB has removed the key. Null if there is none, and
+   *   undefined if `read` has declined.
+   */
+  #readStored(ref: KeyRef, read: ReadRecord): Cached<KeyRecord> {
     const { keyFilter, records } = this.#shard.context;
     const key = this.#storeKey(ref);
     if (!keyFilter.mayContain(key)) return null;
@@ -180,17 +207,22 @@ export class KeyReader {
     }
   }
 
-  #decode(ref: KeyRef, key: Buffer, stored: Uint8Array | undefined): KeyRecord | null {
+  #decode(ref: KeyRef, key: Uint8Array, stored: Uint8Array | undefined): KeyRecord | null {
     if (stored === undefined) return null;
     const meta = decodeKeyMeta(key, stored) ?? this.#fail('checksum mismatch in', ref);
     return toKeyRecord(meta, keyRecordValue(asBuffer(stored)));
   }
 
+  /** Whether FLUSHDB has removed the key, so that its record only awaits garbage collection. */
+  #isCleared({ bucket, database }: KeyRef, stored: KeyRecord): boolean {
+    return this.#shard.counters.isCleared(bucket, database, stored.revision);
+  }
+
+  /** Brings a stored record into layer 1. A key that is already known only gains its value. */
   #cache(request: PrefetchRequest, stored: KeyRecord | null): CachedKey {
-    const { keys, counters, context } = this.#shard;
+    const { keys, context } = this.#shard;
     if (stored === null) context.keyFilter.onMiss();
-    const isCleared =
-      stored !== null && counters.isCleared(request.bucket, request.database, stored.revision);
+    const isCleared = stored !== null && this.#isCleared(request, stored);
     let cachedKey = keys.lookup(request);
     if (cachedKey === undefined) {
       cachedKey = new CachedKey(request, stored && toKeyMeta(stored));

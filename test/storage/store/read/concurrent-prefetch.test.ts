@@ -1,15 +1,24 @@
 /**
  * Prefetches that run concurrently with writes and flushes must never cache stale data, and must
- * finish on a busy node.
+ * finish on a busy node. The layers of the read path must agree after every step, also under faults.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { contains } from '../../../../src/shard/descriptor.js';
 import { type GroupId, groupId, type Revision, revision } from '../../../../src/shard/ids.js';
 import { createSplitRequest, planSplit } from '../../../../src/shard/split.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
-import type { OrderedStore, StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
+import {
+  type OrderedStore,
+  StoreFailed,
+  type StoreIterator,
+} from '../../../../src/storage/engine/ordered-store.js';
+import { encodeDescriptor } from '../../../../src/storage/store/encoding/descriptor.js';
+import type { NodeStateOptions } from '../../../../src/storage/store/node-state.js';
 import { ReadValidator } from '../../../../src/storage/store/read/read-validator.js';
+import type { ShardStore } from '../../../../src/storage/store/shard-store.js';
 import type { PrefetchRequest, ShardState } from '../../../../src/storage/store/types.js';
+import { memoryLayerProblem, storedLayerProblem } from '../../../support/read-layers.js';
 import { advanceApplied, readTree, setElements, writeTree } from '../collection-helpers.js';
 import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from '../helpers.js';
 
@@ -37,6 +46,20 @@ function withReadDelay(inner: OrderedStore, wait: () => Promise<void>): OrderedS
         close: () => view.close(),
         iterate: (range) => delayed(view.iterate(range)),
       };
+    },
+  };
+}
+
+const READ_ERROR = new StoreFailed('read', new Error('IO error: Input/output error'));
+READ_ERROR.reread = async () => undefined;
+
+function withReadErrors(inner: OrderedStore, isFailing: () => boolean): OrderedStore {
+  return {
+    ...inner,
+    getMany: (keys) => (isFailing() ? Promise.reject(READ_ERROR) : inner.getMany(keys)),
+    getSync(key) {
+      if (isFailing()) throw READ_ERROR;
+      return inner.getSync(key);
     },
   };
 }
@@ -74,7 +97,26 @@ const step = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom('flush', 'awaitFlush') }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('wipe', 'split', 'merge') }) },
 );
-type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
+const stepOrFault = fc.oneof(
+  { weight: 3, arbitrary: step },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constantFrom(
+        'read',
+        'open',
+        'readError',
+        'lowMemory',
+        'snapshot',
+        'wipe',
+        'split',
+        'merge',
+      ),
+      key: fc.constantFrom(...KEYS),
+    }),
+  },
+);
+type Step = typeof stepOrFault extends fc.Arbitrary<infer T> ? T : never;
 
 class Harness {
   readonly node: Awaited<ReturnType<typeof openState>>['state'];
@@ -84,6 +126,7 @@ class Harness {
   checked = 0;
   /** Set during apply, so that many writes overtake the delayed reads. */
   skipDelays = false;
+  private isDiskFailing = false;
   private writes = 0;
   private children = 1;
 
@@ -91,7 +134,10 @@ class Harness {
     this.node = node;
   }
 
-  static async open(waits: readonly number[]): Promise<Harness> {
+  static async open(
+    waits: readonly number[],
+    options: Partial<NodeStateOptions>,
+  ): Promise<Harness> {
     let reads = 0;
     let harness: Harness | null = null;
     const wait = async (): Promise<void> => {
@@ -99,8 +145,9 @@ class Harness {
       for (let left = waits[reads++ % waits.length] as number; left > 0; left--)
         await nextIteration();
     };
-    const store = withReadDelay(await openMemoryStore(), wait);
-    const { state } = await openState({ store, syncReadBudgetMs: 0, keyCacheBytes: 6_000 });
+    const disk = withReadErrors(await openMemoryStore(), () => harness?.isDiskFailing === true);
+    const store = withReadDelay(disk, wait);
+    const { state } = await openState({ store, ...options });
     state.create(descriptorAt(state.allocatePrefix()));
     harness = new Harness(state);
     return harness;
@@ -132,7 +179,59 @@ class Harness {
         return this.split();
       case 'merge':
         return this.merge();
+      case 'read':
+        return this.compare(this.ownerOf(action.key), refFor(action.key));
+      case 'open': {
+        const meta = this.ownerOf(action.key).meta(refFor(action.key));
+        return expect(meta !== null).toBe(this.model.has(action.key));
+      }
+      case 'readError':
+        return this.useFailingDisk(action.key);
+      case 'lowMemory':
+        this.node.recordCache.resize(0);
+        return this.node.recordCache.resize(Infinity);
+      case 'snapshot':
+        return this.replaceBySnapshot(this.ownerOf(action.key));
     }
+  }
+
+  checkLayers(): void {
+    for (const key of KEYS) {
+      const shard = this.ownerOf(key) as ShardStore;
+      const ref = refFor(key);
+      expect(memoryLayerProblem(shard, ref) ?? storedLayerProblem(shard, ref), key).toBeNull();
+    }
+  }
+
+  /** A load, a read and a deletion each either succeed from memory, or fail and change nothing. */
+  private async useFailingDisk(key: string): Promise<void> {
+    const shard = this.ownerOf(key);
+    const ref = refFor(key);
+    const uses = [
+      async () => shard.load([{ ...ref, need: 'value' }]),
+      async () => this.compare(shard, ref),
+      async () => {
+        const next = revision(shard.descriptor.revision + 1);
+        shard.deleteKey(ref, next);
+        this.model.delete(key);
+        advanceApplied(shard, next);
+      },
+    ];
+    this.isDiskFailing = true;
+    const results = uses.map((use) => use().catch((error) => expect(error).toBe(READ_ERROR)));
+    this.isDiskFailing = false;
+    await Promise.all(results);
+  }
+
+  private async replaceBySnapshot({ descriptor }: ShardState): Promise<void> {
+    const { shard: group, replica } = descriptor;
+    this.skipDelays = true;
+    const snapshot = await this.node.snapshot(group);
+    const incoming = this.node.receive(group, replica, encodeDescriptor(snapshot.descriptor));
+    for await (const chunk of snapshot.chunks) await incoming.chunk(Buffer.from(chunk));
+    await this.node.install(group, await incoming.finish(snapshot.summary()));
+    await snapshot.close();
+    this.skipDelays = false;
   }
 
   private async flushAndEvict(): Promise<void> {
@@ -192,7 +291,7 @@ class Harness {
     try {
       await shard.load(requests);
     } catch (error) {
-      // The shard was merged away during the load.
+      // The shard was merged away or replaced during the load.
       expect(error).toMatchObject({ code: 'NOT_READY' });
       return;
     }
@@ -201,7 +300,7 @@ class Harness {
 
   private compare(shard: ShardState, request: PrefetchRequest): void {
     // The bucket may have moved to another shard.
-    if (this.ownerOf(request.key) !== shard) return;
+    if (shard.detached || !contains(shard.descriptor.range, request.bucket)) return;
     const keyRecord = shard.keyRecord(request);
     const applied = this.model.get(request.key);
     const opened = keyRecord?.tree ? readTree(shard, request.key) : null;
@@ -238,28 +337,56 @@ class Harness {
   }
 }
 
+/** Runs random steps against the model. Returns the number of reads that were compared with it. */
+async function checkModel(
+  anyStep: fc.Arbitrary<Step>,
+  anyOptions: fc.Arbitrary<Partial<NodeStateOptions>>,
+  { numRuns, minLength }: { numRuns: number; minLength: number },
+): Promise<number> {
+  const waits = fc.array(fc.constantFrom(0, 0, 0, 1, 50), { minLength: 1, maxLength: 9 });
+  const anySteps = fc.array(anyStep, { minLength, maxLength: 40 });
+  let checked = 0;
+  await fc.assert(
+    fc.asyncProperty(anySteps, waits, anyOptions, async (steps, turns, options) => {
+      const harness = await Harness.open(turns, options);
+      for (const key of KEYS) await harness.run({ kind: 'write', key, fields: ['f'], gone: false });
+      await harness.run({ kind: 'awaitFlush' });
+      for (const action of steps) {
+        await harness.run(action);
+        harness.checkLayers();
+      }
+      await Promise.all(harness.loads);
+      await harness.node.flush();
+      harness.checkLayers();
+      for (const group of harness.node.descriptors.keys()) {
+        expect((await harness.node.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
+      }
+      expect(harness.node.corrupt.size).toBe(0);
+      await harness.node.close();
+      checked += harness.checked;
+    }),
+    { numRuns },
+  );
+  return checked;
+}
+
 describe('a load that waits for the store', () => {
   it('never caches a stale record', async () => {
-    const waits = fc.array(fc.constantFrom(0, 0, 0, 1, 50), { minLength: 1, maxLength: 9 });
-    let checked = 0;
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), waits, async (steps, turns) => {
-        const harness = await Harness.open(turns);
-        for (const key of KEYS)
-          await harness.run({ kind: 'write', key, fields: ['f'], gone: false });
-        await harness.run({ kind: 'awaitFlush' });
-        for (const action of steps) await harness.run(action);
-        await Promise.all(harness.loads);
-        await harness.node.flush();
-        for (const group of harness.node.descriptors.keys()) {
-          expect((await harness.node.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
-        }
-        await harness.node.close();
-        checked += harness.checked;
-      }),
-      { numRuns: 200 },
+    const options = fc.constant({ syncReadBudgetMs: 0, keyCacheBytes: 6_000 });
+    expect(await checkModel(step, options, { numRuns: 200, minLength: 0 })).toBeGreaterThan(1_000);
+  });
+});
+
+describe('the layers of the read path', () => {
+  it('agree through read errors, snapshots, resharding, FLUSHDB and low memory', async () => {
+    const options = fc.record({
+      syncReadBudgetMs: fc.constantFrom(0, 1_000),
+      keyCacheBytes: fc.constantFrom(0, 6_000, 100_000),
+      recordCacheBytes: fc.constantFrom(0, 600, 100_000),
+    });
+    expect(await checkModel(stepOrFault, options, { numRuns: 50, minLength: 20 })).toBeGreaterThan(
+      300,
     );
-    expect(checked).toBeGreaterThan(1_000);
   });
 });
 
