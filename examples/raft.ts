@@ -28,7 +28,6 @@ const CONFIG: Omit<RaftConfig, 'self'> = {
   heartbeatTicks: 1,
   preVote: true,
   checkQuorum: true,
-  leaseTicks: 0,
   maxAppendBytes: 64 * 1024,
   maxInflightMessages: 64,
   maxInflightBytes: 1024 * 1024,

@@ -75,7 +75,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   }),
   mutant('a transfer does not revoke it', 'ends when a transfer starts', {
     file: 'src/raft/lease.ts',
-    find: ' || role.lease.revoked',
+    find: ' || role.leaseRevoked',
     replace: '',
   }),
   mutant('reads do not wait for apply', 'covers a write that is committed but not yet applied', {

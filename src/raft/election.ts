@@ -3,18 +3,11 @@
  * connection to the leader starts a pre-vote early instead of waiting for the election timeout.
  */
 import type { Term } from '../shard/ids.js';
-import { hasRecentLeaderContact, isVoteWithheld, leasesEnabled } from './lease.js';
+import { isVoteWithheld } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum.js';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './role.js';
-import {
-  allVoters,
-  type Candidate,
-  type Core,
-  isSoleVoter,
-  isVoter,
-  type PreCandidate,
-} from './state.js';
+import { allVoters, type Candidate, type Core, isVoter, type PreCandidate } from './state.js';
 import type { MessageOf } from './types.js';
 
 export type VoteRequest = MessageOf<'vote' | 'pre-vote'>;
@@ -36,8 +29,6 @@ function checkCanCampaign(core: Core, forced: boolean): string | null {
   if (log.installingSnapshot) return 'a snapshot is being installed';
   // The voter set may be out of date until the change is applied (§4.1).
   if (hasUnappliedConfChange(core)) return 'a committed configuration change is not applied yet';
-  if (!forced && leasesEnabled(core) && hasRecentLeaderContact(core) && !isSoleVoter(core))
-    return 'the leader lease has not expired';
   if (!forced && isVoteWithheld(core)) return 'the vote is withheld for a leader lease';
   return null;
 }
@@ -191,7 +182,7 @@ export function tickElection(core: Core): void {
 export function onConnectionLost(core: Core): void {
   core.leaderConnected = false;
   const { role } = core;
-  if (leasesEnabled(core) || !core.config.preVote || core.earlyPreVote !== null) return;
+  if (!core.config.preVote || core.earlyPreVote !== null) return;
   if (role.name === 'follower' && role.leader !== null)
     scheduleEarlyPreVote(core, EARLY_PRE_VOTE_ATTEMPTS);
 }

@@ -7,7 +7,6 @@ import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../shard/ids.js';
 import { maybeCommit } from './commit.js';
 import { isJoint, nextConfState } from './confchange.js';
-import { dropLease } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum.js';
 import { onRoundAck } from './read-index.js';
@@ -56,10 +55,7 @@ function isCaughtUp(core: Core, leader: Leader, replica: ReplicaId): boolean {
 
 function appendChange(core: Core, leader: Leader, change: ConfChange, size: number): LogIndex {
   const next = nextConfState(core.members, change);
-  if (next.ok && !isVoter(next.members, core.self)) {
-    leader.lease.revoked = true;
-    dropLease(leader);
-  }
+  if (next.ok && !isVoter(next.members, core.self)) leader.leaseRevoked = true;
   leader.pendingConfIndex = appendEntry(core, leader, 'config', size);
   return leader.pendingConfIndex;
 }

@@ -7,7 +7,6 @@
 import { commitTo } from './commit.js';
 import { isJoint } from './confchange.js';
 import { recordLeaderContact } from './follower.js';
-import { dropLease } from './lease.js';
 import { send } from './outbox.js';
 import type { Core, Leader } from './state.js';
 import type { Message, MessageOf } from './types.js';
@@ -24,8 +23,6 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
   for (const to of leader.progress.keys()) {
     if (to !== from) send(core, { kind: 'quiesce', from, to, term, commit: log.committed });
   }
-  // Ticks may stop while quiesced, so the lease would never expire.
-  dropLease(leader);
   leader.shouldSendHeartbeat = false;
   setQuiesced(core, true);
 }

@@ -9,7 +9,7 @@ import { commitTo } from './commit.js';
 import { checkConfInvariants } from './confchange.js';
 import { maybeCampaign, onConnectionLost } from './election.js';
 import { checkSnapshot } from './follower.js';
-import { hasValidLease, leaseIndex } from './lease.js';
+import { leaseIndex } from './lease.js';
 import { RaftLog } from './log.js';
 import { adoptLog, offerLog } from './log-handover.js';
 import { applyConfChange, proposeConfChange, restoreConfState } from './membership.js';
@@ -70,11 +70,10 @@ export function createRaft(
       if (core.role.name !== 'leader') return rejected('not-leader');
       return checked(proposeConfChange(core, core.role, change, size));
     },
-    readIndex(context, mode) {
+    readIndex(context) {
       wake(core);
-      checked(readIndex(core, context, mode));
+      checked(readIndex(core, context));
     },
-    hasValidLease: () => core.role.name === 'leader' && hasValidLease(core, core.role),
     leaseIndex: () => leaseIndex(core),
     transferLeader(to) {
       wake(core);
@@ -141,12 +140,9 @@ export function createRaft(
 }
 
 function validateConfig(config: RaftConfig): void {
-  const { heartbeatTicks, electionTicks, leaseTicks, quiesceTicks } = config;
+  const { heartbeatTicks, electionTicks, quiesceTicks } = config;
   assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
   assert(electionTicks > heartbeatTicks, 'electionTicks must be greater than heartbeatTicks');
-  assert(leaseTicks === 0 || leaseTicks >= 3, 'leaseTicks must be 0 or at least 3');
-  assert(leaseTicks <= electionTicks, 'leaseTicks must not exceed electionTicks');
-  assert(leaseTicks === 0 || config.checkQuorum, 'leaseTicks requires checkQuorum');
   assert(config.maxAppendBytes > 0, 'maxAppendBytes must be positive');
   assert(
     config.maxInflightMessages >= 1 && config.maxInflightBytes >= 1,
@@ -181,9 +177,7 @@ function createCore(config: RaftConfig, initial: InitialState, random: Prng, tra
     now: 0 as Tick,
     electionElapsed: 0,
     electionTimeout: 0,
-    // This replica may have granted a lease just before restarting, so assume recent leader
-    // contact.
-    lastLeaderContact: config.leaseTicks > 0 ? (0 as Tick) : null,
+    lastLeaderContact: null,
     leaderConnected: true,
     earlyPreVote: null,
     deferredTimeoutNow: null,

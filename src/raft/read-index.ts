@@ -8,7 +8,6 @@
  */
 import type { LogIndex } from '../shard/ids.js';
 import { commitTo, committedEntryInCurrentTerm } from './commit.js';
-import { extendLease, hasValidLease } from './lease.js';
 import { send } from './outbox.js';
 import { jointAcked } from './quorum.js';
 import type { Core, Follower, Leader, ReadIndexRequest, Role } from './state.js';
@@ -17,15 +16,10 @@ import type { MessageOf } from './types.js';
 /** Maximum in-flight ReadIndex requests per follower. Further reads queue for the next batch. */
 const MAX_FORWARDED = 64;
 
-export function readIndex(core: Core, context: number, mode: 'confirmed' | 'lease'): void {
+export function readIndex(core: Core, context: number): void {
   const { role } = core;
-  if (role.name === 'leader') {
-    if (mode === 'lease' && committedEntryInCurrentTerm(core, role) && hasValidLease(core, role)) {
-      core.out.reads.push({ context, outcome: 'ok', index: core.log.committed });
-    } else {
-      role.queuedReads.push({ kind: 'local', context });
-    }
-  } else if (role.name === 'follower' && role.leader !== null) role.queuedReads.push(context);
+  if (role.name === 'leader') role.queuedReads.push({ kind: 'local', context });
+  else if (role.name === 'follower' && role.leader !== null) role.queuedReads.push(context);
   else failReads(core, [context]);
 }
 
@@ -85,9 +79,8 @@ function isConfirmed(
   return ackedRound >= round;
 }
 
-/** Renews the lease and completes the reads of every round that a quorum has acknowledged. */
+/** Completes the reads of every round that a quorum has acknowledged. */
 export function onRoundAck(core: Core, leader: Leader): void {
-  extendLease(core, leader);
   while (leader.rounds.length > 0 && isConfirmed(core, leader, leader.rounds[0]!.round, null)) {
     const { requests, index } = leader.rounds.shift()!;
     for (const request of requests) completeRead(core, request, index);

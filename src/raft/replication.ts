@@ -5,7 +5,6 @@
 import { assert, must } from '../common/assert.js';
 import type { LogIndex, Term } from '../shard/ids.js';
 import { maybeCommit } from './commit.js';
-import { extendLease, leasesEnabled, recordRoundSent } from './lease.js';
 import { send } from './outbox.js';
 import { beginRound, onRoundAck } from './read-index.js';
 import type { Core, Leader } from './state.js';
@@ -35,14 +34,8 @@ export function broadcast(core: Core, leader: Leader): void {
   const readsNeedHeartbeat = beginRound(core, leader);
   const isHeartbeatDue = leader.shouldSendHeartbeat;
   const shouldHeartbeat = isHeartbeatDue || readsNeedHeartbeat;
-  const needsNewRound = leasesEnabled(core) || leader.removal !== null;
-  if (isHeartbeatDue && needsNewRound && !readsNeedHeartbeat) leader.round++;
+  if (isHeartbeatDue && leader.removal !== null && !readsNeedHeartbeat) leader.round++;
   leader.shouldSendHeartbeat = false;
-  if (shouldHeartbeat) {
-    recordRoundSent(core, leader);
-    // A sole voter confirms the round by itself.
-    extendLease(core, leader);
-  }
   const shouldAppend = leader.shouldSendAppends;
   leader.shouldSendAppends = false;
   if (!shouldHeartbeat && !shouldAppend) return;

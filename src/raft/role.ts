@@ -95,7 +95,7 @@ export function becomeLeader(core: Core): void {
     transfer: null,
     removal: null,
     idleElapsed: 0,
-    lease: { unconfirmedRounds: [], startedAt: null, revoked: false },
+    leaseRevoked: false,
   };
   transitionTo(core, leader);
   appendEntry(core, leader, 'noop', 0);

@@ -89,17 +89,8 @@ export interface Leader {
   /** Set once the entry at `index`, which removes this leader from the voters, is applied. */
   removal: { readonly index: LogIndex; elapsed: number } | null;
   idleElapsed: number;
-  readonly lease: Lease;
-}
-
-/** Leader lease state (§6.4.1). Unused when leases are disabled. */
-export interface Lease {
-  /** Send times of unconfirmed rounds, oldest first. */
-  readonly unconfirmedRounds: { readonly round: number; readonly sentAt: Tick }[];
-  /** Send time of the latest round acknowledged by a quorum, or null if there is no lease. */
-  startedAt: Tick | null;
   /** A successor may be told to campaign, which disables the lease for the rest of the term. */
-  revoked: boolean;
+  leaseRevoked: boolean;
 }
 
 export type Role = Follower | PreCandidate | Candidate | Leader;

@@ -4,7 +4,6 @@
  */
 import type { Tick } from '../shard/ids.js';
 import { tickElection } from './election.js';
-import { leasesEnabled } from './lease.js';
 import { maybeAutoLeave, maybeFinishLeaderRemoval } from './membership.js';
 import { maybeQuiesce, wake } from './quiesce.js';
 import { jointVote } from './quorum.js';
@@ -31,8 +30,7 @@ function tickLeader(core: Core, leader: Leader): void {
   const { heartbeatTicks, electionTicks, checkQuorum } = core.config;
   if (++leader.heartbeatElapsed >= heartbeatTicks) {
     leader.heartbeatElapsed = 0;
-    // A single replica needs heartbeat rounds only to renew its lease.
-    if (leader.progress.size > 1 || leasesEnabled(core)) leader.shouldSendHeartbeat = true;
+    if (leader.progress.size > 1) leader.shouldSendHeartbeat = true;
   }
   if (++leader.quorumElapsed >= electionTicks) {
     leader.quorumElapsed = 0;

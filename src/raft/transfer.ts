@@ -3,7 +3,6 @@
  * sends it timeout-now. The transfer is aborted after one election timeout.
  */
 import type { ReplicaId } from '../shard/ids.js';
-import { dropLease } from './lease.js';
 import { send } from './outbox.js';
 import type { Core, Leader } from './state.js';
 import type { Progress } from './tracker.js';
@@ -33,8 +32,7 @@ export function maybeSendTimeoutNow(core: Core, leader: Leader, progress: Progre
   if (progress.match < core.log.last) return;
   transfer.timeoutNowSent = true;
   // Revoke the lease for the rest of the term: the message may arrive long after the transfer is aborted.
-  leader.lease.revoked = true;
-  dropLease(leader);
+  leader.leaseRevoked = true;
   send(core, { kind: 'timeout-now', from: core.self, to: transfer.to, term: core.term });
   core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, reason: '' });
 }

@@ -275,11 +275,6 @@ export interface RaftConfig {
   /** Makes the leader step down after an election timeout without quorum contact (§6.2). */
   readonly checkQuorum: boolean;
   /**
-   * Leader lease duration (§6.4.1), from 3 to `electionTicks`. Requires `checkQuorum`. 0 disables
-   * lease reads.
-   */
-  readonly leaseTicks: number;
-  /**
    * For an application that keeps leases on its own clock; see `Raft.leaseIndex`. While this returns
    * true, the replica neither votes nor campaigns, except in a leadership transfer or as the sole voter.
    * An election that becomes due meanwhile starts at the first tick afterward.
@@ -415,7 +410,8 @@ export interface Raft {
   /**
    * Advances the logical clock by one tick. Call it at a fixed interval.
    *
-   * @param isMissed - The process was stalled during this tick. Leases age, but no timeout advances.
+   * @param isMissed - The process was stalled during this tick. The last contact with the leader
+   *   ages, but no timeout advances.
    */
   tick(isMissed?: boolean): void;
   /**
@@ -447,12 +443,9 @@ export interface Raft {
    * `Ready.reads`.
    *
    * @param context - A unique number that identifies the result.
-   * @param mode - `lease` lets a leader with a valid lease skip the quorum round trip.
    * @see Raft dissertation, section 6.4
    */
-  readIndex(context: number, mode: 'confirmed' | 'lease'): void;
-  /** Whether this replica is the leader and its lease is valid. Check again after a lease read. */
-  hasValidLease(): boolean;
+  readIndex(context: number): void;
   /**
    * For an application that keeps leases on its own clock; see `RaftConfig.isVoteWithheld`.
    *
@@ -471,7 +464,7 @@ export interface Raft {
   /** Starts an election (with pre-vote, if enabled) without waiting for the election timeout. */
   campaign(): void;
   /**
-   * Reports that the connection to the leader broke. With pre-vote enabled and leases disabled,
+   * Reports that the connection to the leader broke. With pre-vote enabled,
    * this triggers a pre-vote within a few ticks.
    */
   connectionLost(): void;
@@ -481,7 +474,7 @@ export interface Raft {
    */
   setLeaseAllowed(allowed: boolean): void;
   /**
-   * Reports the state of the connection to the leader. While it is down and leases are disabled,
+   * Reports the state of the connection to the leader. While it is down,
    * recent leader contact does not block votes.
    */
   setLeaderConnected(up: boolean): void;

@@ -117,7 +117,6 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     preVote: true,
     checkQuorum: true,
     // Ticks are too coarse for short leases, so `LeaderLease` keeps them on the node's clocks.
-    leaseTicks: 0,
     maxAppendBytes: limits.maxAppendBytes,
     maxAppendEntries: MAX_ENTRIES_AT_ONCE,
     maxInflightMessages: limits.maxInflightMessages,

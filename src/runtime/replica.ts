@@ -56,7 +56,6 @@ const RAFT_CONFIG: Omit<RaftConfig, 'self'> = {
   heartbeatTicks: 2,
   preVote: true,
   checkQuorum: true,
-  leaseTicks: 0,
   quiesceTicks: 0,
   promoteLag: 0,
   maxAppendBytes: MIB,
@@ -191,7 +190,7 @@ export class RuntimeReplica {
     return new Promise((done) => {
       const context = this.#nextReadContext++;
       this.#reads.set(context, { deadline, done, index: null });
-      this.#run(() => this.#raft.readIndex(context, 'confirmed'));
+      this.#run(() => this.#raft.readIndex(context));
     });
   }
 

@@ -337,13 +337,16 @@ describe('early pre-vote after a lost leader connection', () => {
     expect(net.sent.filter((text) => text.endsWith('early'))).toEqual([]);
   });
 
-  it('is disabled when leases are enabled', () => {
-    const net = new Network([1, 2, 3], { config: { ...PRE_VOTE_CHECK_QUORUM, leaseTicks: 10 } });
-    net.tickAll(10).campaign(1).tickAll(2).isolate(1);
+  it('waits while the vote is withheld for a lease', () => {
+    let isWithheld = false;
+    const config = { ...PRE_VOTE_CHECK_QUORUM, isVoteWithheld: () => isWithheld };
+    const net = new Network([1, 2, 3], { config }).campaign(1).tickAll(2).isolate(1);
+    isWithheld = true;
     net.raft(2).connectionLost();
     net.raft(3).connectionLost();
     for (let i = 0; i < 6; i++) net.tick(2).tick(3);
-    expect(net.leaders()).toEqual([1]);
     expect(net.sent.filter((text) => text.endsWith('early'))).toEqual([]);
+    isWithheld = false;
+    expect(net.tick(2).status(2).role).toBe('leader');
   });
 });

@@ -11,6 +11,7 @@ function runAll(options: Omit<FuzzerOptions, 'seed'>): Fuzzer['stats'] {
     elections: 0,
     crashes: 0,
     reads: 0,
+    readsUnderLease: 0,
     snapshots: 0,
     changes: 0,
     stalls: 0,
@@ -88,11 +89,10 @@ describe('fuzz', () => {
     const stats = runAll({
       replicas: 3,
       steps: 8000,
-      lockstep: true,
+      leaseSteps: 1500,
       transfers: true,
-      config: { leaseTicks: 10 },
     });
-    expect(stats.reads).toBeGreaterThan(SEEDS);
+    expect(stats.readsUnderLease).toBeGreaterThan(SEEDS);
   });
 
   it('quiesced groups wake', () => {
@@ -115,11 +115,11 @@ describe('fuzz', () => {
       replicas: 5,
       voters: [1, 2, 3],
       steps: 12_000,
-      lockstep: true,
+      leaseSteps: 300,
       transfers: true,
       compaction: true,
       changes: true,
-      config: { leaseTicks: 8, quiesceTicks: 5, maxInflightMessages: 2 },
+      config: { quiesceTicks: 5, maxInflightMessages: 2 },
     });
     expect(stats.changes).toBeGreaterThan(SEEDS);
     expect(stats.stalls).toBeLessThanOrEqual(SEEDS * 0.05);

@@ -17,8 +17,8 @@ const electedGroup = (ids = [1, 2, 3], config = {}): Network => {
 describe('read index', () => {
   it('ReadOnlyOptionSafe: queued reads share one heartbeat round', () => {
     const net = electedGroup();
-    net.raft(1).readIndex(71, 'confirmed');
-    net.raft(1).readIndex(72, 'confirmed');
+    net.raft(1).readIndex(71);
+    net.raft(1).readIndex(72);
     net.stabilize();
     expect(reads(net, 1)).toEqual(['ctx=71 index=2', 'ctx=72 index=2']);
     expect(net.sent).toEqual([
@@ -32,8 +32,8 @@ describe('read index', () => {
   it('a follower read takes one round trip in a group of three', () => {
     const net = electedGroup();
     const start = net.nodes.get(2)!.reads.length;
-    net.raft(2).readIndex(5, 'confirmed');
-    net.raft(2).readIndex(6, 'confirmed');
+    net.raft(2).readIndex(5);
+    net.raft(2).readIndex(6);
     net.stabilize();
     expect(reads(net, 2).slice(start)).toEqual(['ctx=5 index=2', 'ctx=6 index=2']);
     expect(net.sent.map((text) => text.replace(/ctx=\d+/, 'ctx=N'))).toEqual([
@@ -48,7 +48,7 @@ describe('read index', () => {
     node.drain();
     // The request was sent before the leader's own read arrived.
     node.step('read-index', 3, 1, { context: 9 });
-    node.raft.readIndex(1, 'confirmed');
+    node.raft.readIndex(1);
     const ready = node.raft.ready();
     expect(ready.reads).toEqual([]);
     expect(ready.messages.map(describeMessage)).toContain('read-index-reply 1>3 t1 ctx=9 index=1');
@@ -63,7 +63,7 @@ describe('read index', () => {
     net.shouldDrop = (message) =>
       message.kind === 'append' && message.to === 3 && delayed.push(message) > 0;
     net.propose(1);
-    net.raft(3).readIndex(5, 'confirmed');
+    net.raft(3).readIndex(5);
     net.stabilize();
     expect(reads(net, 3)).toEqual(['ctx=5 index=3']);
     net.propose(1);
@@ -81,7 +81,7 @@ describe('read index', () => {
     net.propose(1);
     net.shouldDrop = () => false;
     expect(net.status(3).commit).toBe(2);
-    net.raft(3).readIndex(5, 'confirmed');
+    net.raft(3).readIndex(5);
     net.stabilize();
     expect(reads(net, 3)).toEqual(['ctx=5 index=3']);
     expect(net.status(3).commit).toBe(2);
@@ -92,7 +92,7 @@ describe('read index', () => {
     late.propose(1);
     late.shouldDrop = () => false;
     expect(late.status(2).commit).toBe(2);
-    late.raft(2).readIndex(6, 'confirmed');
+    late.raft(2).readIndex(6);
     late.stabilize();
     expect(late.status(2).commit).toBe(3);
   });
@@ -102,7 +102,7 @@ describe('read index', () => {
       { term: 1, log: [1, 1], commit: 1 },
       PRE_VOTE_CHECK_QUORUM,
     ).becomeLeader();
-    node.raft.readIndex(3, 'confirmed');
+    node.raft.readIndex(3);
     expect(node.drain().flatMap((ready) => ready.reads)).toEqual([]);
     node.step('append-reply', 2, 2, { result: { ok: true, match: at(3) }, round: 0 });
     node.drain();
@@ -116,7 +116,7 @@ describe('read index', () => {
     const node = new TestReplica({ members: members([1]) });
     node.raft.campaign();
     node.drain();
-    node.raft.readIndex(3, 'confirmed');
+    node.raft.readIndex(3);
     expect(node.raft.ready().reads).toEqual([{ context: 3, outcome: 'ok', index: 1 }]);
   });
 
@@ -124,9 +124,9 @@ describe('read index', () => {
     const node = new TestReplica({}, PRE_VOTE_CHECK_QUORUM).becomeLeader();
     node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     node.drain();
-    node.raft.readIndex(1, 'confirmed');
+    node.raft.readIndex(1);
     node.drain();
-    node.raft.readIndex(2, 'confirmed');
+    node.raft.readIndex(2);
     node.drain();
     node.step('heartbeat-reply', 2, 1, { round: 1 });
     expect(node.raft.ready().reads.map(({ context }) => context)).toEqual([1]);
@@ -141,13 +141,13 @@ describe('read index', () => {
     });
     net.campaign(1).propose(1).tickAll();
     net.sent = [];
-    net.raft(4).readIndex(8, 'confirmed');
+    net.raft(4).readIndex(8);
     net.stabilize();
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
     // Only the other two voters are asked.
     expect(net.sent.filter((text) => text.startsWith('heartbeat '))).toHaveLength(2);
     net.isolate(2).isolate(3);
-    net.raft(4).readIndex(9, 'confirmed');
+    net.raft(4).readIndex(9);
     net.stabilize();
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
   });
@@ -156,7 +156,7 @@ describe('read index', () => {
     const net = electedGroup();
     let held: string[] = [];
     net.shouldDrop = ({ kind }) => kind === 'read-index';
-    net.raft(2).readIndex(5, 'confirmed');
+    net.raft(2).readIndex(5);
     net.stabilize();
     held = net.sent.filter((text) => text.startsWith('read-index'));
     expect(held).toHaveLength(1);
@@ -172,19 +172,19 @@ describe('read index', () => {
   it('NodeReadIndexToOldLeader: fails reads sent to a deposed leader', () => {
     const net = electedGroup();
     net.isolate(1);
-    net.raft(1).readIndex(4, 'confirmed');
+    net.raft(1).readIndex(4);
     net.stabilize();
     expect(reads(net, 1)).toEqual([]);
     net.tick(1, 25);
     expect(reads(net, 1)).toEqual(['ctx=4 lost']);
-    net.raft(3).readIndex(6, 'confirmed');
+    net.raft(3).readIndex(6);
     net.stabilize().tickAll(60);
     expect(reads(net, 3)).toContain('ctx=6 lost');
   });
 
   it('fails a read immediately when there is no leader', () => {
     const node = new TestReplica({ term: 2 });
-    node.raft.readIndex(1, 'confirmed');
+    node.raft.readIndex(1);
     expect(node.describeNextReady()).toBe('ready 1\n  read ctx=1 lost');
   });
 
@@ -193,7 +193,7 @@ describe('read index', () => {
     const net = new Network([1, 2, 3, 4, 5], { config: PRE_VOTE_CHECK_QUORUM, members: joint });
     net.campaign(1).propose(1).tickAll();
     net.isolate(4).isolate(5);
-    net.raft(1).readIndex(3, 'confirmed');
+    net.raft(1).readIndex(3);
     net.stabilize();
     expect(reads(net, 1)).toEqual([]);
     net.heal().tickAll(2);
@@ -202,80 +202,31 @@ describe('read index', () => {
 });
 
 describe('lease reads', () => {
-  const LEASE = { ...PRE_VOTE_CHECK_QUORUM, leaseTicks: 10 };
-  const leased = (): Network => {
-    const net = new Network([1, 2, 3], { config: LEASE });
-    net.tickAll(10).campaign(1).propose(1).tickAll(2);
-    net.sent = [];
-    return net;
-  };
-
-  it('ReadOnlyOptionLease: no round while the lease holds', () => {
-    const net = leased();
-    expect(net.raft(1).hasValidLease()).toBe(true);
-    net.raft(1).readIndex(3, 'lease');
-    net.stabilize();
-    expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
-    expect(net.sent).toEqual([]);
-  });
-
-  it('the lease expires before another leader can be elected', () => {
-    let runs = 0;
-    for (let seed = 1; seed <= 50; seed++) {
-      const net = new Network([1, 2, 3], { config: LEASE, seed });
-      net.tickAll(10).campaign(1).propose(1).tickAll(2).isolate(1);
-      // Skip seeds in which another replica won the first election.
-      if (!net.raft(1).hasValidLease()) continue;
-      runs++;
-      let held = 0;
-      for (
-        let i = 0;
-        i < 60 && net.status(2).role !== 'leader' && net.status(3).role !== 'leader';
-        i++
-      ) {
-        if (net.raft(1).hasValidLease()) held++;
-        net.tickAll();
-      }
-      expect(net.raft(1).hasValidLease()).toBe(false);
-      expect(held).toBeGreaterThan(5);
-      expect(held).toBeLessThan(10);
-    }
-    expect(runs).toBeGreaterThan(10);
-  });
-
-  it('a restarted replica rejects votes for the lease duration', () => {
+  it('only a transfer overrides a withheld vote', () => {
     const vote = { lastIndex: at(0), lastTerm: 0 as never, forced: false };
-    const node = new TestReplica({ term: 1 }, LEASE);
+    const node = new TestReplica({ term: 1 }, { isVoteWithheld: () => true });
     node.step('vote', 2, 2, vote);
     expect(node.raft.status().term).toBe(1);
-    node.tick(10).step('vote', 2, 2, vote);
+    node.step('vote', 2, 2, { ...vote, forced: true });
     expect(node.messages().map(describeMessage)).toContain('vote-reply 1>2 t2 granted');
   });
 
   it('a transfer revokes the lease for the rest of the term', () => {
-    const net = leased();
+    const net = electedGroup();
     net.shouldDrop = ({ kind }) => kind === 'timeout-now';
     net.raft(1).transferLeader(id(2));
     net.stabilize();
-    expect(net.raft(1).hasValidLease()).toBe(false);
+    expect(net.raft(1).leaseIndex()).toBeNull();
     net.tickAll(15);
     expect(net.status(1)).toMatchObject({ role: 'leader', transferTo: null });
-    expect(net.raft(1).hasValidLease()).toBe(false);
+    expect(net.raft(1).leaseIndex()).toBeNull();
   });
 
   it('survives a transfer whose target never catches up', () => {
-    const net = leased().isolate(2).propose(1);
+    const net = electedGroup().isolate(2).propose(1);
     net.raft(1).transferLeader(id(2));
     net.tickAll(15);
-    expect(net.raft(1).hasValidLease()).toBe(true);
-  });
-
-  it('setLeaseAllowed suspends and resumes the lease', () => {
-    const net = leased();
-    net.raft(1).setLeaseAllowed(false);
-    expect(net.raft(1).hasValidLease()).toBe(false);
-    net.raft(1).setLeaseAllowed(true);
-    expect(net.raft(1).hasValidLease()).toBe(true);
+    expect(net.raft(1).leaseIndex()).toEqual({ index: 3, term: 1 });
   });
 
   it('offers a lease index only on a leader whose lease is not suspended', () => {
@@ -284,6 +235,8 @@ describe('lease reads', () => {
     expect(net.raft(2).leaseIndex()).toBeNull();
     net.raft(1).setLeaseAllowed(false);
     expect(net.raft(1).leaseIndex()).toBeNull();
+    net.raft(1).setLeaseAllowed(true);
+    expect(net.raft(1).leaseIndex()).toEqual({ index: 2, term: 1 });
   });
 
   it('offers no lease index before an entry of the term is applied', () => {
@@ -291,14 +244,5 @@ describe('lease reads', () => {
     net.shouldDrop = ({ kind }) => kind === 'append';
     expect(net.campaign(1).leaders()).toEqual([1]);
     expect(net.raft(1).leaseIndex()).toBeNull();
-  });
-
-  it('falls back to ReadIndex when leases are disabled', () => {
-    const net = electedGroup();
-    net.raft(1).readIndex(3, 'lease');
-    expect(net.raft(1).hasValidLease()).toBe(false);
-    net.stabilize();
-    expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
-    expect(net.sent).toHaveLength(4);
   });
 });

@@ -346,7 +346,7 @@ describe('quiescence', () => {
     net.propose(1);
     expect(net.logs()).toEqual(['111|3', '111|3', '111|3']);
     const other = quiescedGroup();
-    other.raft(2).readIndex(4, 'confirmed');
+    other.raft(2).readIndex(4);
     other.stabilize();
     expect(other.nodes.get(2)!.reads).toEqual([{ context: 4, outcome: 'ok', index: 2 }]);
   });

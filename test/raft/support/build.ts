@@ -47,7 +47,6 @@ export const CONFIG: RaftConfig = {
   heartbeatTicks: 1,
   preVote: false,
   checkQuorum: false,
-  leaseTicks: 0,
   maxAppendBytes: 1000,
   maxInflightMessages: 8,
   maxInflightBytes: 8000,

@@ -31,6 +31,12 @@ export class SafetyChecker {
     return context;
   }
 
+  onLeaseRead({ index, term }: { index: LogIndex; term: Term }): void {
+    check(term === Math.max(...this.#leaders.keys()), `no election during a lease of term ${term}`);
+    this.#stats.readsUnderLease++;
+    check(index >= this.#acknowledged, `lease read: ${index} is behind ${this.#acknowledged}`);
+  }
+
   onApplied(index: LogIndex, term: Term): void {
     const known = this.#committed.get(index);
     check(known === undefined || known === term, `state machine safety at ${index}`);

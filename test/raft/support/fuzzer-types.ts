@@ -28,8 +28,8 @@ export interface FuzzerOptions {
   readonly handovers?: boolean;
   readonly transfers?: boolean;
   readonly compaction?: boolean;
-  /** Keeps clocks in step, as leases require: every replica ticks once before any ticks again. */
-  readonly lockstep?: boolean;
+  /** Enables leader leases that last this many steps. */
+  readonly leaseSteps?: number;
   /** Injects a bug: Readys are reported durable before they are written. */
   readonly skipDurabilityWait?: boolean;
 }
@@ -69,6 +69,7 @@ export interface Stats {
   elections: number;
   crashes: number;
   reads: number;
+  readsUnderLease: number;
   snapshots: number;
   changes: number;
   stalls: number;

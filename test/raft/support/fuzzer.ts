@@ -17,6 +17,7 @@ import type {
 } from '../../../src/raft/types.js';
 import type { LogIndex, ReplicaId, Term } from '../../../src/shard/ids.js';
 import { SafetyChecker } from './fuzzer-checker.js';
+import { Leases } from './fuzzer-leases.js';
 import {
   check,
   type FuzzerOptions,
@@ -36,6 +37,7 @@ export class Fuzzer {
     elections: 0,
     crashes: 0,
     reads: 0,
+    readsUnderLease: 0,
     snapshots: 0,
     changes: 0,
     stalls: 0,
@@ -48,11 +50,12 @@ export class Fuzzer {
   #changes = new Map<string, ConfChange>();
   #cut = new Set<string>();
   #faultsDisabled = false;
-  #ticked = new Set<ReplicaId>();
+  readonly #leases: Leases;
 
   constructor(options: FuzzerOptions) {
     this.options = options;
     this.random = createPrng(options.seed);
+    this.#leases = new Leases(options.leaseSteps ?? 0);
     const ids = Array.from({ length: options.replicas }, (_, i) => (i + 1) as ReplicaId);
     this.replicas = ids.map((id) => newReplica(id, initialMembers(options, id)));
     this.#checker = new SafetyChecker(this.replicas, this.stats);
@@ -80,7 +83,7 @@ export class Fuzzer {
         heartbeatTicks: 2,
         preVote: true,
         checkQuorum: true,
-        leaseTicks: 0,
+        isVoteWithheld: () => this.#leases.isVoteWithheld(replica.id),
         maxAppendBytes: 64,
         maxInflightMessages: 4,
         maxInflightBytes: 256,
@@ -111,6 +114,7 @@ export class Fuzzer {
 
   #chaos(): void {
     const { options } = this;
+    this.#advanceLeases();
     if (this.#roll(3)) {
       this.#cut.clear();
       if (this.#roll(700)) {
@@ -144,7 +148,7 @@ export class Fuzzer {
   #act(replica: Replica, raft: Raft): void {
     switch (this.random.below(9)) {
       case 0:
-        this.#tick(replica, raft);
+        raft.tick();
         return;
       case 1:
       case 2:
@@ -168,16 +172,6 @@ export class Fuzzer {
       default:
         this.#rareAction(replica, raft);
     }
-  }
-
-  #tick(replica: Replica, raft: Raft): void {
-    if (this.options.lockstep) {
-      const alive = this.replicas.filter(({ raft }) => raft !== null);
-      if (alive.every(({ id }) => this.#ticked.has(id))) this.#ticked.clear();
-      if (this.#ticked.has(replica.id)) return;
-      this.#ticked.add(replica.id);
-    }
-    raft.tick();
   }
 
   #rareAction(replica: Replica, raft: Raft): void {
@@ -232,10 +226,19 @@ export class Fuzzer {
     if (proposal.ok) this.#changes.set(key(proposal.index, proposal.term), change);
   }
 
+  #advanceLeases(): void {
+    this.#leases.now++;
+    for (const { raft } of this.replicas) {
+      const commit = raft?.leaseIndex();
+      if (commit && this.#leases.isHeld(commit.term)) this.#checker.onLeaseRead(commit);
+    }
+  }
+
   #read(raft: Raft): void {
     if (!this.#roll(300)) return;
     const context = this.#checker.newRead();
-    raft.readIndex(context, this.random.below(2) === 0 ? 'lease' : 'confirmed');
+    this.#leases.onReadStarted(raft, context);
+    raft.readIndex(context);
   }
 
   /** Flushes the state machine and compacts the log to a random applied index. */
@@ -284,6 +287,7 @@ export class Fuzzer {
       return;
     }
     if (message.kind === 'snapshot') replica.offered.push(message);
+    this.#leases.onMessage(message);
     try {
       replica.raft.step(message);
     } catch (error) {
@@ -304,6 +308,7 @@ export class Fuzzer {
     const before = raft.status();
     const ready = raft.ready();
     this.#checker.onReady(replica, ready, before.role === 'leader');
+    for (const read of ready.reads) this.#leases.onReadFinished(read);
     if (ready.snapshot !== null) {
       const { lastCompacted, members, keepsAbove } = ready.snapshot;
       replica.log = keepsAbove
@@ -361,6 +366,7 @@ export class Fuzzer {
 
   #heal(): void {
     this.#faultsDisabled = true;
+    this.#leases.now = Infinity;
     this.#cut.clear();
     for (const replica of this.replicas) {
       if (replica.raft === null) this.#start(replica);

@@ -17,7 +17,6 @@ import type { Handlers } from './handler.js';
 const LIMITS = {
   election: ['electionTicks', 10],
   heartbeat: ['heartbeatTicks', 1],
-  lease: ['leaseTicks', 0],
   quiesce: ['quiesceTicks', 0],
   'append-bytes': ['maxAppendBytes', 1000],
   inflight: ['maxInflightMessages', 8],

@@ -52,18 +52,9 @@ export const RAFT_HANDLERS: Handlers = {
   /** `transfer 1 3`: transfers leadership from 1 to 3. */
   transfer: callAndPrint((raft, command) => raft.transferLeader(peerArg(command))),
 
-  /** `read-index 1 7 [lease]`: the read with context 7. */
-  'read-index': callRaft((raft, { args }) =>
-    raft.readIndex(number(args[1]), args[2] === 'lease' ? 'lease' : 'confirmed'),
-  ),
+  /** `read-index 1 7`: the read with context 7. */
+  'read-index': callRaft((raft, { args }) => raft.readIndex(number(args[1]))),
 
-  'lease-holds'(env, command) {
-    for (const id of targets(env, command)) {
-      env.print(`${id} lease ${env.replica(id).raft.hasValidLease() ? 'holds' : 'does not hold'}`);
-    }
-  },
-
-  'lease-allowed': callRaft((raft, command) => raft.setLeaseAllowed(onOff(command))),
   'may-lead': callRaft((raft, command) => raft.setMayLead(onOff(command))),
   'connection-lost': callRaft((raft) => raft.connectionLost()),
   'leader-connected': callRaft((raft, command) => raft.setLeaderConnected(onOff(command))),
