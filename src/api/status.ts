@@ -205,6 +205,7 @@ export const FINDING_SEVERITY = {
   'upgrade-unfinished': 'warning',
   'version-held': 'warning',
   'balancer-paused': 'warning',
+  'unsafe-to-stop': 'warning',
   'node-cordoned': 'warning',
   'pinned-outside-zone': 'warning',
   'no-voter-in-zone': 'warning',

@@ -2,44 +2,25 @@
 
 import { CORDON_CLUSTER_VERSION } from '../api/cluster-versions.js';
 import { RkvError } from '../api/errors.js';
-import {
-  type ClusterStatus,
-  groupName,
-  type MemberStatus,
-  type ShardStatus,
-} from '../api/status.js';
+import { groupName } from '../api/status.js';
 import type { ClusterContext } from '../cluster/context.js';
 import { findMerge } from '../cluster/jobs/merges.js';
-import {
-  type ClusterMetadata,
-  findNode,
-  isCordoned,
-} from '../cluster/metadata/cluster-metadata.js';
+import { findNode, isCordoned } from '../cluster/metadata/cluster-metadata.js';
 import { readLatestMetadata } from '../cluster/metadata/linearizable-read.js';
 import { accepted } from '../cluster/metadata/meta-client.js';
-import { includesNode, shardsOnOrMovingTo } from '../cluster/metadata/shards.js';
+import { shardsOnOrMovingTo } from '../cluster/metadata/shards.js';
 import { collectReports } from '../cluster/status/collect-reports.js';
-import { clusterStatus, type NodeReport } from '../cluster/status/reports.js';
+import { clusterStatus } from '../cluster/status/reports.js';
+import {
+  type Blocker,
+  findDependentGroup,
+  groupsWithVoter,
+  type PlannedStop,
+} from '../cluster/status/stop-safety.js';
 import { sleep } from '../common/clock.js';
 import { nodeId } from '../shard/ids.js';
 
 const POLL_MS = 200;
-
-/** The cluster at one moment, with the node that is being cordoned. */
-interface Observation {
-  readonly node: number;
-  readonly isAlive: boolean;
-  readonly metadata: ClusterMetadata;
-  readonly status: ClusterStatus;
-  /** The nodes with a stalled disk. They still count as replicating, but acknowledge no entries. */
-  readonly stalledNodes: readonly number[];
-}
-
-/** Why the node is not safe to stop. */
-interface Blocker {
-  readonly reason: string;
-  readonly hint: string;
-}
 
 /**
  * Cordons the node, and waits until it is safe to stop. Idempotent.
@@ -122,75 +103,17 @@ async function observe(
   cluster: ClusterContext,
   node: number,
   deadline: number,
-): Promise<Observation> {
+): Promise<PlannedStop> {
   const { clock, clusterId, options, raftStore } = cluster;
   const metadata = await readMetadataWithNode(cluster, node, deadline);
   const remainingMs = Math.max(POLL_MS, deadline - clock.monotonic());
   const reports = await collectReports(cluster, Math.min(options.electionMs, remainingMs));
-  // In a partial partition, a node that is silent here may still be in the quorum of another leader.
-  const isAlive =
-    raftStore.heartbeats.isAlive(nodeId(node)) ||
-    [...reports.values()].some((report) => replicatesTo(report, node));
+  const isReachable = raftStore.heartbeats.isAlive(nodeId(node));
   const status = clusterStatus(clusterId, metadata, reports);
-  const stalledNodes = [...reports].flatMap(([id, { conditions }]) =>
-    conditions?.isDiskStalled ? id : [],
-  );
-  return { node, isAlive, metadata, status, stalledNodes };
+  return { node, isReachable, metadata, status, reports };
 }
 
-const replicatesTo = ({ groups }: NodeReport, node: number): boolean =>
-  groups.some(({ isLeader, members, progress }) => {
-    const target = members.find((member) => member.node === node)?.replica;
-    return (
-      isLeader && progress.some(({ replica, state }) => replica === target && state === 'replicate')
-    );
-  });
-
-const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role === 'voter');
-
-const groupsWithVoter = ({ node, status }: Observation): ShardStatus[] =>
-  [...status.shards, status.meta].filter((group) => includesNode(votersOf(group), node));
-
-/** Why a quorum cannot count on the voter, or null if it can. */
-function findAbsence(
-  { node, state, quarantined }: MemberStatus,
-  { metadata, stalledNodes }: Observation,
-): Blocker | null {
-  if (stalledNodes.includes(node))
-    return { reason: `the disk of node ${node} is stalled`, hint: 'rkv status' };
-  if (state !== 'replicate' || quarantined)
-    return { reason: `node ${node} is down or catching up`, hint: 'rkv status' };
-  // Checked last, since uncordoning helps only if the voter is otherwise healthy.
-  if (isCordoned(metadata, node))
-    return { reason: `node ${node} is cordoned`, hint: `rkv node uncordon ${node}` };
-  return null;
-}
-
-/** Finds a group that could not accept writes if this node and all cordoned ones stopped. */
-function findDependentGroup(observed: Observation): Blocker | null {
-  const { node, isAlive, status } = observed;
-  // Cordoning a node that is already down takes nothing away.
-  if (!isAlive) return null;
-  const fullNodes = status.nodes.flatMap(({ id, nearlyFull }) => (nearlyFull ? id : []));
-  for (const group of groupsWithVoter(observed)) {
-    const name = groupName(group.id);
-    const voters = votersOf(group);
-    const others = voters.filter((voter) => voter.node !== node);
-    const healthy = others.filter((voter) => findAbsence(voter, observed) === null);
-    if (2 * healthy.length <= voters.length) {
-      const reason = `${name} would lose its quorum`;
-      const [absence] = others.flatMap((voter) => findAbsence(voter, observed) ?? []);
-      if (absence === undefined)
-        return { reason, hint: `add nodes, or move its replicas with: rkv node drain ${node}` };
-      return { reason: `${reason} while ${absence.reason}`, hint: absence.hint };
-    }
-    if (healthy.every((voter) => fullNodes.includes(voter.node)))
-      return { reason: `the other voters of ${name} are low on disk space`, hint: 'rkv status' };
-  }
-  return null;
-}
-
-function findPendingHandover(observed: Observation): Blocker | null {
+function findPendingHandover(observed: PlannedStop): Blocker | null {
   const { node, metadata, status } = observed;
   const hint = `rkv node cordon ${node} again, to keep waiting`;
   // A node that is cut off reports no leaderships, so another node must claim each of them.

@@ -16,6 +16,7 @@ import {
   seconds,
   stoppedBalancer,
   subject,
+  votersOf,
 } from './observations.js';
 
 const MAX_NAMED_GROUPS = 5;
@@ -42,7 +43,6 @@ export const failureFindings = (observed: Observations): Finding[] => [
 
 type NodeFindings = Iterable<Omit<Finding, 'nodes'>>;
 
-const votersOf = ({ members }: ShardStatus) => members.filter(({ role }) => role === 'voter');
 const missingVoters = (group: ShardStatus) =>
   votersOf(group).filter(({ state }) => state === 'down');
 const nodesOf = (members: readonly MemberStatus[], { status }: Observations): NodeStatus[] =>

@@ -1,6 +1,6 @@
 /** The input from which findings are derived, and the phrases that they share. */
 
-import type { ClusterStatus, Finding, NodeStatus } from '../../api/status.js';
+import type { ClusterStatus, Finding, NodeStatus, ShardStatus } from '../../api/status.js';
 import type { Options } from '../../config/options.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 import type { NodeConditions, NodeReport } from './reports.js';
@@ -21,6 +21,9 @@ export interface Observations {
 }
 
 export const ids = (nodes: readonly NodeStatus[]): number[] => nodes.map(({ id }) => id);
+
+export const votersOf = ({ members }: ShardStatus) =>
+  members.filter(({ role }) => role === 'voter');
 
 export const seconds = (ms: number): string => `${Math.round(ms / 1000)} s`;
 

@@ -12,6 +12,7 @@ import {
   stoppedBalancer,
   subject,
 } from './observations.js';
+import { findDependentGroup } from './stop-safety.js';
 
 /** An importer asks for the state of its import every second. */
 const IMPORTER_SILENCE_MS = 10_000;
@@ -22,6 +23,7 @@ type ClusterFinding = Omit<Finding, 'nodes'>;
 
 export const procedureFindings = (observed: Observations): Finding[] => [
   ...unfinishedUpgrade(observed),
+  ...observed.status.nodes.flatMap((node) => unsafeToStop(node, observed)),
   ...observed.status.nodes.flatMap(cordonedNode),
   ...pinsOutsideZone(observed),
   ...shardsOutsideZone(observed),
@@ -106,6 +108,17 @@ function unfinishedUpgrade(observed: Observations): Finding[] {
         'Once you no longer need to roll back, restart each without `--hold-cluster-version`.',
     }),
   ];
+}
+
+/** A node that was safe to stop when it was cordoned may be needed again after another one fails. */
+function unsafeToStop({ id, cordoned }: NodeStatus, observed: Observations): Finding[] {
+  if (!cordoned) return [];
+  const isReachable = observed.reports.has(id);
+  const blocker = findDependentGroup({ ...observed, node: id, isReachable });
+  if (blocker === null) return [];
+  const summary = `Node ${id} is cordoned, but not safe to stop: ${blocker.reason}.`;
+  const remedy = `Keep it running, and repair or uncordon the other voters. Stop it only once \`rkv node cordon ${id}\` succeeds again.`;
+  return [{ kind: 'unsafe-to-stop', nodes: [id], summary, remedy }];
 }
 
 function cordonedNode({ id, cordoned, state }: NodeStatus): Finding[] {

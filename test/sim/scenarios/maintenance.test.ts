@@ -40,6 +40,8 @@ async function open(config: ScenarioOptions = {}) {
     pin: (id: number) => call((admin) => admin.transferLeader(1, id, TIMEOUT_MS)),
     startJob: (job: JobRequest) =>
       call(({ jobs }) => jobs.start(JSON.stringify(job), job, TIMEOUT_MS)),
+    stopWarnings: async () =>
+      ((await status()).findings ?? []).filter(({ kind }) => kind === 'unsafe-to-stop'),
     cordoned: () =>
       s.cluster.nodes.flatMap(({ id }) => (store(3).heartbeats.isCordoned(id) ? id : [])),
     leaders: () => s.cluster.groupIds.map((group) => s.leader(group)?.id),
@@ -198,6 +200,58 @@ describe('a cordoned node', () => {
     expect(await call(({ jobs }) => jobs.watch(id, 15_000))).toMatchObject({ state: 'done' });
     await call((admin) => admin.removeNode(1, TIMEOUT_MS));
     await s.until('the cordon is gone', () => cordoned().length === 0);
+  });
+});
+
+describe('the warning not to stop a cordoned node', () => {
+  it('lasts while another voter is down, and omits a spare', async () => {
+    const { s, cordon, stopWarnings } = await open({ nodes: 4 });
+    await cordon(1);
+    await cordon(4);
+    expect(await stopWarnings()).toEqual([]);
+    s.kill(2);
+    await s.advance(5_000);
+    expect(await stopWarnings()).toMatchObject([
+      {
+        nodes: [1],
+        summary: expect.stringContaining('shard 1 would lose its quorum while node 2 is down'),
+        remedy: expect.stringContaining('`rkv node cordon 1`'),
+      },
+    ]);
+    await expect(cordon(1)).rejects.toThrow('not safe to stop');
+    await s.start(2);
+    await s.converge();
+    await cordon(1);
+    expect(await stopWarnings()).toEqual([]);
+  });
+
+  it('omits a node that has stopped, and counts on no cordoned voter', async () => {
+    const { s, cordon, uncordon, stopWarnings } = await open();
+    await cordon(3);
+    s.kill(2);
+    await s.advance(3_000);
+    await cordon(2);
+    expect(await stopWarnings()).toMatchObject([{ nodes: [3] }]);
+    await s.start(2);
+    await s.converge();
+    expect(await stopWarnings()).toMatchObject([{ nodes: [2] }, { nodes: [3] }]);
+    await uncordon(2);
+    await cordon(3);
+    expect(await stopWarnings()).toEqual([]);
+  });
+
+  it('appears for five voters only once two others have failed', async () => {
+    const { s, cordon, store, stopWarnings } = await open({ nodes: 5, replicas: 5 });
+    await cordon(2);
+    s.kill(5);
+    await s.advance(3_000);
+    expect(await stopWarnings()).toEqual([]);
+    s.node(4).disk.faults.hangs = true;
+    await s.set('k', 'v');
+    await s.until('the stall is detected', () => store(4).health.diskStalled);
+    expect(await stopWarnings()).toMatchObject([
+      { nodes: [2], summary: expect.stringContaining('the disk of node 4 is stalled') },
+    ]);
   });
 });
 
