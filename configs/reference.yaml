@@ -1,4 +1,4 @@
-# Every option of `rkv serve` with its default. Do not edit: this file is generated from
+# Every public option of `rkv serve` with its default. Do not edit: this file is generated from
 # src/config/specs.ts by `npm run gen:docs`.
 #
 # The same keys are valid under `options:` in a cluster file. Precedence: file < environment < flag.
@@ -125,13 +125,9 @@ shards: auto
 # an integer from 1 to 7 · --replicas · RKV_REPLICAS
 replicas: 3
 
-# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, except in a cluster that 1.0.0-rc.2 created without leaseReads.
+# Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, unless `rkv status` reports leases-off.
 # one of auto, on, off · dynamic · --leader-leases · RKV_LEADER_LEASES
 leaderLeases: auto
-
-# Enabled the leases of 1.0.0-rc.2. New clusters use leaderLeases instead.
-# true or false · immutable · --lease-reads · RKV_LEASE_READS
-leaseReads: false
 
 # Election timeout, a multiple of 50 ms, randomized up to twice this value. Use at least ten round trips between nodes, and the same value on all of them.
 # a duration from 250ms to 60000ms · --election-ms · RKV_ELECTION_MS
@@ -152,10 +148,6 @@ memory: 0
 # Reject writes that add data (error FULL) when free disk space is below this.
 # a size from 0 to 1024 GiB · --disk-reserve-bytes · RKV_DISK_RESERVE_BYTES
 diskReserveBytes: 256 MiB
-
-# Rate limit for the scrubber, which verifies stored records against their digests. Each record counts 1 KiB extra.
-# a size from 64 KiB to 10 GiB · dynamic · --scrub-bytes-per-second · RKV_SCRUB_BYTES_PER_SECOND
-scrubBytesPerSecond: 5 MiB/s
 
 # Maximum client connections per API, shared fairly among users once reached. Reduced if the open-file limit is too low.
 # an integer from 1 to 1000000 · dynamic · --max-connections · RKV_MAX_CONNECTIONS
@@ -221,25 +213,9 @@ notifyKeyspaceEvents: null
 # an integer from -1 to 9007199254740991 · dynamic · --slowlog-threshold-us · RKV_SLOWLOG_THRESHOLD_US
 slowlogThresholdUs: 10000
 
-# Entries in each node's slow log.
-# an integer from 0 to 10000 · dynamic · --slowlog-max-length · RKV_SLOWLOG_MAX_LENGTH
-slowlogMaxLength: 128
-
-# Report commands that take this long in LATENCY. 0 disables it.
-# a duration from 0ms to 9007199254740991ms · dynamic · --latency-threshold-ms · RKV_LATENCY_THRESHOLD_MS
-latencyThresholdMs: 0ms
-
-# Entries in each node's ACL LOG.
-# an integer from 0 to 1024 · dynamic · --acl-log-max-length · RKV_ACL_LOG_MAX_LENGTH
-aclLogMaxLength: 128
-
 # Close Redis connections that have been idle for this many seconds. 0 disables it.
 # an integer from 0 to 2147483647 · dynamic · --redis-idle-seconds · RKV_REDIS_IDLE_SECONDS
 redisIdleSeconds: 0
-
-# Keys that each node tracks for client-side caching. With 0, only memory limits them.
-# an integer from 0 to 9007199254740991 · dynamic · --tracking-max-keys · RKV_TRACKING_MAX_KEYS
-trackingMaxKeys: 1000000
 
 # Enable the Redis DEBUG command. For testing only.
 # true or false · --enable-debug-command · RKV_ENABLE_DEBUG_COMMAND

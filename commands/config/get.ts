@@ -1,6 +1,12 @@
 import { Args, Flags } from '@oclif/core';
+import type { Setting } from '../../src/api/status.js';
 import { ConfigCommand, optionName } from '../../src/cli/config-command.js';
+import { isOptionName, optionSpec } from '../../src/config/specs.js';
 import { didYouMean } from '../../src/config/suggest.js';
+
+function isHiddenAndUnset({ name, source }: Setting): boolean {
+  return source === 'default' && isOptionName(name) && optionSpec(name).hidden === true;
+}
 
 export default class ConfigGet extends ConfigCommand<typeof ConfigGet> {
   static override summary = 'Show the options of all nodes, and where each value comes from';
@@ -25,8 +31,9 @@ export default class ConfigGet extends ConfigCommand<typeof ConfigGet> {
     const unknown = names.find((name) => !known.includes(name));
     if (unknown !== undefined)
       this.usageError(`unknown option '${unknown}'${didYouMean(unknown, known)}`);
+    const listed = new Set(list.settings.flatMap((row) => (isHiddenAndUnset(row) ? [] : row.name)));
     const settings = list.settings.filter(({ name, dynamic }) =>
-      names.length > 0 ? names.includes(name) : dynamic || this.flags.all,
+      names.length > 0 ? names.includes(name) : listed.has(name) && (dynamic || this.flags.all),
     );
     await this.printSettings({ ...list, settings });
   }

@@ -10,7 +10,7 @@ import { describeRange } from '../../src/config/parse.js';
 import { OPTION_NAMES, optionSpec } from '../../src/config/specs.js';
 import { formatByteSize } from '../../src/config/units.js';
 
-const HEADER = `# Every option of \`rkv serve\` with its default. Do not edit: this file is generated from
+const HEADER = `# Every public option of \`rkv serve\` with its default. Do not edit: this file is generated from
 # src/config/specs.ts by \`npm run gen:docs\`.
 #
 # The same keys are valid under \`options:\` in a cluster file. Precedence: file < environment < flag.

@@ -97,9 +97,16 @@ export class LiveOptions {
     for (const listener of this.#listeners) listener(previous);
   }
 
-  /** Lists the public options. None of them is a secret, since passwords and keys are in files. */
+  /**
+   * Lists the public options, and the hidden ones that the cluster can store. None of them is a secret,
+   * since passwords and keys are in files.
+   */
   describe(): Omit<Setting, 'nodes'>[] {
-    return OPTION_NAMES.filter((name) => !optionSpec(name).hidden).map((name) => ({
+    const names = OPTION_NAMES.filter((name) => {
+      const { hidden, dynamic, immutable } = optionSpec(name);
+      return !hidden || dynamic || immutable;
+    });
+    return names.map((name) => ({
       name,
       value: this.values[name],
       source: this.#overridden.has(name) ? 'cluster' : this.#localSource(name),

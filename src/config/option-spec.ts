@@ -11,8 +11,8 @@ interface BaseSpec {
    */
   readonly immutable?: true;
   /**
-   * For tests with real nodes. Omitted from `--help`, the reference file and the public types, and
-   * outside the compatibility policy.
+   * For tests, rare tuning and old data directories. Accepted like any other option, but omitted from
+   * `--help`, the reference file and the public types, and outside the compatibility policy.
    */
   readonly hidden?: true;
   /** A cluster setting can override it. No valid value may stop a node or block the admin API. */

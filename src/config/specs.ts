@@ -133,12 +133,13 @@ export const OPTION_SPECS = {
     values: ['auto', 'on', 'off'],
     default: 'auto',
     dynamic: true,
-    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, except in a cluster that 1.0.0-rc.2 created without leaseReads.',
+    help: 'Let leaders serve reads without a quorum round trip, which assumes bounded clock drift. auto is on, unless `rkv status` reports leases-off.',
   },
   leaseReads: {
     type: 'bool',
     default: false,
     immutable: true,
+    hidden: true,
     help: 'Enabled the leases of 1.0.0-rc.2. New clusters use leaderLeases instead.',
   },
   electionMs: {
@@ -205,6 +206,7 @@ export const OPTION_SPECS = {
   scrubBytesPerSecond: {
     ...rate(5 * MIB, { min: 64 * KIB, max: 10 * GIB }),
     dynamic: true,
+    hidden: true,
     help: 'Rate limit for the scrubber, which verifies stored records against their digests. Each record counts 1 KiB extra.',
   },
 
@@ -308,15 +310,18 @@ export const OPTION_SPECS = {
   },
   slowlogMaxLength: {
     ...parameter('slowlog-max-len', 128, 10_000),
+    hidden: true,
     help: "Entries in each node's slow log.",
   },
   latencyThresholdMs: {
     ...parameter('latency-monitor-threshold', 0),
     unit: 'ms',
+    hidden: true,
     help: 'Report commands that take this long in LATENCY. 0 disables it.',
   },
   aclLogMaxLength: {
     ...parameter('acllog-max-len', 128, 1024),
+    hidden: true,
     help: "Entries in each node's ACL LOG.",
   },
   redisIdleSeconds: {
@@ -325,6 +330,7 @@ export const OPTION_SPECS = {
   },
   trackingMaxKeys: {
     ...parameter('tracking-table-max-keys', 1_000_000),
+    hidden: true,
     help: 'Keys that each node tracks for client-side caching. With 0, only memory limits them.',
   },
   enableDebugCommand: flag('Enable the Redis DEBUG command. For testing only.'),

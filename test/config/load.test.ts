@@ -2,7 +2,9 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { type Interfaces, Parser } from '@oclif/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { optionFlags, optionsFromFlags } from '../../src/cli/option-flags.js';
 import { loadOptions, resolveEmbeddedOptions, toFlags } from '../../src/config/load.js';
 import { envVarName, flagName } from '../../src/config/option-spec.js';
 import { defaultOptions, immutableOptions } from '../../src/config/options.js';
@@ -180,6 +182,30 @@ describe('options of an embedded node', () => {
   });
 });
 
+it.each([
+  ['leaseReads', true],
+  ['scrubBytesPerSecond', 100_000],
+  ['slowlogMaxLength', 7],
+  ['latencyThresholdMs', 7],
+  ['aclLogMaxLength', 7],
+  ['trackingMaxKeys', 7],
+] as const)(
+  'hides %s, which 1.0.0-rc.4 listed, but accepts it from every source',
+  async (name, value) => {
+    const expected = defaultOptions({ [name]: value });
+    const flags: Interfaces.FlagInput = optionFlags(OPTION_NAMES);
+    expect(flags[flagName(name)]?.hidden).toBe(true);
+    const parsed = await Parser.parse(toFlags(expected), { flags });
+    for (const source of [
+      { flags: optionsFromFlags(parsed.flags) },
+      { env: { [envVarName(name)]: `${value}` } },
+      { file: await writeConfig(`${name}: ${value}\n`) },
+    ])
+      expect((await loadOptions(source)).options).toEqual(expected);
+    expect(resolveEmbeddedOptions({ [name]: value })[name]).toBe(value);
+  },
+);
+
 describe('option specs', () => {
   it('derive unique flag and environment variable names', () => {
     expect(flagName('listenRedisCluster')).toBe('listen-redis-cluster');
@@ -209,6 +235,7 @@ describe('option specs', () => {
     expect((await loadOptions({ flags })).options).toEqual(options);
   });
 
+  // node.json stores these, and 1.0.0-rc.4 compares them with its own after a rollback.
   it('make the election timeout immutable only with lease reads', () => {
     const fixed = { slots: 16_384, buckets: 256, keyFormat: 1 };
     expect(immutableOptions(defaultOptions())).toEqual({

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { SettingChange } from '../../src/api/status.js';
+import type { SettingChange, SettingList } from '../../src/api/status.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { send } from './api/support.js';
@@ -58,6 +58,18 @@ it('sets, shows and resets options with the CLI', async () => {
     ...[1, 2, 3].map((id) => ({ name: 'nodeId', value: id, dynamic: false, nodes: [id] })),
     { name: 'slowlogMaxLength', value: 50, source: 'flag' },
   ]);
+});
+
+it('lists a hidden option only if it is set or named', async () => {
+  const names = async (...args: string[]) => {
+    const { stdout } = await cluster.rkv('config', 'get', ...args, '-o', 'json');
+    return (JSON.parse(stdout) as SettingList).settings.map(({ name }) => name);
+  };
+  await redisOf(1).config('SET', 'acllog-max-len', 5);
+  const hidden = ['aclLogMaxLength', 'leaseReads', 'slowlogMaxLength', 'trackingMaxKeys'];
+  const listed = (await names('--all')).filter((name) => hidden.includes(name));
+  expect(listed).toEqual(['aclLogMaxLength', 'slowlogMaxLength']);
+  expect(await names(...hidden)).toEqual(hidden);
 });
 
 it('changes all settings or none over HTTP', async () => {
