@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeAll, beforeEach } from 'vitest';
 import { keepNodeLogs, keepResult } from '../../scripts/lib/test-results.js';
+import { clusterStatus, down } from '../../src/launcher/operations.js';
 import {
   BASE_STEP,
   bind,
@@ -319,7 +320,8 @@ export class Sandbox {
     const ports = this.#names.has(name) ? [] : ['--base-port', `${await this.#newBase()}`];
     const shards = this.#names.has(name) || args.includes('--shards') ? [] : ['--shards', '4'];
     this.#names.add(name);
-    const flags = [...ports, ...shards, ...args];
+    // With --json, the command does not load the client to check for low disk space.
+    const flags = ['--json', ...ports, ...shards, ...args];
     const result = await this.rkv(['cluster', 'up', '--name', name, '-d', ...flags]);
     if (result.code !== 0) {
       throw new Error(`cluster up exited ${result.code}: ${result.stderr}${result.stdout}`);
@@ -346,15 +348,17 @@ export class Sandbox {
     return `e2e-${process.pid}-${this.#names.size}`;
   }
 
+  /** Like `rkv cluster status`, without the cost of a process. */
   async cluster(name: string): Promise<LocalCluster> {
     this.#names.add(name);
-    const status = ['cluster', 'status', '--name', name];
-    const cluster = await this.json<Omit<LocalCluster, 'rkv'>>(status);
+    const cluster = await clusterStatus({ home: this.home, name });
     if (cluster.supervisor !== null) this.#knownPids.add(cluster.supervisor.pid);
     for (const { pid } of cluster.nodes) if (pid !== null) this.#knownPids.add(pid);
     const rkv = (...args: string[]) =>
       this.rkv([...args, '--cluster', name], { timeoutMs: CLUSTER_TIMEOUT_MS });
-    return { ...cluster, rkv };
+    // A copy of the addresses has a type that any string can index.
+    const nodes = cluster.nodes.map((node) => ({ ...node, addresses: { ...node.addresses } }));
+    return { ...cluster, nodes, rkv };
   }
 
   /**
@@ -366,7 +370,7 @@ export class Sandbox {
     if (this.#root === '') return;
     for (const child of this.#children) child.kill('SIGTERM');
     for (const name of this.#names) {
-      await this.rkv(['cluster', 'down', '--name', name]).catch(() => undefined);
+      await down({ home: this.home, name }, false).catch(() => undefined);
     }
     const gone = waitFor('all processes to end', async () => (await this.#alive()).length === 0);
     await gone.catch(() => undefined);
