@@ -37,15 +37,16 @@ if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
     NODE_OPTIONS: `--max-semi-space-size=16 ${process.env.NODE_OPTIONS ?? ''}`,
   });
 } else if (fastCommand !== null) {
+  const { name, bundle } = fastCommand;
   const { XDG_CACHE_HOME } = process.env;
   const cacheHome = XDG_CACHE_HOME?.startsWith('/') ? XDG_CACHE_HOME : `${homedir()}/.cache`;
   const { exports, save } = require('./code-cache.cjs').loadCached(
-    require.resolve('../dist/fast-commands.cjs'),
-    `${cacheHome}/rkv/code/${fastCommand}`,
+    require.resolve(`../dist/fast/${bundle}.cjs`),
+    `${cacheHome}/rkv/code/${name.replace(' ', '-')}`,
   );
-  await exports.main(import.meta.url, (await exports.commands[fastCommand]()).default);
   // A run that failed early has compiled too little to be worth keeping.
-  if ((process.exitCode ?? 0) <= 1) save();
+  process.once('exit', (code) => code <= 1 && save());
+  await exports.main(import.meta.url, { name, Class: (await exports.commands[name]()).default });
 } else {
   const { main } = await import('../dist/src/cli/main.js');
   await main(import.meta.url);

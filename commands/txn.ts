@@ -42,7 +42,7 @@ export default class Txn extends ClientCommand<typeof Txn> {
     if (process.stdin.isTTY) this.usageError('pass the transaction on stdin', 'rkv txn < FILE');
     const input = await readStdin('request', MAX_REQUEST_BYTES);
     if (!isUtf8(input)) this.usageError('stdin is not UTF-8; use keyBase64 and valueBase64');
-    const { parseDocument } = await import('yaml');
+    const { parseDocument } = (await import('yaml')).default;
     try {
       const document = parseDocument(input.toString(), { intAsBigInt: true });
       // An unquoted != is an unknown tag, which is only a warning.

@@ -4,9 +4,16 @@ import { build } from 'esbuild';
 import { FAST_COMMANDS } from '../../src/cli/fast-commands.js';
 import { listFiles, ROOT } from '../lib/paths.js';
 
-const BUNDLED_PACKAGES = ['@oclif/core', '@grpc/grpc-js', '@sinclair/typebox'];
+/** These load native binaries from their own directories, so they cannot be bundled. */
+const NATIVE_PACKAGES = ['level', 'classic-level', '@node-rs/xxhash'];
 /** oclif loads these on demand to run TypeScript sources. The built CLI does not need them. */
 const OPTIONAL_PACKAGES = ['ts-node', 'typescript', 'tsx', '@swc/*'];
+/** Only features that rkv does not use load these: channelz, ORCA and Fastify's own compilers. */
+const UNUSED_PACKAGES = [
+  '@grpc/proto-loader',
+  '@fastify/ajv-compiler',
+  '@fastify/fast-json-stringify-compiler',
+];
 
 /** The library's dependencies that have no CommonJS build. */
 const ESM_ONLY_PACKAGES = ['@peculiar/x509', 'execa', 'tinyqueue'];
@@ -27,9 +34,27 @@ const COMMONJS_SHIM = [
   'const __dirname = import.meta.dirname;',
 ].join('\n');
 
+const COMMONJS_OPTIONS = {
+  absWorkingDir: ROOT,
+  bundle: true,
+  format: 'cjs',
+  platform: 'node',
+  target: 'node20',
+  // Neither Jest's loader nor a script that is restored from the code cache can call import().
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta.url': 'bundleUrl' },
+  banner: {
+    js: "'use strict';\nconst bundleUrl = require('node:url').pathToFileURL(__filename).href;",
+  },
+  logLevel: 'warning',
+  logOverride: { 'empty-import-meta': 'error' },
+} as const;
+
 /**
  * Bundles the CLI and the server into a few chunks. Unbundled, resolving hundreds of small modules
  * dominates startup time (ADR 10).
+ *
+ * A dynamic import of a bundled CommonJS package, such as yaml, has only a default export.
  *
  * The AWS SDK ships only in these chunks. As a dependency, its version ranges would admit releases
  * that need Node.js 22, and `bundleDependencies` would add thousands of files to the package.
@@ -52,7 +77,7 @@ export async function bundleCli(): Promise<void> {
     sourcesContent: false,
     metafile: true,
     banner: { js: COMMONJS_SHIM },
-    external: [...dependenciesExcept(BUNDLED_PACKAGES), ...OPTIONAL_PACKAGES],
+    external: [...NATIVE_PACKAGES, ...UNUSED_PACKAGES, ...OPTIONAL_PACKAGES],
     logLevel: 'warning',
   });
   writeLicenses('dist/chunks', Object.keys(metafile.inputs));
@@ -68,22 +93,11 @@ export async function bundleCommonJs(): Promise<void> {
   const entries = Object.values(manifest.exports).filter((entry) => typeof entry !== 'string');
   const loaders = entries.map((entry) => `() => require('${entry.default.replace('dist/', '')}')`);
   const { metafile } = await build({
-    absWorkingDir: ROOT,
+    ...COMMONJS_OPTIONS,
     stdin: { contents: `module.exports = [${loaders.join()}];`, resolveDir: ROOT },
     outfile: 'dist/cjs/library.cjs',
-    bundle: true,
-    format: 'cjs',
-    platform: 'node',
-    target: 'node20',
-    supported: { 'dynamic-import': false },
-    define: { 'import.meta.url': 'bundleUrl' },
-    banner: {
-      js: "'use strict';\nconst bundleUrl = require('node:url').pathToFileURL(__filename).href;",
-    },
     external: dependenciesExcept(ESM_ONLY_PACKAGES),
     metafile: true,
-    logLevel: 'warning',
-    logOverride: { 'empty-import-meta': 'error' },
   });
   writeLicenses('dist/cjs', Object.keys(metafile.inputs));
   for (const [index, entry] of entries.entries()) {
@@ -114,35 +128,26 @@ function writeLicenses(outdir: string, inputs: readonly string[]): void {
 }
 
 /**
- * Bundles the short-lived commands into one CommonJS file, the only form for which Node 20 offers
- * V8's code cache. Its modules are evaluated on first use.
+ * Bundles each group of `FAST_COMMANDS` into one CommonJS file, the only form for which Node 20
+ * offers V8's code cache. Its modules are evaluated on first use.
  */
 async function bundleFastCommands(): Promise<void> {
-  const options = {
-    absWorkingDir: ROOT,
-    bundle: true,
-    format: 'cjs',
-    platform: 'node',
-    target: 'node20',
-    // A script that is restored from the code cache cannot call import().
-    supported: { 'dynamic-import': false },
-    logLevel: 'warning',
-    // For `createRequire`, which takes a path as well as a URL.
-    define: { 'import.meta.url': '__filename' },
-    logOverride: { 'empty-import-meta': 'error' },
-  } as const;
-  const loaders = FAST_COMMANDS.map((name) => `${name}: () => import('./commands/${name}.js')`);
-  const contents = `export { main } from './src/cli/main.js';
-    export const commands = { ${loaders.join()} };`;
+  for (const [bundle, names] of Object.entries(FAST_COMMANDS)) {
+    const loaders = names.map(
+      (name) => `'${name}': () => import('./commands/${name.replace(' ', '/')}.js')`,
+    );
+    const contents = `export { main } from './src/cli/main.js';
+      export const commands = { ${loaders.join()} };`;
+    const rarelyUsed = bundle === 'data' ? ['yaml', 'cli-table3'] : [];
+    await build({
+      ...COMMONJS_OPTIONS,
+      stdin: { contents, resolveDir: ROOT },
+      outfile: `dist/fast/${bundle}.cjs`,
+      external: [...rarelyUsed, ...NATIVE_PACKAGES, ...UNUSED_PACKAGES, ...OPTIONAL_PACKAGES],
+    });
+  }
   await build({
-    ...options,
-    stdin: { contents, resolveDir: ROOT },
-    outfile: 'dist/fast-commands.cjs',
-    // Most runs use none of these. grpc-js needs proto-loader only to serve channelz and ORCA.
-    external: ['yaml', 'cli-table3', '@grpc/proto-loader', ...OPTIONAL_PACKAGES],
-  });
-  await build({
-    ...options,
+    ...COMMONJS_OPTIONS,
     entryPoints: ['src/cli/fast-commands.ts'],
     outfile: 'dist/find-command.cjs',
   });

@@ -1,17 +1,37 @@
 import { normalizeArgv } from './argv.js';
 
-/**
- * The short-lived commands that scripts run in loops. They start from a cached bundle, which takes
- * `rkv get` from 474 ms to 231 ms (ADR 10).
- */
-export const FAST_COMMANDS = [
-  ...['get', 'set', 'del', 'exists', 'incr', 'append', 'mget', 'mset', 'scan'],
-  ...['expire', 'persist', 'ttl', 'cas', 'cad', 'txn', 'status', 'health'],
-];
+const topic = (name: string, commands: string): string[] =>
+  commands.split(' ').map((command) => `${name} ${command}`);
 
-/** Returns the name of the command, or null if `args` need the complete CLI, as help does. */
-export function findFastCommand(args: readonly string[]): string | null {
+/**
+ * The commands that start from a cached bundle, which takes `rkv get` from 474 ms to 231 ms (ADR 10),
+ * by the name of the bundle. Each run reads its whole bundle, so the data commands have a small one.
+ */
+export const FAST_COMMANDS = {
+  data: [
+    ...['get', 'set', 'del', 'exists', 'incr', 'append', 'mget', 'mset', 'scan'],
+    ...['expire', 'persist', 'ttl', 'cas', 'cad', 'txn', 'status', 'health'],
+  ],
+  admin: [
+    ...['balance', 'exec', 'slowlog'],
+    ...topic('client', 'kill list'),
+    ...topic('cluster', 'down env kill list logs prune restart run status supervise up wait'),
+    ...topic('command', 'cancel list'),
+    ...topic('config', 'get reset set'),
+    ...topic('job', 'cancel list watch'),
+    ...topic('node', 'add cordon drain list remove replace resize uncordon'),
+    ...topic('shard', 'create list merge move split transfer unpin'),
+    ...topic('user', 'add list passwd remove update'),
+  ],
+};
+
+/** Returns the command and its bundle, or null if `args` need the complete CLI, as help does. */
+export function findFastCommand(args: readonly string[]): { name: string; bundle: string } | null {
   const argv = normalizeArgv(args);
   if (argv.includes('--help') || argv.includes('-h')) return null;
-  return FAST_COMMANDS.find((name) => name === argv[0]) ?? null;
+  for (const [bundle, names] of Object.entries(FAST_COMMANDS)) {
+    const name = names.find((each) => each.split(' ').every((word, at) => word === argv[at]));
+    if (name !== undefined) return { name, bundle };
+  }
+  return null;
 }

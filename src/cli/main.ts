@@ -15,10 +15,13 @@ const LINGER_MS = 50;
 /**
  * Runs the CLI. `root` is the file URL of the script in bin/, from which oclif finds package.json.
  *
- * @param command - The class of the command that the first argument names, if the caller has it.
+ * @param command - The command that the first arguments name, if the caller has it.
  *   oclif then reads no manifest and no plugins.
  */
-export async function main(root: string, command?: Command.Class): Promise<void> {
+export async function main(
+  root: string,
+  command?: { readonly name: string; readonly Class: Command.Class },
+): Promise<void> {
   const argv = normalizeArgv(process.argv.slice(2));
   exitOnOutputError(wantsJson(argv));
   // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
@@ -26,7 +29,7 @@ export async function main(root: string, command?: Command.Class): Promise<void>
   try {
     if (argv[0]?.startsWith('autocomplete')) ensureWritableCache();
     if (command === undefined) await run(argv, root);
-    else await command.run(argv.slice(1), withoutCommands(root));
+    else await command.Class.run(argv.slice(command.name.split(' ').length), withoutCommands(root));
   } catch (thrown) {
     const commands = await Config.load(root).then(
       (config) => config.commandIDs,

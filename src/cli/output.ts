@@ -22,7 +22,7 @@ export interface Views {
 
 /** Quotes for YAML 1.1, which most parsers implement: there a bare `no` is false and 1:30 is 90. */
 async function toYaml(value: unknown): Promise<string> {
-  const { stringify } = await import('yaml');
+  const { stringify } = (await import('yaml')).default;
   return stringify(value, { compat: 'yaml-1.1' });
 }
 

@@ -30,7 +30,7 @@ export async function readYaml(path: string): Promise<YamlMap> {
   if (text.length > MAX_FILE_BYTES) {
     throw new RkvError('USAGE', `${path} is larger than ${MAX_FILE_BYTES} bytes`);
   }
-  const yaml = await import('yaml');
+  const yaml = (await import('yaml')).default;
   const lines = new yaml.LineCounter();
   const document = yaml.parseDocument(text, { lineCounter: lines, prettyErrors: false });
   const error = document.errors[0];

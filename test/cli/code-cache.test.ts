@@ -93,7 +93,9 @@ test.each([
   ['--endpoints host:1 -o json set k v', 'set'],
   ['get --help', null],
   ['help get', null],
-  ['cluster status', null],
+  ['--name a cluster status', 'cluster status'],
+  ['cluster', null],
+  ['cluster stats', null],
 ])('the fast command in "%s" is %s', (line, name) => {
-  expect(findFastCommand(line.split(' '))).toBe(name);
+  expect(findFastCommand(line.split(' '))?.name ?? null).toBe(name);
 });

@@ -1,10 +1,13 @@
 /** Reports errors as problem details (RFC 9457), or in the form of Upstash's protocol under its prefix. */
-import { STATUS_CODES } from 'node:http';
+import { createRequire } from 'node:module';
 import type { Socket } from 'node:net';
 import type { FastifyReply } from 'fastify';
 import { type ErrorCode, RkvError, toRkvError } from '../../api/errors.js';
 import { apiStatus } from '../api.js';
 import { isUpstashUrl } from './url.js';
+
+// An import would evaluate the module's lazy exports, and so load undici at every start.
+const { STATUS_CODES }: typeof import('node:http') = createRequire(import.meta.url)('node:http');
 
 declare module 'fastify' {
   interface FastifyReply {
