@@ -207,7 +207,7 @@ export class Victim {
   }
 
   #command(...args: string[]): Promise<RunResult> {
-    return this.#sandbox.rkv(['cluster', ...args, '--name', this.#name]);
+    return this.#sandbox.rkv(['cluster', ...args, '--name', this.#name, '--json']);
   }
 
   /** Copies the directory while the node is frozen, as a volume snapshot would. */
