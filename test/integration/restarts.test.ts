@@ -127,8 +127,12 @@ describe('three nodes', () => {
         const at = Number((await client.get('killed'))?.value.toString() ?? 0);
         await waitFor('steps', async () => Number((await client.get('killed'))?.value) > at + 50);
         const status = await client.admin.status();
-        cluster = await sandbox.cluster(cluster.name);
-        kill(pidOf(leaderOf(status)));
+        // The status may still name the last victim, which has no process until it is restarted.
+        const pid = await waitFor("the leader's process", async () => {
+          const { nodes } = await sandbox.cluster(cluster.name);
+          return nodes.find(({ id }) => id === leaderOf(status))?.pid ?? false;
+        });
+        kill(pid);
         await waitFor('all to be up', async () => {
           const { nodes, shards } = await client.admin.status();
           const up = nodes.every(({ state }) => state === 'up');
